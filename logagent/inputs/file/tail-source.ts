@@ -83,7 +83,7 @@ export class TailSource {
   }
 
   get isHeldByRate(): boolean {
-    return this.#shipping.rateLimit?.isHolding(this.#context.deps.clock.monotonicMs()) === true;
+    return this.#shipping.rateLimit?.isThrottling(this.#context.deps.clock.monotonicMs()) === true;
   }
 
   /** The time since which scans have found no file, in monotonic milliseconds. Undefined: there is a file, or no scan has run yet. */

@@ -6,7 +6,7 @@ import { type JsonEnvelope, jsonEnvelopes } from "../../pipeline/rules/json-enve
 import { valueAt } from "../../pipeline/rules/json-line.ts";
 import { keyOfAll, type RecordKeys, recordKeys } from "../../pipeline/rules/record-key.ts";
 import { TRUNCATION_MARK } from "../../pipeline/rules/record-rules.ts";
-import { type Attributes, withTexts } from "../../pipeline/rules/schemas/attributes.ts";
+import { type Attributes, mapStrings } from "../../pipeline/rules/schemas/attributes.ts";
 import type { RecordOrigin } from "../../pipeline/rules/schemas/schema.ts";
 import { TextRules } from "../../pipeline/rules/text-rules.ts";
 import { recordCost, UNLIMITED, type WorkBudget } from "../../pipeline/rules/work-budget.ts";
@@ -128,7 +128,7 @@ export class MessageRules<Input extends Message> {
 
   #redacted(attributes: Attributes): Attributes {
     if (this.#entry.redact.length === 0 || !this.usesAttributes) return attributes;
-    return withTexts(attributes, (text) => asBuffer(this.#texts.redacted(Buffer.from(text))).toString());
+    return mapStrings(attributes, (text) => asBuffer(this.#texts.redacted(Buffer.from(text))).toString());
   }
 
   /** `field:<name>` refers to an attribute, or else to a field of the text if that is a JSON object. */

@@ -130,7 +130,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
       topics: [topic],
       state: this.signal.aborted ? "stopped" : source.isStarting ? "starting" : running,
       problems: [...waiting, ...this.problems.list(), ...this.#scheduler.problems],
-      ...(this.#rateLimit?.isHolding(nowMs) && { isHeldByRate: true }),
+      ...(this.#rateLimit?.isThrottling(nowMs) && { isHeldByRate: true }),
       ...NO_FILES,
       ...this.totals,
       bytesBehind: source.unreadBytes + this.totals.bytesRead - this.totals.bytesAcked,
@@ -170,7 +170,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     let [end, bytes] = [first, 0];
     while (end < messages.length && end - first < allowed.lines && bytes < allowed.bytes)
       bytes += messages[end++]?.bytes.length ?? 0;
-    this.#rateLimit.taken({ bytes, lines: end - first }, clock.monotonicMs());
+    this.#rateLimit.consume({ bytes, lines: end - first }, clock.monotonicMs());
     return end;
   }
 

@@ -33,11 +33,11 @@ const TIME = Buffer.from("time");
  */
 export function readDockerRow(bytes: Buffer, start: number, end: number, row: Row): boolean {
   if (bytes[start] !== OPENING_BRACE) return false;
-  return readUsualRow(bytes, start, end, row) || readAnyRow(bytes, start, end, row);
+  return readRowFast(bytes, start, end, row) || readRowSlow(bytes, start, end, row);
 }
 
 /** Fast path for nearly all rows: no `attrs` and the standard key order, so only the text has to be scanned. */
-function readUsualRow(bytes: Buffer, start: number, end: number, row: Row): boolean {
+function readRowFast(bytes: Buffer, start: number, end: number, row: Row): boolean {
   const quote = end - 2;
   if (bytes[quote] !== QUOTE || bytes[quote + 1] !== CLOSING_BRACE || !hasText(bytes, start, HEAD))
     return false;
@@ -60,7 +60,7 @@ function readUsualRow(bytes: Buffer, start: number, end: number, row: Row): bool
   return readText(bytes, row);
 }
 
-function readAnyRow(bytes: Buffer, start: number, end: number, row: Row): boolean {
+function readRowSlow(bytes: Buffer, start: number, end: number, row: Row): boolean {
   readPlainRow(start, start, row);
   for (let at = start; bytes[at] !== CLOSING_BRACE; ) {
     const name = skipBlanks(bytes, at + 1, end);

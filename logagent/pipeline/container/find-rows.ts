@@ -58,7 +58,7 @@ export class Rows implements RuntimeStamps {
   /** The state at `to`. */
   rest: RowRest | undefined;
   /** The buffer has no further complete row. */
-  isAll = false;
+  isExhausted = false;
   /** Every row ends a line. */
   areWholeLines = true;
   /** No row has JSON escapes. */
@@ -134,7 +134,7 @@ export function findRows(search: RowSearch): Rows {
       isTooLong ||
       (!hasEnd && !final && search.partialLine && (rest !== undefined || !mayBeRow(bytes[start])));
     if (!hasEnd && !isTooLong && (start === end || (!final && !isPart))) {
-      rows.isAll = true;
+      rows.isExhausted = true;
       break;
     }
     const rowEnd = isTooLong ? start + rowBytesMax : hasEnd ? newline : end;

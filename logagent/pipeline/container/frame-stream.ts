@@ -37,9 +37,9 @@ export interface StreamRecords {
 export function frameStream(rows: Rows, text: StreamText, framing: StreamFraming): StreamRecords {
   const { spreadBytesMax, linesOfRowMax } = framing;
   const { bytes } = text;
-  const room = text.rowCount + linesOfRowMax;
-  const starts = new Uint32Array(room);
-  const ends = new Uint32Array(room);
+  const capacity = text.rowCount + linesOfRowMax;
+  const starts = new Uint32Array(capacity);
+  const ends = new Uint32Array(capacity);
   const parts: PartMark[] = [];
   const truncated: number[] = [];
   const unfinished = new Set<number>();

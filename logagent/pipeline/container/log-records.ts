@@ -39,17 +39,17 @@ export class LogRecords implements ReadRecords {
     { starts, ends }: { readonly starts: Uint32Array; readonly ends: Uint32Array },
   ) {
     const total = streams.reduce((sum, { count }) => sum + count, 0);
-    const room = Math.min(total, starts.length);
+    const capacity = Math.min(total, starts.length);
     this.bytes = streams[0]!.text.bytes;
     this.starts = starts;
     this.ends = ends;
-    this.#rowOf = new Uint32Array(room);
-    this.positions = new Uint32Array(room);
+    this.#rowOf = new Uint32Array(capacity);
+    this.positions = new Uint32Array(capacity);
     this.stamps = {
       bytes: rows.bytes,
-      streams: new Uint8Array(room),
-      timeStarts: new Uint32Array(room),
-      timeLengths: new Uint8Array(room),
+      streams: new Uint8Array(capacity),
+      timeStarts: new Uint32Array(capacity),
+      timeLengths: new Uint8Array(capacity),
     };
     this.#rows = rows;
     this.#cursors = streams.map((records) => new StreamCursor(records));
@@ -57,25 +57,25 @@ export class LogRecords implements ReadRecords {
     const openRow = this.#cursors.reduce((row, cursor) => Math.min(row, cursor.openRow), rows.count);
     let taken = 0;
     let next = this.#first();
-    while (taken < room && next.row < openRow) {
+    while (taken < capacity && next.row < openRow) {
       this.#take(next, taken++);
       next = this.#first();
     }
     this.#taken = taken;
     this.#endRow = Math.min(next.row, openRow);
-    this.count = this.inWholeRows(taken);
+    this.count = this.floorToRow(taken);
   }
 
   /** Rounds a record count down to a row boundary, because a run must end at one. */
-  inWholeRows(count: number): number {
-    const row = this.#rowBehind(count);
+  floorToRow(count: number): number {
+    const row = this.#rowAfter(count);
     let whole = count;
     while (whole > 0 && this.#rowOf[whole - 1] === row) whole -= 1;
     return whole;
   }
 
-  endBehind(count: number): LogEnd {
-    const row = this.#rowBehind(count);
+  endAfter(count: number): LogEnd {
+    const row = this.#rowAfter(count);
     const streams: Partial<Record<StreamName, StreamPosition>> = {};
     for (const cursor of this.#cursors) {
       let back = 0;
@@ -95,7 +95,7 @@ export class LogRecords implements ReadRecords {
     };
   }
 
-  #rowBehind(count: number): number {
+  #rowAfter(count: number): number {
     return count < this.#taken ? this.#rowOf[count]! : this.#endRow;
   }
 
@@ -104,7 +104,7 @@ export class LogRecords implements ReadRecords {
   }
 
   #take(cursor: StreamCursor, record: number): void {
-    const { row, mark, leftOutBytes } = cursor;
+    const { row, mark, omittedBytes } = cursor;
     this.starts[record] = cursor.start;
     this.ends[record] = cursor.end;
     this.#rowOf[record] = row;
@@ -115,7 +115,7 @@ export class LogRecords implements ReadRecords {
     timeLengths[record] = this.#rows.timeLengths[row]!;
     if (mark !== undefined) this.parts.push({ ...mark, record });
     if (cursor.isUnfinished) this.unfinished.add(record);
-    if (leftOutBytes !== undefined) this.truncated.set(record, leftOutBytes);
+    if (omittedBytes !== undefined) this.truncated.set(record, omittedBytes);
     cursor.advance();
   }
 }

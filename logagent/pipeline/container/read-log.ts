@@ -6,12 +6,12 @@ import { findRows, type RowFormat, type RowRest, type Rows } from "./find-rows.t
 import { FLUSH_ALL, frameStream } from "./frame-stream.ts";
 import { LogRecords } from "./log-records.ts";
 import type { ReadRecords } from "./read-records.ts";
-import { type StreamWaits, unwrapRows } from "./stream-text.ts";
+import { type StreamTimeouts, unwrapRows } from "./stream-text.ts";
 import { WholeLines } from "./whole-lines.ts";
 
 export interface LogRules {
   readonly framing: FramingRules;
-  readonly waits: StreamWaits;
+  readonly timeouts: StreamTimeouts;
   /** A longer row is read in pieces. */
   readonly rowBytesMax: number;
   /** The rows of one record must lie within this many bytes of the file. */
@@ -45,13 +45,13 @@ export interface ReadLog {
 export function readLog(input: LogInput, rules: LogRules): ReadLog {
   for (let rowsMax = input.starts.length; ; rowsMax *= 4) {
     const log = readRows(input, rules, rowsMax);
-    if (log.rows.isAll || log.records.endBehind(log.records.count).to > input.from) return log;
+    if (log.rows.isExhausted || log.records.endAfter(log.records.count).to > input.from) return log;
   }
 }
 
 function readRows(input: LogInput, rules: LogRules, rowsMax: number): ReadLog {
   const { position, flush, starts } = input;
-  const { framing, waits, rowBytesMax, spreadBytesMax } = rules;
+  const { framing, timeouts, rowBytesMax, spreadBytesMax } = rules;
   const rows = findRows({
     ...input,
     rest: restOf(position),
@@ -68,10 +68,10 @@ function readRows(input: LogInput, rules: LogRules, rowsMax: number): ReadLog {
     if (records !== undefined) return { rows, records };
   }
   const lineBytesMax = framing.truncatedBytes === undefined ? joinedBytesMax : undefined;
-  const unwrapping = { position, waits, coding: framing.coding, lineBytesMax, spreadBytesMax };
+  const options = { position, waits: timeouts, coding: framing.coding, lineBytesMax, spreadBytesMax };
   const end = flush.final ? FLUSH_ALL : flush;
-  const streams = unwrapRows(rows, unwrapping).map((text) =>
-    frameStream(rows, text, { ...rules, rules: framing, flush: rows.isAll ? end : NO_FLUSH }),
+  const streams = unwrapRows(rows, options).map((text) =>
+    frameStream(rows, text, { ...rules, rules: framing, flush: rows.isExhausted ? end : NO_FLUSH }),
   );
   return { rows, records: new LogRecords(rows, streams, input) };
 }

@@ -27,7 +27,7 @@ export interface ReadRecords {
   /** Skipped bytes of lines that an earlier run truncated. */
   readonly skippedBytes: number;
   /** Rounds a record count down to a row boundary, because a run must end at one. */
-  inWholeRows(count: number): number;
+  floorToRow(count: number): number;
   /** The end of a run that ships the first `count` records. `count` must be at a row boundary. */
-  endBehind(count: number): LogEnd;
+  endAfter(count: number): LogEnd;
 }

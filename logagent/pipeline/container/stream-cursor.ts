@@ -65,7 +65,7 @@ export class StreamCursor {
   }
 
   /** Omitted bytes of the record's line, or undefined if it is not truncated. */
-  get leftOutBytes(): number | undefined {
+  get omittedBytes(): number | undefined {
     const { truncated, starts, count, to } = this.#records;
     if (truncated[this.#truncated] !== this.#next) return undefined;
     return (this.#next + 1 < count ? starts[this.#next + 1]! : to) - this.end;
@@ -73,7 +73,7 @@ export class StreamCursor {
 
   advance(): void {
     if (this.mark !== undefined) this.#marks += 1;
-    if (this.leftOutBytes !== undefined) this.#truncated += 1;
+    if (this.omittedBytes !== undefined) this.#truncated += 1;
     this.#next += 1;
     this.#findRow();
   }

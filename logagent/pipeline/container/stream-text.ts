@@ -14,16 +14,16 @@ const UNKNOWN = Number.NEGATIVE_INFINITY;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** Measured with the runtime's timestamps, so the same bytes give the same records whenever they are read. */
-export interface StreamWaits {
+export interface StreamTimeouts {
   /** The wait for the next line of a multiline record. Undefined if multiline is off. */
   readonly groupMs: number | undefined;
   /** The wait for the rest of a line. */
   readonly lineMs: number;
 }
 
-export interface Unwrapping {
+export interface UnwrapOptions {
   readonly position: LogPosition;
-  readonly waits: StreamWaits;
+  readonly timeouts: StreamTimeouts;
   readonly coding: LineCoding;
   /** A row that would make the line longer starts a new part. Undefined if long lines are truncated instead. */
   readonly lineBytesMax: number | undefined;
@@ -95,15 +95,15 @@ export class StreamText {
   }
 
   /** Called for the rows of all streams. Breaks pending text if the row's end or timestamp is past a limit. */
-  passed(rowEnd: number, nowMs: number | undefined, { waits, spreadBytesMax }: Unwrapping): void {
+  checkLimits(rowEnd: number, nowMs: number | undefined, { timeouts, spreadBytesMax }: UnwrapOptions): void {
     if (this.#openBytes > 0 && rowEnd - this.#openAt > spreadBytesMax) this.#break(this.to);
     if (nowMs === undefined) return;
-    if (this.#deadlineMs === UNKNOWN) this.#deadlineMs = nowMs + this.#waitMs(waits);
+    if (this.#deadlineMs === UNKNOWN) this.#deadlineMs = nowMs + this.#waitMs(timeouts);
     else if (nowMs > this.#deadlineMs) this.#break(this.to);
   }
 
   /** `nowMs` is the row's timestamp, or undefined if it has none or no timeout needs it. */
-  add(rows: Rows, row: number, nowMs: number | undefined, unwrapping: Unwrapping): void {
+  add(rows: Rows, row: number, nowMs: number | undefined, options: UnwrapOptions): void {
     const at = this.to;
     let end = this.#write(rows, row, at);
     let start = at;
@@ -112,8 +112,8 @@ export class StreamText {
       this.bytes.copyWithin(at, at + taken, end);
       end -= taken;
       this.taken.set(row, taken);
-    } else if (this.#isFull(end - at, unwrapping)) {
-      start = endOfCharacter(unwrapping.coding, this.bytes, { from: at - this.#openBytes, at, to: end });
+    } else if (this.#isFull(end - at, options)) {
+      start = endOfCharacter(options.coding, this.bytes, { from: at - this.#openBytes, at, to: end });
       if (start > at) this.taken.set(row, start - at);
       this.cuts.add(start);
       this.#break(start);
@@ -125,7 +125,7 @@ export class StreamText {
     this.#openBytes = isLast ? 0 : this.#openBytes + end - start;
     if (isLast) this.bytes[end++] = LF;
     this.to = end;
-    const waitMs = this.#waitMs(unwrapping.waits);
+    const waitMs = this.#waitMs(options.timeouts);
     if (waitMs === NEVER) this.#deadlineMs = NEVER;
     else this.#deadlineMs = nowMs === undefined ? UNKNOWN : nowMs + waitMs;
   }
@@ -138,13 +138,13 @@ export class StreamText {
   }
 
   /** Whether appending `pieceBytes` would make the current line or part too long. */
-  #isFull(pieceBytes: number, { lineBytesMax }: Unwrapping): boolean {
+  #isFull(pieceBytes: number, { lineBytesMax }: UnwrapOptions): boolean {
     // Don't split before a lone newline, which may be the second half of `\r\n`.
     if (lineBytesMax === undefined || this.#openBytes === 0 || pieceBytes === 0) return false;
     return this.#openBytes + pieceBytes > lineBytesMax - CHARACTER_REST_MAX;
   }
 
-  #waitMs({ groupMs, lineMs }: StreamWaits): number {
+  #waitMs({ groupMs, lineMs }: StreamTimeouts): number {
     return this.#openBytes > 0 ? lineMs : (groupMs ?? NEVER);
   }
 
@@ -156,8 +156,8 @@ export class StreamText {
 }
 
 /** Demultiplexes the rows into one text per stream, indexed by stream number. */
-export function unwrapRows(rows: Rows, unwrapping: Unwrapping): readonly StreamText[] {
-  const { position, waits } = unwrapping;
+export function unwrapRows(rows: Rows, options: UnwrapOptions): readonly StreamText[] {
+  const { position, timeouts } = options;
   const positions = STREAM_NAMES.map((name) => position.streams?.[name] ?? LINE_START);
   const froms = positions.map(({ from = 0 }: StreamPosition) => from - rows.base);
   const counts = STREAM_NAMES.map(() => 0);
@@ -175,15 +175,15 @@ export function unwrapRows(rows: Rows, unwrapping: Unwrapping): readonly StreamT
     from += sizes[stream]!;
     return text;
   });
-  const waitsForMore = waits.groupMs !== undefined || !rows.areWholeLines;
+  const waitsForMore = timeouts.groupMs !== undefined || !rows.areWholeLines;
   for (let row = 0; row < rows.count; row++) {
     const isTimed = waitsForMore && rows.timeLengths[row]! > 0;
     const nowMs = isTimed ? timeMs(rows.bytes, rows.timeStarts[row]!) : undefined;
-    if (waitsForMore) for (const text of texts) text.passed(rows.startOf(row + 1), nowMs, unwrapping);
+    if (waitsForMore) for (const text of texts) text.checkLimits(rows.startOf(row + 1), nowMs, options);
     const stream = rows.streams[row]!;
-    if (rows.starts[row]! >= froms[stream]!) texts[stream]!.add(rows, row, nowMs, unwrapping);
+    if (rows.starts[row]! >= froms[stream]!) texts[stream]!.add(rows, row, nowMs, options);
   }
-  if (rows.isAll) for (const text of texts) text.passed(rows.to, undefined, unwrapping);
+  if (rows.isExhausted) for (const text of texts) text.checkLimits(rows.to, undefined, options);
   return texts;
 }
 

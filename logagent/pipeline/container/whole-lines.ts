@@ -34,7 +34,7 @@ export class WholeLines implements ReadRecords {
   /** Returns undefined if a line is longer than `lineBytesMax`. Overwrites `starts` and `ends`. */
   static of(
     rows: Rows,
-    room: { readonly starts: Uint32Array; readonly ends: Uint32Array },
+    output: { readonly starts: Uint32Array; readonly ends: Uint32Array },
     lineBytesMax: number,
   ): WholeLines | undefined {
     const { bytes, count, textStarts, textEnds } = rows;
@@ -43,17 +43,17 @@ export class WholeLines implements ReadRecords {
       let end = textEnds[row]!;
       if (end > start && bytes[end - 1] === CR) end -= 1;
       if (end - start > lineBytesMax) return undefined;
-      room.starts[row] = start;
-      room.ends[row] = end;
+      output.starts[row] = start;
+      output.ends[row] = end;
     }
-    return new WholeLines(rows, room);
+    return new WholeLines(rows, output);
   }
 
-  inWholeRows(count: number): number {
+  floorToRow(count: number): number {
     return count;
   }
 
-  endBehind(count: number): LogEnd {
+  endAfter(count: number): LogEnd {
     return { to: this.#rows.startOf(count), position: {} };
   }
 }

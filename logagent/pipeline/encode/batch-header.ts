@@ -3,9 +3,9 @@ import type { ProducerState } from "./producer-stamp.ts";
 
 export const BATCH_HEADER_BYTES = 61;
 /** The CRC covers everything from the attributes on. */
-export const CHECKED_FROM = 21;
+export const ATTRIBUTES_OFFSET = 21;
 /** The `baseOffset` and `batchLength` fields, which `batchLength` does not count. */
-export const UNCOUNTED_BYTES = 12;
+export const LOG_OVERHEAD_BYTES = 12;
 
 /** Bits 0 to 2 of the attributes. */
 export const COMPRESSION_CODES = { none: 0, gzip: 1, zstd: 4 } as const;
@@ -32,11 +32,11 @@ export function sealBatchHeader(batch: {
   const { records, count, producer } = batch;
   const header = Buffer.allocUnsafe(BATCH_HEADER_BYTES);
   header.writeBigInt64BE(0n, 0); // base offset: assigned by the broker
-  header.writeInt32BE(BATCH_HEADER_BYTES - UNCOUNTED_BYTES + records.length, 8);
+  header.writeInt32BE(BATCH_HEADER_BYTES - LOG_OVERHEAD_BYTES + records.length, 8);
   header.writeInt32BE(-1, 12); // partition leader epoch: assigned by the broker
   header.writeInt8(2, 16); // magic
   const kind = producer.transaction === undefined ? 0 : TRANSACTIONAL_BIT;
-  header.writeInt16BE(COMPRESSION_CODES[batch.compression] | kind, CHECKED_FROM);
+  header.writeInt16BE(COMPRESSION_CODES[batch.compression] | kind, ATTRIBUTES_OFFSET);
   header.writeInt32BE(count - 1, 23); // last offset delta
   header.writeBigInt64BE(BigInt(batch.baseTimestampMs), 27);
   header.writeBigInt64BE(BigInt(batch.maxTimestampMs), 35);
@@ -44,6 +44,6 @@ export function sealBatchHeader(batch: {
   header.writeInt16BE(producer.epoch, 51);
   header.writeInt32BE(producer.baseSequence, 53);
   header.writeInt32BE(count, 57);
-  header.writeUInt32BE(checksum(records, checksum(header.subarray(CHECKED_FROM), 0)), 17);
+  header.writeUInt32BE(checksum(records, checksum(header.subarray(ATTRIBUTES_OFFSET), 0)), 17);
   return header;
 }

@@ -16,14 +16,14 @@ export class CodecContexts {
   }
 
   /** `take` borrows the context's output buffer, which is valid only until it returns. */
-  async compress<Result>(bytes: Buffer, take: (packed: Buffer) => Result): Promise<Result> {
-    const isUsual = bytes.length <= this.#inputBytesMax;
+  async compress<Result>(bytes: Buffer, take: (compressed: Buffer) => Result): Promise<Result> {
+    const isPooled = bytes.length <= this.#inputBytesMax;
     const context =
-      (isUsual ? this.#spares.pop() : undefined) ??
+      (isPooled ? this.#spares.pop() : undefined) ??
       this.#codec.open(outputBytesFor(Math.max(bytes.length, this.#inputBytesMax)));
-    const packed = await outputOf(context, bytes);
-    const result = take(packed);
-    if (isUsual && rewind(context, packed.length)) {
+    const compressed = await outputOf(context, bytes);
+    const result = take(compressed);
+    if (isPooled && rewind(context, compressed.length)) {
       this.#codec.reset?.(context);
       this.#spares.push(context);
     } else context.close();

@@ -8,7 +8,7 @@ export interface Codec {
   /** Prepares a stream for the next batch. */
   reset?(context: Context): void;
   /** Compresses on the calling thread, with a one-off context. */
-  compressNow(bytes: Buffer): Buffer;
+  compressSync(bytes: Buffer): Buffer;
 }
 
 export type Context = Transform & zlib.Zlib & Partial<zlib.ZlibReset>;
@@ -28,7 +28,7 @@ export const CODECS: Readonly<Record<"gzip" | "zstd", Codec>> = {
   gzip: {
     open: (chunkSize) => zlib.createGzip({ level: LEVEL, chunkSize, flush: constants.Z_FINISH }),
     reset: (context) => context.reset?.(),
-    compressNow: (bytes) =>
+    compressSync: (bytes) =>
       zlib.gzipSync(bytes, { level: LEVEL, chunkSize: Math.max(1024, bytes.length >>> 2) }),
   },
   // Each frame must state its decompressed size. Without it, older clients get stuck on the batch, and others
@@ -36,7 +36,7 @@ export const CODECS: Readonly<Record<"gzip" | "zstd", Codec>> = {
   zstd: {
     open: (chunkSize) =>
       zlib.createZstdCompress({ params: ZSTD_PARAMS, chunkSize, flush: constants.ZSTD_e_end }),
-    compressNow: (bytes) =>
+    compressSync: (bytes) =>
       zlib.zstdCompressSync(bytes, { params: ZSTD_PARAMS, chunkSize: outputBytesFor(bytes.length) }),
   },
 };

@@ -12,9 +12,9 @@ const gunzip = promisify<zlib.InputType, NonSharedBuffer>(zlib.gunzip);
 /** Only a single oversized line makes a larger batch. */
 const FULL_BATCH_BYTES = 1024 * 1024;
 /** Below this size, the thread pool costs more than it saves, and separates batches that could share a request. */
-const AT_ONCE_BYTES_MAX = 96 * 1024;
+const SYNC_BYTES_MAX = 96 * 1024;
 /** Limit on synchronous compressions per event loop turn. Further batches go to the thread pool. */
-export const AT_ONCE_BATCHES_MAX = 8;
+export const SYNC_BATCHES_MAX = 8;
 let batchesInTurn = 0;
 
 /** Limits concurrent compressions, leaving one core for the main thread and one of libuv's four threads for file I/O. */
@@ -31,16 +31,15 @@ const contexts = {
 export async function withCompressed<Result>(
   bytes: Buffer,
   compression: Exclude<Compression, "none">,
-  take: (packed: Buffer) => Result,
+  take: (compressed: Buffer) => Result,
 ): Promise<Result> {
-  if (bytes.length <= AT_ONCE_BYTES_MAX && countIntoTurn())
-    return take(CODECS[compression].compressNow(bytes));
+  if (bytes.length <= SYNC_BYTES_MAX && takeSyncQuota()) return take(CODECS[compression].compressSync(bytes));
   return await inPool.add(() => contexts[compression].compress(bytes, take));
 }
 
 /** Like {@link withCompressed}, but returns a new buffer. */
 export function compress(bytes: Buffer, compression: Exclude<Compression, "none">): Promise<Buffer> {
-  return withCompressed(bytes, compression, (packed) => Buffer.from(packed));
+  return withCompressed(bytes, compression, (compressed) => Buffer.from(compressed));
 }
 
 export function decompress(bytes: Buffer, compression: Exclude<Compression, "none">): Promise<Buffer> {
@@ -55,11 +54,11 @@ export function decompress(bytes: Buffer, compression: Exclude<Compression, "non
 }
 
 /** Returns false once this event loop turn has used up its synchronous compressions. */
-function countIntoTurn(): boolean {
+function takeSyncQuota(): boolean {
   if (batchesInTurn === 0)
     setImmediate(() => {
       batchesInTurn = 0;
     });
   batchesInTurn += 1;
-  return batchesInTurn <= AT_ONCE_BATCHES_MAX;
+  return batchesInTurn <= SYNC_BATCHES_MAX;
 }

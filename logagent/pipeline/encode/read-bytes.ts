@@ -3,9 +3,9 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../base/async/clock.ts";
 
 /** A full read within this time counts as fast. It allows for scheduling delay on a busy server. */
-export const PROMPT_MS = 20;
+export const FAST_READ_MS = 20;
 /** After this many consecutive fast reads, the next one is expected to be fast too. */
-export const PROMPT_READS_MIN = 8;
+export const FAST_READS_MIN = 8;
 
 /**
  * Does the large reads of one file. They start in the thread pool, so a slow disk can't block the event loop. But the
@@ -13,26 +13,26 @@ export const PROMPT_READS_MIN = 8;
  */
 export class LargeReads {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  #promptReads = 0;
+  #fastReads = 0;
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
   }
 
   get usesPool(): boolean {
-    return this.#promptReads < PROMPT_READS_MIN;
+    return this.#fastReads < FAST_READS_MIN;
   }
 
   /** Reads once and returns the byte count. Always yields to the event loop. */
   async read(fd: number, bytes: Buffer, position: number): Promise<number> {
     const { usesPool } = this;
-    const before = this.#promptReads;
-    this.#promptReads = 0;
+    const before = this.#fastReads;
+    this.#fastReads = 0;
     if (!usesPool) await nextTurn();
     const beganMs = this.#clock.monotonicMs();
     const got = usesPool ? await readInPool(fd, bytes, position) : readNow(fd, bytes, position);
-    if (got === bytes.byteLength && this.#clock.monotonicMs() - beganMs <= PROMPT_MS)
-      this.#promptReads = before + 1;
+    if (got === bytes.byteLength && this.#clock.monotonicMs() - beganMs <= FAST_READ_MS)
+      this.#fastReads = before + 1;
     return got;
   }
 }

@@ -2,9 +2,9 @@ import { placeInModule, simdModule } from "./simd/module.ts";
 
 /** For smaller inputs, copying into the module costs more than it saves. */
 const BYTES_MIN = 4096;
-const ROOM_MIN = 64;
+const CAPACITY_MIN = 64;
 /** Estimates how much input to copy into the window when the output arrays have room for only a few lines. */
-const LINE_BYTES_USUAL = 128;
+const LINE_BYTES_TYPICAL = 128;
 const WINDOW_BYTES_MIN = 64 * 1024;
 
 interface Scan {
@@ -22,19 +22,19 @@ export function scanLines({ bytes, from, end, lineBytesMax, starts, ends }: Scan
   readonly count: number;
   readonly to: number;
 } {
-  const room = Math.min(starts.length, ends.length);
+  const capacity = Math.min(starts.length, ends.length);
   let count = 0;
   let to = from;
-  while (end - to >= BYTES_MIN && room - count >= ROOM_MIN) {
+  while (end - to >= BYTES_MIN && capacity - count >= CAPACITY_MIN) {
     const simd = simdModule();
     if (simd === undefined) break;
-    const wantedBytes = Math.max(WINDOW_BYTES_MIN, (room - count) * LINE_BYTES_USUAL);
+    const wantedBytes = Math.max(WINDOW_BYTES_MIN, (capacity - count) * LINE_BYTES_TYPICAL);
     const { byteOffset, length } = placeInModule(simd, bytes, [to, Math.min(end, to + wantedBytes)]);
     const found = simd.exports.scan(
       byteOffset,
       to,
       length,
-      Math.min(room - count, simd.starts.length),
+      Math.min(capacity - count, simd.starts.length),
       Math.min(lineBytesMax, length),
     );
     if (found === 0) break;

@@ -9,7 +9,7 @@ const NUL_WORDS_MIN = 2;
 /** The UTF-8 heuristic needs at least this many bytes. */
 const UTF_8_BYTES_MIN = 16;
 
-const MARKS = [
+const BOMS = [
   { encoding: UTF_8, hex: "efbbbf" },
   { encoding: "utf-16le", hex: "fffe" },
   { encoding: "utf-16be", hex: "feff" },
@@ -21,7 +21,7 @@ const MARKS = [
  */
 export function encodingOfFile(named: string, head: Buffer): string {
   if (named === "utf-16le" || named === "utf-16be") return named;
-  const mark = MARKS.find(({ hex }) => head.toString("hex", 0, hex.length / 2) === hex);
+  const mark = BOMS.find(({ hex }) => head.toString("hex", 0, hex.length / 2) === hex);
   return mark?.encoding ?? (named === UTF_16 ? "utf-16le" : named);
 }
 

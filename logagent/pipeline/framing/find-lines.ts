@@ -78,13 +78,13 @@ class LineFinder {
 
   find(): FoundLines {
     const { starts, ends } = this.#search;
-    const room = Math.min(starts.length, ends.length);
+    const capacity = Math.min(starts.length, ends.length);
     if (this.#coding === UTF_8_LINES && this.#position === LINE_START)
       ({ count: this.#count, to: this.#at } = scanLines(this.#search));
-    while (this.#count < room) {
+    while (this.#count < capacity) {
       if (this.#position.within === "skipped" && !this.#skip()) break;
-      if (this.#position === LINE_START) this.#wholeLines(room);
-      if (this.#count === room || !this.#otherLine()) break;
+      if (this.#position === LINE_START) this.#wholeLines(capacity);
+      if (this.#count === capacity || !this.#slowLine()) break;
     }
     return {
       count: this.#count,
@@ -97,14 +97,14 @@ class LineFinder {
   }
 
   /** Fast path for complete lines within the length limit. */
-  #wholeLines(room: number): void {
+  #wholeLines(capacity: number): void {
     const { bytes, end, starts, ends } = this.#search;
     const coding = this.#coding;
     const { unitBytes } = coding;
     const shortBytes = this.#shortBytes;
     let at = this.#at;
     let count = this.#count;
-    while (count < room) {
+    while (count < capacity) {
       const newline = coding.newline(bytes, at, end);
       if (newline === -1) {
         this.#newline = -1;
@@ -137,7 +137,7 @@ class LineFinder {
   }
 
   /** Slow path for one long, continued or unterminated line. Returns false if more bytes are needed. */
-  #otherLine(): boolean {
+  #slowLine(): boolean {
     const { bytes } = this.#search;
     const { unitBytes } = this.#coding;
     const at = this.#at;

@@ -2,7 +2,7 @@ import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "./joining.ts";
 import { LINE_START, type LinePosition, type PartMark } from "./types.ts";
 
 /** Limit on consecutive lines that wait for a later line to decide whether they belong to the record. */
-export const DOUBTED_LINES_MAX = 100;
+export const TENTATIVE_LINES_MAX = 100;
 
 /** The input of {@link groupLines}: lines and the multiline rules. Positions are indexes into the chunk. */
 export interface Grouping {
@@ -17,7 +17,7 @@ export interface Grouping {
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
   /** Split or truncated lines. Each becomes a record of its own. */
-  readonly apart: ReadonlySet<number>;
+  readonly standalone: ReadonlySet<number>;
   readonly parts: readonly PartMark[];
   readonly position: LinePosition;
   /** No more lines follow, so the last group is complete. */
@@ -39,7 +39,7 @@ export interface Groups {
 
 /** Merges each multiline group into one record, from the start of its first line to the end of its last. */
 export function groupLines(grouping: Grouping): Groups {
-  const { starts, ends, count, apart } = grouping;
+  const { starts, ends, count, standalone } = grouping;
   const parts: PartMark[] = [];
   const records = new Map<number, number>();
   const kinds = new Uint8Array(count);
@@ -49,7 +49,7 @@ export function groupLines(grouping: Grouping): Groups {
   let first = 0;
   let cuts = 0;
   while (first < count) {
-    if (apart.has(first)) {
+    if (standalone.has(first)) {
       const mark = marks.get(first);
       if (mark !== undefined) parts.push({ ...mark, record });
       records.set(first, record);
@@ -83,22 +83,22 @@ interface GroupEnd {
 
 /** A group depends only on its own lines and those that end it, never on earlier lines. */
 function endOfGroup(grouping: Grouping, kinds: Uint8Array, first: number): GroupEnd {
-  const { joiner, linesMax, bytesMax, count, starts, ends, apart, isEnd } = grouping;
+  const { joiner, linesMax, bytesMax, count, starts, ends, standalone, isEnd } = grouping;
   let state = joiner.begin(kindOf(grouping, kinds, first));
   // The line after the last one that certainly belongs to the group.
-  let sure = first + 1;
+  let confirmed = first + 1;
   for (let next = first + 1; ; next++) {
     if (state === CLOSED) return { next, end: "whole" };
-    if (!joiner.inDoubt(state)) sure = next;
+    if (!joiner.isTentative(state)) confirmed = next;
     if (next === count && !isEnd) return { next, end: "open" };
-    const isAlone = next === count || apart.has(next);
+    const isAlone = next === count || standalone.has(next);
     const after = joiner.join(state, isAlone ? NO_LINE : kindOf(grouping, kinds, next));
     if (after === COMPLETE) return { next, end: "whole" };
-    if (isAlone || after === undefined || next - sure === DOUBTED_LINES_MAX)
-      return { next: sure, end: "whole" };
+    if (isAlone || after === undefined || next - confirmed === TENTATIVE_LINES_MAX)
+      return { next: confirmed, end: "whole" };
     if (next - first === linesMax || ends[next]! - starts[first]! > bytesMax) {
-      const isCut = sure === next || !joiner.inDoubt(after);
-      return isCut ? { next, end: "limit" } : { next: sure, end: "whole" };
+      const isCut = confirmed === next || !joiner.isTentative(after);
+      return isCut ? { next, end: "limit" } : { next: confirmed, end: "whole" };
     }
     state = after;
   }

@@ -2,7 +2,7 @@ import type { Grouping, Groups } from "./group-lines.ts";
 import type { LineCoding } from "./line-coding.ts";
 
 /** Wraps `group` for other encodings, because the group limits are in UTF-8 bytes. */
-export function inUtf8(group: (grouping: Grouping) => Groups, { unitBytes }: LineCoding) {
+export function groupingInUtf8(group: (grouping: Grouping) => Groups, { unitBytes }: LineCoding) {
   return (grouping: Grouping): Groups => {
     const { count, starts, ends } = grouping;
     const lines = new Map<number, Uint8Array>();

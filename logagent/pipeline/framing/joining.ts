@@ -10,7 +10,7 @@ export interface LineJoiner {
   /** The state after a line of this kind, or undefined if it does not join. `state` is never CLOSED or COMPLETE. */
   join(state: number, kind: number): number | undefined;
   /** Lines that lead to a tentative state belong to the record only if a non-tentative state follows. */
-  inDoubt(state: number): boolean;
+  isTentative(state: number): boolean;
 }
 
 /** The kind for the end of the input, or for a standalone line. It never joins. */

@@ -1,6 +1,6 @@
 import { type FoundLines, findLines } from "./find-lines.ts";
 import { groupLines } from "./group-lines.ts";
-import { inUtf8 } from "./in-utf8.ts";
+import { groupingInUtf8 } from "./in-utf8.ts";
 import type { LineJoiner } from "./joining.ts";
 import { type LineCoding, UTF_8_LINES } from "./line-coding.ts";
 import { type Flush, LINE_START, type LinePosition } from "./types.ts";
@@ -54,7 +54,7 @@ export function recordsOf(input: FramingInput, rules: FramingRules, found: Found
   const { bytes, flush, starts, ends } = input;
   const { count, to, position, parts, cuts, truncated } = found;
   const hasSearchedAll = count < Math.min(starts.length, ends.length);
-  const group = rules.coding === UTF_8_LINES ? groupLines : inUtf8(groupLines, rules.coding);
+  const group = rules.coding === UTF_8_LINES ? groupLines : groupingInUtf8(groupLines, rules.coding);
   const groups = group({
     ...multiline,
     line: (start, end) => text(bytes, start, end),
@@ -62,7 +62,7 @@ export function recordsOf(input: FramingInput, rules: FramingRules, found: Found
     starts,
     ends,
     parts,
-    apart: new Set([...parts.map(({ record }) => record), ...truncated]),
+    standalone: new Set([...parts.map(({ record }) => record), ...truncated]),
     position: input.position ?? LINE_START,
     isEnd: (flush.group || flush.final) && hasSearchedAll,
   });

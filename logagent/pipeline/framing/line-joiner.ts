@@ -31,6 +31,6 @@ function byPattern(text: string, { begin = () => OPEN, join }: PatternRules): Li
     kind: (line) => (pattern.test(line) ? MATCHES : OTHER),
     begin,
     join: (_state, kind) => join(kind),
-    inDoubt: () => false,
+    isTentative: () => false,
   };
 }

@@ -10,13 +10,13 @@ import type { FramingRules } from "../framing/line-framing.ts";
 import { LINE_START, type LineSpans } from "../framing/types.ts";
 import { CONTAINER_LINE_TIMEOUT_MS } from "./flush-due.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
-import { movedParts, type RecordRules } from "./record-rules.ts";
+import { type RecordRules, renumberParts } from "./record-rules.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 
 /** A longer row is read in pieces. Runtimes write such rows only for output with hardly any newlines. */
 const ROW_BYTES_MAX = 512 * 1024;
 
-interface PipelineParts {
+interface PipelineContext {
   readonly framing: FramingRules;
   readonly rules: RecordRules | undefined;
   readonly recordKeys: RecordKeys;
@@ -25,13 +25,13 @@ interface PipelineParts {
 /** Turns the bytes of a container log into records. Like {@link LinePipeline}, it keeps no per-file state. */
 export class ContainerPipeline {
   readonly chunkBytesMin: number;
-  readonly roomMin: number;
+  readonly capacityMin: number;
   readonly #field: Entry["container"];
   readonly #log: LogRules;
   readonly #rules: RecordRules | undefined;
   readonly #recordKeys: RecordKeys;
 
-  private constructor(entry: Entry, context: PipelineParts) {
+  private constructor(entry: Entry, context: PipelineContext) {
     this.#field = entry.container;
     const { maxLineBytes, multiline, partialLineTimeoutMs } = entry;
     const spreadBytesMax = 2 * Math.max(maxLineBytes, multiline?.maxBytes ?? 0);
@@ -39,7 +39,7 @@ export class ContainerPipeline {
     const linesOfRowMax = 2 + Math.ceil((ROW_BYTES_MAX * coding.utf8BytesMax) / (lineBytesMax - 3));
     this.#log = {
       framing: context.framing,
-      waits: { groupMs: multiline?.timeoutMs, lineMs: partialLineTimeoutMs ?? CONTAINER_LINE_TIMEOUT_MS },
+      timeouts: { groupMs: multiline?.timeoutMs, lineMs: partialLineTimeoutMs ?? CONTAINER_LINE_TIMEOUT_MS },
       rowBytesMax: ROW_BYTES_MAX,
       spreadBytesMax,
       linesOfRowMax,
@@ -47,11 +47,11 @@ export class ContainerPipeline {
     this.#rules = context.rules;
     this.#recordKeys = context.recordKeys;
     this.chunkBytesMin = spreadBytesMax + ROW_BYTES_MAX + 1;
-    this.roomMin = linesOfRowMax;
+    this.capacityMin = linesOfRowMax;
   }
 
   /** Returns undefined if the entry can't match container logs. Runtimes can't carry UTF-16. */
-  static for(entry: Entry, context: PipelineParts): ContainerPipeline | undefined {
+  static for(entry: Entry, context: PipelineContext): ContainerPipeline | undefined {
     const isOne = mayMatchContainers(entry.container, entry.path) && context.framing.coding.unitBytes === 1;
     return isOne ? new ContainerPipeline(entry, context) : undefined;
   }
@@ -61,28 +61,28 @@ export class ContainerPipeline {
   }
 
   /** `input.from` is already past a BOM of `bomBytes` bytes. */
-  run(input: PipelineInput, format: RowFormat, markBytes: number): PipelineOutput {
+  run(input: PipelineInput, format: RowFormat, bomBytes: number): PipelineOutput {
     const { base, from, origin } = input;
     const { rows, records } = readLog({ ...input, format, position: input.position?.log ?? {} }, this.#log);
     const { bytes, starts, ends, positions, stamps } = records;
     const found = { bytes, base, count: records.count, starts, ends, positions, stamps };
-    const ruled = this.#rules?.apply(found, {
+    const result = this.#rules?.apply(found, {
       truncated: new Set(records.truncated.keys()),
       parts: records.parts,
       origin,
-      markBytes: 0,
-      isEnd: (record) => records.inWholeRows(record) === record,
+      bomBytes: 0,
+      isEnd: (record) => records.floorToRow(record) === record,
     });
-    const taken = ruled?.taken ?? found.count;
-    const { to, position } = records.endBehind(taken);
+    const taken = result?.taken ?? found.count;
+    const { to, position } = records.endAfter(taken);
     const marks = records.parts.filter(({ record }) => record < taken);
-    const parts = movedParts(marks, ruled?.became);
+    const parts = renumberParts(marks, result?.outputIndexes);
     const truncated = [...records.truncated].filter(([record]) => record < taken);
     const spans: LineSpans = {
-      ...(ruled === undefined
+      ...(result === undefined
         ? { ...found, ...keyOfAll(this.#recordKeys, origin) }
-        : { ...ruled.values, base, starts, ends }),
-      from: base + from - markBytes,
+        : { ...result.values, base, starts, ends }),
+      from: base + from - bomBytes,
       to: base + to,
       ...(parts.length > 0 ? { parts } : {}),
     };

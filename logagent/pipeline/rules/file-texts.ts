@@ -9,40 +9,40 @@ import { shownValue } from "../../../conf/schema/field-issues.ts";
 /** The settings of an entry that can contain variables from a file's path. */
 export type FileTexts = Pick<Entry, "topic" | "fields">;
 
-type Found = { readonly texts: FileTexts } | { readonly problem: string };
-type Asked = FileTexts & Partial<Pick<Entry, "pathPattern">>;
+type Expansion = { readonly texts: FileTexts } | { readonly problem: string };
+type TemplatedEntry = FileTexts & Partial<Pick<Entry, "pathPattern">>;
 
 /** Cached paths per entry. The cache is cleared when it is full. */
-const KEPT_MAX = 10_000;
+const CACHE_SIZE_MAX = 10_000;
 
-interface Kept {
+interface PathCache {
   readonly pattern: GroupPattern;
-  readonly found: Map<string, Found>;
+  readonly found: Map<string, Expansion>;
 }
 
-const kept = new WeakMap<Asked, Kept>();
+const caches = new WeakMap<TemplatedEntry, PathCache>();
 
 /** Expands the variables that `pathPattern` captures from a path, or returns a clause that says why it can't. */
-export function textsOfFile(entry: Asked, path: string): Found {
+export function textsOfFile(entry: TemplatedEntry, path: string): Expansion {
   if (entry.pathPattern === undefined) return { texts: entry };
-  const { pattern, found } = keptOf(entry, entry.pathPattern);
-  let answer = found.get(path);
-  if (answer === undefined) {
-    answer = find(entry, pattern, path);
-    if (found.size >= KEPT_MAX) found.clear();
-    found.set(path, answer);
+  const { pattern, found } = cacheOf(entry, entry.pathPattern);
+  let result = found.get(path);
+  if (result === undefined) {
+    result = find(entry, pattern, path);
+    if (found.size >= CACHE_SIZE_MAX) found.clear();
+    found.set(path, result);
   }
-  return answer;
+  return result;
 }
 
 /** A file's expanded topic, or the entry's unexpanded one if expansion fails. */
-export function topicOfFile(entry: Asked, path: string): string {
+export function topicOfFile(entry: TemplatedEntry, path: string): string {
   const found = textsOfFile(entry, path);
   return "texts" in found ? found.texts.topic : entry.topic;
 }
 
 /** The pattern's named groups as variables, matched against the path or else its name before rotation. */
-export function partsOfPath(pattern: GroupPattern, path: string): Variables | undefined {
+export function pathVariables(pattern: GroupPattern, path: string): Variables | undefined {
   for (const one of [path, ...unambiguousLivePaths(path)]) {
     const groups = pattern.groupsIn(one);
     if (groups !== undefined) return new Map([...groups].map(([name, value]) => [name.toLowerCase(), value]));
@@ -50,29 +50,29 @@ export function partsOfPath(pattern: GroupPattern, path: string): Variables | un
   return undefined;
 }
 
-function keptOf(entry: Asked, text: string): Kept {
-  let one = kept.get(entry);
+function cacheOf(entry: TemplatedEntry, text: string): PathCache {
+  let one = caches.get(entry);
   if (one === undefined) {
     one = { pattern: compileGroups(text), found: new Map() };
-    kept.set(entry, one);
+    caches.set(entry, one);
   }
   return one;
 }
 
-function find(entry: Asked, pattern: GroupPattern, path: string): Found {
-  const parts = partsOfPath(pattern, path);
-  if (parts !== undefined) return filledWith(entry, parts);
+function find(entry: TemplatedEntry, pattern: GroupPattern, path: string): Expansion {
+  const variables = pathVariables(pattern, path);
+  if (variables !== undefined) return expand(entry, variables);
   if (!isPodPattern(entry.pathPattern ?? "")) return { problem: "pathPattern does not match its path" };
   // A stray file among pod logs is shipped if the topic has no variables. Those in its fields stay unexpanded.
-  if (variablesIn(entry.topic).length === 0) return filledWith(entry, new Map());
+  if (variablesIn(entry.topic).length === 0) return expand(entry, new Map());
   return { problem: "its topic needs the names of a pod, and its path is not that of a pod's log" };
 }
 
-function filledWith(entry: Asked, parts: Variables): Found {
-  const topic = interpolate(entry.topic, parts);
+function expand(entry: TemplatedEntry, variables: Variables): Expansion {
+  const topic = interpolate(entry.topic, variables);
   const expected = expectedOfTopic(topic);
   if (expected !== undefined)
     return { problem: `its topic would be ${shownValue(topic)}, expected ${expected}` };
-  const fields = Object.entries(entry.fields).map(([name, text]) => [name, interpolate(text, parts)]);
+  const fields = Object.entries(entry.fields).map(([name, text]) => [name, interpolate(text, variables)]);
   return { texts: { topic, fields: Object.fromEntries(fields) } };
 }

@@ -6,11 +6,11 @@ import type { PartMark } from "../framing/types.ts";
 import { JsonLine } from "./json-line.ts";
 import { ecsSchema } from "./schemas/ecs-schema.ts";
 import { otelSchema } from "./schemas/otel-schema.ts";
-import { ownSchema } from "./schemas/own-schema.ts";
-import type { MessageFacts, RecordOrigin, RecordStamp } from "./schemas/schema.ts";
+import { logagentSchema } from "./schemas/own-schema.ts";
+import type { MessageMetadata, RecordOrigin, RecordStamp } from "./schemas/schema.ts";
 import { LineTimes } from "./time/line-times.ts";
 
-const SCHEMAS = { logagent: ownSchema, ecs: ecsSchema, otel: otelSchema };
+const SCHEMAS = { logagent: logagentSchema, ecs: ecsSchema, otel: otelSchema };
 /** A deeper line stays a string. Elasticsearch maps 20 levels, and protobuf parsers stop at about 30. */
 const OBJECT_DEPTH_MAX = 18;
 
@@ -18,7 +18,7 @@ interface RecordPlace {
   readonly offset: number;
   readonly mark: PartMark | undefined;
   readonly stamp: RecordStamp | undefined;
-  readonly message?: MessageFacts;
+  readonly message?: MessageMetadata;
 }
 
 /** Serializes a record as JSON. Invalid UTF-8 becomes U+FFFD. */

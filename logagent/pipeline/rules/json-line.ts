@@ -5,7 +5,7 @@ export class JsonLine {
   readonly text: string;
   /** Numbers are rounded to doubles. */
   readonly value: object;
-  #spelled: unknown;
+  #rawNumbers: unknown;
 
   private constructor(text: string, value: object) {
     this.text = text;
@@ -25,16 +25,16 @@ export class JsonLine {
   }
 
   /** Like `value`, but with each number as its original text. */
-  get spelled(): unknown {
-    this.#spelled ??= JSON.parse(quoteNumbers(this.text));
-    return this.#spelled;
+  get rawNumbers(): unknown {
+    this.#rawNumbers ??= JSON.parse(quoteNumbers(this.text));
+    return this.#rawNumbers;
   }
 
   /** A string or number field, as text. `user.id` also matches `id` nested in `user`. */
   textAt(name: string): string | undefined {
     const found = valueAt(this.value, name);
     if (typeof found === "number")
-      return String(Number.isSafeInteger(found) ? found : valueAt(this.spelled, name));
+      return String(Number.isSafeInteger(found) ? found : valueAt(this.rawNumbers, name));
     return typeof found === "string" ? found : undefined;
   }
 
@@ -45,7 +45,7 @@ export class JsonLine {
 }
 
 /** A best-effort lookup in invalid JSON, such as a truncated line. It finds the first field with a name, at any depth. */
-export function fieldsOfCutJson(text: string): Pick<JsonLine, "textAt"> | undefined {
+export function fieldsOfTruncatedJson(text: string): Pick<JsonLine, "textAt"> | undefined {
   if (!/^\s*\{\s*"/.test(text)) return undefined;
   return {
     textAt: (name) => {

@@ -8,7 +8,7 @@ import { lineJoiner } from "../framing/line-joiner.ts";
 import { LINE_START, type LineSpans } from "../framing/types.ts";
 import { ContainerPipeline } from "./container-pipeline.ts";
 import { keyOfAll, type RecordKeys, recordKeys } from "./record-key.ts";
-import { movedParts, RecordRules, TRUNCATION_MARK } from "./record-rules.ts";
+import { RecordRules, renumberParts, TRUNCATION_MARK } from "./record-rules.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 import { multilineCost, UNLIMITED, type WorkBudget } from "./work-budget.ts";
 
@@ -32,7 +32,7 @@ export class LinePipeline {
   /** Whether rules inspect each line. If so, runs should be kept short. */
   readonly isCostly: boolean;
   /** The minimum length of `starts` and `ends`. With less, the end of a multiline group might never be found. */
-  readonly roomMin: number;
+  readonly capacityMin: number;
   readonly #entry: Entry;
   readonly #framing: FramingRules;
   readonly #rules: RecordRules | undefined;
@@ -55,7 +55,7 @@ export class LinePipeline {
     });
     this.isCostly = rules !== undefined || multiline !== undefined;
     const linesMax = multiline === undefined ? 1 : multiline.linesMax + 1;
-    this.roomMin = Math.max(linesMax, this.#containers?.roomMin ?? 0);
+    this.capacityMin = Math.max(linesMax, this.#containers?.capacityMin ?? 0);
     // A group is known to be complete only once the following line has been read.
     const groupBytesMax = multiline === undefined ? 0 : Math.max(multiline.bytesMax, lineBytesMax);
     const rawBytes = (groupBytesMax + lineBytesMax) * coding.bytesPerUtf8Max;
@@ -64,17 +64,17 @@ export class LinePipeline {
   }
 
   run(input: PipelineInput): PipelineOutput {
-    const markBytes = this.#markBytes(input);
+    const bomBytes = this.#bomBytes(input);
     const format = this.#containers?.formatOf(input.origin.path) ?? "none";
     if (this.#containers !== undefined && format !== "none") {
-      return this.#containers.run(markBytes > 0 ? { ...input, from: markBytes } : input, format, markBytes);
+      return this.#containers.run(bomBytes > 0 ? { ...input, from: bomBytes } : input, format, bomBytes);
     }
-    const found = recordsOf(input, this.#framing, this.#find(input, markBytes));
+    const found = recordsOf(input, this.#framing, this.#find(input, bomBytes));
     // Nothing follows the BOM yet.
-    if (markBytes > 0 && found.to === markBytes && !input.flush.final) return nothing(input);
+    if (bomBytes > 0 && found.to === bomBytes && !input.flush.final) return emptyOutput(input);
     return this.#rules === undefined
-      ? this.#asTheyAre(input, found, markBytes)
-      : this.#ruled(input, this.#rules, found, markBytes);
+      ? this.#passThrough(input, found, bomBytes)
+      : this.#applyRules(input, this.#rules, found, bomBytes);
   }
 
   /** The recommended maximum of lines per run for this file. */
@@ -94,22 +94,22 @@ export class LinePipeline {
   }
 
   /** The length of a BOM at the start of the file. It is not in the first line's value, but is in its byte range. */
-  #markBytes({ bytes, base, from, end }: PipelineInput): number {
+  #bomBytes({ bytes, base, from, end }: PipelineInput): number {
     if (base + from > 0) return 0;
     const { byteOrderMark } = this.#framing.coding;
     const isThere = end >= byteOrderMark.length && byteOrderMark.every((byte, i) => bytes[i] === byte);
     return isThere ? byteOrderMark.length : 0;
   }
 
-  #find(input: PipelineInput, markBytes: number): FoundLines {
+  #find(input: PipelineInput, bomBytes: number): FoundLines {
     const { base, from, end } = input;
     // A caller that searched for the byte 0x0A may have stopped in the middle of a UTF-16 newline.
     const offUnit = (base + from) % this.#framing.coding.unitBytes;
-    return linesIn({ ...input, from: Math.min(from + offUnit + markBytes, end) }, this.#framing);
+    return linesIn({ ...input, from: Math.min(from + offUnit + bomBytes, end) }, this.#framing);
   }
 
   /** Without record rules, lines stay in the chunk and are not copied. */
-  #asTheyAre(input: PipelineInput, found: FoundLines, markBytes: number): PipelineOutput {
+  #passThrough(input: PipelineInput, found: FoundLines, bomBytes: number): PipelineOutput {
     const { bytes, base, from, starts, ends, origin } = input;
     const { count, to, position, parts, cuts } = found;
     const spans: LineSpans = {
@@ -121,24 +121,24 @@ export class LinePipeline {
       from: base + from,
       to: base + to,
       ...(parts.length > 0 ? { parts } : {}),
-      ...(markBytes > 0 ? { positions: withFirstAt0(starts, count) } : {}),
+      ...(bomBytes > 0 ? { positions: withFirstAt0(starts, count) } : {}),
       ...keyOfAll(this.#recordKeys, origin),
     };
     return { spans, position, cuts, truncatedLines: 0, truncatedBytes: 0, droppedRecords: 0 };
   }
 
-  #ruled(input: PipelineInput, rules: RecordRules, found: FoundLines, markBytes: number): PipelineOutput {
+  #applyRules(input: PipelineInput, rules: RecordRules, found: FoundLines, bomBytes: number): PipelineOutput {
     const { bytes, base, from, starts, ends, origin } = input;
     const skips = skippedIn(input, found);
     const truncated = new Set(found.truncated);
-    if (markBytes > 0) starts[0] = 0;
+    if (bomBytes > 0) starts[0] = 0;
     const records = { bytes, base, count: found.count, starts, ends };
-    const ruled = rules.apply(records, { truncated, parts: found.parts, origin, markBytes });
-    const taken = ruled.taken === found.count ? found : upTo(found, ruled.taken, starts[ruled.taken]!);
-    const parts = movedParts(taken.parts, ruled.became);
+    const result = rules.apply(records, { truncated, parts: found.parts, origin, bomBytes });
+    const taken = result.taken === found.count ? found : upTo(found, result.taken, starts[result.taken]!);
+    const parts = renumberParts(taken.parts, result.outputIndexes);
     return {
       spans: {
-        ...ruled.values,
+        ...result.values,
         base,
         starts,
         ends,
@@ -150,15 +150,22 @@ export class LinePipeline {
       cuts: taken.cuts,
       truncatedLines: taken.truncated.length,
       truncatedBytes: skips
-        .filter(({ record }) => record < ruled.taken)
+        .filter(({ record }) => record < result.taken)
         .reduce((sum, skip) => sum + skip.bytes, 0),
-      droppedRecords: ruled.taken - ruled.values.count,
+      droppedRecords: result.taken - result.values.count,
     };
   }
 }
 
 /** The result when more bytes are needed. */
-function nothing({ bytes, base, from, starts, ends, position = LINE_START }: PipelineInput): PipelineOutput {
+function emptyOutput({
+  bytes,
+  base,
+  from,
+  starts,
+  ends,
+  position = LINE_START,
+}: PipelineInput): PipelineOutput {
   const spans = { bytes, base, count: 0, starts, ends, from: base + from, to: base + from };
   return { spans, position, cuts: 0, truncatedLines: 0, truncatedBytes: 0, droppedRecords: 0 };
 }

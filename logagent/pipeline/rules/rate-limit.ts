@@ -1,5 +1,5 @@
 import type { Entry } from "../../../conf/collect/entry.ts";
-import { TokenBucket, TURN_MS } from "./token-bucket.ts";
+import { GRANT_MIN_MS, TokenBucket } from "./token-bucket.ts";
 
 /** How much may be read now. */
 export interface ReadAllowance {
@@ -30,12 +30,12 @@ export class RateLimit {
   }
 
   /** Whether a reader is waiting for the limit, or is between two waits. */
-  isHolding(nowMs: number): boolean {
-    return nowMs < this.#waitsUntilMs + TURN_MS;
+  isThrottling(nowMs: number): boolean {
+    return nowMs < this.#waitsUntilMs + GRANT_MIN_MS;
   }
 
   /** A line that exceeds the allowance is still read whole, and later reads wait longer. */
-  taken(read: { readonly bytes: number; readonly lines: number }, nowMs: number): void {
+  consume(read: { readonly bytes: number; readonly lines: number }, nowMs: number): void {
     this.#bytes?.take(read.bytes, nowMs);
     this.#lines?.take(read.lines, nowMs);
   }

@@ -2,13 +2,13 @@ import { asBuffer } from "../../../base/as-buffer.ts";
 import { compileGroups } from "../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { interpolate, TEXT_KEY, type Variables } from "../../../conf/collect/variables.ts";
-import { partsOfPath } from "./file-texts.ts";
+import { pathVariables } from "./file-texts.ts";
 import { valueAt } from "./json-line.ts";
 import { quoteNumbers } from "./json-scan.ts";
 import type { RecordOrigin } from "./schemas/schema.ts";
 
 const FIELD_PREFIX = "field:";
-const NO_PARTS: Variables = new Map();
+const NO_VARIABLES: Variables = new Map();
 const OPENING_BRACE = 0x7b;
 
 /** How records get their Kafka keys: not at all, one key per file, or one per record. */
@@ -47,7 +47,7 @@ function textKey(text: string, pathPattern: string | undefined): RecordKeys {
   const pattern = compileGroups(pathPattern);
   return {
     kind: "of all",
-    keyOf: ({ path }) => Buffer.from(interpolate(text, partsOfPath(pattern, path) ?? NO_PARTS)),
+    keyOf: ({ path }) => Buffer.from(interpolate(text, pathVariables(pattern, path) ?? NO_VARIABLES)),
   };
 }
 

@@ -12,20 +12,20 @@ export const TRUNCATION_MARK = Buffer.from("[truncated]");
 /** The output index of a record that was filtered out. */
 export const DROPPED = -1;
 
-export interface RuledRecords {
+export interface RuleResult {
   readonly values: Pick<LineSpans, "bytes" | "count" | "positions" | "stamps" | "keys">;
   /** The number of input records processed: all, or as many as fit into this run. */
   readonly taken: number;
   /** The output index of each processed record, or DROPPED. Undefined if the entry has no filters. */
-  readonly became: Int32Array | undefined;
+  readonly outputIndexes: Int32Array | undefined;
 }
 
-interface RecordsAbout {
+interface ApplyOptions {
   readonly truncated: ReadonlySet<number>;
   readonly parts: readonly PartMark[];
   readonly origin: RecordOrigin;
   /** The length of a BOM at the start of the first record. It is not part of the value. */
-  readonly markBytes: number;
+  readonly bomBytes: number;
   /** Whether a run may end before record `index`. By default it may end before any record. */
   readonly isEnd?: (index: number) => boolean;
 }
@@ -60,13 +60,13 @@ export class RecordRules {
     return this.#texts.decoded(bytes.subarray(start, end));
   }
 
-  apply(records: RawRecords, { truncated, parts, origin, markBytes, isEnd }: RecordsAbout): RuledRecords {
+  apply(records: RawRecords, { truncated, parts, origin, bomBytes, isEnd }: ApplyOptions): RuleResult {
     const { bytes, count, starts, ends } = records;
     const marks = new Map(parts.map((mark) => [mark.record, mark]));
     const recordKeys = this.#recordKeys;
     const envelope = this.#envelopeFor?.(origin);
-    const output = new RecordOutput(records, { copies: this.#copies || markBytes > 0, envelope });
-    const became = this.#texts.filters ? new Int32Array(count) : undefined;
+    const output = new RecordOutput(records, { copies: this.#copies || bomBytes > 0, envelope });
+    const outputIndexes = this.#texts.filters ? new Int32Array(count) : undefined;
     const keys: (Buffer | undefined)[] = [];
     const budget = this.#budget;
     budget.framed();
@@ -74,12 +74,12 @@ export class RecordRules {
     for (; taken < count; taken++) {
       if (taken > 0 && (output.isFull || budget.isOver) && (isEnd?.(taken) ?? true)) break;
       const end = ends[taken]!;
-      const start = taken === 0 ? starts[0]! + markBytes : starts[taken]!;
+      const start = taken === 0 ? starts[0]! + bomBytes : starts[taken]!;
       budget.spend(this.#cost(end - start));
       let record = this.text(bytes, start, end);
-      if (became !== undefined) {
-        became[taken] = this.#texts.isShipped(record) ? output.count : DROPPED;
-        if (became[taken] === DROPPED) continue;
+      if (outputIndexes !== undefined) {
+        outputIndexes[taken] = this.#texts.isShipped(record) ? output.count : DROPPED;
+        if (outputIndexes[taken] === DROPPED) continue;
       }
       record = this.#texts.redacted(record);
       // Redaction can make a record much longer than its line.
@@ -94,15 +94,18 @@ export class RecordRules {
         ...(recordKeys.kind === "of each" ? { keys } : keyOfAll(recordKeys, origin)),
       },
       taken,
-      became,
+      outputIndexes,
     };
   }
 }
 
 /** Renumbers the part marks after filtering, and removes those of dropped records. */
-export function movedParts(parts: readonly PartMark[], became: Int32Array | undefined): readonly PartMark[] {
-  if (became === undefined || parts.length === 0) return parts;
+export function renumberParts(
+  parts: readonly PartMark[],
+  outputIndexes: Int32Array | undefined,
+): readonly PartMark[] {
+  if (outputIndexes === undefined || parts.length === 0) return parts;
   return parts
-    .map((mark) => ({ ...mark, record: became[mark.record]! }))
+    .map((mark) => ({ ...mark, record: outputIndexes[mark.record]! }))
     .filter(({ record }) => record !== DROPPED);
 }

@@ -1,7 +1,7 @@
 /** The bucket's capacity, in time at the configured rate. */
 const BURST_MS = 1000;
 /** The smallest grant, in time at the configured rate. Smaller reads would have too much overhead. */
-export const TURN_MS = 250;
+export const GRANT_MIN_MS = 250;
 
 /**
  * A token bucket that delays instead of dropping. Usage is reported afterwards and may overdraw the bucket, which then
@@ -9,22 +9,22 @@ export const TURN_MS = 250;
  */
 export class TokenBucket {
   readonly #perSecond: number;
-  readonly #turn: number;
+  readonly #grantMin: number;
   #tokens: number;
   #atMs: number | undefined;
 
   /** The bucket starts full. */
   constructor(perSecond: number) {
     this.#perSecond = perSecond;
-    this.#turn = Math.max(1, (perSecond * TURN_MS) / 1000);
+    this.#grantMin = Math.max(1, (perSecond * GRANT_MIN_MS) / 1000);
     this.#tokens = this.#burst;
   }
 
   /** The available tokens, if they reach the smallest grant. Otherwise 0 and the time to wait. */
   allowance(nowMs: number): { readonly tokens: number; readonly waitMs: number } {
     this.#refill(nowMs);
-    if (this.#tokens >= this.#turn) return { tokens: Math.floor(this.#tokens), waitMs: 0 };
-    return { tokens: 0, waitMs: Math.ceil(((this.#turn - this.#tokens) / this.#perSecond) * 1000) };
+    if (this.#tokens >= this.#grantMin) return { tokens: Math.floor(this.#tokens), waitMs: 0 };
+    return { tokens: 0, waitMs: Math.ceil(((this.#grantMin - this.#tokens) / this.#perSecond) * 1000) };
   }
 
   take(tokens: number, nowMs: number): void {

@@ -188,7 +188,7 @@ function roomFor(
 ): Pick<Chunk, "starts" | "ends"> {
   if (rateLimit === undefined && linesMax >= starts.length) return { starts, ends };
   const allowed = rateLimit?.allowance(context.deps.clock.monotonicMs()).lines ?? Number.POSITIVE_INFINITY;
-  const lines = Math.min(Math.max(Math.min(allowed, linesMax), pipeline.roomMin), starts.length);
+  const lines = Math.min(Math.max(Math.min(allowed, linesMax), pipeline.capacityMin), starts.length);
   return { starts: starts.subarray(0, lines), ends: ends.subarray(0, lines) };
 }
 
@@ -220,7 +220,7 @@ async function deliver(
   } finally {
     shipment.deliveringSinceMs = undefined;
   }
-  shipping.rateLimit?.taken({ bytes: spans.to - spans.from, lines: spans.count }, clock.monotonicMs());
+  shipping.rateLimit?.consume({ bytes: spans.to - spans.from, lines: spans.count }, clock.monotonicMs());
   shipping.topicTurns.took(file);
   cursor.advance(spans.to, tail, position);
   file.refresh();

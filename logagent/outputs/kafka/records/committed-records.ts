@@ -1,10 +1,10 @@
 import { CodedError } from "../../../../base/errors.ts";
 import {
+  ATTRIBUTES_OFFSET,
   BATCH_HEADER_BYTES,
-  CHECKED_FROM,
   COMPRESSION_CODES,
+  LOG_OVERHEAD_BYTES,
   TRANSACTIONAL_BIT,
-  UNCOUNTED_BYTES,
 } from "../../../pipeline/encode/batch-header.ts";
 import { checksum } from "../../../pipeline/encode/checksum.ts";
 import { decompress } from "../../../pipeline/encode/compress.ts";
@@ -37,7 +37,7 @@ export async function committedRecords(
       aborting.add(next.producerId);
       ahead.pop();
     }
-    const attributes = batch.readInt16BE(CHECKED_FROM);
+    const attributes = batch.readInt16BE(ATTRIBUTES_OFFSET);
     const producerId = batch.readBigInt64BE(AT.producerId);
     const isAborted = (attributes & TRANSACTIONAL_BIT) !== 0 && aborting.has(producerId);
     if ((attributes & CONTROL_BIT) !== 0) {
@@ -54,13 +54,13 @@ export async function committedRecords(
 
 function* wholeBatches(bytes: Buffer): Generator<Buffer> {
   for (let rest = bytes; rest.length > AT.magic; ) {
-    const length = UNCOUNTED_BYTES + rest.readInt32BE(AT.length);
+    const length = LOG_OVERHEAD_BYTES + rest.readInt32BE(AT.length);
     const magic = rest.readInt8(AT.magic);
     if (magic !== MAGIC) throw unreadable(rest, `has message format ${magic}, expected ${MAGIC}`);
     if (length < BATCH_HEADER_BYTES) throw unreadable(rest, `has only ${length} bytes`);
     if (length > rest.length) return;
     const batch = rest.subarray(0, length);
-    if (checksum(batch.subarray(CHECKED_FROM), 0) !== batch.readUInt32BE(AT.checksum))
+    if (checksum(batch.subarray(ATTRIBUTES_OFFSET), 0) !== batch.readUInt32BE(AT.checksum))
       throw unreadable(batch, "has a wrong checksum");
     yield batch;
     rest = rest.subarray(length);
@@ -69,7 +69,7 @@ function* wholeBatches(bytes: Buffer): Generator<Buffer> {
 
 async function recordsOf(batch: Buffer): Promise<ReturnType<typeof keyAndValueOf>[]> {
   const bytes = batch.subarray(BATCH_HEADER_BYTES);
-  const code = batch.readInt16BE(CHECKED_FROM) & CODEC_BITS;
+  const code = batch.readInt16BE(ATTRIBUTES_OFFSET) & CODEC_BITS;
   if (code === COMPRESSION_CODES.none || bytes.length === 0) return readRecords(bytes).map(keyAndValueOf);
   const compression = (["gzip", "zstd"] as const).find((name) => COMPRESSION_CODES[name] === code);
   if (compression === undefined)

@@ -47,13 +47,13 @@ export function compileGrammar({ kinds, states }: TraceGrammar): LineJoiner {
     return row;
   });
   const alone = new Set(["blank", "object"].map((kind) => indexIn(kindNames, kind)));
-  const doubts = stateNames.map((name) => name.endsWith("?"));
+  const tentative = stateNames.map((name) => name.endsWith("?"));
   const [start, line] = [rows[numberOf("start")], numberOf("line")];
   return {
     kind: (bytes) => (patterns.first(withoutColours(bytes)) ?? kindNames.length - 2) + NO_LINE + 1,
     begin: (kind) => start?.[kind] ?? (alone.has(kind) ? CLOSED : line),
     join: (state, kind) => rows[state]?.[kind],
-    inDoubt: (state) => doubts[state] === true,
+    isTentative: (state) => tentative[state] === true,
   };
 }
 

@@ -7,7 +7,7 @@ const PACKAGE = "([\\w$]+\\.)+";
  * The states after a record's first line. Many loggers (java.util.logging, Spring Boot, JBoss) write a blank line after
  * a trace, so their records use a second set of states, prefixed with "log ", that consumes it.
  */
-function below(log: "" | "log ", behind: Readonly<Record<string, string>>): TraceStates {
+function statesAfterFirstLine(log: "" | "log ", afterTrace: Readonly<Record<string, string>>): TraceStates {
   const trace = `${log}trace`;
   const thrown = `${log}thrown`;
   const [named, preamble, message] = [`${log}named?`, `${log}preamble?`, `${log}message?`];
@@ -22,7 +22,7 @@ function below(log: "" | "log ", behind: Readonly<Record<string, string>>): Trac
     // The exception's own message may have several lines too.
     [thrown]: { [text]: message, "frame more": trace, cause: thrown },
     [message]: { [text]: message, "frame more": trace, cause: thrown },
-    [trace]: { "frame more lock circle": trace, cause: thrown, ...behind },
+    [trace]: { "frame more lock circle": trace, cause: thrown, ...afterTrace },
   };
 }
 
@@ -58,9 +58,9 @@ export const JAVA: TraceGrammar = {
       dumpTime: "dump time?",
       "dump thread": "dump",
     },
-    ...below("", {}),
+    ...statesAfterFirstLine("", {}),
     "jul head": { "severe logged thrown named text": "log severe" },
-    ...below("log ", { blank: "closed" }),
+    ...statesAfterFirstLine("log ", { blank: "closed" }),
     "dump time?": { dump: "dump" },
     dump: {
       "thread threadState dumpPart frame more lock indented": "dump",

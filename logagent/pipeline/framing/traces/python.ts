@@ -5,7 +5,7 @@ import { LOGGED } from "./logged-lines.ts";
  * A traceback ends with the exception, whose message and notes can have any number of lines. If log entries are
  * recognizable (the "log " states), those lines extend to the next entry.
  */
-function below(log: "" | "log ", notesEnd: Readonly<Record<string, string>>): TraceStates {
+function statesAfterFirstLine(log: "" | "log ", notesEnd: Readonly<Record<string, string>>): TraceStates {
   const [frames, raised, group, chain] = [`${log}frames`, `${log}raised`, `${log}group`, `${log}chain`];
   const [spaced, notes, gap, groupGap, preamble, groupText] = [
     `${log}spaced?`,
@@ -82,8 +82,10 @@ export const PYTHON: TraceGrammar = {
       severe: "log severe",
       logged: "log line",
     },
-    ...below("", {}),
-    ...below("log ", { "severe logged object loggedWarning loggedTraceback loggedGroup end": "complete" }),
+    ...statesAfterFirstLine("", {}),
+    ...statesAfterFirstLine("log ", {
+      "severe logged object loggedWarning loggedTraceback loggedGroup end": "complete",
+    }),
     warning: { indented: "closed" },
     // The message can have several lines. The source line follows if it is available, and then always a blank line.
     "log warning": { indented: "log warned", "text error": "log warning text?", blank: "closed" },

@@ -29,12 +29,12 @@ export interface Attributes {
 }
 
 /** Returns a copy with `change` applied to every string value, at any depth. Keys and numbers are unchanged. */
-export function withTexts<Value>(value: Value, change: (text: string) => string): Value {
+export function mapStrings<Value>(value: Value, change: (text: string) => string): Value {
   if (typeof value === "string") return change(value) as Value;
   if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map((inner) => withTexts(inner, change)) as Value;
+  if (Array.isArray(value)) return value.map((inner) => mapStrings(inner, change)) as Value;
   return Object.fromEntries(
-    Object.entries(value).map(([name, inner]) => [name, withTexts(inner, change)]),
+    Object.entries(value).map(([name, inner]) => [name, mapStrings(inner, change)]),
   ) as Value;
 }
 

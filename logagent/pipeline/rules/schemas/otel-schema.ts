@@ -27,7 +27,7 @@ export const otelSchema: Schema = ({ ip, host, path, readAt, fields }) => {
     if (stamp !== undefined) attributes.push(keyValue("log.iostream", stringValue(stamp.stream)));
     if (part !== undefined) attributes.push(keyValue("logagent.part", stringValue(part)));
     if (object !== undefined)
-      attributes.push(keyValue(object.name, anyValue(object.line.value, object.line.spelled)));
+      attributes.push(keyValue(object.name, anyValue(object.line.value, object.line.rawNumbers)));
     const head = message === undefined ? fileHead : headOf(resourceOf(message.attributes));
     const severity = message === undefined ? "" : severityMembers(message.attributes);
     return `${head}${times}${severity},"body":${stringValue(text)},"attributes":[${attributes.join()}]}]}]}]}`;
@@ -47,13 +47,13 @@ function stringValue(text: string): string {
 }
 
 /** `rawNumbers` is the same value with its numbers as their original text. */
-function anyValue(value: unknown, spelled: unknown): string {
+function anyValue(value: unknown, rawNumbers: unknown): string {
   if (typeof value === "string") return stringValue(value);
   if (typeof value === "boolean") return `{"boolValue":${value}}`;
-  if (typeof value === "number") return numberValue(String(spelled));
+  if (typeof value === "number") return numberValue(String(rawNumbers));
   if (typeof value !== "object" || value === null) return "{}";
   const values = Object.entries(value).map(([key, inner]) => {
-    const encoded = anyValue(inner, valueAt(spelled, key));
+    const encoded = anyValue(inner, valueAt(rawNumbers, key));
     return Array.isArray(value) ? encoded : keyValue(key, encoded);
   });
   return `{"${Array.isArray(value) ? "arrayValue" : "kvlistValue"}":{"values":[${values.join()}]}}`;

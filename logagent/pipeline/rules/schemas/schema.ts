@@ -4,7 +4,7 @@ import { fromRfc3339 } from "../time/instant.ts";
 import type { Attributes } from "./attributes.ts";
 
 /** A longer line is not included as both text and object, because the record could exceed the topic's size limit. */
-const TWICE_CHARACTERS_MAX = 64 * 1024;
+const DUPLICATE_CHARACTERS_MAX = 64 * 1024;
 
 /** Metadata shared by the records of one read. */
 export interface RecordOrigin {
@@ -30,14 +30,14 @@ export interface RecordStamp {
 }
 
 /** Metadata of a syslog or journal message. */
-export interface MessageFacts {
+export interface MessageMetadata {
   /** Undefined if the message has no timestamp. */
   readonly time: Instant | undefined;
   readonly attributes: Attributes;
 }
 
 /** The input of a schema for one record. */
-export interface RecordFacts {
+export interface RecordData {
   readonly text: string;
   /** The parsed line, and the entry's `jsonField` under which it is written. */
   readonly object: { readonly name: string; readonly line: JsonLine } | undefined;
@@ -48,11 +48,11 @@ export interface RecordFacts {
   readonly part: string | undefined;
   readonly lineTime: Instant | undefined;
   readonly stamp: RecordStamp | undefined;
-  readonly message: MessageFacts | undefined;
+  readonly message: MessageMetadata | undefined;
 }
 
 /** Serializes records as single-line JSON. Fields shared by all records of an origin are encoded once. */
-export type Schema = (origin: RecordOrigin, jsonField?: string) => (record: RecordFacts) => string;
+export type Schema = (origin: RecordOrigin, jsonField?: string) => (record: RecordData) => string;
 
 /** Serializes the fields as `,"name":value` pairs, for appending to an object. */
 export function members(fields: object): string {
@@ -61,16 +61,16 @@ export function members(fields: object): string {
 }
 
 /** Embeds the line verbatim, so numbers keep their digits. In valid JSON a line break can only be whitespace. */
-export function objectMember({ name, line }: NonNullable<RecordFacts["object"]>): string {
+export function objectMember({ name, line }: NonNullable<RecordData["object"]>): string {
   return `,"${name}":${line.text.replaceAll(/[\r\n]/g, " ")}`;
 }
 
 /** The timestamp in the line, or else the one from its message or container runtime. */
-export function eventTime({ lineTime, message, stamp }: RecordFacts): Instant | undefined {
+export function eventTime({ lineTime, message, stamp }: RecordData): Instant | undefined {
   return lineTime ?? message?.time ?? (stamp && fromRfc3339(stamp.time));
 }
 
 /** The parsed line, for a schema that also writes the text. Undefined if the line is too long for both. */
-export function objectBesideText({ text, object }: RecordFacts): RecordFacts["object"] {
-  return text.length <= TWICE_CHARACTERS_MAX ? object : undefined;
+export function objectBesideText({ text, object }: RecordData): RecordData["object"] {
+  return text.length <= DUPLICATE_CHARACTERS_MAX ? object : undefined;
 }

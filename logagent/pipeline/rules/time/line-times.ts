@@ -2,7 +2,7 @@ import type { GroupPattern } from "../../../../base/patterns/linear-pattern.ts";
 import { compileGroups } from "../../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import type { JsonLine } from "../json-line.ts";
-import { fieldsOfCutJson } from "../json-line.ts";
+import { fieldsOfTruncatedJson } from "../json-line.ts";
 import type { Instant } from "./instant.ts";
 import { fromEpoch, instantOf } from "./instant.ts";
 import type { TimeParts } from "./spellings.ts";
@@ -25,7 +25,7 @@ const YEARS_BACK_MAX = 4;
 const ZONES_MAX = 64;
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 /** The timestamp fields of common loggers. The first one with a valid time wins. */
-const USUAL_FIELDS = [
+const COMMON_FIELDS = [
   "@timestamp",
   "timestamp",
   "time",
@@ -46,7 +46,7 @@ const USUAL_FIELDS = [
 ];
 
 /** Seconds and nanoseconds in two fields, as log4j2 and Google's libraries write them. */
-const USUAL_PAIRS = [
+const COMMON_PAIRS = [
   ["instant.epochSecond", "instant.nanoOfSecond"],
   ["timestamp.seconds", "timestamp.nanos"],
 ] as const;
@@ -75,20 +75,20 @@ export class LineTimes {
   /** `json` is the parsed line, if it is an object. A missing year is inferred from the mtime, or else from `readAtMs`. */
   of(text: string, json: JsonLine | undefined, readAtMs: number, modifiedAtMs?: number): Instant | undefined {
     const bound = boundOf(readAtMs, modifiedAtMs);
-    const fields = json ?? fieldsOfCutJson(text.slice(0, MATCHED_CHARACTERS));
+    const fields = json ?? fieldsOfTruncatedJson(text.slice(0, MATCHED_CHARACTERS));
     if (this.#field !== undefined) return this.#inValue(fields?.textAt(this.#field), bound);
     if (this.#pattern !== undefined) return this.#inValue(text, bound);
-    const found = fields === undefined ? this.#inText(text, bound) : this.#inUsualFields(fields, bound);
+    const found = fields === undefined ? this.#inText(text, bound) : this.#inCommonFields(fields, bound);
     return found !== undefined && found.seconds * 1000 <= readAtMs + AHEAD_MAX_MS ? found : undefined;
   }
 
-  #inUsualFields(fields: Pick<JsonLine, "textAt">, bound: Bound): Instant | undefined {
-    for (const name of USUAL_FIELDS) {
+  #inCommonFields(fields: Pick<JsonLine, "textAt">, bound: Bound): Instant | undefined {
+    for (const name of COMMON_FIELDS) {
       const instant = this.#inValue(fields.textAt(name), bound);
       if (instant !== undefined) return instant;
     }
     const [seconds, nanos = ""] =
-      USUAL_PAIRS.map((pair) => pair.map((name) => fields.textAt(name))).find(([first]) => first) ?? [];
+      COMMON_PAIRS.map((pair) => pair.map((name) => fields.textAt(name))).find(([first]) => first) ?? [];
     return fromEpoch(`${seconds}.${nanos.padStart(9, "0")}`);
   }
 

@@ -93,7 +93,7 @@ function partsOf(date: Readonly<Record<string, string>>, clock: Readonly<Record<
 function dateAtEndOf(before: string): (typeof lastDate)["date"] {
   if (before === lastDate.before) return lastDate.date;
   let date: (typeof lastDate)["date"];
-  for (const spelling of DATES) date ??= spelling.exec(before)?.groups;
+  for (const format of DATES) date ??= format.exec(before)?.groups;
   lastDate = { before, date };
   return date;
 }

@@ -3,7 +3,7 @@ const DAY_MS = 86_400_000;
 /** Zones change their offset only on quarter-hour boundaries. */
 const STEP_MS = 15 * MINUTE_MS;
 /** Offsets are cached per step, because Intl lookups are slow. */
-const KEPT_MAX = 1_024;
+const CACHE_SIZE_MAX = 1_024;
 const OFFSET = /^(?:UTC|GMT)?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?$/;
 
 /** Hours ahead of UTC. For ambiguous abbreviations (CST, IST, BST) the entry's zone applies. */
@@ -118,13 +118,13 @@ export class Zone {
     const step = Math.floor(utcMs / STEP_MS);
     const known = this.#offsetsMs.get(step);
     if (known !== undefined) return known;
-    if (this.#offsetsMs.size >= KEPT_MAX) this.#offsetsMs.clear();
-    const offsetMs = this.#ask(utcMs);
+    if (this.#offsetsMs.size >= CACHE_SIZE_MAX) this.#offsetsMs.clear();
+    const offsetMs = this.#lookUpOffset(utcMs);
     this.#offsetsMs.set(step, offsetMs);
     return offsetMs;
   }
 
-  #ask(utcMs: number): number {
+  #lookUpOffset(utcMs: number): number {
     if (this.#name === undefined) return -new Date(utcMs).getTimezoneOffset() * MINUTE_MS;
     this.#format ??= new Intl.DateTimeFormat("en", { timeZone: this.#name, timeZoneName: "longOffset" });
     return (

@@ -7,7 +7,7 @@ import { entrySchema } from "../../../../../conf/collect/entry.ts";
 import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
 import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
-import { TURN_MS } from "../../../../../logagent/pipeline/rules/token-bucket.ts";
+import { GRANT_MIN_MS } from "../../../../../logagent/pipeline/rules/token-bucket.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
@@ -300,7 +300,7 @@ suite("TailSource with rules", () => {
     }
     const lines = fixture.sink.lines().length;
     assert.ok(lines >= 100 * seconds && lines <= 100 * (seconds + 1), `${lines} lines`);
-    const turns = 1 + (seconds * 1000) / TURN_MS;
+    const turns = 1 + (seconds * 1000) / GRANT_MIN_MS;
     assert.ok(readBytes <= (turns + 1) * SMALL_CHUNK_BYTES, `${readBytes} bytes`);
     assert.equal(running.context.totals.bytesRead, lines * "some line\n".length);
     await fixture.stop(running);

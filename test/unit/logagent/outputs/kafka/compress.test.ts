@@ -6,11 +6,7 @@ import { KafkaDestination } from "../../../../../logagent/outputs/kafka/kafka-de
 import { KafkaBatch } from "../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
 import { CodecContexts } from "../../../../../logagent/pipeline/encode/codec-contexts.ts";
 import { CODECS } from "../../../../../logagent/pipeline/encode/codecs.ts";
-import {
-  AT_ONCE_BATCHES_MAX,
-  compress,
-  decompress,
-} from "../../../../../logagent/pipeline/encode/compress.ts";
+import { compress, decompress, SYNC_BATCHES_MAX } from "../../../../../logagent/pipeline/encode/compress.ts";
 import { SinkFixture, within } from "./sink-fixture.ts";
 
 test("a zstd frame says how long it is unpacked", async () => {
@@ -56,7 +52,7 @@ for (const name of ["gzip", "zstd"] as const) {
       if (name === "zstd")
         assert.deepEqual(
           all,
-          batches.map((bytes) => CODECS.zstd.compressNow(bytes)),
+          batches.map((bytes) => CODECS.zstd.compressSync(bytes)),
         );
     }
   });
@@ -99,6 +95,6 @@ test("compress() does only a few small batches of each turn on the main thread",
   for (const turn of [1, 2]) {
     await nextTurn();
     await Promise.all(Array.from({ length: 30 }, () => compress(Buffer.alloc(1000), "gzip")));
-    assert.equal(mock.callCount(), turn * AT_ONCE_BATCHES_MAX);
+    assert.equal(mock.callCount(), turn * SYNC_BATCHES_MAX);
   }
 });

@@ -46,7 +46,7 @@ export function logRules(limits: Limits = {}): LogRules {
           : { joiner: lineJoiner({ start, ...group }), linesMax, bytesMax: lineBytesMax },
       text: (bytes, from, to) => bytes.subarray(from, to),
     },
-    waits: { groupMs: start === undefined ? undefined : 2000, lineMs: 5000 },
+    timeouts: { groupMs: start === undefined ? undefined : 2000, lineMs: 5000 },
     rowBytesMax,
     spreadBytesMax,
     linesOfRowMax: Math.ceil((rowBytesMax * coding.utf8BytesMax) / (lineBytesMax - 3)) + 2,
@@ -92,7 +92,7 @@ export function readWhole(log: Buffer, rules: LogRules, reading: LogReading = {}
         },
         rules,
       ).records;
-      const next = read.endBehind(read.count);
+      const next = read.endAfter(read.count);
       if (next.to === 0) {
         assert.equal(read.count, 0, "records stand for bytes");
         assert.ok(end < capacity, "a buffer is never full of what waits");

@@ -3,9 +3,9 @@ import { readFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { test } from "node:test";
 import {
+  FAST_READ_MS,
+  FAST_READS_MIN,
   LargeReads,
-  PROMPT_MS,
-  PROMPT_READS_MIN,
 } from "../../../../../logagent/pipeline/encode/read-bytes.ts";
 
 const text = readFileSync(import.meta.filename);
@@ -13,11 +13,11 @@ const text = readFileSync(import.meta.filename);
 for (const trouble of ["slow", "short", "failed"]) {
   test(`LargeReads leaves the pool after prompt reads, and goes back after a ${trouble} one`, async () => {
     await using file = await open(import.meta.filename);
-    let [nowMs, stepMs] = [0, PROMPT_MS];
+    let [nowMs, stepMs] = [0, FAST_READ_MS];
     const reads = new LargeReads({ monotonicMs: () => (nowMs += stepMs) });
     const bytes = Buffer.alloc(20);
-    for (let at = 0; at < PROMPT_READS_MIN + 2; at += 1) {
-      assert.equal(reads.usesPool, at < PROMPT_READS_MIN);
+    for (let at = 0; at < FAST_READS_MIN + 2; at += 1) {
+      assert.equal(reads.usesPool, at < FAST_READS_MIN);
       assert.equal(await reads.read(file.fd, bytes, at), 20);
       assert.deepEqual(bytes, text.subarray(at, at + 20));
     }

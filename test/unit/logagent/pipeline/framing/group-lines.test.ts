@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { DOUBTED_LINES_MAX } from "../../../../../logagent/pipeline/framing/group-lines.ts";
+import { TENTATIVE_LINES_MAX } from "../../../../../logagent/pipeline/framing/group-lines.ts";
 import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { entryOf, ship, values } from "../rules/pipeline-fixture.ts";
 
@@ -23,9 +23,9 @@ suite("groupLines(), for lines in doubt", () => {
   });
 
   test("looks ahead no further than its limit", () => {
-    const within = ["shop.Problem: x", ...text(DOUBTED_LINES_MAX - 1), FRAME].join("\n");
+    const within = ["shop.Problem: x", ...text(TENTATIVE_LINES_MAX - 1), FRAME].join("\n");
     assert.deepEqual(values(shipped("java", [within])), [within]);
-    const beyond = ["shop.Problem: x", ...text(DOUBTED_LINES_MAX)];
+    const beyond = ["shop.Problem: x", ...text(TENTATIVE_LINES_MAX)];
     const records = values(shipped("java", [...beyond, FRAME]));
     assert.deepEqual(records.slice(0, -1), beyond.slice(0, -1));
   });

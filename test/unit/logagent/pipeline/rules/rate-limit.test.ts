@@ -67,10 +67,10 @@ suite("RateLimit", () => {
   test("allowance() is what bytes and lines both allow", () => {
     const limit = new RateLimit({ bytesPerSecond: 2000, linesPerSecond: 4 });
     assert.deepEqual(limit.allowance(0), { bytes: 2000, lines: 4, waitMs: 0 });
-    limit.taken({ bytes: 100, lines: 4 }, 0);
+    limit.consume({ bytes: 100, lines: 4 }, 0);
     assert.deepEqual(limit.allowance(0), { bytes: 0, lines: 0, waitMs: 250 });
     assert.deepEqual(limit.allowance(250), { bytes: 2000, lines: 1, waitMs: 0 });
-    limit.taken({ bytes: 6000, lines: 1 }, 250);
+    limit.consume({ bytes: 6000, lines: 1 }, 250);
     assert.equal(limit.allowance(250).waitMs, 2250);
     assert.equal(new RateLimit({ linesPerSecond: 1 }).allowance(0).bytes, Number.POSITIVE_INFINITY);
   });
