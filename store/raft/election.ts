@@ -1,6 +1,6 @@
 import { appendEntry } from "./leader.ts";
 import type { VoteMessage, VoteResponse } from "./message.ts";
-import type { Raft } from "./raft-node.ts";
+import type { Raft } from "./raft.ts";
 import { broadcastAppend } from "./replication.ts";
 import { NONE } from "./types.ts";
 

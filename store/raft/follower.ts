@@ -1,6 +1,6 @@
 import { restoreConfig } from "./conf-changer.ts";
 import type { AppendMessage, HeartbeatMessage, SnapshotMessage } from "./message.ts";
-import type { Raft } from "./raft-node.ts";
+import type { Raft } from "./raft.ts";
 import { switchToConfig } from "./reconfiguration.ts";
 import { ProgressTracker } from "./tracker.ts";
 import type { ConfState, SnapshotMeta } from "./types.ts";

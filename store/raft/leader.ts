@@ -1,5 +1,5 @@
 import type { AppendAccepted, AppendRejected, HeartbeatResponse } from "./message.ts";
-import type { Raft } from "./raft-node.ts";
+import type { Raft } from "./raft.ts";
 import { releasePostponedReads, respondToConfirmedReads } from "./reads.ts";
 import { broadcastAppend, broadcastHeartbeat, sendAppend } from "./replication.ts";
 import { NONE, type ProposedEntry, type ProposeOutcome } from "./types.ts";

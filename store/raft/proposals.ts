@@ -1,6 +1,6 @@
 import { proposeAsLeader } from "./leader.ts";
 import type { ProposeMessage } from "./message.ts";
-import type { Raft } from "./raft-node.ts";
+import type { Raft } from "./raft.ts";
 import { proposeConfChangeAsLeader } from "./reconfiguration.ts";
 import { NONE, type ProposedEntry, type ProposeOutcome } from "./types.ts";
 

@@ -12,7 +12,7 @@ import {
 import type { Message } from "./message.ts";
 import type { ProgressView } from "./progress.ts";
 import { propose } from "./proposals.ts";
-import { Raft } from "./raft-node.ts";
+import { Raft } from "./raft.ts";
 import { addReadRequest } from "./reads.ts";
 import { applyConfChange, maybeLeaveJoint } from "./reconfiguration.ts";
 import { step } from "./step.ts";

@@ -1,5 +1,5 @@
 import type { ReadIndexMessage } from "./message.ts";
-import type { Raft } from "./raft-node.ts";
+import type { Raft } from "./raft.ts";
 import type { IndexedRead, ReadRequest } from "./read-index.ts";
 import { broadcastHeartbeat } from "./replication.ts";
 

@@ -1,7 +1,7 @@
 import { type ConfChange, decodeConfChange, entersJoint, leavesJoint } from "./conf-change.ts";
 import { enterJoint, leaveJoint, simpleChange } from "./conf-changer.ts";
 import { maybeCommit, proposeAsLeader } from "./leader.ts";
-import type { Raft } from "./raft-node.ts";
+import type { Raft } from "./raft.ts";
 import { respondToConfirmedReads } from "./reads.ts";
 import { broadcastAppend, broadcastPendingEntries } from "./replication.ts";
 import type { TrackerState } from "./tracker.ts";

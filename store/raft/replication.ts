@@ -1,5 +1,5 @@
 import { payloadSize } from "./entry-bytes.ts";
-import type { Raft } from "./raft-node.ts";
+import type { Raft } from "./raft.ts";
 
 /** Sends an append, possibly empty, to every follower that isn't paused. */
 export function broadcastAppend(raft: Raft): void {

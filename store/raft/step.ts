@@ -3,7 +3,7 @@ import { acceptLeader, handleAppendEntries, handleHeartbeat, handleSnapshot } fr
 import { handleAppendResponse, handleHeartbeatResponse, handleTransferLeader } from "./leader.ts";
 import type { AppendMessage, HeartbeatMessage, Message, SnapshotMessage } from "./message.ts";
 import { handlePropose } from "./proposals.ts";
-import type { Raft } from "./raft-node.ts";
+import type { Raft } from "./raft.ts";
 import { handleReadIndex } from "./reads.ts";
 import { NONE } from "./types.ts";
 
