@@ -1,6 +1,14 @@
 import { invariant } from "../../base/invariant.ts";
-import type { AppendMessage, Message, ProposeMessage } from "../raft/message.ts";
-import type { ConfState, Entry, EntryId, EntryKind, SnapshotMeta } from "../raft/types.ts";
+import type {
+  AppendMessage,
+  ConfState,
+  Entry,
+  EntryId,
+  EntryKind,
+  Message,
+  ProposeMessage,
+  SnapshotMeta,
+} from "../raft/types.ts";
 import type { FieldWriter } from "./fields.ts";
 import { FieldReader } from "./fields.ts";
 

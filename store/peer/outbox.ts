@@ -1,5 +1,5 @@
 import type { Later } from "../../base/async/clock.ts";
-import type { AppendMessage, Message } from "../raft/message.ts";
+import type { AppendMessage, Message } from "../raft/types.ts";
 import { FieldWriter } from "./fields.ts";
 import { FRAME_TYPE, writeFrame } from "./frame.ts";
 import type { FrameChannel } from "./frame-channel.ts";

@@ -3,7 +3,7 @@ import { sleepUnlessAborted } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { LogRateLimiter } from "../../base/log/rate-limiter.ts";
 import { idText } from "../raft/id-text.ts";
-import type { Message } from "../raft/message.ts";
+import type { Message } from "../raft/types.ts";
 import { dialPeer } from "./dial.ts";
 import { type DialBack, isRefusedByPeer } from "./dial-back.ts";
 import type { FrameChannel } from "./frame-channel.ts";

@@ -1,7 +1,7 @@
 import { errorMessage } from "../../base/errors.ts";
 import { LogRateLimiter } from "../../base/log/rate-limiter.ts";
 import { idText } from "../raft/id-text.ts";
-import type { SnapshotMessage } from "../raft/message.ts";
+import type { SnapshotMessage } from "../raft/types.ts";
 import { dialAny, dialPeer } from "./dial.ts";
 import { DialBack } from "./dial-back.ts";
 import type { FrameChannel } from "./frame-channel.ts";

@@ -1,6 +1,6 @@
 import { errorMessage } from "../../base/errors.ts";
 import { idText } from "../raft/id-text.ts";
-import type { SnapshotMessage } from "../raft/message.ts";
+import type { SnapshotMessage } from "../raft/types.ts";
 import { FieldReader } from "./fields.ts";
 import { encodeFrame, FRAME_TYPE, type Frame } from "./frame.ts";
 import type { FrameChannel } from "./frame-channel.ts";

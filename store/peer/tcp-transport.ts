@@ -3,7 +3,7 @@ import { type Later, systemLater } from "../../base/async/clock.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import { idText } from "../raft/id-text.ts";
-import type { Message, SnapshotMessage } from "../raft/message.ts";
+import type { Message, SnapshotMessage } from "../raft/types.ts";
 import type { TlsDialer } from "../tls/types.ts";
 import type { FrameChannel } from "./frame-channel.ts";
 import type { ConnectionKind, Hello, Refusal } from "./handshake.ts";

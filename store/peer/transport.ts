@@ -1,4 +1,4 @@
-import type { Message, SnapshotMessage } from "../raft/message.ts";
+import type { Message, SnapshotMessage } from "../raft/types.ts";
 
 /** Delivers Raft messages to other members, best effort. The Raft core detects losses and resends. */
 export interface PeerTransport {

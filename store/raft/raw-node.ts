@@ -1,21 +1,23 @@
 import { invariant } from "../../base/invariant.ts";
 import { type ConfChange, encodeConfChange } from "./conf-change.ts";
-import { campaign, tickElection } from "./election.ts";
-import { restoreConfState } from "./follower.ts";
+import type { ProgressView } from "./progress.ts";
 import {
+  addReadRequest,
+  applyConfChange,
+  campaign,
   flushProposals,
   handleSnapshotReport,
   handleTransferLeader,
   handleUnreachable,
+  maybeLeaveJoint,
+  propose,
+  Raft,
+  restoreConfState,
+  step,
+  tickElection,
   tickHeartbeat,
-} from "./leader.ts";
-import type { Message } from "./message.ts";
-import type { ProgressView } from "./progress.ts";
-import { propose } from "./proposals.ts";
-import { Raft } from "./raft.ts";
-import { addReadRequest } from "./reads.ts";
-import { applyConfChange, maybeLeaveJoint } from "./reconfiguration.ts";
-import { step } from "./step.ts";
+} from "./raft.ts";
+import type { Message } from "./types.ts";
 import {
   type ConfState,
   type HardState,

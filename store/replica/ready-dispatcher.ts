@@ -1,6 +1,13 @@
 import type { PeerTransport } from "../peer/transport.ts";
-import type { Message, SnapshotMessage } from "../raft/message.ts";
-import type { Entry, RaftCore, ReadState, SoftState, Write } from "../raft/types.ts";
+import type {
+  Entry,
+  Message,
+  RaftCore,
+  ReadState,
+  SnapshotMessage,
+  SoftState,
+  Write,
+} from "../raft/types.ts";
 import type { WalWriter } from "./wal-writer.ts";
 
 export interface ReadyDispatcherOptions {

@@ -3,8 +3,7 @@ import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { PeerTransport, SnapshotContent } from "../peer/transport.ts";
 import { idText } from "../raft/id-text.ts";
-import type { SnapshotMessage } from "../raft/message.ts";
-import type { HardState, SnapshotMeta } from "../raft/types.ts";
+import type { HardState, SnapshotMessage, SnapshotMeta } from "../raft/types.ts";
 import type { Wal } from "../wal/wal.ts";
 
 /** A temporary copy of the state, to send to a follower. */

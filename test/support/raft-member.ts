@@ -1,11 +1,11 @@
 import { decodeConfChange } from "../../store/raft/conf-change.ts";
-import type { Message } from "../../store/raft/message.ts";
 import { RawNode } from "../../store/raft/raw-node.ts";
 import type {
   ConfState,
   Entry,
   EntryId,
   HardState,
+  Message,
   RaftOptions,
   ReadState,
   Ready,

@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
-import type { Message } from "../../store/raft/message.ts";
-import type { ConfState, Entry, ProposeOutcome, RaftLimits, RaftPolicy } from "../../store/raft/types.ts";
+import type {
+  ConfState,
+  Entry,
+  Message,
+  ProposeOutcome,
+  RaftLimits,
+  RaftPolicy,
+} from "../../store/raft/types.ts";
 import { type MemberDisk, RaftMember } from "./raft-member.ts";
 
 export const LIMITS: RaftLimits = {

@@ -1,6 +1,5 @@
 import { type ConfChange, encodeConfChange } from "../../../store/raft/conf-change.ts";
-import type { Message } from "../../../store/raft/message.ts";
-import type { ConfState, Entry, RaftCore } from "../../../store/raft/types.ts";
+import type { ConfState, Entry, Message, RaftCore } from "../../../store/raft/types.ts";
 import { Violation } from "../../support/violation.ts";
 import { Chance } from "./chance.ts";
 import { CoreDisk, type ListSnapshot } from "./core-disk.ts";

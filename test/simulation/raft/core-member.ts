@@ -1,10 +1,10 @@
 import { errorCode } from "../../../base/errors.ts";
 import { decodeConfChange } from "../../../store/raft/conf-change.ts";
-import type { Message } from "../../../store/raft/message.ts";
 import { RawNode } from "../../../store/raft/raw-node.ts";
 import type {
   ConfState,
   Entry,
+  Message,
   RaftCore,
   RaftLimits,
   SnapshotMeta,

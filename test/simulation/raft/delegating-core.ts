@@ -1,9 +1,9 @@
 import type { ConfChange } from "../../../store/raft/conf-change.ts";
-import type { Message } from "../../../store/raft/message.ts";
 import type { ProgressView } from "../../../store/raft/progress.ts";
 import type {
   ConfState,
   KeptEntries,
+  Message,
   ProposeOutcome,
   RaftCore,
   RaftStatus,

@@ -1,4 +1,4 @@
-import type { Message } from "../../../store/raft/message.ts";
+import type { Message } from "../../../store/raft/types.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** Codes of the kinds in the trace's hash. */

@@ -2,8 +2,7 @@ import { AppliedIndex } from "../../../store/apply/applied-index.ts";
 import { EntryBoundary } from "../../../store/apply/entry-boundary.ts";
 import type { StateMachine } from "../../../store/apply/types.ts";
 import type { Backend } from "../../../store/backend/backend.ts";
-import { Raft } from "../../../store/raft/raft.ts";
-import { broadcastAppend } from "../../../store/raft/replication.ts";
+import { broadcastAppend, Raft } from "../../../store/raft/raft.ts";
 import { ProgressTracker } from "../../../store/raft/tracker.ts";
 import {
   type KeptEntries,

@@ -2,7 +2,7 @@ import { FieldWriter } from "../../../store/peer/fields.ts";
 import { decodeMessage, encodeMessage } from "../../../store/peer/message-codec.ts";
 import type { CallHandler } from "../../../store/peer/peer-call.ts";
 import type { Peer, PeerHandler, PeerTransport, SnapshotContent } from "../../../store/peer/transport.ts";
-import type { Message, SnapshotMessage } from "../../../store/raft/message.ts";
+import type { Message, SnapshotMessage } from "../../../store/raft/types.ts";
 import type { MessageLog } from "./message-log.ts";
 import type { Network } from "./network.ts";
 import type { SimProcess } from "./sim-process.ts";

@@ -1,6 +1,6 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { SnapshotContent } from "../../../store/peer/transport.ts";
-import type { SnapshotMessage } from "../../../store/raft/message.ts";
+import type { SnapshotMessage } from "../../../store/raft/types.ts";
 import type { PeerNetwork, SimTransport } from "./sim-transport.ts";
 
 /** Of a snapshot, when nothing goes wrong. */

@@ -1,10 +1,10 @@
 import { invariant } from "../../../../base/invariant.ts";
 import { decodeConfChange } from "../../../../store/raft/conf-change.ts";
-import type { Message } from "../../../../store/raft/message.ts";
 import { RawNode } from "../../../../store/raft/raw-node.ts";
 import type {
   Entry,
   HardState,
+  Message,
   RaftCore,
   RaftOptions,
   RaftStart,

@@ -1,5 +1,4 @@
-import type { Message } from "../../../../store/raft/message.ts";
-import type { Entry, Write } from "../../../../store/raft/types.ts";
+import type { Entry, Message, Write } from "../../../../store/raft/types.ts";
 import type { Member } from "./member.ts";
 import {
   APPEND_THREAD,

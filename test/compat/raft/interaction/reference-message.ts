@@ -1,5 +1,4 @@
-import type { Message } from "../../../../store/raft/message.ts";
-import type { EntryId, ProposedEntry, SnapshotMeta } from "../../../../store/raft/types.ts";
+import type { EntryId, Message, ProposedEntry, SnapshotMeta } from "../../../../store/raft/types.ts";
 
 /** A message as the scripts print it: one shape for all kinds, in which zero is "not set" (etcd raftpb Message). */
 export interface ReferenceMessage {

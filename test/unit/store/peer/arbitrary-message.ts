@@ -1,6 +1,5 @@
 import fc from "fast-check";
-import type { Message, SnapshotMessage } from "../../../../store/raft/message.ts";
-import type { EntryId, EntryKind } from "../../../../store/raft/types.ts";
+import type { EntryId, EntryKind, Message, SnapshotMessage } from "../../../../store/raft/types.ts";
 
 /** Plain objects, as the decoder makes them. */
 function record<Fields extends object>(model: { [Name in keyof Fields]: fc.Arbitrary<Fields[Name]> }) {

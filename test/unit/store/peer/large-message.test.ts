@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { FRAME_HEADER_BYTES, FRAME_PAYLOAD_BYTES_MAX } from "../../../../store/peer/frame.ts";
 import { MessageParts } from "../../../../store/peer/message-parts.ts";
 import { PEER_LIMITS, type PeerLimits } from "../../../../store/peer/peer-limits.ts";
-import type { AppendMessage, Message } from "../../../../store/raft/message.ts";
+import type { AppendMessage, Message } from "../../../../store/raft/types.ts";
 import { append, dialAs, heartbeat, pair, TestMember, until, wiredPair } from "./peer-fixture.ts";
 
 const MIB = 1024 * 1024;

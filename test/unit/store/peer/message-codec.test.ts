@@ -5,7 +5,7 @@ import { InvariantError } from "../../../../base/invariant.ts";
 import { FieldWriter } from "../../../../store/peer/fields.ts";
 import { decodeMessage, encodeMessage } from "../../../../store/peer/message-codec.ts";
 import { PeerError } from "../../../../store/peer/peer-error.ts";
-import type { Message } from "../../../../store/raft/message.ts";
+import type { Message } from "../../../../store/raft/types.ts";
 import { anyMessage, messageKinds, messageOf } from "./arbitrary-message.ts";
 
 /** fast-check prints seed and path of a failure. */

@@ -11,7 +11,7 @@ import type {
   HeartbeatMessage,
   Message,
   SnapshotMessage,
-} from "../../../../store/raft/message.ts";
+} from "../../../../store/raft/types.ts";
 import { type LogLine, recordedLog } from "../../../support/recorded-log.ts";
 import { TcpProxy } from "../../../support/tcp-proxy.ts";
 

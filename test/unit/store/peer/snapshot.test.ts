@@ -8,7 +8,7 @@ import { encodeMessage } from "../../../../store/peer/message-codec.ts";
 import { PEER_LIMITS } from "../../../../store/peer/peer-limits.ts";
 import type { TcpTransportOptions } from "../../../../store/peer/tcp-transport.ts";
 import type { SnapshotContent } from "../../../../store/peer/transport.ts";
-import type { SnapshotMessage } from "../../../../store/raft/message.ts";
+import type { SnapshotMessage } from "../../../../store/raft/types.ts";
 import { CLUSTER, heartbeat, pair, TestMember, until } from "./peer-fixture.ts";
 
 const MIB = 1024 * 1024;

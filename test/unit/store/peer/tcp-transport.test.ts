@@ -5,7 +5,7 @@ import { FieldWriter } from "../../../../store/peer/fields.ts";
 import { encodeFrame, FRAME_TYPE } from "../../../../store/peer/frame.ts";
 import { encodeMessage } from "../../../../store/peer/message-codec.ts";
 import { PeerError } from "../../../../store/peer/peer-error.ts";
-import type { Message } from "../../../../store/raft/message.ts";
+import type { Message } from "../../../../store/raft/types.ts";
 import { TcpProxy } from "../../../support/tcp-proxy.ts";
 import { anyMessage } from "./arbitrary-message.ts";
 import { append, dialAs, heartbeat, pair, TestMember, until, wiredPair } from "./peer-fixture.ts";

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
-import type { Message } from "../../../../store/raft/message.ts";
 import { RawNode } from "../../../../store/raft/raw-node.ts";
-import type { RaftLimits, RaftStart, Ready, Write } from "../../../../store/raft/types.ts";
+import type { Message, RaftLimits, RaftStart, Ready, Write } from "../../../../store/raft/types.ts";
 import { entriesOf, LIMITS } from "../../../support/raft-network.ts";
 
 const confStateOf = (voters: readonly bigint[]) => ({

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { SnapshotMessage } from "../../../../store/raft/message.ts";
-import type { ConfState, SnapshotMeta } from "../../../../store/raft/types.ts";
+import type { ConfState, SnapshotMessage, SnapshotMeta } from "../../../../store/raft/types.ts";
 import type { RaftMember } from "../../../support/raft-member.ts";
 import { RaftNetwork } from "../../../support/raft-network.ts";
 

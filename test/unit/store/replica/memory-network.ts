@@ -1,7 +1,7 @@
 import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
 import type { PeerHandler, PeerTransport, SnapshotContent } from "../../../../store/peer/transport.ts";
-import type { Message, SnapshotMessage } from "../../../../store/raft/message.ts";
+import type { Message, SnapshotMessage } from "../../../../store/raft/types.ts";
 
 /** A message is on its way for 1 ms to this. */
 const DELAY_MAX_MS = 8;
