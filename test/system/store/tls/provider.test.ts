@@ -86,9 +86,9 @@ test("TlsDialer.secure() ends its connection when the other member's certificate
   const dialing = await sideOf(authority, "members/m1", await revoke(authority, []));
   using second = await serve(await sideOf(authority, "members/m2"));
   using third = await serve(await sideOf(authority, "members/m3"));
-  const [revoked, good] = [await second.dial(dialing), await third.dial(dialing)];
+  const [revokedSocket, good] = [await second.dial(dialing), await third.dial(dialing)];
   await revoke(authority, ["members/m2"]);
-  await eventually(() => assert.ok(revoked.destroyed));
+  await eventually(() => assert.ok(revokedSocket.destroyed));
   assert.equal(good.destroyed, false);
 });
 
