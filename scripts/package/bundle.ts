@@ -88,7 +88,7 @@ export const logctlCommand = () => [path.join(__dirname, "..", "launch.cjs"), "l
   };
 }
 
-/** Turns each lazily required library into a separate module, and adds its name and file to `late`. */
+/** Turns each lazily required library into a separate module, and adds its name and file to `lazy`. */
 function lazyLibraries(lazy: Map<string, string>): Plugin {
   return {
     name: "late-libraries",

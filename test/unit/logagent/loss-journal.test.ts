@@ -186,7 +186,7 @@ suite("the loss journal in a folder", () => {
       const store = await open();
       const record = mint(store, 10_000);
       await store.persisted();
-      const content = { records: [], entries: new Map(), losses: 0, isClosed: true };
+      const content = { files: [], entries: new Map(), losses: 0, isClosed: true };
       const removed = { ...record.account, seen: 0, files: 0 };
       const options = { folder, disk: nodeDisk, logger: logger(), bytesMax: 1_500 };
       const journal = await LossJournal.open(options, { ...content, removed });
@@ -208,7 +208,7 @@ suite("the loss journal in a folder", () => {
     test("what is noted while others are written is written next", async () => {
       const record = mint(await open(), 10_000);
       const removed = { ...record.account, seen: 0, files: 0 };
-      const nothing = { records: [], entries: new Map(), losses: 0, isClosed: true, removed };
+      const nothing = { files: [], entries: new Map(), losses: 0, isClosed: true, removed };
       const journal = await LossJournal.open({ folder, disk: nodeDisk, logger: logger() }, nothing);
       const note = () =>
         journal.append(record, { from: 0, to: "unknown", reason: "gone while nobody held it" }, 0);
@@ -234,7 +234,7 @@ suite("the loss journal in a folder", () => {
       };
       const record = mint(await open(), 10_000);
       const removed = { ...record.account, seen: 0, files: 0 };
-      const nothing = { records: [], entries: new Map(), losses: 0, isClosed: true, removed };
+      const nothing = { files: [], entries: new Map(), losses: 0, isClosed: true, removed };
       const journal = await LossJournal.open({ folder, disk, logger: logger() }, nothing);
       for (let i = 1; i <= LOSSES_PENDING_MAX + 5; i += 1) {
         journal.append(record, { from: 10_000 - i, to: 10_001 - i, reason: "rewritten in place" }, 0);
