@@ -1,7 +1,8 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Backend } from "../backend/backend.ts";
-import { readUint64, writeUint64 } from "../backend/uint64.ts";
-import type { EntryId } from "../raft/types.ts";
+import { readUint64, writeUint64 } from "../backend/encoding.ts";
+import { readConfState } from "../membership/conf-state-record.ts";
+import type { EntryId, SnapshotMeta } from "../raft/types.ts";
 
 const INDEX_KEY = "consistent_index";
 const TERM_KEY = "term";
@@ -50,4 +51,10 @@ function encodeUint64(value: number): Buffer {
 
 function decodeUint64(bytes: Uint8Array | undefined): number {
   return bytes === undefined ? 0 : readUint64(asBuffer(bytes), 0);
+}
+
+/** Reads the applied entry and the configuration from a backend or a snapshot of one. */
+export function readSnapshotMeta(content: Pick<Backend, "get">): SnapshotMeta {
+  const { index, term } = AppliedIndex.read(content);
+  return { index, term, confState: readConfState(content) };
 }

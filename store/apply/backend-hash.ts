@@ -1,6 +1,5 @@
 import { crc32c } from "@node-rs/crc32";
-import { type Backend, BUCKETS } from "../backend/backend.ts";
-import { visitBucket } from "../backend/visit-bucket.ts";
+import { type Backend, BUCKETS, visitBucket } from "../backend/backend.ts";
 
 /** Keys in `meta` that can differ between members with the same replicated state. */
 const MEMBER_LOCAL_META: ReadonlySet<string> = new Set([

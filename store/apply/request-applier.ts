@@ -1,8 +1,9 @@
+import { CodedError } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { applyAuthRequest } from "../auth/auth-changes.ts";
 import type { AuthStore } from "../auth/auth-store.ts";
 import { Authorizer } from "../auth/authorizer.ts";
-import type { Caller } from "../auth/types.ts";
+import { ANONYMOUS, type Caller } from "../auth/types.ts";
 import type { ReplicatedLessor } from "../lease/lessor.ts";
 import type { MemberTable } from "../membership/member-table.ts";
 import type { MvccStore } from "../mvcc/mvcc-store.ts";
@@ -21,13 +22,59 @@ import {
   type PutRequest,
   type TxnRequest,
 } from "../proto/gen/rpc.ts";
+import type { Entry } from "../raft/types.ts";
 import { type MvccWatchHub, NO_STEPS } from "../watch/mvcc-watch-hub.ts";
 import type { AlarmStore } from "./alarm-store.ts";
 import { checkPermissions } from "./check-permissions.ts";
+import { decodeEntry } from "./plain-put.ts";
 import { requestCostBytes } from "./quota.ts";
 import { encodeDeleteRangeResponse, encodePutResponse } from "./response-encoding.ts";
 import { checkPlan, checkPutAgainstState, planTxn, runDeleteRange, runPlan, runPut } from "./transaction.ts";
-import type { PlainPut, RaftRequest } from "./types.ts";
+import type { Applied, PlainPut, RaftRequest } from "./types.ts";
+
+/** Marks an entry that no request waits for. */
+export const NO_REQUEST_ID = 0n;
+
+/** Applies the request in an entry. Returns the outcome, or a generator for it. Throws CodedError EUNKNOWNENTRY. */
+export function applyData(entry: Entry, deps: ApplyDeps): Applied | Generator<undefined, Applied> {
+  if (entry.data.length === 0) return done(NO_REQUEST_ID, deps);
+  const { header, request } = decodeEntry(entry.data);
+  if (request === undefined) {
+    throw new CodedError(
+      "EUNKNOWNENTRY",
+      `Cannot apply entry ${entry.index}: it carries no request that this version knows; a newer one wrote it`,
+    );
+  }
+  const requestId = header?.ID ?? NO_REQUEST_ID;
+  try {
+    const started = applyRequest(request, header ?? ANONYMOUS, deps);
+    return started instanceof Uint8Array ? done(requestId, deps, started) : finish(requestId, deps, started);
+  } catch (error) {
+    return refused(requestId, deps, error);
+  }
+}
+
+export function done(requestId: bigint, { store }: ApplyDeps, response: Uint8Array = EMPTY_BYTES): Applied {
+  return { requestId, outcome: { kind: "done", revision: store.revision, response } };
+}
+
+/** Rethrows anything but a StoreError. */
+export function refused(requestId: bigint, { store }: ApplyDeps, error: unknown): Applied {
+  if (!(error instanceof StoreError)) throw error;
+  return { requestId, outcome: { kind: "refused", revision: store.revision, error } };
+}
+
+function* finish(
+  requestId: bigint,
+  deps: ApplyDeps,
+  steps: Generator<undefined, Buffer>,
+): Generator<undefined, Applied> {
+  try {
+    return done(requestId, deps, yield* steps);
+  } catch (error) {
+    return refused(requestId, deps, error);
+  }
+}
 
 /** The components that requests are applied to. */
 export interface ApplyDeps {

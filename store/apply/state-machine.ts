@@ -16,13 +16,12 @@ import type { ConfState, Entry } from "../raft/types.ts";
 import { MvccWatchHub } from "../watch/mvcc-watch-hub.ts";
 import { AlarmStore } from "./alarm-store.ts";
 import { AppliedIndex } from "./applied-index.ts";
-import { applyData, done, NO_REQUEST_ID, refused } from "./apply-data.ts";
 import { hashBuckets } from "./backend-hash.ts";
-import { EntryBoundary } from "./entry-boundary.ts";
 import { MemberChangeApplier } from "./member-change-applier.ts";
 import { DEFAULT_QUOTA_BYTES, requestCostBytes } from "./quota.ts";
 import type { ApplyDeps } from "./request-applier.ts";
-import { StateFlusher } from "./state-flusher.ts";
+import { applyData, done, NO_REQUEST_ID, refused } from "./request-applier.ts";
+import { EntryBoundary, StateFlusher } from "./state-flusher.ts";
 import { checkPlan, planTxn, readPlan } from "./transaction.ts";
 import type {
   Applied,

@@ -1,7 +1,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Backend } from "../backend/backend.ts";
+import { readUint64, writeUint64 } from "../backend/encoding.ts";
 import { writeAuthFormatVersion } from "../backend/format.ts";
-import { readUint64, writeUint64 } from "../backend/uint64.ts";
 import type { KeyRange } from "../mvcc/key-range.ts";
 import { Role, User } from "../proto/gen/auth.ts";
 import { RangePermissions } from "./range-permissions.ts";

@@ -9,12 +9,16 @@ import { requireSpaceForFile, reserveForCommit } from "./disk-space.ts";
 import { checkFormatVersion } from "./format.ts";
 import type { CheckedFile } from "./lmdb-check.ts";
 import { LmdbDefrag, removeDefragFiles } from "./lmdb-defrag.ts";
-import { copyBorrowed } from "./lmdb-encoding.ts";
-import { type LmdbBucket, LmdbEnvironment, lockFileOf, renewSealOfCopy } from "./lmdb-environment.ts";
+import {
+  copyBorrowed,
+  type LmdbBucket,
+  LmdbEnvironment,
+  lockFileOf,
+  renewSealOfCopy,
+} from "./lmdb-environment.ts";
 import { checkLmdbFile, checkRecords, exists } from "./lmdb-file.ts";
-import { Overlay } from "./overlay.ts";
+import { Overlay, WriteLayer } from "./overlay.ts";
 import { diskFreeBytes, type FreeBytes } from "./reserved-file.ts";
-import { WriteLayer } from "./write-layer.ts";
 
 const REPLACED = "a snapshot takes its place";
 

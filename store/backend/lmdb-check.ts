@@ -1,8 +1,7 @@
 import { PAGE, readNumber, readSigned, readTree, TREE_BYTES, type Tree } from "./lmdb-layout.ts";
 import { LmdbPages, type PageSource } from "./lmdb-pages.ts";
 import { type RecordView, walkTree } from "./lmdb-walk.ts";
-import { checksumInPage } from "./record-checksum.ts";
-import { decodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
+import { checksumInPage, decodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
 
 /** MDB_INTEGERKEY. The free list's flags may also include the environment flag MDB_NOSUBDIR. */
 const FREE_TREE_FLAGS = 0x0008;

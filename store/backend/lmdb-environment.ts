@@ -2,15 +2,31 @@ import { rm } from "node:fs/promises";
 import { type Database, open, type RootDatabase } from "lmdb";
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CodedError, errorMessage } from "../../base/errors.ts";
-import { BUCKETS, type Bucket } from "./backend.ts";
-import { damagedBackend } from "./damaged-backend.ts";
+import { BUCKETS, type Bucket, damagedBackend } from "./backend.ts";
 import { makeLockFile } from "./disk-space.ts";
 import type { BucketSummary } from "./lmdb-check.ts";
-import { BUCKET_ENCODING } from "./lmdb-encoding.ts";
 import { META_PAGES } from "./lmdb-layout.ts";
-import { checksumOf } from "./record-checksum.ts";
-import { decodeSeal, encodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
-import type { Write, WriteLayer } from "./write-layer.ts";
+import type { Write, WriteLayer } from "./overlay.ts";
+import { checksumOf, decodeSeal, encodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
+
+/** Writes latin1 keys directly into lmdb's instruction buffer, and copies read results into Node's Buffer pool. */
+export const BUCKET_ENCODING = {
+  encoding: "binary",
+  cache: false,
+  encoder: { encode: (value: Buffer) => value, decode: copyBorrowed },
+  keyEncoder: {
+    writeKey(key: Uint8Array | string, target: Uint8Array, start: number): number {
+      if (typeof key !== "string") target.set(key, start);
+      else for (let i = 0; i < key.length; i++) target[start + i] = key.charCodeAt(i);
+      return start + key.length;
+    },
+    readKey(source: Uint8Array, start: number, end: number): Buffer {
+      const key = Buffer.allocUnsafe(end - start);
+      for (let at = start; at < end; at++) key[at - start] = source[at]!;
+      return key;
+    },
+  },
+} as const;
 
 /** Accepts keys as bytes or latin1 strings, and returns them as bytes. */
 export type LmdbBucket = Database<Buffer, Buffer | string>;
@@ -181,4 +197,11 @@ function updateSummary(summary: BucketSummary, database: LmdbBucket, key: string
     if (borrowed !== undefined) sum -= checksumOf(key, borrowed.subarray(0, borrowed.length));
   }
   summary.sum = sum | 0;
+}
+
+/** Copies from lmdb's reused buffer, whose `length` it overrides. Its own copies are unpooled and slow down GC. */
+export function copyBorrowed(borrowed: Uint8Array, length = borrowed.length): Buffer {
+  const copy = Buffer.allocUnsafe(length);
+  Buffer.prototype.copy.call(borrowed, copy, 0, 0, length);
+  return copy;
 }

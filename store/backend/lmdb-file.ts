@@ -3,7 +3,7 @@ import { access, open, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
-import { damagedBackend } from "./damaged-backend.ts";
+import { damagedBackend } from "./backend.ts";
 import { type CheckedFile, checkPages } from "./lmdb-check.ts";
 import { DATA_VERSION, META, META_MAGIC } from "./lmdb-layout.ts";
 import type { PageSource } from "./lmdb-pages.ts";

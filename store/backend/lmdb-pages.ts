@@ -1,4 +1,4 @@
-import { damagedBackend } from "./damaged-backend.ts";
+import { damagedBackend } from "./backend.ts";
 import {
   DATA_VERSION,
   META,

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import type { Disk } from "../../base/fs/disk.ts";
-import { readWalStart } from "../wal/open-log.ts";
+import { readWalStart } from "../wal/wal.ts";
 import { KEPT_FOLDER, MEMBER_FOLDER, namesIn, rename, UNFINISHED_FOLDER } from "./data-folder.ts";
 import type { FolderDeps } from "./member-folder.ts";
 

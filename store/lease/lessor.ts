@@ -1,8 +1,8 @@
 import { runAtOnce, sortInSteps } from "../../base/async/steps.ts";
 import { invariant } from "../../base/invariant.ts";
 import type { Backend } from "../backend/backend.ts";
+import { visitBucket } from "../backend/backend.ts";
 import { compareLatin1 } from "../backend/encoding.ts";
-import { visitBucket } from "../backend/visit-bucket.ts";
 import type { LeaseBindings } from "../mvcc/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import { decodeLease, encodeLease, encodeLeaseKey } from "./lease-record.ts";

@@ -1,8 +1,8 @@
 import { CodedError, errorMessage } from "../../base/errors.ts";
+import { encodeConfChange } from "../raft/conf-change.ts";
 import { idText } from "../raft/id-text.ts";
 import type { Entry } from "../raft/types.ts";
-import { bootstrapEntries } from "./bootstrap-entries.ts";
-import { checkAdvertised, checkDuplicateUrls, checkLocalName, type InitialCluster } from "./first-members.ts";
+import { toConfChange } from "./member-codec.ts";
 import { clusterId, memberId } from "./member-id.ts";
 import { describeCluster, type FetchMembers, fetchCluster, type RemoteCluster } from "./remote-cluster.ts";
 import { type Lookup, sameUrls } from "./same-urls.ts";
@@ -185,4 +185,67 @@ async function matchMembers(
 
 function bootstrapError(message: string, cause?: unknown): CodedError {
   return new CodedError("EBOOTSTRAP", message, { cause });
+}
+
+/** No client waits for a bootstrap entry. */
+const NO_REQUEST_ID = 0n;
+const BOOTSTRAP_TERM = 1;
+
+/**
+ * The first log entries of a new cluster: one per initial member, sorted by id so that all members create the same log
+ * (etcd raft Bootstrap). They count as committed without an election.
+ */
+export function bootstrapEntries(members: readonly Member[]): Entry[] {
+  return sortById(members).map((member, position) => ({
+    term: BOOTSTRAP_TERM,
+    index: position + 1,
+    kind: "confChange",
+    // Initial members are never learners, so the limit is irrelevant.
+    data: encodeConfChange(toConfChange({ kind: "add", member, learnersMax: 0 }, NO_REQUEST_ID)),
+  }));
+}
+
+/** Peer URLs by member name, from `--initial-cluster`. */
+export type InitialCluster = ReadonlyMap<string, readonly string[]>;
+
+interface LocalMemberConfig {
+  readonly name: string;
+  readonly advertisePeerUrls: readonly string[];
+  readonly initialCluster: InitialCluster;
+}
+
+/** This check and the next two throw CodedError EBOOTSTRAP with etcd's messages (server/config/config.go). */
+export function checkLocalName({ name, initialCluster }: LocalMemberConfig): void {
+  if (initialCluster.has(name)) return;
+  throw bootstrapError(`couldn't find local name "${name}" in the initial cluster configuration`);
+}
+
+/** Checks that this member's URLs in --initial-cluster match its advertised peer URLs. */
+export async function checkAdvertised(
+  { name, advertisePeerUrls, initialCluster }: LocalMemberConfig,
+  options: { readonly lookup: Lookup; readonly signal: AbortSignal },
+): Promise<void> {
+  const listed = initialCluster.get(name) ?? [];
+  const advertised = [...advertisePeerUrls].sort();
+  const result = await sameUrls(advertised, [...listed].sort(), options);
+  if (result.same) return;
+  const named = (urls: readonly string[]) => urls.map((url) => `${name}=${url}`).join(",");
+  const notAdvertised = listed.filter((url) => !advertised.includes(url));
+  if (notAdvertised.length > 0) {
+    throw bootstrapError(
+      `--initial-cluster has ${named(notAdvertised)} but missing from ` +
+        `--initial-advertise-peer-urls=${advertised.join(",")} (${result.reason})`,
+    );
+  }
+  const notListed = advertised.filter((url) => !listed.includes(url));
+  throw bootstrapError(
+    `--initial-advertise-peer-urls has ${notListed.join(",")} but missing from --initial-cluster=${named(advertised)}`,
+  );
+}
+
+export function checkDuplicateUrls(initialCluster: InitialCluster): void {
+  const urls = [...initialCluster.values()].flat();
+  if (new Set(urls).size === urls.length) return;
+  const pairs = [...initialCluster].flatMap(([name, of]) => of.map((url) => `${name}=${url}`));
+  throw bootstrapError(`initial cluster ${pairs.sort().join(",")} has duplicate url`);
 }

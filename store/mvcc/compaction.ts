@@ -1,7 +1,7 @@
 import type { Backend } from "../backend/backend.ts";
 import { latin1FromBytes } from "../backend/encoding.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
-import { type CompactionHash, CompactionHasher } from "./compaction-hash.ts";
+import { type CompactionHash, CompactionHasher } from "./hash.ts";
 import { ALL_KEYS, type KeyRange } from "./key-range.ts";
 import { readPage } from "./records.ts";
 import { decodeRevisionKey, encodeMainRevision, encodeRevisionKey } from "./revision.ts";

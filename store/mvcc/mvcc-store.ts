@@ -6,13 +6,10 @@ import { StoreError } from "../proto/errors.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
 import type { RangeRequest } from "../proto/gen/rpc.ts";
 import { Compaction } from "./compaction.ts";
-import type { CompactionHash } from "./compaction-hash.ts";
-import { hashRecords } from "./hash.ts";
+import { type CompactionHash, hashRecords } from "./hash.ts";
 import type { KeyRange } from "./key-range.ts";
-import { ReadPins } from "./read-pins.ts";
 import { isSingleKeyGet, type RangeResult, readKey, readRange } from "./read-range.ts";
-import { readRecord } from "./read-record.ts";
-import { readPage } from "./records.ts";
+import { readPage, readRecord } from "./records.ts";
 import { restoreIndex } from "./restore-index.ts";
 import { decodeRevisionKey, encodeMainRevision } from "./revision.ts";
 import { type STOP, TreeIndex } from "./tree-index.ts";
@@ -271,4 +268,25 @@ function changeOf(revision: number, tombstone: boolean, record: Uint8Array): Cha
   const { key, createRevision, modRevision } = KeyValue.decode(record);
   const kind = tombstone ? "delete" : createRevision === modRevision ? "create" : "update";
   return { key: latin1FromBytes(key), revision, kind, record };
+}
+
+/** Reference counts of the revisions that running reads use. Compaction past them waits. */
+export class ReadPins {
+  readonly #counts = new Map<number, number>();
+
+  add(revision: number): void {
+    this.#counts.set(revision, (this.#counts.get(revision) ?? 0) + 1);
+  }
+
+  remove(revision: number): void {
+    const count = this.#counts.get(revision) ?? 0;
+    if (count <= 1) this.#counts.delete(revision);
+    else this.#counts.set(revision, count - 1);
+  }
+
+  /** Whether any pinned revision is below `revision`. */
+  below(revision: number): boolean {
+    for (const pinned of this.#counts.keys()) if (pinned < revision) return true;
+    return false;
+  }
 }

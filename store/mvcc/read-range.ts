@@ -6,7 +6,7 @@ import { KeyValue } from "../proto/gen/kv.ts";
 import { type RangeRequest, RangeRequest_SortOrder, RangeRequest_SortTarget } from "../proto/gen/rpc.ts";
 import type { KeyState } from "./key-index.ts";
 import { type KeyRange, keyRange } from "./key-range.ts";
-import { readRecord } from "./read-record.ts";
+import { readRecord } from "./records.ts";
 import type { TreeIndex } from "./tree-index.ts";
 
 /** Limits on the work between yields: about a millisecond each. */

@@ -1,6 +1,6 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { invariant } from "../../base/invariant.ts";
-import { readUint64, writeUint64 } from "../backend/uint64.ts";
+import { readUint64, writeUint64 } from "../backend/encoding.ts";
 
 /** Identifies a change: `main` numbers the transaction, and `sub` the change within it, from 0 (etcd mvcc.Revision). */
 export interface Revision {

@@ -2,7 +2,6 @@ import type { Clock } from "../../base/async/clock.ts";
 import type { PeerTransport } from "../peer/transport.ts";
 import { StoreError } from "../proto/errors.ts";
 import { NONE, type RaftCore, type SoftState } from "../raft/types.ts";
-import { ConnectionTimes } from "./connection-times.ts";
 import type { ReplicaLimits } from "./replica-limits.ts";
 
 /** Tracks leader changes, runs leadership transfers, and classifies request timeouts. */
@@ -108,5 +107,25 @@ export class Leadership {
 
   get #electionMs(): number {
     return this.#limits.electionTicks * this.#limits.tickMs;
+  }
+}
+
+/** Tracks how long each peer has been connected, sampled at every Raft tick. */
+export class ConnectionTimes {
+  readonly #isActive: (id: bigint) => boolean;
+  /** When each peer was last seen offline, if ever. */
+  readonly #lastOfflineMs = new Map<bigint, number>();
+
+  constructor(isActive: (id: bigint) => boolean) {
+    this.#isActive = isActive;
+  }
+
+  tick(ids: Iterable<bigint>, nowMs: number): void {
+    for (const id of ids) if (!this.#isActive(id)) this.#lastOfflineMs.set(id, nowMs);
+  }
+
+  /** Whether the peer is connected now, and was at every tick since `sinceMs`. */
+  isConnectedSince(id: bigint, sinceMs: number): boolean {
+    return this.#isActive(id) && (this.#lastOfflineMs.get(id) ?? Number.NEGATIVE_INFINITY) < sinceMs;
   }
 }

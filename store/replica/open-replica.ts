@@ -17,8 +17,8 @@ import {
   type SnapshotMeta,
 } from "../raft/types.ts";
 import { type OpenedWal, Wal, type WalIdentity } from "../wal/wal.ts";
+import type { ReplicaState } from "./ready-loop.ts";
 import { ReadyLoop } from "./ready-loop.ts";
-import type { ReplicaState } from "./ready-loop-options.ts";
 import { DEFAULT_REPLICA_LIMITS, type ReplicaLimits } from "./replica-limits.ts";
 import type { SnapshotStore } from "./snapshot-exchange.ts";
 

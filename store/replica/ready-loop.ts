@@ -1,24 +1,49 @@
-import type { ApplyOutcome } from "../apply/types.ts";
-import type { PeerHandler } from "../peer/transport.ts";
+import type { Clock, Later } from "../../base/async/clock.ts";
+import type { Logger } from "../../base/log/logger.ts";
+import type { ApplyOutcome, StateMachine } from "../apply/types.ts";
+import type { PeerHandler, PeerTransport } from "../peer/transport.ts";
 import { StoreError } from "../proto/errors.ts";
 import type { ConfChange } from "../raft/conf-change.ts";
 import { idText } from "../raft/id-text.ts";
 import type { ProgressView } from "../raft/progress.ts";
 import type { Message, RaftCore, RaftStatus, SnapshotMessage, SoftState, Write } from "../raft/types.ts";
+import type { Wal, WalIdentity } from "../wal/wal.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 import { CompactionScheduler } from "./compaction-scheduler.ts";
 import { Flusher } from "./flusher.ts";
 import { Leadership } from "./leadership.ts";
-import { LoopDelay } from "./loop-delay.ts";
 import { ReadyDispatcher } from "./ready-dispatcher.ts";
-import type { ReadyLoopOptions, ReplicaState } from "./ready-loop-options.ts";
 import type { ProposeOptions, Replica } from "./replica.ts";
+import type { ReplicaLimits } from "./replica-limits.ts";
 import { createRequestIds } from "./request-id.ts";
 import { Shutdown } from "./shutdown.ts";
-import { SnapshotExchange } from "./snapshot-exchange.ts";
-import { Ticker } from "./ticker.ts";
+import { SnapshotExchange, type SnapshotStore } from "./snapshot-exchange.ts";
+import { LoopDelay, Ticker } from "./ticker.ts";
 import { WaitingCalls } from "./waiting-calls.ts";
 import { WalWriter } from "./wal-writer.ts";
+
+/** The part of the state machine that the loop uses. */
+export type ReplicaState = Pick<
+  StateMachine,
+  "appliedIndex" | "appliedTerm" | "flushedIndex" | "confState" | "apply" | "compactStep" | "flush"
+>;
+
+export interface ReadyLoopOptions<State extends ReplicaState> {
+  readonly core: RaftCore;
+  readonly wal: Pick<Wal, "append" | "purge" | "reset" | "close">;
+  readonly state: State;
+  readonly snapshots: SnapshotStore;
+  readonly transport: PeerTransport;
+  readonly identity: WalIdentity;
+  readonly clock: Clock;
+  readonly later: Later;
+  readonly logger: Logger;
+  readonly limits: ReplicaLimits;
+  /** Called when the configuration or the membership may have changed. */
+  readonly onMembers: () => void;
+  /** Called once on an unrecoverable error, such as a failed write or sync. The process must exit. */
+  readonly onFatal: (error: unknown) => void;
+}
 
 /**
  * Drives the Raft core (etcd server/etcdserver/raft.go and server.go). The proposals of one event loop turn share a WAL

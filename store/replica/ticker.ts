@@ -1,5 +1,4 @@
 import type { Clock } from "../../base/async/clock.ts";
-import type { LoopDelay } from "./loop-delay.ts";
 
 /** Generates the Raft ticks, and measures event loop lag. */
 export class Ticker {
@@ -46,5 +45,28 @@ export class Ticker {
       }
       this.#loopDelay.observe(clock.monotonicMs() - nowMs - tickMs);
     }
+  }
+}
+
+/** Event loop lag, measured at the Raft ticks. Lag delays heartbeats. */
+export class LoopDelay {
+  #lastMs = 0;
+  #maxMs = 0;
+
+  observe(delayMs: number): void {
+    this.#lastMs = Math.max(0, delayMs);
+    this.#maxMs = Math.max(this.#maxMs, this.#lastMs);
+  }
+
+  /** The lag at the last tick. */
+  get lastMs(): number {
+    return this.#lastMs;
+  }
+
+  /** Returns and resets the maximum, so there can be only one reader. */
+  takeMaxMs(): number {
+    const maxMs = this.#maxMs;
+    this.#maxMs = 0;
+    return maxMs;
   }
 }

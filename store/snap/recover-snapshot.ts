@@ -1,7 +1,7 @@
 import { CodedError } from "../../base/errors.ts";
 import type { Backend } from "../backend/backend.ts";
 import { readLogId, writeLogId } from "../backend/log-id.ts";
-import type { WalStart } from "../wal/open-log.ts";
+import type { WalStart } from "../wal/wal.ts";
 import type { ReadSnapshotMeta, SnapshotFolder } from "./snapshot-folder.ts";
 
 /**

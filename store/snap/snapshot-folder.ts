@@ -7,8 +7,8 @@ import type { Backend } from "../backend/backend.ts";
 import { removeLogId } from "../backend/log-id.ts";
 import { idText } from "../raft/id-text.ts";
 import type { EntryId, SnapshotMeta } from "../raft/types.ts";
+import { hex64 } from "../wal/format.ts";
 import { readFileStream, writeFileStream } from "./file-stream.ts";
-import { formatSnapshotName, parseSnapshotName } from "./snapshot-name.ts";
 
 /** Concurrent outgoing snapshots. Further `create` calls wait. */
 const OUTGOING_MAX = 2;
@@ -227,4 +227,16 @@ function describe({ index, term, confState }: SnapshotMeta): string {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState;
   const lists = [voters, votersOutgoing, learners, learnersNext].map(ids).join(" | ");
   return `entry ${index} of term ${term} with members ${lists}${autoLeave ? ", leaving a joint configuration" : ""}`;
+}
+
+/** The file name of a received snapshot: the index and term of its last entry, as 16 hex digits each. */
+export function formatSnapshotName({ index, term }: EntryId): string {
+  return `${hex64(index)}-${hex64(term)}.db`;
+}
+
+/** Returns undefined if `name` isn't the name of a received snapshot. */
+export function parseSnapshotName(name: string): EntryId | undefined {
+  const match = /^([0-9a-f]{16})-([0-9a-f]{16})\.db$/.exec(name);
+  if (match === null) return undefined;
+  return { index: Number.parseInt(match[1] ?? "", 16), term: Number.parseInt(match[2] ?? "", 16) };
 }

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { errorCode } from "../../base/errors.ts";
 import type { Disk, DiskFile } from "../../base/fs/disk.ts";
 import type { Logger } from "../../base/log/logger.ts";
-import { NEXT_SEGMENT } from "./segment-name.ts";
+import { NEXT_SEGMENT } from "./segment.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 /** Sync the zeros in small batches, so that a WAL sync never queues behind a whole segment. */

@@ -1,8 +1,11 @@
 import { crc32c } from "@node-rs/crc32";
+import type { Disk, DiskFile } from "../../base/fs/disk.ts";
+import type { Random } from "../../base/random.ts";
 import type { EntryId, HardState } from "../raft/types.ts";
 import {
   corrupt,
   hex32,
+  hex64,
   readSafeUint64,
   SECTOR_BYTES,
   WAL_VERSION,
@@ -114,4 +117,50 @@ function requireKnownVersion(version: number, path: string): void {
     );
   }
   throw corrupt(path, 8, `the format version is ${version}, expected ${WAL_VERSION}`);
+}
+
+/** A segment's file name. Both numbers are written as 16 hex digits, so names sort in log order. */
+export interface SegmentName {
+  readonly sequence: number;
+  readonly firstIndex: number;
+}
+
+/** The temporary name of the segment that is being preallocated. */
+export const NEXT_SEGMENT = "next.tmp";
+
+export function formatSegmentName(name: SegmentName): string {
+  return `${hex64(name.sequence)}-${hex64(name.firstIndex)}.wal`;
+}
+
+/** Returns undefined if `name` isn't a segment name. */
+export function parseSegmentName(name: string): SegmentName | undefined {
+  const match = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/.exec(name);
+  if (match === null) return undefined;
+  return {
+    sequence: Number.parseInt(match[1] ?? "", 16),
+    firstIndex: Number.parseInt(match[2] ?? "", 16),
+  };
+}
+
+/** An open file at the temporary path `from`, to become the segment `path` in `folder`. */
+export interface NewSegment {
+  readonly file: DiskFile;
+  readonly from: string;
+  readonly path: string;
+  readonly folder: string;
+}
+
+/**
+ * Durably writes a segment's header and renames the file into place. The rename comes last, so a segment never has a
+ * torn header.
+ */
+export async function publishSegment(disk: Disk, segment: NewSegment, header: SegmentHeader): Promise<void> {
+  await segment.file.write([encodeSegmentHeader(header)], 0);
+  await segment.file.sync();
+  await disk.rename(segment.from, segment.path);
+  await disk.syncFolder(segment.folder);
+}
+
+export function newSalt(random: Random): number {
+  return Math.floor(random.next() * 2 ** 32);
 }

@@ -1,9 +1,9 @@
-import { copyFile, lstat, readlink, realpath, rm, symlink } from "node:fs/promises";
+import { copyFile, lstat, readFile, readlink, realpath, rm, stat, symlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
+import { writeFileAtomically } from "../../base/fs/atomic-file.ts";
 import type { Disk } from "../../base/fs/disk.ts";
 import type { Random } from "../../base/random.ts";
-import { claimWal, ownerFileOf } from "./log-owner.ts";
 
 /** Each WAL gets a randomly named folder in --wal-dir, so it can't be confused with another or an earlier member's. */
 const FOLDER_PREFIX = "logstore-";
@@ -132,4 +132,33 @@ function exists(path: string): Promise<boolean> {
     () => true,
     (error: unknown) => (errorCode(error) === "ENOENT" ? false : Promise.reject(error)),
   );
+}
+
+/**
+ * Ensures that the external WAL in `folder` is used only through the symlink `path`. A copy of the data folder has the
+ * same symlink, and would write to the original's WAL. To detect that, an owner file next to the WAL records the inode
+ * of the symlink's parent, which survives a rename or remount but not a copy. Claims a WAL that has no owner file.
+ * Throws CodedError EFOLDER.
+ */
+export async function claimWal(
+  { path, folder }: { readonly path: string; readonly folder: string },
+  disk: Disk,
+): Promise<void> {
+  const file = ownerFileOf(folder);
+  const inode = `${(await stat(dirname(path), { bigint: true })).ino}\n`;
+  const owner = await readFile(file, "utf8").catch((error: unknown) =>
+    errorCode(error) === "ENOENT" ? undefined : Promise.reject(error),
+  );
+  if (owner === undefined) await writeFileAtomically(disk, file, Buffer.from(inode));
+  else if (owner !== inode) {
+    throw new CodedError(
+      "EFOLDER",
+      `Cannot use the log in ${folder}: it belongs to another data folder, and ${dirname(path)} is a copy. ` +
+        `Make copies with \`cp -aL\`, which takes the log along. If the original has not run since and never will, remove ${file}`,
+    );
+  }
+}
+
+export function ownerFileOf(folder: string): string {
+  return `${folder}.owner`;
 }

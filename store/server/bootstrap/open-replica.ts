@@ -4,7 +4,7 @@ import { CodedError } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import { readSnapshotMeta } from "../../apply/snapshot-meta.ts";
+import { readSnapshotMeta } from "../../apply/applied-index.ts";
 import { openStateMachine } from "../../apply/state-machine.ts";
 import type { OpenedStateMachine, StateMachine } from "../../apply/types.ts";
 import type { Backend } from "../../backend/backend.ts";
@@ -19,8 +19,8 @@ import type { ReplicaLimits } from "../../replica/replica-limits.ts";
 import type { SnapshotStore } from "../../replica/snapshot-exchange.ts";
 import { recoverSnapshot } from "../../snap/recover-snapshot.ts";
 import { SnapshotFolder } from "../../snap/snapshot-folder.ts";
-import { readWalStart, type WalStart } from "../../wal/open-log.ts";
 import type { WalIdentity } from "../../wal/wal.ts";
+import { readWalStart, type WalStart } from "../../wal/wal.ts";
 import type { MemberPeers } from "../peers/member-peers.ts";
 
 export interface MemberState {

@@ -1,5 +1,5 @@
 import { AppliedIndex } from "../../../store/apply/applied-index.ts";
-import { EntryBoundary } from "../../../store/apply/entry-boundary.ts";
+import { EntryBoundary } from "../../../store/apply/state-flusher.ts";
 import type { StateMachine } from "../../../store/apply/types.ts";
 import type { Backend } from "../../../store/backend/backend.ts";
 import { broadcastAppend, Raft } from "../../../store/raft/raft.ts";

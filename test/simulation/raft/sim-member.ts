@@ -1,6 +1,6 @@
 import { type Logger, pino } from "pino";
 import type { OpenedStateMachine, StateMachine } from "../../../store/apply/types.ts";
-import { bootstrapEntries } from "../../../store/membership/bootstrap-entries.ts";
+import { bootstrapEntries } from "../../../store/membership/bootstrap.ts";
 import { type Member, unstartedMember } from "../../../store/membership/types.ts";
 import { StoreError } from "../../../store/proto/errors.ts";
 import type { ReadyLoop } from "../../../store/replica/ready-loop.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runAtOnce } from "../../../../base/async/steps.ts";
-import { bootstrapEntries } from "../../../../store/membership/bootstrap-entries.ts";
+import { bootstrapEntries } from "../../../../store/membership/bootstrap.ts";
 import { toConfChange } from "../../../../store/membership/member-codec.ts";
 import { type Member, type MemberChange, unstartedMember } from "../../../../store/membership/types.ts";
 import { AlarmRequest_AlarmAction, AlarmType, MemberAddResponse } from "../../../../store/proto/gen/rpc.ts";

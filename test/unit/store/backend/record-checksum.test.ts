@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checksumOf } from "../../../../store/backend/record-checksum.ts";
+import { checksumOf } from "../../../../store/backend/seal.ts";
 
 test("checksumOf() stays what files on disk were sealed with, since another one would make them all look damaged", () => {
   for (const [bytes, expected] of [

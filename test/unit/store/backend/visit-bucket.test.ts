@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { visitBucket } from "../../../../store/backend/visit-bucket.ts";
+import { visitBucket } from "../../../../store/backend/backend.ts";
 import { MemBackend } from "../../../support/mem-backend.ts";
 
 for (const [count, steps] of [

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BootstrapConfig, bootstrapPlan } from "../../../../store/membership/bootstrap.ts";
-import { bootstrapEntries } from "../../../../store/membership/bootstrap-entries.ts";
+import {
+  type BootstrapConfig,
+  bootstrapEntries,
+  bootstrapPlan,
+} from "../../../../store/membership/bootstrap.ts";
 import { clusterId, memberId } from "../../../../store/membership/member-id.ts";
 import type { RemoteCluster } from "../../../../store/membership/remote-cluster.ts";
 import { type Member, unstartedMember } from "../../../../store/membership/types.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeRecord } from "../../../../store/mvcc/encode-record.ts";
+import { encodeRecord } from "../../../../store/mvcc/records.ts";
 import { encodeRevisionKey, revisionKeyText } from "../../../../store/mvcc/revision.ts";
 import { KeyValue } from "../../../../store/proto/gen/kv.ts";
 

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Clock } from "../../../../base/async/clock.ts";
-import { LoopDelay } from "../../../../store/replica/loop-delay.ts";
-import { Ticker } from "../../../../store/replica/ticker.ts";
+import { LoopDelay, Ticker } from "../../../../store/replica/ticker.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 
 class Fixture {

@@ -1,6 +1,6 @@
 import { systemClock } from "../../../../base/async/clock.ts";
 import type { ApplyOutcome } from "../../../../store/apply/types.ts";
-import { bootstrapEntries } from "../../../../store/membership/bootstrap-entries.ts";
+import { bootstrapEntries } from "../../../../store/membership/bootstrap.ts";
 import { toConfChange } from "../../../../store/membership/member-codec.ts";
 import { votersOf } from "../../../../store/membership/quorum-rules.ts";
 import { type Member, unstartedMember } from "../../../../store/membership/types.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock, systemLater } from "../../../../base/async/clock.ts";
-import { readSnapshotMeta } from "../../../../store/apply/snapshot-meta.ts";
+import { readSnapshotMeta } from "../../../../store/apply/applied-index.ts";
 import type { SnapshotStore } from "../../../../store/replica/snapshot-exchange.ts";
 import { memberSnapshots } from "../../../../store/server/bootstrap/open-replica.ts";
 import { SnapshotFolder } from "../../../../store/snap/snapshot-folder.ts";

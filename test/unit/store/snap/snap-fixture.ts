@@ -2,16 +2,14 @@ import { join } from "node:path";
 import { pino } from "pino";
 import type { Disk } from "../../../../base/fs/disk.ts";
 import { seededRandom } from "../../../../base/random.ts";
-import { AppliedIndex } from "../../../../store/apply/applied-index.ts";
-import { readSnapshotMeta } from "../../../../store/apply/snapshot-meta.ts";
+import { AppliedIndex, readSnapshotMeta } from "../../../../store/apply/applied-index.ts";
 import type { Backend } from "../../../../store/backend/backend.ts";
 import { writeLogId } from "../../../../store/backend/log-id.ts";
 import { writeConfState } from "../../../../store/membership/conf-state-record.ts";
 import type { ConfState, EntryId, SnapshotMeta } from "../../../../store/raft/types.ts";
 import { recoverSnapshot } from "../../../../store/snap/recover-snapshot.ts";
 import { type LocalSnapshot, SnapshotFolder } from "../../../../store/snap/snapshot-folder.ts";
-import { readWalStart } from "../../../../store/wal/open-log.ts";
-import { type OpenedWal, Wal } from "../../../../store/wal/wal.ts";
+import { type OpenedWal, readWalStart, Wal } from "../../../../store/wal/wal.ts";
 import { MemBackend, type MemFile } from "../../../support/mem-backend.ts";
 
 export const logger = pino({ level: "silent" });

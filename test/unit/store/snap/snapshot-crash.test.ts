@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
-import { readSnapshotMeta } from "../../../../store/apply/snapshot-meta.ts";
+import { readSnapshotMeta } from "../../../../store/apply/applied-index.ts";
 import { readLogId, writeLogId } from "../../../../store/backend/log-id.ts";
 import { MemFile } from "../../../support/mem-backend.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";

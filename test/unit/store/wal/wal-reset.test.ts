@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { errorCode } from "../../../../base/errors.ts";
 import { seededRandom } from "../../../../base/random.ts";
-import { readWalStart } from "../../../../store/wal/open-log.ts";
+import { readWalStart } from "../../../../store/wal/wal.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";
 import { entry, FOLDER, hardState, texts, WalFixture } from "./wal-fixture.ts";
 
