@@ -22,7 +22,7 @@ test("a tab of the harness notices each kind of fault, and a sound page has none
   assert.deepEqual(tab.takeFaults(), []);
 
   const faults = {
-    "void setTimeout(() => { throw new Error('a slip'); })": /threw Error: a slip/,
+    "void setTimeout(() => { throw new Error('an error'); })": /threw Error: an error/,
     "document.body.setAttribute('style', 'color: red')": /a violation of style-src-attr/,
     "void setTimeout(() => (document.body.innerHTML = '<b>'))": /a violation of require-trusted-types-for/,
     [`void fetch('http://localhost:${port}/', { mode: 'no-cors' })`]: /asked for http:\/\/localhost/,
@@ -39,6 +39,6 @@ test("a tab of the harness notices each kind of fault, and a sound page has none
 
   await tab.page.evaluate("void document.querySelector('main').append(document.createElement('button'))");
   await assert.rejects(tab.assertAccessible(), /button-name/);
-  await tab.page.evaluate("console.error('the last slip')");
-  await assert.rejects(tab[Symbol.asyncDispose](), /the last slip/);
+  await tab.page.evaluate("console.error('the last error')");
+  await assert.rejects(tab[Symbol.asyncDispose](), /the last error/);
 });

@@ -12,8 +12,8 @@ test("requesterOf() tells who is on this machine, who is overheard, and who is s
     [NEAR, { host: "[::1]:9000", origin: "http://[::1]:9000" }, "isLocal isPrivate"],
     [NEAR, { host: "127.0.0.1.example" }, "isPrivate"],
     [NEAR, { host: "a.example", origin: "http://a.example" }, ""],
-    [NEAR, { host: "a.example", origin: "http://localhost" }, "isForeign"],
-    [NEAR, { host: "localhost", origin: "null" }, "isLocal isPrivate isForeign"],
+    [NEAR, { host: "a.example", origin: "http://localhost" }, "isCrossOrigin"],
+    [NEAR, { host: "localhost", origin: "null" }, "isLocal isPrivate isCrossOrigin"],
     [
       NEAR,
       { host: "localhost", origin: "https://a.example", "x-forwarded-host": "a.example" },
@@ -23,7 +23,7 @@ test("requesterOf() tells who is on this machine, who is overheard, and who is s
     [FAR, { host: "localhost" }, ""],
     [FAR, { host: "a.example", "x-forwarded-proto": "https" }, "hasTls"],
     [{ ...FAR, encrypted: true }, { host: "a.example" }, "hasTls isPrivate"],
-    [{ ...FAR, encrypted: true }, { "sec-fetch-site": "same-site" }, "hasTls isPrivate isForeign"],
+    [{ ...FAR, encrypted: true }, { "sec-fetch-site": "same-site" }, "hasTls isPrivate isCrossOrigin"],
   ] as const;
   for (const [socket, headers, expected] of cases) {
     const marks = Object.entries(requesterOf({ socket, headers, httpVersion })).filter(
