@@ -78,7 +78,7 @@ async function serve(side: TlsProvider) {
 async function revoke(authority: Authority, holders: readonly string[]) {
   for (const holder of holders) await authority.opensslCa(["-revoke", `${holder}.pem`]);
   await authority.opensslCa(["-gencrl", "-out", "list.pem"]);
-  return { revoked: named(join(authority.folder, "list.pem")) };
+  return { crl: named(join(authority.folder, "list.pem")) };
 }
 
 test("TlsDialer.secure() ends its connection when the other member's certificate is revoked", async () => {
