@@ -43,5 +43,5 @@ test("each kind of input names the nesting limit", () => {
   assert.throws(() => agentFile(`allow: ${text}`), tooDeep);
   assert.throws(() => agentFile("variables: &self {a: *self}"), tooDeep);
   const draft = readDraft({ target: { kind: "group", name: "all" }, text });
-  assert.deepEqual(draft, { mistake: { line: 1, text: TOO_DEEP } });
+  assert.deepEqual(draft, { error: { line: 1, text: TOO_DEEP } });
 });
