@@ -23,6 +23,11 @@ export function hex32(value: number): string {
   return `0x${value.toString(16).padStart(8, "0")}`;
 }
 
+/** 16 hex digits without a prefix, for file names. */
+export function hex64(value: number): string {
+  return value.toString(16).padStart(16, "0");
+}
+
 /** Writes a safe integer as a little-endian uint64. */
 export function writeSafeUint64(target: Buffer, value: number, at: number): void {
   if (!Number.isSafeInteger(value) || value < 0) invariant(false, `${value} is a safe unsigned integer`);
