@@ -5,7 +5,7 @@ import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { nodeDisk } from "../../base/fs/node-disk.ts";
 import { invariant } from "../../base/invariant.ts";
 import type { Backend, BackendKey, BackendPair, Bucket } from "./backend.ts";
-import { requireSpaceForFile, reserveForCommit } from "./disk-space.ts";
+import { diskFreeBytes, type FreeBytes, requireSpaceForFile, reserveForCommit } from "./disk-space.ts";
 import { checkFormatVersion } from "./format.ts";
 import type { CheckedFile } from "./lmdb-check.ts";
 import { LmdbDefrag, removeDefragFiles } from "./lmdb-defrag.ts";
@@ -18,7 +18,6 @@ import {
 } from "./lmdb-environment.ts";
 import { checkLmdbFile, checkRecords, exists } from "./lmdb-file.ts";
 import { Overlay, WriteLayer } from "./overlay.ts";
-import { diskFreeBytes, type FreeBytes } from "./reserved-file.ts";
 
 const REPLACED = "a snapshot takes its place";
 

@@ -2,11 +2,11 @@ import { chmod, rename, rm, stat } from "node:fs/promises";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
 import { type BackendPair, BUCKETS, type Bucket, damagedBackend } from "./backend.ts";
+import { type FreeBytes, ReservedFile } from "./disk-space.ts";
 import { latin1FromBytes } from "./encoding.ts";
 import { findMismatch } from "./lmdb-check.ts";
 import { LmdbEnvironment, lockFileOf } from "./lmdb-environment.ts";
 import type { Write, WriteLayer } from "./overlay.ts";
-import { type FreeBytes, ReservedFile } from "./reserved-file.ts";
 
 /** Limits on one step, after which the event loop runs. The last pair may exceed the byte limit. */
 const STEP_PAIRS_MAX = 512;
