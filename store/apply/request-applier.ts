@@ -94,7 +94,7 @@ type Response = Buffer | Generator<undefined, Buffer>;
  * etcdserver/apply). A put allocates no generator if there are no synced watchers. If it throws StoreError, nothing has
  * changed.
  */
-export function applyRequest(request: RaftRequest | PlainPut, caller: Caller, deps: ApplyDeps): Response {
+function applyRequest(request: RaftRequest | PlainPut, caller: Caller, deps: ApplyDeps): Response {
   checkAlarms(request, deps.alarms);
   if (deps.auth.isEnabled) checkPermissions(request, new Authorizer(caller, deps));
   switch (request.$case) {

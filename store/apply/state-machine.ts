@@ -19,8 +19,7 @@ import { AppliedIndex } from "./applied-index.ts";
 import { hashBuckets } from "./backend-hash.ts";
 import { MemberChangeApplier } from "./member-change-applier.ts";
 import { DEFAULT_QUOTA_BYTES, requestCostBytes } from "./quota.ts";
-import type { ApplyDeps } from "./request-applier.ts";
-import { applyData, done, NO_REQUEST_ID, refused } from "./request-applier.ts";
+import { type ApplyDeps, applyData, done, NO_REQUEST_ID, refused } from "./request-applier.ts";
 import { EntryBoundary, StateFlusher } from "./state-flusher.ts";
 import { checkPlan, planTxn, readPlan } from "./transaction.ts";
 import type {

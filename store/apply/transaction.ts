@@ -204,7 +204,7 @@ const RESULT = Compare_CompareResult;
  * Whether a comparison holds for every key of its range at a pinned revision (etcd txn.applyCompare). If the range is
  * empty, the counters and the lease compare as 0, and a value comparison fails.
  */
-export function* evaluateCompare(
+function* evaluateCompare(
   compare: Compare,
   store: MvccStore,
   revision: number,

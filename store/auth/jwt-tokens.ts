@@ -7,10 +7,10 @@ import { StoreError } from "../proto/errors.ts";
 import type { AuthView, Caller, Tokens } from "./types.ts";
 
 /** The size of the cache of verified tokens. The oldest is evicted first. */
-export const VERIFIED_TOKENS_MAX = 50_000;
+const VERIFIED_TOKENS_MAX = 50_000;
 
 /** Unauthenticated clients can trigger verification, and it shares the thread pool with the WAL. */
-export const CONCURRENT_VERIFICATIONS_MAX = 1;
+const CONCURRENT_VERIFICATIONS_MAX = 1;
 
 export interface JwtTokensOptions {
   readonly auth: AuthView;

@@ -3,15 +3,15 @@ import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
 import { StoreError } from "../proto/errors.ts";
 
 /** The minimum duration of a failed login, whether or not the user exists. Doubles with each further failure. */
-export const FAILURE_MS_MIN = 250;
+const FAILURE_MS_MIN = 250;
 /** Below etcdctl's two-second login timeout, so that the user still sees the real error. */
-export const FAILURE_MS_MAX = 1_000;
+const FAILURE_MS_MAX = 1_000;
 /** The queue limit for a source whose last attempt failed. */
 export const QUEUED_AFTER_FAILURE_MAX = 8;
 /** Queued and running attempts across all sources. */
-export const ATTEMPTS_MAX = 20_000;
+const ATTEMPTS_MAX = 20_000;
 /** Sources whose failures are tracked. The least recently failed one is evicted first. */
-export const SOURCES_MAX = 10_000;
+const SOURCES_MAX = 10_000;
 
 /**
  * Slows down password guessing. Attempts from one source are serialized, and a failure delays its queue even if the

@@ -6,9 +6,9 @@ import { StoreError } from "../proto/errors.ts";
 type Bcrypt = typeof import("@node-rs/bcrypt");
 
 /** bcrypt's input limit. As in etcd, a longer password is rejected when set and truncated when verified. */
-export const PASSWORD_BYTES_MAX = 72;
+const PASSWORD_BYTES_MAX = 72;
 /** libuv's pool has four threads, and the WAL and the backend need the other two. */
-export const CONCURRENT_HASHES_MAX = 2;
+const CONCURRENT_HASHES_MAX = 2;
 
 /** Computes and verifies bcrypt hashes off the main thread. */
 export class Passwords {

@@ -4,7 +4,7 @@ import type { Random } from "../../base/random.ts";
 import type { AuthView, Caller, Revocation, Tokens } from "./types.ts";
 
 /** Tokens per member. The least recently used one is evicted first. */
-export const SIMPLE_TOKENS_MAX = 200_000;
+const SIMPLE_TOKENS_MAX = 200_000;
 /** A 128-bit secret, and a log index by which the login is applied. */
 const TOKEN = /^([0-9a-f]{32})\.(\d{1,15})$/;
 

@@ -18,6 +18,10 @@ export const BUCKETS = [
 /** Bytes, or the equivalent latin1 string, which is cheaper. */
 export type BackendKey = Uint8Array | string;
 
+/**
+ * The key-value file under the store. Keys and values are bytes, and keys sort bytewise. Reads are synchronous and see
+ * writes immediately. `commit()` makes writes durable atomically, so a crash never separates data from its applied index.
+ */
 export interface Backend {
   /** Returns undefined if the key is absent. The backend owns the value, so don't modify it. */
   get(bucket: Bucket, key: BackendKey): Uint8Array | undefined;

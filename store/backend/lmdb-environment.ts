@@ -10,7 +10,7 @@ import type { Write, WriteLayer } from "./overlay.ts";
 import { checksumOf, decodeSeal, encodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
 
 /** Writes latin1 keys directly into lmdb's instruction buffer, and copies read results into Node's Buffer pool. */
-export const BUCKET_ENCODING = {
+const BUCKET_ENCODING = {
   encoding: "binary",
   cache: false,
   encoder: { encode: (value: Buffer) => value, decode: copyBorrowed },

@@ -173,7 +173,7 @@ export class WriteLayer {
  * A map that iterates in key order. Most writes append, because revisions ascend, so it starts as two arrays and builds
  * a hash index only on the first out-of-order write.
  */
-export class SortedWrites {
+class SortedWrites {
   /** Parallel arrays, in insertion order. */
   readonly #keys: string[] = [];
   readonly #writes: Write[] = [];

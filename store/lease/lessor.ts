@@ -1,71 +1,11 @@
 import { runAtOnce, sortInSteps } from "../../base/async/steps.ts";
 import { invariant } from "../../base/invariant.ts";
-import type { Backend } from "../backend/backend.ts";
-import { visitBucket } from "../backend/backend.ts";
+import { type Backend, visitBucket } from "../backend/backend.ts";
 import { compareLatin1 } from "../backend/encoding.ts";
 import type { LeaseBindings } from "../mvcc/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import { decodeLease, encodeLease, encodeLeaseKey } from "./lease-record.ts";
 import type { Lease, Lessor } from "./types.ts";
-
-interface Deadline {
-  readonly id: bigint;
-  readonly atMs: number;
-}
-
-/** Min-heap of lease deadlines. A renewal pushes a new item, so the caller of `pop()` must skip stale ones. */
-export class DeadlineHeap {
-  readonly #items: Deadline[] = [];
-
-  get size(): number {
-    return this.#items.length;
-  }
-
-  peek(): Deadline | undefined {
-    return this.#items[0];
-  }
-
-  push(id: bigint, atMs: number): void {
-    const item = { id, atMs };
-    let at = this.#items.push(item) - 1;
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      const above = this.#items[parent] as Deadline;
-      if (above.atMs <= atMs) break;
-      this.#items[at] = above;
-      at = parent;
-    }
-    this.#items[at] = item;
-  }
-
-  pop(): Deadline | undefined {
-    const first = this.#items[0];
-    const last = this.#items.pop();
-    if (last !== undefined && this.#items.length > 0) this.#siftDown(last);
-    return first;
-  }
-
-  clear(): void {
-    this.#items.length = 0;
-  }
-
-  /** Sifts `item` down from the root. */
-  #siftDown(item: Deadline): void {
-    const { length } = this.#items;
-    let at = 0;
-    for (;;) {
-      let child = at * 2 + 1;
-      if (child >= length) break;
-      const right = this.#items[child + 1];
-      if (right !== undefined && right.atMs < (this.#items[child] as Deadline).atMs) child += 1;
-      const least = this.#items[child] as Deadline;
-      if (least.atMs >= item.atMs) break;
-      this.#items[at] = least;
-      at = child;
-    }
-    this.#items[at] = item;
-  }
-}
 
 /** etcd lessor.go MaxLeaseTTL, in seconds. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
@@ -292,4 +232,63 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
 /** Sort key: leases without a deadline come last. */
 function deadlineOf(lease: LeaseState): number {
   return lease.deadlineMs ?? Number.MAX_VALUE;
+}
+
+interface Deadline {
+  readonly id: bigint;
+  readonly atMs: number;
+}
+
+/** Min-heap of lease deadlines. A renewal pushes a new item, so the caller of `pop()` must skip stale ones. */
+class DeadlineHeap {
+  readonly #items: Deadline[] = [];
+
+  get size(): number {
+    return this.#items.length;
+  }
+
+  peek(): Deadline | undefined {
+    return this.#items[0];
+  }
+
+  push(id: bigint, atMs: number): void {
+    const item = { id, atMs };
+    let at = this.#items.push(item) - 1;
+    while (at > 0) {
+      const parent = (at - 1) >> 1;
+      const above = this.#items[parent] as Deadline;
+      if (above.atMs <= atMs) break;
+      this.#items[at] = above;
+      at = parent;
+    }
+    this.#items[at] = item;
+  }
+
+  pop(): Deadline | undefined {
+    const first = this.#items[0];
+    const last = this.#items.pop();
+    if (last !== undefined && this.#items.length > 0) this.#siftDown(last);
+    return first;
+  }
+
+  clear(): void {
+    this.#items.length = 0;
+  }
+
+  /** Sifts `item` down from the root. */
+  #siftDown(item: Deadline): void {
+    const { length } = this.#items;
+    let at = 0;
+    for (;;) {
+      let child = at * 2 + 1;
+      if (child >= length) break;
+      const right = this.#items[child + 1];
+      if (right !== undefined && right.atMs < (this.#items[child] as Deadline).atMs) child += 1;
+      const least = this.#items[child] as Deadline;
+      if (least.atMs >= item.atMs) break;
+      this.#items[at] = least;
+      at = child;
+    }
+    this.#items[at] = item;
+  }
 }

@@ -215,13 +215,13 @@ interface LocalMemberConfig {
 }
 
 /** This check and the next two throw CodedError EBOOTSTRAP with etcd's messages (server/config/config.go). */
-export function checkLocalName({ name, initialCluster }: LocalMemberConfig): void {
+function checkLocalName({ name, initialCluster }: LocalMemberConfig): void {
   if (initialCluster.has(name)) return;
   throw bootstrapError(`couldn't find local name "${name}" in the initial cluster configuration`);
 }
 
 /** Checks that this member's URLs in --initial-cluster match its advertised peer URLs. */
-export async function checkAdvertised(
+async function checkAdvertised(
   { name, advertisePeerUrls, initialCluster }: LocalMemberConfig,
   options: { readonly lookup: Lookup; readonly signal: AbortSignal },
 ): Promise<void> {
@@ -243,7 +243,7 @@ export async function checkAdvertised(
   );
 }
 
-export function checkDuplicateUrls(initialCluster: InitialCluster): void {
+function checkDuplicateUrls(initialCluster: InitialCluster): void {
   const urls = [...initialCluster.values()].flat();
   if (new Set(urls).size === urls.length) return;
   const pairs = [...initialCluster].flatMap(([name, of]) => of.map((url) => `${name}=${url}`));

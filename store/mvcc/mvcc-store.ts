@@ -271,7 +271,7 @@ function changeOf(revision: number, tombstone: boolean, record: Uint8Array): Cha
 }
 
 /** Reference counts of the revisions that running reads use. Compaction past them waits. */
-export class ReadPins {
+class ReadPins {
   readonly #counts = new Map<number, number>();
 
   add(revision: number): void {

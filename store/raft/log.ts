@@ -277,7 +277,7 @@ export class RaftLog {
 }
 
 /** Flow control for applying: tracks the committed entries that were returned in a Ready but are not applied yet. */
-export class ApplyWindow {
+class ApplyWindow {
   readonly #bytesMax: number;
   #applied: number;
   #applying: number;

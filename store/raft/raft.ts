@@ -5,31 +5,35 @@ import { payloadSize, RaftLog } from "./log.ts";
 import { Progress } from "./progress.ts";
 import { type IndexedRead, ReadIndexQueue, type ReadRequest } from "./read-index.ts";
 import { ProgressTracker, type TrackerState } from "./tracker.ts";
-import type {
-  AppendAccepted,
-  AppendMessage,
-  AppendRejected,
-  HeartbeatMessage,
-  HeartbeatResponse,
-  Message,
-  ProposeMessage,
-  ReadIndexMessage,
-  SnapshotMessage,
-  VoteMessage,
-  VoteResponse,
-} from "./types.ts";
 import {
+  type AppendAccepted,
+  type AppendMessage,
+  type AppendRejected,
   type ConfState,
+  type HeartbeatMessage,
+  type HeartbeatResponse,
+  type Message,
   NONE,
   type ProposedEntry,
+  type ProposeMessage,
   type ProposeOutcome,
   type RaftOptions,
   type RaftStart,
+  type ReadIndexMessage,
   type ReadState,
   type Role,
+  type SnapshotMessage,
   type SnapshotMeta,
   type SoftState,
+  type VoteMessage,
+  type VoteResponse,
 } from "./types.ts";
+
+/** How many forwarded proposal ids the leader remembers for deduplication. Far more than can be in flight. */
+const SEEN_PROPOSALS_MAX = 16_384;
+
+/** Has no payload, so the limit on uncommitted bytes never drops it. */
+const LEAVE_JOINT: ProposedEntry = { kind: "confChange", data: new Uint8Array(0) };
 
 type WithoutSender<Kind extends Message> = Kind extends Message ? Omit<Kind, "from" | "term"> : never;
 
@@ -168,6 +172,8 @@ export class Raft {
   }
 }
 
+// ---- Message dispatch ----
+
 /** Handles an incoming message: first its term (Raft §5.1), then its kind. */
 export function step(raft: Raft, message: Message): void {
   // Drop responses from non-members, whose term could depose the leader. Accept their requests, because the local
@@ -269,6 +275,8 @@ function handleLeaderMessage(raft: Raft, message: AppendMessage | HeartbeatMessa
   else handleSnapshot(raft, message);
 }
 
+// ---- Leader election (Raft §5.2) ----
+
 type CampaignKind = "preElection" | "election" | "transfer";
 
 /** The tick of followers and candidates. */
@@ -289,12 +297,12 @@ export function campaign(raft: Raft): void {
 }
 
 /** Leadership transfer (thesis §3.10). Skips PreVote, because the leader itself requested the election. */
-export function handleTimeoutNow(raft: Raft): void {
+function handleTimeoutNow(raft: Raft): void {
   hup(raft, "transfer");
 }
 
 /** Handles RequestVote or PreVote (Raft §5.2, §5.4.1). The message's term is at least the current term. */
-export function handleVote(raft: Raft, message: VoteMessage): void {
+function handleVote(raft: Raft, message: VoteMessage): void {
   const { from, last, kind } = message;
   const isFuturePreVote = kind === "preVote" && message.term > raft.term;
   const isUndecided = raft.vote === NONE && raft.leader === NONE;
@@ -311,7 +319,7 @@ export function handleVote(raft: Raft, message: VoteMessage): void {
   }
 }
 
-export function handleVoteResponse(raft: Raft, message: VoteResponse): void {
+function handleVoteResponse(raft: Raft, message: VoteResponse): void {
   const expected = raft.role === "preCandidate" ? "preVoteResponse" : "voteResponse";
   if (message.kind !== expected) return;
   raft.tracker.recordVote(message.from, !message.reject);
@@ -398,14 +406,16 @@ function isOwnVoteUnpersisted(raft: Raft): boolean {
   return (raft.role === "candidate" || raft.role === "preCandidate") && !raft.tracker.votes.has(raft.id);
 }
 
+// ---- Log replication: the follower (Raft §5.3, §7) ----
+
 /** Handles contact from the current leader: a candidate steps down, and the election timer restarts. */
-export function acceptLeader(raft: Raft, leader: bigint): void {
+function acceptLeader(raft: Raft, leader: bigint): void {
   if (raft.role !== "follower") raft.becomeFollower(raft.term, leader);
   raft.electionElapsed = 0;
   raft.leader = leader;
 }
 
-export function handleAppendEntries(raft: Raft, { from, prev, entries, commit }: AppendMessage): void {
+function handleAppendEntries(raft: Raft, { from, prev, entries, commit }: AppendMessage): void {
   const { log } = raft;
   if (prev.index < log.committed) {
     raft.sendAfterPersist({ kind: "appendResponse", to: from, reject: false, index: log.committed });
@@ -423,12 +433,12 @@ export function handleAppendEntries(raft: Raft, { from, prev, entries, commit }:
   raft.sendAfterPersist({ kind: "appendResponse", to: from, reject: true, index: prev.index, hint });
 }
 
-export function handleHeartbeat(raft: Raft, { from, commit, readPosition }: HeartbeatMessage): void {
+function handleHeartbeat(raft: Raft, { from, commit, readPosition }: HeartbeatMessage): void {
   raft.log.commitTo(commit);
   raft.send({ kind: "heartbeatResponse", to: from, readPosition });
 }
 
-export function handleSnapshot(raft: Raft, { from, snapshot }: SnapshotMessage): void {
+function handleSnapshot(raft: Raft, { from, snapshot }: SnapshotMessage): void {
   const isRestored = restore(raft, snapshot);
   const index = isRestored ? raft.log.lastIndex : raft.log.committed;
   raft.sendAfterPersist({ kind: "appendResponse", to: from, reject: false, index });
@@ -456,8 +466,7 @@ function restore(raft: Raft, snapshot: SnapshotMeta): boolean {
   return true;
 }
 
-/** How many forwarded proposal ids the leader remembers for deduplication. Far more than can be in flight. */
-const SEEN_PROPOSALS_MAX = 16_384;
+// ---- Proposals ----
 
 /** Appends the entry on the leader. A follower forwards it, and the leader may still drop it. */
 export function propose(raft: Raft, entry: ProposedEntry): ProposeOutcome {
@@ -475,7 +484,7 @@ export function propose(raft: Raft, entry: ProposedEntry): ProposeOutcome {
  * Appends a forwarded proposal at most once. Deduplicating per term is enough: step() drops proposals of earlier terms,
  * and a member becomes leader at most once in a term.
  */
-export function handlePropose(raft: Raft, { id, entry }: ProposeMessage): void {
+function handlePropose(raft: Raft, { id, entry }: ProposeMessage): void {
   if (raft.seenProposals.has(id) || propose(raft, entry) !== "accepted") return;
   raft.seenProposals.add(id);
   if (raft.seenProposals.size <= SEEN_PROPOSALS_MAX) return;
@@ -484,6 +493,8 @@ export function handlePropose(raft: Raft, { id, entry }: ProposeMessage): void {
     return;
   }
 }
+
+// ---- Log replication: the leader (Raft §5.3, §5.4) ----
 
 /** The leader's tick. */
 export function tickHeartbeat(raft: Raft): void {
@@ -502,7 +513,7 @@ export function tickHeartbeat(raft: Raft): void {
 }
 
 /** Appends a proposal and replicates it, or returns the reason for dropping it. */
-export function proposeAsLeader(raft: Raft, entry: ProposedEntry): ProposeOutcome {
+function proposeAsLeader(raft: Raft, entry: ProposedEntry): ProposeOutcome {
   if (!raft.tracker.progress.has(raft.id)) return "removed";
   if (raft.transferee !== NONE) return "transferring";
   const { length } = entry.data;
@@ -526,12 +537,12 @@ export function flushProposals(raft: Raft): void {
 }
 
 /** Appends to the leader's log without broadcasting. */
-export function appendEntry(raft: Raft, entry: ProposedEntry): void {
+function appendEntry(raft: Raft, entry: ProposedEntry): void {
   addToLog(raft, entry);
   acknowledgeSelf(raft);
 }
 
-export function handleAppendResponse(raft: Raft, message: AppendAccepted | AppendRejected): void {
+function handleAppendResponse(raft: Raft, message: AppendAccepted | AppendRejected): void {
   const progress = raft.tracker.progress.get(message.from);
   if (progress === undefined) return;
   progress.recentActive = true;
@@ -539,7 +550,7 @@ export function handleAppendResponse(raft: Raft, message: AppendAccepted | Appen
   else handleAppendAccepted(raft, message);
 }
 
-export function handleHeartbeatResponse(raft: Raft, { from, readPosition }: HeartbeatResponse): void {
+function handleHeartbeatResponse(raft: Raft, { from, readPosition }: HeartbeatResponse): void {
   const progress = raft.tracker.progress.get(from);
   if (progress === undefined) return;
   progress.recentActive = true;
@@ -579,7 +590,7 @@ export function handleTransferLeader(raft: Raft, transferee: bigint): void {
 }
 
 /** Advances the commit index to the quorum's match index. If it returns true, the caller should broadcast. */
-export function maybeCommit(raft: Raft): boolean {
+function maybeCommit(raft: Raft): boolean {
   const { log } = raft;
   const before = log.committed;
   const index = raft.tracker.committed();
@@ -652,11 +663,11 @@ export function broadcastAppend(raft: Raft): void {
 }
 
 /** Like broadcastAppend, but skips followers that have no entries to receive. */
-export function broadcastPendingEntries(raft: Raft): void {
+function broadcastPendingEntries(raft: Raft): void {
   for (const id of raft.tracker.ids()) if (id !== raft.id) sendAppend(raft, id, { sendIfEmpty: false });
 }
 
-export function broadcastHeartbeat(raft: Raft): void {
+function broadcastHeartbeat(raft: Raft): void {
   for (const id of raft.tracker.ids()) if (id !== raft.id) sendHeartbeat(raft, id);
 }
 
@@ -664,7 +675,7 @@ export function broadcastHeartbeat(raft: Raft): void {
  * Sends the entries starting at the follower's `next`, or a snapshot if they are compacted. Returns whether a message
  * was sent.
  */
-export function sendAppend(raft: Raft, to: bigint, { sendIfEmpty } = { sendIfEmpty: true }): boolean {
+function sendAppend(raft: Raft, to: bigint, { sendIfEmpty } = { sendIfEmpty: true }): boolean {
   const progress = raft.tracker.progress.get(to);
   if (progress === undefined || progress.isPaused) return false;
   const { log } = raft;
@@ -701,6 +712,8 @@ function sendHeartbeat(raft: Raft, to: bigint): void {
   progress.sentCommit(commit);
 }
 
+// ---- Linearizable reads (thesis §6.4) ----
+
 /** Queues a ReadIndex request on the leader (thesis §6.4). Returns false if the queue is full. */
 export function addReadRequest(raft: Raft, request: ReadRequest): boolean {
   if (raft.reads.isFull) return false;
@@ -711,19 +724,19 @@ export function addReadRequest(raft: Raft, request: ReadRequest): boolean {
 }
 
 /** Drops the request if the queue is full. The follower retries. */
-export function handleReadIndex(raft: Raft, { from, context }: ReadIndexMessage): void {
+function handleReadIndex(raft: Raft, { from, context }: ReadIndexMessage): void {
   addReadRequest(raft, { from, context });
 }
 
 /** Starts confirming the reads that were waiting for the first commit in this term. */
-export function releasePostponedReads(raft: Raft): void {
+function releasePostponedReads(raft: Raft): void {
   const commit = raft.commitInCurrentTerm;
   if (commit === undefined || !raft.reads.hasPostponed) return;
   raft.reads.releasePostponed(commit);
   confirmReads(raft);
 }
 
-export function respondToConfirmedReads(raft: Raft): void {
+function respondToConfirmedReads(raft: Raft): void {
   for (const read of raft.reads.takeConfirmed(raft.tracker.config.voters)) respondToRead(raft, read);
 }
 
@@ -739,14 +752,13 @@ function respondToRead(raft: Raft, { from, context, index }: IndexedRead): void 
   else raft.send({ kind: "readIndexResponse", to: from, context, index });
 }
 
-/** Has no payload, so the limit on uncommitted bytes never drops it. */
-const LEAVE_JOINT: ProposedEntry = { kind: "confChange", data: new Uint8Array(0) };
+// ---- Membership changes (thesis §4) ----
 
 /**
  * Allows one unapplied configuration change at a time (thesis §4.1). As in etcd, a change that isn't allowed is
  * replaced with a no-op entry.
  */
-export function proposeConfChangeAsLeader(raft: Raft, entry: ProposedEntry): ProposeOutcome {
+function proposeConfChangeAsLeader(raft: Raft, entry: ProposedEntry): ProposeOutcome {
   const index = raft.log.lastIndex + 1;
   const isAllowed =
     !raft.options.policy.validateConfChanges || isConfChangeAllowed(raft, decodeConfChange(entry.data));
@@ -769,7 +781,7 @@ export function applyConfChange(raft: Raft, change: ConfChange): ConfState {
 }
 
 /** Installs a configuration. On the leader, also reacts to the new quorum. */
-export function switchToConfig(raft: Raft, { config, progress }: TrackerState): ConfState {
+function switchToConfig(raft: Raft, { config, progress }: TrackerState): ConfState {
   raft.tracker.config = config;
   raft.tracker.progress = progress;
   const confState = raft.tracker.confState();

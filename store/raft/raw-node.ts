@@ -17,11 +17,11 @@ import {
   tickElection,
   tickHeartbeat,
 } from "./raft.ts";
-import type { Message } from "./types.ts";
 import {
   type ConfState,
   type HardState,
   type KeptEntries,
+  type Message,
   NONE,
   type ProposeOutcome,
   type RaftCore,

@@ -111,7 +111,7 @@ export class Leadership {
 }
 
 /** Tracks how long each peer has been connected, sampled at every Raft tick. */
-export class ConnectionTimes {
+class ConnectionTimes {
   readonly #isActive: (id: bigint) => boolean;
   /** When each peer was last seen offline, if ever. */
   readonly #lastOfflineMs = new Map<bigint, number>();

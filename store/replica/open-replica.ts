@@ -1,5 +1,4 @@
-import type { Clock } from "../../base/async/clock.ts";
-import { type Later, systemLater } from "../../base/async/clock.ts";
+import { type Clock, type Later, systemLater } from "../../base/async/clock.ts";
 import type { Disk } from "../../base/fs/disk.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
@@ -17,8 +16,7 @@ import {
   type SnapshotMeta,
 } from "../raft/types.ts";
 import { type OpenedWal, Wal, type WalIdentity } from "../wal/wal.ts";
-import type { ReplicaState } from "./ready-loop.ts";
-import { ReadyLoop } from "./ready-loop.ts";
+import { ReadyLoop, type ReplicaState } from "./ready-loop.ts";
 import { DEFAULT_REPLICA_LIMITS, type ReplicaLimits } from "./replica-limits.ts";
 import type { SnapshotStore } from "./snapshot-exchange.ts";
 

@@ -167,7 +167,7 @@ export class Replay {
 }
 
 /** Run-length encoding of the terms in a log. */
-export class TermRuns {
+class TermRuns {
   /** Ascending. Each run ends where the next starts. */
   readonly #runs: { readonly from: number; readonly term: number }[];
 

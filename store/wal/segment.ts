@@ -38,7 +38,7 @@ const CRC_AT = 92;
 const LOG_ID_AT = 96;
 const LOG_ID_CRC_AT = 104;
 
-export function encodeSegmentHeader(header: SegmentHeader): Buffer {
+function encodeSegmentHeader(header: SegmentHeader): Buffer {
   const bytes = Buffer.alloc(SECTOR_BYTES);
   MAGIC.copy(bytes, 0);
   bytes.writeUInt32LE(WAL_VERSION, 8);

@@ -140,7 +140,7 @@ function exists(path: string): Promise<boolean> {
  * of the symlink's parent, which survives a rename or remount but not a copy. Claims a WAL that has no owner file.
  * Throws CodedError EFOLDER.
  */
-export async function claimWal(
+async function claimWal(
   { path, folder }: { readonly path: string; readonly folder: string },
   disk: Disk,
 ): Promise<void> {
@@ -159,6 +159,6 @@ export async function claimWal(
   }
 }
 
-export function ownerFileOf(folder: string): string {
+function ownerFileOf(folder: string): string {
   return `${folder}.owner`;
 }

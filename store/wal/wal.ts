@@ -72,6 +72,8 @@ export interface WalTail {
   readonly isPreallocated: boolean;
 }
 
+const NONE_KEPT: KeptEntries = { entries: 0, bytes: 0 };
+
 /** If the current segment isn't preallocated, start preallocating the next one after this many bytes. */
 const EARLY_PREALLOCATE_BYTES = 256 * 1024;
 
@@ -281,8 +283,6 @@ export class Wal implements AsyncDisposable {
   }
 }
 
-const NONE_KEPT: KeptEntries = { entries: 0, bytes: 0 };
-
 interface OpenedLog {
   readonly end: WalTail;
   readonly entries: readonly Entry[];
@@ -290,7 +290,7 @@ interface OpenedLog {
 }
 
 /** Replays and verifies the whole WAL, or creates an empty one. */
-export async function openLog(options: WalOptions): Promise<OpenedLog> {
+async function openLog(options: WalOptions): Promise<OpenedLog> {
   const { disk, folder } = options;
   await disk.makeFolder(folder);
   await disk.syncFolder(dirname(folder));

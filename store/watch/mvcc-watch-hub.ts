@@ -267,7 +267,7 @@ export interface WatcherHost {
 const DEFAULT_EVENT_OPTIONS: EventOptions = { prevKv: false, noPut: false, noDelete: false };
 
 /** Copies what it needs from the spec, whose buffers are views of a socket's read buffer. */
-export class HubWatcher implements Watcher {
+class HubWatcher implements Watcher {
   readonly range: KeyRange;
   readonly eventOptions: EventOptions;
   readonly subscriber: WatchSubscriber;

@@ -16,8 +16,6 @@ import { bytesFromLatin1, latin1FromBytes } from "../../store/backend/encoding.t
 import { checkFormatVersion } from "../../store/backend/format.ts";
 import { Overlay, type WriteLayer } from "../../store/backend/overlay.ts";
 
-export { MemFile } from "./mem-backend.ts";
-
 /** Estimated overhead per pair, for size(). */
 const PAIR_OVERHEAD_BYTES = 16;
 
@@ -258,7 +256,7 @@ const CRC_BYTES = 4;
  * Deterministic encoding: magic, then each bucket's pair count and pairs (key length, value length, key, value), then a
  * CRC32C. Numbers are big-endian uint32.
  */
-export function encodeMemFile(file: MemFile): Buffer {
+function encodeMemFile(file: MemFile): Buffer {
   const parts: Buffer[] = [uint32(MAGIC)];
   for (const bucket of BUCKETS) {
     const tree = file.tree(bucket);
@@ -272,7 +270,7 @@ export function encodeMemFile(file: MemFile): Buffer {
 }
 
 /** Throws CodedError EFORMAT for invalid bytes. `name` is the file name for the error message. */
-export function decodeMemFile(bytes: Buffer, name: string): MemFile {
+function decodeMemFile(bytes: Buffer, name: string): MemFile {
   const end = bytes.length - CRC_BYTES;
   if (
     end < 4 ||

@@ -1,5 +1,4 @@
-import type { RunSteps } from "../../../../base/async/steps.ts";
-import { runAtOnce } from "../../../../base/async/steps.ts";
+import { type RunSteps, runAtOnce } from "../../../../base/async/steps.ts";
 import type { Random } from "../../../../base/random.ts";
 import { openStateMachine } from "../../../../store/apply/state-machine.ts";
 import type { Configure, OpenedStateMachine } from "../../../../store/apply/types.ts";

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Configure } from "../../../../store/apply/types.ts";
-import type { ConfChange } from "../../../../store/raft/conf-change.ts";
-import { encodeConfChange } from "../../../../store/raft/conf-change.ts";
+import { type ConfChange, encodeConfChange } from "../../../../store/raft/conf-change.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
 import { ApplyQueue } from "../../../../store/replica/apply-queue.ts";
 import { EMPTY_LIST, ListState, proposal } from "../../../support/list-state.ts";
