@@ -29,7 +29,7 @@ function loading({ failures = 0 } = {}) {
   return { task, events, clock, load: () => code.resolve(start), fail: code.reject };
 }
 
-suite("startLoadedTask()", () => {
+suite("startLazyTask()", () => {
   test("is starting until the code is there, and is the loaded task from then on", async () => {
     const { task, events, load } = loading();
     assert.equal(task.status.state, "starting");

@@ -7,13 +7,13 @@ import { advancedTo, initialPosition } from "../../../../../logagent/inputs/jour
 
 const [SYSTEM, USER, BOOT] = ["a".repeat(32), "c".repeat(32), "b".repeat(32)];
 
-function file(seqnumId: string, numbers: readonly number[], isOfUser = seqnumId === USER): JournalFile {
+function file(seqnumId: string, numbers: readonly number[], isUserJournal = seqnumId === USER): JournalFile {
   const [head = 0, tail = 0] = [numbers[0], numbers.at(-1)];
   return {
     id: `${seqnumId}${head}`,
     directory: "/journal",
     seqnumId,
-    isUserJournal: isOfUser,
+    isUserJournal,
     isArchived: false,
     entries: numbers.length,
     bytes: 0,
@@ -87,14 +87,14 @@ test("a vacuumed file of a user is not taken for damage, though the file of the 
   const [before, system] = [[file(SYSTEM, [1])], file(SYSTEM, [1, 4])];
   assert.deepEqual(gapsOf(before, [system], [[SYSTEM, 4]]), ["2 removed"]);
   assert.deepEqual(gapsOf(before, [system, file(USER, [2, 3])], [[SYSTEM, 4]]), ["2 not shown"]);
-  const full = { ...file(SYSTEM, [1, 2, 3, 4, 5]), entries: 4, isClosed: true };
+  const full = { ...file(SYSTEM, [1, 2, 3, 4, 5]), entries: 4, isArchived: true };
   assert.deepEqual(gapsOf(before, [full], [[SYSTEM, 4]]), ["2 not shown"]);
 });
 
 test("a new series that begins with a high number is no loss while the older file is there", () => {
   const next = "d".repeat(32);
   const old = file(SYSTEM, [1, 2]);
-  const files = [{ ...old, isClosed: true }, file(next, [41, 42])];
+  const files = [{ ...old, isArchived: true }, file(next, [41, 42])];
   assert.deepEqual(gapsOf([old], files, [[next, 41]]), []);
   assert.deepEqual(gapsOf([old], files.slice(1), [[next, 41]]), ["38 removed"]);
 });

@@ -23,7 +23,7 @@ const LIMIT = 1_000;
 const next = (reading: BudgetState, share: number, nowMs = 0) =>
   nextBudgetState(reading, { rssBytes: share * LIMIT, limitBytes: LIMIT, nowMs });
 
-suite("nextReading()", () => {
+suite("nextBudgetState()", () => {
   test("begins with little, and has all of its budget after as many samples as there are steps", () => {
     let reading = INITIAL_BUDGET_STATE;
     assert.equal(budgetBytes(reading, 1024 * MIB), 16 * MIB);
@@ -66,7 +66,7 @@ suite("nextReading()", () => {
   });
 });
 
-suite("readingBytes()", () => {
+suite("budgetBytes()", () => {
   test("is never more than the budget, also where that is less than the least", () => {
     assert.equal(budgetBytes(INITIAL_BUDGET_STATE, 1_000), 1_000);
   });
@@ -84,7 +84,7 @@ suite("memoryLimitBytes()", () => {
   });
 });
 
-suite("fullReadingBytes()", () => {
+suite("fullBudgetBytes()", () => {
   test("leaves the most of what is free to what reading brings along", () => {
     const given = { limitBytes: 228 * MIB, rssBytes: 100 * MIB, maxInFlightBytes: 64 * MIB };
     assert.equal(fullBudgetBytes(given), 32 * MIB);
