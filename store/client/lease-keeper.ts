@@ -35,7 +35,7 @@ const RENEWAL_TRIES_MIN = 3;
 
 /**
  * Keeps a lease alive: grants it, renews it after one or two thirds of its TTL, and grants a new one if it expires.
- * Only the store decides that it has expired, so after an outage the first successful renewal request tells.
+ * Only the store decides that a lease has expired, so renewals continue through an outage of any length.
  */
 export class LeaseKeeper implements AsyncDisposable {
   readonly #options: LeaseKeeperOptions;
