@@ -3,7 +3,17 @@ import { keyRuns } from "./key-runs.ts";
 import { bookkeepingBytesPerLine } from "./line-overhead.ts";
 import { partitionHash } from "./partition-for.ts";
 import type { Delivery } from "./port.ts";
-import type { PartitionSlice } from "./topic-queues.ts";
+
+/** Consecutive lines of a delivery that go to one partition. */
+export interface PartitionSlice {
+  readonly delivery: Delivery;
+  readonly key: Buffer | undefined;
+  /** The partition is `hash % partitions`. */
+  readonly hash: number;
+  /** Memory charged per line on top of its file bytes. */
+  readonly lineOverheadBytes: number;
+  readonly chargedBytes: number;
+}
 
 /** Splits a delivery by key, and computes each slice's partition hash and memory charge. */
 export function splitByPartition(

@@ -6,6 +6,7 @@ import { partitionFor, partitionOf } from "./partition-for.ts";
 import { PartitionQueue, UNPREPARED_BYTES_MAX } from "./partition-queue.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "./port.ts";
 import type { QueueContext, QueueHost } from "./queue-host.ts";
+import type { PartitionSlice } from "./shares.ts";
 import { sinkProblem } from "./sink-problem.ts";
 import { TopicInfoCache } from "./topic-info-cache.ts";
 import type { FailureLog } from "./trouble-log.ts";
@@ -238,15 +239,4 @@ export class TopicQueues implements QueueHost {
     this.#leftovers.delete(leftover);
     this.#context.budget.wake();
   }
-}
-
-/** Consecutive lines of a delivery that go to one partition. */
-export interface PartitionSlice {
-  readonly delivery: Delivery;
-  readonly key: Buffer | undefined;
-  /** The partition is `hash % partitions`. */
-  readonly hash: number;
-  /** Memory charged per line on top of its file bytes. */
-  readonly lineOverheadBytes: number;
-  readonly chargedBytes: number;
 }

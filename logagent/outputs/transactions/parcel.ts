@@ -3,7 +3,7 @@ import type { Batch, DeliveryError } from "../destination.ts";
 import type { FixedBatch } from "../mend.ts";
 import { partitionOf } from "../partition-for.ts";
 import type { Delivery, ShippedFile } from "../port.ts";
-import type { PartitionSlice } from "../topic-queues.ts";
+import type { PartitionSlice } from "../shares.ts";
 import type { PositionedFile } from "../transactional-port.ts";
 
 /** The minimum buffer size of a record batch. */

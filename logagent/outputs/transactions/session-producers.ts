@@ -102,7 +102,7 @@ export class SessionProducers {
     const own = {
       run: this.#run,
       committed: this.#lastCommitted,
-      doubted: wasCommitRequested ? this.#attempts : undefined,
+      inDoubt: wasCommitRequested ? this.#attempts : undefined,
     };
     const readOutcome = async () =>
       resolveOutcome(this.#markIn(await destination.read(this.#markKey, { signal })), own);

@@ -73,7 +73,7 @@ export class Transaction {
   /** Sends the first batches while the last ones are still being compressed. */
   async #write(producer: Producer, positions: readonly PositionWrite[]): Promise<void> {
     const pieces = this.txnBatches.flatMap((txnBatch) =>
-      txnBatch.pieces.map((piece) => ({ parcel: txnBatch, piece })),
+      txnBatch.pieces.map((piece) => ({ txnBatch, piece })),
     );
     // Waiting lets the positions share a Produce request with the first batch.
     await pieces[0]?.piece.prepared;
@@ -82,7 +82,7 @@ export class Transaction {
         this.positionsFailure = error;
       }),
     ];
-    for (const { parcel: txnBatch, piece } of pieces) {
+    for (const { txnBatch, piece } of pieces) {
       await piece.prepared;
       if (this.#mustAbort) break;
       // A recreated topic may have fewer partitions.

@@ -68,7 +68,7 @@ function readRows(input: LogInput, rules: LogRules, rowsMax: number): ReadLog {
     if (records !== undefined) return { rows, records };
   }
   const lineBytesMax = framing.truncatedBytes === undefined ? joinedBytesMax : undefined;
-  const options = { position, waits: timeouts, coding: framing.coding, lineBytesMax, spreadBytesMax };
+  const options = { position, timeouts, coding: framing.coding, lineBytesMax, spreadBytesMax };
   const end = flush.final ? FLUSH_ALL : flush;
   const streams = unwrapRows(rows, options).map((text) =>
     frameStream(rows, text, { ...rules, rules: framing, flush: rows.isExhausted ? end : NO_FLUSH }),

@@ -35,7 +35,7 @@ export async function requestAny<Result>(
   const failures: Failure[] = [];
   const sendTo = async (broker: Broker) => {
     const outcome = await requestOne(broker, call);
-    if ("answer" in outcome) result.resolve(outcome.response);
+    if ("response" in outcome) result.resolve(outcome.response);
     // Every other broker would reject it too.
     else if (outcome.isRefusal && outcome.error.remedy === "wait") result.reject(outcome.error);
     else if (failures.push(outcome) === brokers.length) result.reject(combinedError(failures, name));

@@ -83,7 +83,7 @@ export class ProduceRequests {
         remedy: NETWORK_REMEDIES["batch too large for any request"],
         mayBeWritten: false,
       });
-    const waiting = { ...Promise.withResolvers<PartitionResult>(), address, batch, stamp: producer, bytes };
+    const waiting = { ...Promise.withResolvers<PartitionResult>(), address, batch, producer, bytes };
     this.#waiting.push(waiting);
     void this.#sendWaiting();
     return await waiting.promise;

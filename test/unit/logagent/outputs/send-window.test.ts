@@ -15,7 +15,7 @@ describe("SendWindow, from seeds", () => {
     let strict = 0;
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       const random = seededRandom(seed);
-      const world = new WindowWorld(random, { isNumbered: seed % 5 !== 0, isOld: seed % 3 === 0 });
+      const world = new WindowWorld(random, { isIdempotent: seed % 5 !== 0, isOld: seed % 3 === 0 });
       try {
         for (let step = 0; step < STEPS; step++) world.step();
         world.finish();
@@ -36,7 +36,7 @@ describe("SendWindow", () => {
   const random = seededRandom(7);
   const fail = (remedy: DeliveryRemedy) => new DeliveryError("CODE", "failed", { remedy });
 
-  function newWindow(batches: number, options = { isNumbered: true }) {
+  function newWindow(batches: number, options = { isIdempotent: true }) {
     const window = new RetryWindow<string>(options);
     for (let i = 0; i < batches; i++) window.add(`b${i}`, 10);
     let nowMs = 0;
@@ -51,7 +51,7 @@ describe("SendWindow", () => {
     const pass = () => {
       nowMs += 60_000;
     };
-    if (options.isNumbered) window.setProducer({ producerId: 4n, epoch: 0 });
+    if (options.isIdempotent) window.setProducer({ producerId: 4n, epoch: 0 });
     return { window, next, send, answer, pass };
   }
 
@@ -78,7 +78,7 @@ describe("SendWindow", () => {
   });
 
   it("next() sends one at a time, without a stamp, where nothing is numbered", () => {
-    const { next, send, answer } = newWindow(3, { isNumbered: false });
+    const { next, send, answer } = newWindow(3, { isIdempotent: false });
     for (const batch of ["b0", "b1", "b2"]) {
       const sent = send();
       assert.deepEqual([sent.batch, sent.producer], [batch, undefined]);

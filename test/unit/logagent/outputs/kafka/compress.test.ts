@@ -91,7 +91,7 @@ test("a partition takes no more lines while 2 MiB wait for the codec, and goes o
 });
 
 test("compress() does only a few small batches of each turn on the main thread", async (t) => {
-  const { mock } = t.mock.method(CODECS.gzip, "compressNow");
+  const { mock } = t.mock.method(CODECS.gzip, "compressSync");
   for (const turn of [1, 2]) {
     await nextTurn();
     await Promise.all(Array.from({ length: 30 }, () => compress(Buffer.alloc(1000), "gzip")));

@@ -70,12 +70,12 @@ export class WindowWorld {
   readonly #deleted: number[] = [];
   faults = 0;
 
-  constructor(random: Random, options: { readonly isNumbered: boolean; readonly isOld: boolean }) {
+  constructor(random: Random, options: { readonly isIdempotent: boolean; readonly isOld: boolean }) {
     this.#random = random;
     this.#isOld = options.isOld;
     this.#log = new SequenceLog({ isOld: options.isOld });
-    this.window = new RetryWindow({ isIdempotent: options.isNumbered });
-    if (!options.isNumbered) this.excuses.mayRepeat = true;
+    this.window = new RetryWindow({ isIdempotent: options.isIdempotent });
+    if (!options.isIdempotent) this.excuses.mayRepeat = true;
   }
 
   /** One random thing happens. */

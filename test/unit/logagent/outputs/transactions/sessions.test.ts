@@ -23,12 +23,12 @@ describe("TransactionSink.open()", () => {
     await fixture.clock.advance(5_000);
     assert.partialDeepStrictEqual(sink.state, {
       kind: "opening",
-      trouble: { problem: { code: "transactional-id-not-authorized" } },
+      failure: { problem: { code: "transactional-id-not-authorized" } },
     });
     fixture.broker.hooks = {};
     await fixture.clock.advance(30_000);
     await opening;
-    assert.deepEqual(sink.state, { kind: "open", trouble: undefined });
+    assert.deepEqual(sink.state, { kind: "open", failure: undefined });
   });
 
   it("takes no line of a file of the session before", async () => {
