@@ -6,8 +6,7 @@ import { HeaderTemplate } from "../../logagent/outputs/kafka/records/header-temp
 import { RecordBatchEncoder } from "../../logagent/outputs/kafka/records/record-batch.ts";
 import { RecordBuffers } from "../../logagent/outputs/kafka/records/record-buffers.ts";
 import type { Compression } from "../../logagent/pipeline/encode/batch-header.ts";
-import { CodecContexts } from "../../logagent/pipeline/encode/codec-contexts.ts";
-import { CODECS } from "../../logagent/pipeline/encode/codecs.ts";
+import { CODECS, CodecContexts } from "../../logagent/pipeline/encode/codecs.ts";
 import { findLines } from "../../logagent/pipeline/framing/find-lines.ts";
 import { startProcess } from "../../test/support/process.ts";
 import type { LogFile } from "./log-text.ts";

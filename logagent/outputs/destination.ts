@@ -1,6 +1,6 @@
 import { CodedError } from "../../base/errors.ts";
 import type { SinkProblemCode } from "../../conf/diagnostics/problems.ts";
-import type { ProducerIdAndEpoch, ProducerState } from "../pipeline/encode/producer-stamp.ts";
+import type { ProducerIdAndEpoch, ProducerState } from "../pipeline/encode/batch-header.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
 import type { Delivery, TopicWarning } from "./port.ts";
 

@@ -6,8 +6,7 @@ import { FileDestination } from "./file-destination.ts";
 import { KafkaDestination } from "./kafka/kafka-destination.ts";
 import { KafkajsDestination } from "./kafkajs/kafkajs-destination.ts";
 import type { SinkDeps, SinkOptions } from "./options.ts";
-import { refuseClosedStandardOutput } from "./standard-output.ts";
-import { StreamDestination } from "./stream-destination.ts";
+import { refuseClosedStandardOutput, StreamDestination } from "./stream-destination.ts";
 
 /**
  * Creates the configured sink without connecting. Destination errors appear in each topic's status and are retried.

@@ -1,7 +1,7 @@
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Batch, Destination, SendTarget } from "./destination.ts";
-import type { Position, PositionWrite } from "./transactional-port.ts";
+import type { Position, PositionWrite } from "./port.ts";
 
 /** A destination that writes lines and positions atomically. It manages producer ids, epochs and sequences itself. */
 export interface TransactionalDestination extends Omit<Destination, "initProducer" | "send"> {

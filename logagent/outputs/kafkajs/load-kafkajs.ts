@@ -1,15 +1,15 @@
+import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import type { Kafka, SASLOptions } from "kafkajs";
+import type { Abortable } from "../../../base/async/abort.ts";
 import { splitHostPort } from "../../../base/net/address.ts";
 import { LOOKUP_TIMEOUT_MS } from "../../../base/net/lookup.ts";
 import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
 import { compress, decompress } from "../../pipeline/encode/compress.ts";
 import { CONNECT_TIMEOUT_MS, dialBroker } from "../kafka/connection/dial.ts";
 import { tlsFileError } from "../kafka/kafka-errors.ts";
-import type { KafkaOptions } from "../kafka/topic-facts.ts";
-import { clientIdOf, REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/topic-facts.ts";
+import { clientIdOf, type KafkaOptions, REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/topic-facts.ts";
 import type { SinkDeps } from "../options.ts";
-import { DialedSocket } from "./dialed-socket.ts";
 
 /**
  * Re-authenticate this long before a session expires. With the default of 10 s, a short session would be renewed more
@@ -72,4 +72,40 @@ function saslConfig(
   if (mechanism !== "oauthbearer") return { mechanism, username, password } as SASLOptions;
   const byName = Object.fromEntries(extensions.map((text) => text.split(/=(.*)/)));
   return { mechanism, oauthBearerProvider: async () => ({ value: await token(), extensions: byName }) };
+}
+
+/** The subset of `net.Socket` that kafkajs uses. kafkajs needs a socket synchronously, but our dial is asynchronous. */
+export class DialedSocket extends EventEmitter {
+  readonly #ended = new AbortController();
+  #socket: Socket | undefined;
+
+  /** Calls `onConnect`, or emits "error". */
+  async connect(dial: (options: Abortable) => Promise<Socket>, onConnect: () => void): Promise<void> {
+    try {
+      this.#socket = await dial(this.#ended);
+    } catch (error) {
+      if (!this.#ended.signal.aborted) this.emit("error", error);
+      return;
+    }
+    const socket = this.#socket;
+    if (this.#ended.signal.aborted) return void socket.destroy();
+    for (const event of ["data", "end", "error"]) socket.on(event, (value) => this.emit(event, value));
+    // Otherwise kafkajs would apply its long connection timeout, which allows for DNS, to the first response.
+    const onTimeout = () => socket.destroy(new Error(`no response within ${CONNECT_TIMEOUT_MS} ms`));
+    socket.setTimeout(CONNECT_TIMEOUT_MS, onTimeout).once("data", () => socket.setTimeout(0));
+    onConnect();
+  }
+
+  write(bytes: Buffer): void {
+    this.#socket?.write(bytes);
+  }
+
+  end(): void {
+    this.#ended.abort();
+    this.#socket?.end();
+  }
+
+  unref(): void {
+    this.#socket?.unref();
+  }
 }

@@ -1,7 +1,6 @@
 import type { Message } from "kafkajs";
 import type { Compression } from "../../pipeline/encode/batch-header.ts";
-import { partHeader } from "../../pipeline/framing/part-header.ts";
-import { type RuntimeStamps, STREAM_NAMES } from "../../pipeline/framing/runtime-stamps.ts";
+import { partHeader, type RuntimeStamps, STREAM_NAMES } from "../../pipeline/framing/types.ts";
 import { BatchLedger } from "../batch-ledger.ts";
 import type { Batch } from "../destination.ts";
 import { PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "../kafka/records/header-template.ts";

@@ -1,6 +1,5 @@
-import type { ShippedFile } from "../port.ts";
+import type { ShippedFile, StagedChanges } from "../port.ts";
 import { splitByPartition } from "../shares.ts";
-import type { StagedChanges } from "../transactional-port.ts";
 import type { AdmittedDelivery } from "./parcel.ts";
 import type { SessionContext } from "./parts.ts";
 import type { BacklogState } from "./schedule.ts";

@@ -1,10 +1,9 @@
 import type { BatchLedger } from "../batch-ledger.ts";
 import type { Batch, DeliveryError } from "../destination.ts";
 import type { FixedBatch } from "../mend.ts";
-import { partitionOf } from "../partition-for.ts";
-import type { Delivery, ShippedFile } from "../port.ts";
+import type { Delivery, PositionedFile, ShippedFile } from "../port.ts";
 import type { PartitionSlice } from "../shares.ts";
-import type { PositionedFile } from "../transactional-port.ts";
+import { partitionOf } from "../shares.ts";
 
 /** The minimum buffer size of a record batch. */
 const BUFFER_BYTES_MIN = 1024;

@@ -1,7 +1,7 @@
 import type { MemoryBudget } from "../fair-bytes.ts";
 import type { QueueDeps } from "../options.ts";
+import type { TransactionCounts } from "../port.ts";
 import type { TransactionalDestination } from "../transaction-log.ts";
-import type { TransactionCounts } from "../transactional-port.ts";
 import type { FailureLog } from "../trouble-log.ts";
 import type { FailureHistory } from "./setbacks.ts";
 

@@ -1,12 +1,12 @@
 import type { CodedError } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { DeliveryError } from "../destination.ts";
+import type { Position, PositionWrite, SessionFailure, SessionLoss } from "../port.ts";
+import { keyPrefixOf } from "../port.ts";
 import { retryAtMs } from "../send-window.ts";
 import { sinkProblem } from "../sink-problem.ts";
 import type { Producer } from "../transaction-log.ts";
 import { ProducerLost } from "../transaction-log.ts";
-import type { Position, PositionWrite, SessionFailure, SessionLoss } from "../transactional-port.ts";
-import { keyPrefixOf } from "../transactional-port.ts";
 import type { SessionContext } from "./parts.ts";
 import type { Resolution } from "./run-mark.ts";
 import { encodeMark, isForeign, markKeyOf, resolveOutcome, SUPERSEDED } from "./run-mark.ts";

@@ -6,17 +6,19 @@ import { CodedError } from "../../../base/errors.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent/config.ts";
 import { MemoryBudget } from "../fair-bytes.ts";
 import type { QueueDeps } from "../options.ts";
-import type { Delivery, ShippedFile, TopicStatus } from "../port.ts";
-import type { TransactionalDestination } from "../transaction-log.ts";
 import type {
+  Delivery,
   PositionedFile,
   Session,
   SessionLoss,
   SessionState,
+  ShippedFile,
   StagedChanges,
+  TopicStatus,
   TransactionalSink,
   TransactionCounts,
-} from "../transactional-port.ts";
+} from "../port.ts";
+import type { TransactionalDestination } from "../transaction-log.ts";
 import { FailureLog } from "../trouble-log.ts";
 import { Committer } from "./committer.ts";
 import type { SinkContext, TransactionLimits } from "./parts.ts";

@@ -1,8 +1,7 @@
 import { DeliveryError } from "../destination.ts";
-import type { ShippedFile } from "../port.ts";
+import type { PositionWrite, ShippedFile } from "../port.ts";
 import type { Producer } from "../transaction-log.ts";
 import { ProducerLost, SKIPPED } from "../transaction-log.ts";
-import type { PositionWrite } from "../transactional-port.ts";
 import type { PartitionBatch } from "./parcel.ts";
 import type { TopicTxnBatch } from "./topic-parcels.ts";
 

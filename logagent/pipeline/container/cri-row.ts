@@ -1,4 +1,4 @@
-import { PLAIN } from "../framing/runtime-stamps.ts";
+import { PLAIN } from "../framing/types.ts";
 import { type Row, streamNamed } from "./row.ts";
 import { timeEnd } from "./row-time.ts";
 

@@ -1,4 +1,4 @@
-import { PLAIN } from "../framing/runtime-stamps.ts";
+import { PLAIN } from "../framing/types.ts";
 import { closingQuote, endsWithNewline } from "./json-text.ts";
 import { hasText, type Row, readPlainRow, streamNamed } from "./row.ts";
 import { timeEnd } from "./row-time.ts";

@@ -1,4 +1,4 @@
-import type { RuntimeStamps } from "../framing/runtime-stamps.ts";
+import type { RuntimeStamps } from "../framing/types.ts";
 import { readCriRow } from "./cri-row.ts";
 import { readDockerRow } from "./docker-row.ts";
 import { newRow, type Row, readPlainRow } from "./row.ts";

@@ -1,10 +1,44 @@
-import type { StreamPosition } from "../framing/log-position.ts";
-import { type RuntimeStamps, STREAM_NAMES, type StreamName } from "../framing/runtime-stamps.ts";
-import type { PartMark } from "../framing/types.ts";
+import {
+  type LogPosition,
+  type PartMark,
+  type RuntimeStamps,
+  STREAM_NAMES,
+  type StreamName,
+  type StreamPosition,
+} from "../framing/types.ts";
 import type { Rows } from "./find-rows.ts";
 import type { StreamRecords } from "./frame-stream.ts";
-import type { LogEnd, ReadRecords } from "./read-records.ts";
 import { StreamCursor } from "./stream-cursor.ts";
+
+/** Where a run ends, and the state that the next run needs. */
+export interface LogEnd {
+  /** Index into the rows' bytes, at the start of a row or of a piece of an oversized row. */
+  readonly to: number;
+  readonly position: LogPosition;
+}
+
+/** The records of a container log, ordered by where they start in the file. */
+export interface ReadRecords {
+  /** The buffer that `starts` and `ends` index. */
+  readonly bytes: Buffer;
+  readonly count: number;
+  readonly starts: Uint32Array;
+  readonly ends: Uint32Array;
+  /** Each record's start in the chunk that was read. */
+  readonly positions: Uint32Array;
+  readonly stamps: RuntimeStamps;
+  readonly parts: readonly PartMark[];
+  /** The number of omitted bytes for each truncated record. */
+  readonly truncated: ReadonlyMap<number, number>;
+  /** Parts that ended because waiting for the rest of the line timed out. */
+  readonly unfinished: ReadonlySet<number>;
+  /** Skipped bytes of lines that an earlier run truncated. */
+  readonly skippedBytes: number;
+  /** Rounds a record count down to a row boundary, because a run must end at one. */
+  floorToRow(count: number): number;
+  /** The end of a run that ships the first `count` records. `count` must be at a row boundary. */
+  endAfter(count: number): LogEnd;
+}
 
 /**
  * Merges the records of all streams, ordered by where they start in the file. Each record accounts for the file bytes
@@ -117,5 +151,61 @@ export class LogRecords implements ReadRecords {
     if (cursor.isUnfinished) this.unfinished.add(record);
     if (omittedBytes !== undefined) this.truncated.set(record, omittedBytes);
     cursor.advance();
+  }
+}
+
+const CR = 13;
+
+/** Fast path for rows that are all complete, unescaped lines, without multiline rules. Nothing is copied. */
+export class WholeLines implements ReadRecords {
+  readonly bytes: Buffer;
+  readonly count: number;
+  readonly starts: Uint32Array;
+  readonly ends: Uint32Array;
+  readonly positions: Uint32Array;
+  readonly stamps: RuntimeStamps;
+  readonly parts = [];
+  readonly truncated = new Map<number, number>();
+  readonly unfinished = new Set<number>();
+  readonly skippedBytes = 0;
+  readonly #rows: Rows;
+
+  private constructor(
+    rows: Rows,
+    { starts, ends }: { readonly starts: Uint32Array; readonly ends: Uint32Array },
+  ) {
+    this.#rows = rows;
+    this.bytes = rows.bytes;
+    this.count = rows.count;
+    this.starts = starts;
+    this.ends = ends;
+    this.positions = rows.starts;
+    this.stamps = rows;
+  }
+
+  /** Returns undefined if a line is longer than `lineBytesMax`. Overwrites `starts` and `ends`. */
+  static of(
+    rows: Rows,
+    output: { readonly starts: Uint32Array; readonly ends: Uint32Array },
+    lineBytesMax: number,
+  ): WholeLines | undefined {
+    const { bytes, count, textStarts, textEnds } = rows;
+    for (let row = 0; row < count; row++) {
+      const start = textStarts[row]!;
+      let end = textEnds[row]!;
+      if (end > start && bytes[end - 1] === CR) end -= 1;
+      if (end - start > lineBytesMax) return undefined;
+      output.starts[row] = start;
+      output.ends[row] = end;
+    }
+    return new WholeLines(rows, output);
+  }
+
+  floorToRow(count: number): number {
+    return count;
+  }
+
+  endAfter(count: number): LogEnd {
+    return { to: this.#rows.startOf(count), position: {} };
   }
 }

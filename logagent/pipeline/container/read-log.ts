@@ -1,13 +1,11 @@
 import type { FramingRules } from "../framing/line-framing.ts";
-import type { LogPosition } from "../framing/log-position.ts";
-import { STREAM_NAMES } from "../framing/runtime-stamps.ts";
-import { type Flush, NO_FLUSH } from "../framing/types.ts";
+import type { LogPosition } from "../framing/types.ts";
+import { type Flush, NO_FLUSH, STREAM_NAMES } from "../framing/types.ts";
 import { findRows, type RowFormat, type RowRest, type Rows } from "./find-rows.ts";
 import { FLUSH_ALL, frameStream } from "./frame-stream.ts";
-import { LogRecords } from "./log-records.ts";
-import type { ReadRecords } from "./read-records.ts";
+import type { ReadRecords } from "./log-records.ts";
+import { LogRecords, WholeLines } from "./log-records.ts";
 import { type StreamTimeouts, unwrapRows } from "./stream-text.ts";
-import { WholeLines } from "./whole-lines.ts";
 
 export interface LogRules {
   readonly framing: FramingRules;

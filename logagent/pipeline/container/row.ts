@@ -1,4 +1,4 @@
-import { PLAIN } from "../framing/runtime-stamps.ts";
+import { PLAIN } from "../framing/types.ts";
 
 const STDOUT = 1;
 const STDERR = 2;

@@ -1,7 +1,6 @@
 import type { LineCoding } from "../framing/line-coding.ts";
-import type { LogPosition, StreamPosition } from "../framing/log-position.ts";
-import { STREAM_NAMES } from "../framing/runtime-stamps.ts";
-import { LINE_START } from "../framing/types.ts";
+import type { LogPosition, StreamPosition } from "../framing/types.ts";
+import { LINE_START, STREAM_NAMES } from "../framing/types.ts";
 import type { Rows } from "./find-rows.ts";
 import { writeJsonText } from "./json-text.ts";
 import { timeMs } from "./row-time.ts";

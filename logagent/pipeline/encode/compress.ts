@@ -3,8 +3,7 @@ import { promisify } from "node:util";
 import zlib from "node:zlib";
 import PQueue from "p-queue";
 import type { Compression } from "./batch-header.ts";
-import { CodecContexts } from "./codec-contexts.ts";
-import { CODECS } from "./codecs.ts";
+import { CODECS, CodecContexts } from "./codecs.ts";
 
 const zstdDecompress = promisify<zlib.InputType, NonSharedBuffer>(zlib.zstdDecompress);
 const gunzip = promisify<zlib.InputType, NonSharedBuffer>(zlib.gunzip);

@@ -1,4 +1,8 @@
+import { compilePattern } from "../../../base/patterns/linear-pattern.ts";
+import type { Multiline } from "../../../conf/collect/inputs/file.ts";
 import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "./joining.ts";
+import type { LineCoding } from "./line-coding.ts";
+import { stackTraceJoiner } from "./stack-traces.ts";
 import { LINE_START, type LinePosition, type PartMark } from "./types.ts";
 
 /** Limit on consecutive lines that wait for a later line to decide whether they belong to the record. */
@@ -108,4 +112,73 @@ function endOfGroup(grouping: Grouping, kinds: Uint8Array, first: number): Group
 function kindOf({ joiner, line, starts, ends }: Grouping, kinds: Uint8Array, at: number): number {
   if (kinds[at] === NO_LINE) kinds[at] = joiner.kind(line(starts[at]!, ends[at]!));
   return kinds[at]!;
+}
+
+/** Wraps `group` for other encodings, because the group limits are in UTF-8 bytes. */
+export function groupingInUtf8(group: (grouping: Grouping) => Groups, { unitBytes }: LineCoding) {
+  return (grouping: Grouping): Groups => {
+    const { count, starts, ends } = grouping;
+    const lines = new Map<number, Uint8Array>();
+    const utf8Starts = new Uint32Array(count);
+    const utf8Ends = new Uint32Array(count);
+    let at = 0;
+    for (let line = 0; line < count; line++) {
+      // In UTF-8, a line terminator has one byte per code unit.
+      if (line > 0) at += (starts[line]! - ends[line - 1]!) / unitBytes;
+      const text = grouping.line(starts[line]!, ends[line]!);
+      lines.set(at, text);
+      utf8Starts[line] = at;
+      at += text.length;
+      utf8Ends[line] = at;
+    }
+    const [groupStarts, groupEnds] = [utf8Starts.slice(), utf8Ends.slice()];
+    const groups = group({
+      ...grouping,
+      starts: groupStarts,
+      ends: groupEnds,
+      line: (start) => lines.get(start) ?? NO_TEXT,
+    });
+    let line = 0;
+    for (let record = 0; record < groups.count; record++) {
+      while (utf8Starts[line] !== groupStarts[record]) line++;
+      starts[record] = starts[line]!;
+      while (utf8Ends[line] !== groupEnds[record]) line++;
+      ends[record] = ends[line]!;
+    }
+    return groups;
+  };
+}
+
+const NO_TEXT = new Uint8Array(0);
+
+const OPEN = 0;
+const MATCHES = 1;
+const OTHER = 2;
+
+/** Compiles an entry's `multiline` setting. Throws PatternError. */
+export function lineJoiner({ preset, start, continuation, end }: Multiline): LineJoiner {
+  if (start !== undefined) return byPattern(start, { join: (kind) => (kind === OTHER ? OPEN : undefined) });
+  if (continuation !== undefined) {
+    return byPattern(continuation, { join: (kind) => (kind === MATCHES ? OPEN : undefined) });
+  }
+  if (end !== undefined) {
+    const stateAfter = (kind: number) => (kind === MATCHES ? CLOSED : OPEN);
+    return byPattern(end, { begin: stateAfter, join: stateAfter });
+  }
+  return stackTraceJoiner(preset ?? "java");
+}
+
+interface PatternRules {
+  readonly begin?: (kind: number) => number;
+  readonly join: (kind: number) => number | undefined;
+}
+
+function byPattern(text: string, { begin = () => OPEN, join }: PatternRules): LineJoiner {
+  const pattern = compilePattern(text);
+  return {
+    kind: (line) => (pattern.test(line) ? MATCHES : OTHER),
+    begin,
+    join: (_state, kind) => join(kind),
+    isTentative: () => false,
+  };
 }

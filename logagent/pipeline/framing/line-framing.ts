@@ -1,6 +1,5 @@
 import { type FoundLines, findLines } from "./find-lines.ts";
-import { groupLines } from "./group-lines.ts";
-import { groupingInUtf8 } from "./in-utf8.ts";
+import { groupingInUtf8, groupLines } from "./group-lines.ts";
 import type { LineJoiner } from "./joining.ts";
 import { type LineCoding, UTF_8_LINES } from "./line-coding.ts";
 import { type Flush, LINE_START, type LinePosition } from "./types.ts";

@@ -1,6 +1,3 @@
-import type { LogPosition, TextPosition } from "./log-position.ts";
-import type { RuntimeStamps } from "./runtime-stamps.ts";
-
 /**
  * The lines of a chunk as a structure of arrays, with no object or string per line. The value of record `i` is
  * `bytes[starts[i], ends[i])`, without `\n` or `\r\n`. The record accounts for the file's bytes from its position,
@@ -62,3 +59,50 @@ export interface Flush {
 
 export const FINAL_FLUSH: Flush = { final: true, partialLine: false, group: false };
 export const NO_FLUSH: Flush = { final: false, partialLine: false, group: false };
+
+/** The value of the `part` header: `2` for a second part that is not the last, `3/3` for the last of three. */
+export function partHeader({ part, isLast }: PartMark): string {
+  return isLast ? `${part}/${part}` : String(part);
+}
+
+/** The framing state at a position in a plain file, or in one stream of a container log. */
+export interface TextPosition {
+  /** The number of the next part. 1 at the start of a line or group. */
+  readonly part: number;
+  /** What the position is in: a line, a multiline group, or the skipped rest of a truncated line. */
+  readonly within: "line" | "group" | "skipped";
+}
+
+/** The state of one stream of a container log at the end of a run. */
+export interface StreamPosition extends TextPosition {
+  /** The stream's rows before this file offset are already shipped, although they lie past the end of the run. */
+  readonly from?: number;
+  /** This many bytes of the next row's text were shipped with the previous part, to complete its last character. */
+  readonly taken?: number;
+}
+
+/** The state needed to resume a container log in the middle of a record or row. */
+export interface LogPosition {
+  /** Omits streams that are at the start of a line. */
+  readonly streams?: Readonly<Partial<Record<StreamName, StreamPosition>>>;
+  /** Set inside an oversized row. `isFull` means that the row ends its stream's line. */
+  readonly row?: { readonly stream: StreamName; readonly isFull: boolean };
+}
+
+/** The stream of a container log line. `plain` is for lines that are not in a runtime's format. */
+export type StreamName = "plain" | "stdout" | "stderr";
+
+/** Indexed by stream number. */
+export const STREAM_NAMES: readonly StreamName[] = ["plain", "stdout", "stderr"];
+export const PLAIN = 0;
+
+/** The stream and timestamp that the container runtime wrote for each record's first row, as a structure of arrays. */
+export interface RuntimeStamps {
+  /** The chunk that holds the timestamps. The reader owns it, like the records. */
+  readonly bytes: Buffer;
+  /** The stream number of each record. */
+  readonly streams: Uint8Array;
+  /** RFC 3339 timestamps. The length is 0 for a `plain` record. */
+  readonly timeStarts: Uint32Array;
+  readonly timeLengths: Uint8Array;
+}

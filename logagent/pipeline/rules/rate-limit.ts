@@ -1,5 +1,49 @@
 import type { Entry } from "../../../conf/collect/entry.ts";
-import { GRANT_MIN_MS, TokenBucket } from "./token-bucket.ts";
+
+/** The bucket's capacity, in time at the configured rate. */
+const BURST_MS = 1000;
+/** The smallest grant, in time at the configured rate. Smaller reads would have too much overhead. */
+export const GRANT_MIN_MS = 250;
+
+/**
+ * A token bucket that delays instead of dropping. Usage is reported afterwards and may overdraw the bucket, which then
+ * grants nothing until the debt is repaid. Times are monotonic milliseconds.
+ */
+export class TokenBucket {
+  readonly #perSecond: number;
+  readonly #grantMin: number;
+  #tokens: number;
+  #atMs: number | undefined;
+
+  /** The bucket starts full. */
+  constructor(perSecond: number) {
+    this.#perSecond = perSecond;
+    this.#grantMin = Math.max(1, (perSecond * GRANT_MIN_MS) / 1000);
+    this.#tokens = this.#burst;
+  }
+
+  /** The available tokens, if they reach the smallest grant. Otherwise 0 and the time to wait. */
+  allowance(nowMs: number): { readonly tokens: number; readonly waitMs: number } {
+    this.#refill(nowMs);
+    if (this.#tokens >= this.#grantMin) return { tokens: Math.floor(this.#tokens), waitMs: 0 };
+    return { tokens: 0, waitMs: Math.ceil(((this.#grantMin - this.#tokens) / this.#perSecond) * 1000) };
+  }
+
+  take(tokens: number, nowMs: number): void {
+    this.#refill(nowMs);
+    this.#tokens -= tokens;
+  }
+
+  get #burst(): number {
+    return Math.max(1, (this.#perSecond * BURST_MS) / 1000);
+  }
+
+  #refill(nowMs: number): void {
+    const elapsedMs = Math.max(0, nowMs - (this.#atMs ?? nowMs));
+    this.#atMs = Math.max(nowMs, this.#atMs ?? nowMs);
+    this.#tokens = Math.min(this.#burst, this.#tokens + (elapsedMs * this.#perSecond) / 1000);
+  }
+}
 
 /** How much may be read now. */
 export interface ReadAllowance {

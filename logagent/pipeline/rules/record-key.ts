@@ -3,8 +3,7 @@ import { compileGroups } from "../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { interpolate, TEXT_KEY, type Variables } from "../../../conf/collect/variables.ts";
 import { pathVariables } from "./file-texts.ts";
-import { valueAt } from "./json-line.ts";
-import { quoteNumbers } from "./json-scan.ts";
+import { quoteNumbers, valueAt } from "./json-line.ts";
 import type { RecordOrigin } from "./schemas/schema.ts";
 
 const FIELD_PREFIX = "field:";

@@ -1,8 +1,16 @@
 import { rejectWhenAborted } from "../../../base/async/abort.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { ContentLedger } from "../../inputs/file/context/content-ledger.ts";
-import type { Delivery, Rejection, ShippedFile, Sink, TopicStatus } from "../../outputs/port.ts";
-import type { PositionedFile, PositionWrite, TransactionalSink } from "../../outputs/transactional-port.ts";
+import type {
+  Delivery,
+  PositionedFile,
+  PositionWrite,
+  Rejection,
+  ShippedFile,
+  Sink,
+  TopicStatus,
+  TransactionalSink,
+} from "../../outputs/port.ts";
 import type { Attempt, Mirror } from "./mirror.ts";
 
 /** The sink for one session's tasks. Attaches a position to each file, and accepts nothing after the session ends. */

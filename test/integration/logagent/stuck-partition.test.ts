@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CODES } from "../../../logagent/outputs/kafka/outcomes.ts";
-import { partitionFor } from "../../../logagent/outputs/partition-for.ts";
+import { partitionFor } from "../../../logagent/outputs/shares.ts";
 import { AGENT_IP, openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";
 import { FakeCluster } from "../../unit/logagent/outputs/kafka/fake-cluster.ts";

@@ -3,7 +3,7 @@ import { seededRandom } from "../../../base/random.ts";
 import { MemoryBudget } from "../../../logagent/outputs/fair-bytes.ts";
 import type { KafkaOptions } from "../../../logagent/outputs/kafka/topic-facts.ts";
 import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
-import type { TransactionalSink } from "../../../logagent/outputs/transactional-port.ts";
+import type { TransactionalSink } from "../../../logagent/outputs/port.ts";
 import { TransactionSink } from "../../../logagent/outputs/transactions/transaction-sink.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 import { FIRST_PORT } from "./broker/cluster.ts";

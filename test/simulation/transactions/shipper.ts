@@ -3,7 +3,7 @@ import type {
   PositionWrite,
   StagedChanges,
   TransactionalSink,
-} from "../../../logagent/outputs/transactional-port.ts";
+} from "../../../logagent/outputs/port.ts";
 import { hold } from "../../support/violation.ts";
 import { positionKey } from "./invariants.ts";
 import type { LogFile } from "./log-file.ts";

@@ -1,3 +1,4 @@
+import { SharedPromise } from "../../../../base/async/shared-promise.ts";
 import { CodedError, errorMessage } from "../../../../base/errors.ts";
 import { hostPortText, splitHostPort } from "../../../../base/net/address.ts";
 import type { ProducerIdentity, ProducerStamp, SendTarget } from "../../destination.ts";
@@ -5,21 +6,20 @@ import type { KafkaConnection } from "../connection/connection.ts";
 import { connectionError, protocolError } from "../kafka-errors.ts";
 import { CODES, outcomeOf } from "../outcomes.ts";
 import type { Api } from "../protocol/api.ts";
-import type { MetadataTopic } from "../protocol/metadata.ts";
-import { METADATA } from "../protocol/metadata.ts";
+import { METADATA, type MetadataTopic } from "../protocol/metadata.ts";
 import type { PartitionResult } from "../protocol/produce.ts";
 import { INIT_PRODUCER_ID } from "../protocol/session.ts";
-import type { NewTopicOptions } from "../protocol/topic-admin.ts";
-import { CREATE_TOPICS, DESCRIBE_CONFIGS, REPLICATION_FACTOR_FROM } from "../protocol/topic-admin.ts";
+import {
+  CREATE_TOPICS,
+  DESCRIBE_CONFIGS,
+  type NewTopicOptions,
+  REPLICATION_FACTOR_FROM,
+} from "../protocol/topic-admin.ts";
 import type { KafkaBatch } from "../records/kafka-batch.ts";
-import type { BrokerCall } from "./ask-any.ts";
-import { requestAny } from "./ask-any.ts";
-import type { BrokerContext } from "./broker.ts";
-import { Broker } from "./broker.ts";
-import type { Leader } from "./leaders.ts";
-import { LeaderCache } from "./leaders.ts";
+import { type BrokerCall, requestAny } from "./ask-any.ts";
+import { Broker, type BrokerContext } from "./broker.ts";
+import { type Leader, LeaderCache } from "./leaders.ts";
 import { ProduceRequests } from "./produce-requests.ts";
-import { ProducerIds } from "./producer-ids.ts";
 import { CoalescedLookup } from "./topic-questions.ts";
 
 const CONFIG_KEYS = [
@@ -294,5 +294,30 @@ function requireApi(api: Api<never, unknown>, connection: KafkaConnection, what:
     connection.versionOf(api);
   } catch (error) {
     throw connectionError(what, error);
+  }
+}
+
+/** A sink's producer ids: one shared by its partitions, and fresh ones for partitions that can't keep using it. */
+export class ProducerIds {
+  readonly #newId: () => Promise<ProducerIdentity>;
+  readonly #shared = new SharedPromise(() => this.fresh());
+
+  /** `newId` sends InitProducerId, and rejects with DeliveryError. */
+  constructor(newId: () => Promise<ProducerIdentity>) {
+    this.#newId = newId;
+  }
+
+  async fresh(): Promise<ProducerIdentity> {
+    return { ...(await this.#newId()), issuer: this };
+  }
+
+  /** An id from another cluster may belong to another producer here, and our batches would be dropped as duplicates. */
+  isForeign({ issuer = this }: ProducerIdentity): boolean {
+    return issuer !== this;
+  }
+
+  /** Cached after the first success. */
+  shared(): Promise<ProducerIdentity> {
+    return this.#shared.get();
   }
 }

@@ -11,8 +11,7 @@ import type { PartitionAddress, PartitionResult, ProduceRequest } from "../proto
 import { PRODUCE, produceApiFor, ZSTD_FROM } from "../protocol/produce.ts";
 import type { KafkaBatch } from "../records/kafka-batch.ts";
 import type { Broker, BrokerContext } from "./broker.ts";
-import { RequestLimit } from "./request-limit.ts";
-import { isResetForSize } from "./size-probe.ts";
+import { isResetForSize, RequestLimit } from "./request-limit.ts";
 
 /** Like `max.in.flight.requests.per.connection`. */
 const REQUESTS_IN_FLIGHT_MAX = 5;

@@ -1,13 +1,16 @@
 import type { Socket } from "node:net";
-import type { Clock } from "../../../../base/async/clock.ts";
-import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { CodedError } from "../../../../base/errors.ts";
-import { writeRequest } from "../../../pipeline/encode/write-request.ts";
 import { DeliveryError } from "../../destination.ts";
 import { protocolError } from "../kafka-errors.ts";
 import { CODES } from "../outcomes.ts";
-import type { Api, VersionRange } from "../protocol/api.ts";
-import { commonVersion, decodeResponse, encodeRequest } from "../protocol/api.ts";
+import {
+  type Api,
+  commonVersion,
+  decodeResponse,
+  encodeRequest,
+  type VersionRange,
+} from "../protocol/api.ts";
 import { API_VERSIONS } from "../protocol/session.ts";
 import { FrameReader } from "./frame-reader.ts";
 
@@ -159,4 +162,11 @@ function versionError(
     `it speaks ${supported}, expected one of ${versions.min} to ${versions.max}: ${fix}`,
     { remedy: "wait" },
   );
+}
+
+/** Writes all parts with one `writev`. They are not copied, so they must not change until the response arrives. */
+export function writeRequest(socket: Socket, parts: readonly Buffer[]): void {
+  socket.cork();
+  for (const part of parts) socket.write(part);
+  socket.uncork();
 }

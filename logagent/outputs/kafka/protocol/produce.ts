@@ -1,4 +1,4 @@
-import type { TransactionInfo } from "../../../pipeline/encode/producer-stamp.ts";
+import type { TransactionInfo } from "../../../pipeline/encode/batch-header.ts";
 import type { Api } from "./api.ts";
 import type { WireReader } from "./wire.ts";
 import { NO_UUID } from "./wire.ts";

@@ -1,6 +1,5 @@
-import { partHeader } from "../../../pipeline/framing/part-header.ts";
-import { STREAM_NAMES } from "../../../pipeline/framing/runtime-stamps.ts";
 import type { PartMark } from "../../../pipeline/framing/types.ts";
+import { partHeader, STREAM_NAMES } from "../../../pipeline/framing/types.ts";
 import type { ShippedFile } from "../../port.ts";
 import { writeVarint } from "../protocol/varint.ts";
 

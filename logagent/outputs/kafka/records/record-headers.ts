@@ -1,5 +1,4 @@
-import type { RuntimeStamps } from "../../../pipeline/framing/runtime-stamps.ts";
-import type { LineSpans, PartMark } from "../../../pipeline/framing/types.ts";
+import type { LineSpans, PartMark, RuntimeStamps } from "../../../pipeline/framing/types.ts";
 import { copyBytes } from "../../copy-bytes.ts";
 import { type HeaderTemplate, onlyPartHeader } from "./header-template.ts";
 

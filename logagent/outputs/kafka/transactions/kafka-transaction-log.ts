@@ -1,9 +1,9 @@
 import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { errorCode } from "../../../../base/errors.ts";
 import type { SinkDeps } from "../../options.ts";
+import type { Position } from "../../port.ts";
 import type { Producer, TransactionalDestination, TransactionOptions } from "../../transaction-log.ts";
 import { ProducerLost } from "../../transaction-log.ts";
-import type { Position } from "../../transactional-port.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { KafkaDestination } from "../kafka-destination.ts";
 import type { KafkaOptions } from "../topic-facts.ts";

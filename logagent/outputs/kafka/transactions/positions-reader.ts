@@ -2,7 +2,7 @@ import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import type { SendTarget } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
-import type { Position } from "../../transactional-port.ts";
+import type { Position } from "../../port.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { protocolError } from "../kafka-errors.ts";
 import { CODES } from "../outcomes.ts";

@@ -1,14 +1,16 @@
 import { untilAborted } from "../../../../base/async/abort.ts";
-import type { Delivery, ShippedFile, TopicStatus } from "../../../../logagent/outputs/port.ts";
 import type {
+  Delivery,
   PositionedFile,
   PositionWrite,
   Session,
   SessionLoss,
   SessionState,
+  ShippedFile,
   StagedChanges,
+  TopicStatus,
   TransactionalSink,
-} from "../../../../logagent/outputs/transactional-port.ts";
+} from "../../../../logagent/outputs/port.ts";
 import type { Parcel } from "../model-sink.ts";
 import type { ModelLog } from "./model-log.ts";
 

@@ -7,7 +7,7 @@ import { entrySchema } from "../../../../../conf/collect/entry.ts";
 import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
 import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
-import { GRANT_MIN_MS } from "../../../../../logagent/pipeline/rules/token-bucket.ts";
+import { GRANT_MIN_MS } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 

@@ -4,8 +4,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { KafkaDestination } from "../../../../../logagent/outputs/kafka/kafka-destination.ts";
 import { KafkaBatch } from "../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
-import { CodecContexts } from "../../../../../logagent/pipeline/encode/codec-contexts.ts";
-import { CODECS } from "../../../../../logagent/pipeline/encode/codecs.ts";
+import { CODECS, CodecContexts } from "../../../../../logagent/pipeline/encode/codecs.ts";
 import { compress, decompress, SYNC_BATCHES_MAX } from "../../../../../logagent/pipeline/encode/compress.ts";
 import { SinkFixture, within } from "./sink-fixture.ts";
 

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { CODES } from "../../../../../logagent/outputs/kafka/outcomes.ts";
-import { partitionFor } from "../../../../../logagent/outputs/partition-for.ts";
+import { partitionFor } from "../../../../../logagent/outputs/shares.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 import { recordedLog } from "../../../../support/recorded-log.ts";
 import { fileFor, SinkFixture, until, within } from "./sink-fixture.ts";

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { suite, test } from "node:test";
 import fc from "fast-check";
+import { bookkeepingBytesPerLine } from "../../../../../logagent/outputs/batch-ledger.ts";
 import {
   HeaderTemplates,
   type KafkaBatch,
@@ -9,7 +10,6 @@ import {
 } from "../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
 import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../../logagent/outputs/kafkajs/message-batch.ts";
-import { bookkeepingBytesPerLine } from "../../../../../logagent/outputs/line-overhead.ts";
 import { splitInHalf } from "../../../../../logagent/outputs/mend.ts";
 import { NO_PRODUCER } from "../../../../../logagent/pipeline/encode/batch-header.ts";
 import type { LineSpans, PartMark } from "../../../../../logagent/pipeline/framing/types.ts";

@@ -6,8 +6,8 @@ import { HeaderTemplates, newKafkaBatch } from "../../../../../logagent/outputs/
 import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../../logagent/outputs/kafkajs/message-batch.ts";
 import { NO_PRODUCER } from "../../../../../logagent/pipeline/encode/batch-header.ts";
-import { STREAM_NAMES } from "../../../../../logagent/pipeline/framing/runtime-stamps.ts";
 import type { LineSpans, PartMark } from "../../../../../logagent/pipeline/framing/types.ts";
+import { STREAM_NAMES } from "../../../../../logagent/pipeline/framing/types.ts";
 import { RecordedFile } from "../recorded-file.ts";
 
 const require = createRequire(import.meta.url);

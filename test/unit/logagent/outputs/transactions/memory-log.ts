@@ -1,9 +1,9 @@
 import type { Batch, SendTarget, TopicInfo } from "../../../../../logagent/outputs/destination.ts";
 import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
 import { lineTopic, newLineBatch, newlineBytes } from "../../../../../logagent/outputs/line-batch.ts";
+import type { PositionWrite } from "../../../../../logagent/outputs/port.ts";
 import type { Producer, TransactionalDestination } from "../../../../../logagent/outputs/transaction-log.ts";
 import { ProducerLost, SKIPPED } from "../../../../../logagent/outputs/transaction-log.ts";
-import type { PositionWrite } from "../../../../../logagent/outputs/transactional-port.ts";
 
 /** What a test does to the calls. A hook may wait or throw. */
 export interface Hooks {

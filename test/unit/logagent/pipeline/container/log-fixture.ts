@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
 import type { RowFormat } from "../../../../../logagent/pipeline/container/find-rows.ts";
 import { type LogRules, readLog } from "../../../../../logagent/pipeline/container/read-log.ts";
+import { lineJoiner } from "../../../../../logagent/pipeline/framing/group-lines.ts";
 import { lineCoding } from "../../../../../logagent/pipeline/framing/line-coding.ts";
-import { lineJoiner } from "../../../../../logagent/pipeline/framing/line-joiner.ts";
-import type { LogPosition } from "../../../../../logagent/pipeline/framing/log-position.ts";
-import { STREAM_NAMES } from "../../../../../logagent/pipeline/framing/runtime-stamps.ts";
-import { FINAL_FLUSH, type Flush, NO_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
+import type { LogPosition } from "../../../../../logagent/pipeline/framing/types.ts";
+import {
+  FINAL_FLUSH,
+  type Flush,
+  NO_FLUSH,
+  STREAM_NAMES,
+} from "../../../../../logagent/pipeline/framing/types.ts";
 
 export interface LogRecord {
   readonly stream: string;

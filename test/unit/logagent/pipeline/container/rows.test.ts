@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { findRows, type RowFormat } from "../../../../../logagent/pipeline/container/find-rows.ts";
 import { closingQuote, writeJsonText } from "../../../../../logagent/pipeline/container/json-text.ts";
 import { timeEnd, timeMs } from "../../../../../logagent/pipeline/container/row-time.ts";
-import { STREAM_NAMES } from "../../../../../logagent/pipeline/framing/runtime-stamps.ts";
+import { STREAM_NAMES } from "../../../../../logagent/pipeline/framing/types.ts";
 
 /** What each row says: its stream, its tag as CRI has it, its text. */
 function rowsOf(log: string, format: RowFormat = "auto"): string[] {

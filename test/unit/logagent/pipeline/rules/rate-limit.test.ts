@@ -3,8 +3,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { flushDue, timeoutsOfFile } from "../../../../../logagent/pipeline/rules/flush-due.ts";
 import { isIgnoredByAge } from "../../../../../logagent/pipeline/rules/ignored-by-age.ts";
-import { RateLimit } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
-import { TokenBucket } from "../../../../../logagent/pipeline/rules/token-bucket.ts";
+import { RateLimit, TokenBucket } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
 import { entryOf } from "./pipeline-fixture.ts";
 
 suite("TokenBucket", () => {
