@@ -14,7 +14,7 @@ import { FileClaims } from "../logagent/inputs/file/shared/file-claims.ts";
 import { OpenFiles } from "../logagent/inputs/file/shared/open-files.ts";
 import { ScanQueue } from "../logagent/inputs/file/shared/scan-queue.ts";
 import { TailSource } from "../logagent/inputs/file/tail-source.ts";
-import type { Delivery, Sink } from "../logagent/outputs/port.ts";
+import type { Delivery, Sink } from "../logagent/outputs/output.ts";
 import { CheckpointStore } from "../logagent/state/checkpoints/checkpoint-store.ts";
 import { nullDisk } from "../logagent/state/checkpoints/null-disk.ts";
 

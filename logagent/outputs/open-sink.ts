@@ -1,12 +1,12 @@
 import { nodeDisk } from "../../base/fs/node-disk.ts";
-import { BatchedSink } from "./batched-sink.ts";
-import { DeadLetters } from "./dead-letters.ts";
-import type { Destination } from "./destination.ts";
-import { FileDestination } from "./file-destination.ts";
+import { BatchedSink } from "./batching/batched-sink.ts";
+import { DeadLetters } from "./batching/dead-letters.ts";
+import type { Destination } from "./batching/destination.ts";
+import { FileDestination } from "./file.ts";
 import { KafkaDestination } from "./kafka/kafka-destination.ts";
 import { KafkajsDestination } from "./kafkajs/kafkajs-destination.ts";
 import type { SinkDeps, SinkOptions } from "./options.ts";
-import { refuseClosedStandardOutput, StreamDestination } from "./stream-destination.ts";
+import { refuseClosedStandardOutput, StreamDestination } from "./stdout.ts";
 
 /**
  * Creates the configured sink without connecting. Destination errors appear in each topic's status and are retried.

@@ -4,7 +4,7 @@ import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import type { AgentConfig } from "../../conf/agent/config.ts";
 import type { Variables } from "../../conf/collect/variables.ts";
-import type { DeadLetters } from "./dead-letters.ts";
+import type { DeadLetters } from "./batching/dead-letters.ts";
 
 type SinkConfig = AgentConfig["sink"];
 

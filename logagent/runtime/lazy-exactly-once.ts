@@ -5,7 +5,7 @@ import type { Disk } from "../../base/fs/disk.ts";
 import type { Entry, FileEntry } from "../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../conf/collect/inputs/file.ts";
 import type { Condition } from "../control/status/agent-view.ts";
-import type { TransactionalSink } from "../outputs/port.ts";
+import type { TransactionalSink } from "../outputs/output.ts";
 import type { Beginning, Beginnings } from "../state/positions/beginnings.ts";
 import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "../state/positions/exactly-once.ts";
 import type { InputTask, Sender, TailDeps } from "./task.ts";

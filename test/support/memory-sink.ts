@@ -1,5 +1,5 @@
 import { untilAborted } from "../../base/async/abort.ts";
-import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../logagent/outputs/port.ts";
+import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../logagent/outputs/output.ts";
 import type { PartMark } from "../../logagent/pipeline/framing/types.ts";
 import { waitingTopic } from "./waiting-topic.ts";
 

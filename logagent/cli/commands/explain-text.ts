@@ -13,7 +13,7 @@ import { compareAges } from "../../inputs/file/lanes/age.ts";
 import type { Action, Decision, Step } from "../../inputs/file/lanes/plan.ts";
 import type { UnclearFile } from "../../inputs/file/scanning/unclear-files.ts";
 import { howToShip } from "../../inputs/file/scanning/unclear-files.ts";
-import { topicOfFile } from "../../pipeline/rules/file-texts.ts";
+import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 
 /** One file of a log, as `logagent explain` shows it. */

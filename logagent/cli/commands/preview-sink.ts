@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import type { Writable } from "node:stream";
 import { printable, printableLines } from "../../../base/text/printable.ts";
-import type { Delivery, Sink, TopicStatus } from "../../outputs/port.ts";
+import type { Delivery, Sink, TopicStatus } from "../../outputs/output.ts";
 
 const LF = Buffer.from("\n");
 

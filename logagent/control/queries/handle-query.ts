@@ -1,6 +1,6 @@
 import { readTailQuery } from "../../../conf/fleet/tail-query.ts";
 import { isTasksQuery } from "../../../conf/fleet/tasks-query.ts";
-import type { Sink } from "../../outputs/port.ts";
+import type { Sink } from "../../outputs/output.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import type { LiveTailDeps } from "./live-tail.ts";

@@ -16,7 +16,7 @@ import {
   type TailRefusal,
   type TailRequest,
 } from "../../../conf/fleet/tail-query.ts";
-import type { Delivery } from "../../outputs/port.ts";
+import type { Delivery } from "../../outputs/output.ts";
 import type { QueryResponse } from "./responder.ts";
 import type { Taps } from "./taps.ts";
 

@@ -1,4 +1,4 @@
-import type { Delivery } from "../../outputs/port.ts";
+import type { Delivery } from "../../outputs/output.ts";
 import type { TailDeps } from "../../runtime/task.ts";
 
 /** Observes a delivery on its way to the sink. It must not throw or retain the buffer. */

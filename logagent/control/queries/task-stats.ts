@@ -7,7 +7,7 @@ import {
   type TasksResponse,
 } from "../../../conf/fleet/tasks-query.ts";
 import { isJournalStatus } from "../../inputs/journal/journal-status.ts";
-import type { Sink } from "../../outputs/port.ts";
+import type { Sink } from "../../outputs/output.ts";
 import type { InputTask, TaskStatus } from "../../runtime/task.ts";
 import { problemsOf } from "../status/build-status.ts";
 

@@ -1,7 +1,7 @@
 import type { ListRules } from "../../../conf/collect/list-checks.ts";
 import type { AgentInstance } from "../../../conf/diagnostics/agent-status.ts";
 import type { FlagCode, Problem } from "../../../conf/diagnostics/problems.ts";
-import type { TopicStatus, TransactionCounts } from "../../outputs/port.ts";
+import type { TopicStatus, TransactionCounts } from "../../outputs/output.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
 import type { TaskStatus } from "../../runtime/task.ts";
 import type { LossRecord } from "../../state/losses/loss.ts";

@@ -17,7 +17,7 @@ import { definitionOf, type FlagCode, type Problem } from "../../../conf/diagnos
 import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
 import { isJournalStatus } from "../../inputs/journal/journal-status.ts";
-import type { TopicStatus } from "../../outputs/port.ts";
+import type { TopicStatus } from "../../outputs/output.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
 import type { TaskStatus } from "../../runtime/task.ts";
 import type { LossRecord } from "../../state/losses/loss.ts";

@@ -1,6 +1,6 @@
 import { TimeSlice } from "../../../base/async/slice.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
-import { topicOfFile } from "../../pipeline/rules/file-texts.ts";
+import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { TailDeps } from "./context/tail-deps.ts";
 import { LEFT_OUT } from "./shared/file-claims.ts";
 

@@ -1,4 +1,4 @@
-import type { ShippedFile } from "../../outputs/port.ts";
+import type { ShippedFile } from "../../outputs/output.ts";
 import type { LineSpans } from "../../pipeline/framing/types.ts";
 import { AckedRanges } from "../file/context/acked-ranges.ts";
 import type { RefusedRange } from "../file/context/refused-lines.ts";

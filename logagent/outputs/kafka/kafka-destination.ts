@@ -10,20 +10,20 @@ import {
   type ProducerStamp,
   type SendTarget,
   type TopicInfo,
-} from "../destination.ts";
+} from "../batching/destination.ts";
 import type { SinkDeps } from "../options.ts";
-import type { Delivery } from "../port.ts";
+import type { Delivery } from "../output.ts";
 import type { TopicConfig, TopicMetadata } from "./cluster/cluster.ts";
 import { Cluster } from "./cluster/cluster.ts";
 import { ClusterPin } from "./cluster/cluster-pin.ts";
+import type { KafkaOptions } from "./common.ts";
+import { BATCH_BYTES_MAX, missingTopic, warningsOf } from "./common.ts";
 import { Dialer } from "./connection/dial.ts";
+import { CODES, outcomeOf } from "./error-codes.ts";
 import { protocolError } from "./kafka-errors.ts";
-import { CODES, outcomeOf } from "./outcomes.ts";
 import { HeaderTemplates, KafkaBatch, newKafkaBatch } from "./records/kafka-batch.ts";
 import { RecordBuffers } from "./records/record-buffers.ts";
 import { Timestamps } from "./timestamps.ts";
-import type { KafkaOptions } from "./topic-facts.ts";
-import { BATCH_BYTES_MAX, missingTopic, warningsOf } from "./topic-facts.ts";
 
 /** How long a topic's config is cached. */
 const CONFIG_AGE_MS = 60_000;

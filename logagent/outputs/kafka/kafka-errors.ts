@@ -1,8 +1,8 @@
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { isTlsMisconfigured, withoutTlsNoise } from "../../../base/net/tls-errors.ts";
 import type { TlsFileProblem } from "../../../base/net/tls-files.ts";
-import { DeliveryError } from "../destination.ts";
-import { NETWORK_REMEDIES, outcomeOf } from "./outcomes.ts";
+import { DeliveryError } from "../batching/destination.ts";
+import { NETWORK_REMEDIES, outcomeOf } from "./error-codes.ts";
 import type { PartitionResult } from "./protocol/produce.ts";
 
 /** A broker's error message can list thousands of records. */

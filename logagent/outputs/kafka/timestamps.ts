@@ -1,4 +1,4 @@
-import type { Batch } from "../destination.ts";
+import type { Batch } from "../batching/destination.ts";
 import type { SinkDeps } from "../options.ts";
 import type { PartitionResult } from "./protocol/produce.ts";
 

@@ -9,14 +9,14 @@ import {
   type Destination,
   type SendTarget,
   type TopicInfo,
-} from "../destination.ts";
+} from "../batching/destination.ts";
+import { BATCH_BYTES_MAX, type KafkaOptions, missingTopic, warningsOf } from "../kafka/common.ts";
 import { OauthTokens } from "../kafka/connection/oauth-tokens.ts";
+import { CODES } from "../kafka/error-codes.ts";
 import { connectionError, loginError, protocolError, rootCause } from "../kafka/kafka-errors.ts";
-import { CODES } from "../kafka/outcomes.ts";
 import { Timestamps } from "../kafka/timestamps.ts";
-import { BATCH_BYTES_MAX, type KafkaOptions, missingTopic, warningsOf } from "../kafka/topic-facts.ts";
 import type { SinkDeps } from "../options.ts";
-import { loadKafkajs } from "./load-kafkajs.ts";
+import { loadKafkajs } from "./client.ts";
 import { MESSAGE_OVERHEAD_BYTES, MessageBatch } from "./message-batch.ts";
 
 const ACKS_ALL = -1;

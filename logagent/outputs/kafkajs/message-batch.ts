@@ -1,12 +1,12 @@
 import type { Message } from "kafkajs";
 import type { Compression } from "../../pipeline/encode/batch-header.ts";
 import { partHeader, type RuntimeStamps, STREAM_NAMES } from "../../pipeline/framing/types.ts";
-import { BatchLedger } from "../batch-ledger.ts";
-import type { Batch } from "../destination.ts";
+import { BatchLedger } from "../batching/batch-ledger.ts";
+import type { Batch } from "../batching/destination.ts";
 import { PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "../kafka/records/header-template.ts";
 import type { TimedBatch } from "../kafka/timestamps.ts";
 import { READ_AT_HEADER } from "../kafka/timestamps.ts";
-import type { Delivery } from "../port.ts";
+import type { Delivery } from "../output.ts";
 
 /** Memory per line for the message object, its headers and its buffer. */
 export const MESSAGE_OVERHEAD_BYTES = 400;

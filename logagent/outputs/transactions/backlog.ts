@@ -1,10 +1,10 @@
-import type { ShippedFile, StagedChanges } from "../port.ts";
-import { splitByPartition } from "../shares.ts";
-import type { AdmittedDelivery } from "./parcel.ts";
-import type { SessionContext } from "./parts.ts";
+import { splitByPartition } from "../batching/partitioner.ts";
+import type { ShippedFile, StagedChanges } from "../output.ts";
+import type { SessionContext } from "./context.ts";
 import type { BacklogState } from "./schedule.ts";
-import type { TopicTxnBatch } from "./topic-parcels.ts";
-import { TopicBacklog } from "./topic-parcels.ts";
+import type { TopicTxnBatch } from "./topic-backlog.ts";
+import { TopicBacklog } from "./topic-backlog.ts";
+import type { AdmittedDelivery } from "./txn-batch.ts";
 
 /** Memory charged for a delivery without lines, so that their number is bounded too. */
 const EMPTY_DELIVERY_BYTES = 1024;

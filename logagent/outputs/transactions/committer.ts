@@ -2,14 +2,14 @@ import { setMaxListeners } from "node:events";
 import { TIMER_MS_MAX } from "../../../base/async/clock.ts";
 import { Wakeable } from "../../../base/async/wakeable.ts";
 import { CodedError } from "../../../base/errors.ts";
-import type { SessionFailure, SessionLoss, ShippedFile } from "../port.ts";
-import type { ProducerLost } from "../transaction-log.ts";
+import type { SessionFailure, SessionLoss, ShippedFile } from "../output.ts";
 import { Backlog } from "./backlog.ts";
-import type { SessionContext, SinkContext } from "./parts.ts";
+import type { SessionContext, SinkContext } from "./context.ts";
 import { Schedule } from "./schedule.ts";
 import { type OpenResult, SessionProducers } from "./session-producers.ts";
-import type { TopicTxnBatch } from "./topic-parcels.ts";
+import type { TopicTxnBatch } from "./topic-backlog.ts";
 import { Transaction } from "./transaction.ts";
+import type { ProducerLost } from "./transactional-destination.ts";
 
 const TOO_LARGE: SessionLoss = {
   kind: "in-doubt",

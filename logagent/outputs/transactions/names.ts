@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import { POSITIONS_TOPIC_PREFIX } from "../../../conf/agent/transactions.ts";
-import type { TransactionOptions } from "../transaction-log.ts";
+import type { TransactionOptions } from "./transactional-destination.ts";
 
 const TOPIC_LENGTH_MAX = 249;
 const HASH_DIGITS = 16;

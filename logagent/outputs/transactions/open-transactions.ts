@@ -1,7 +1,7 @@
-import type { BatchedSink } from "../batched-sink.ts";
-import { KafkaTransactionalDestination } from "../kafka/transactions/kafka-transaction-log.ts";
+import type { BatchedSink } from "../batching/batched-sink.ts";
+import { KafkaTransactionalDestination } from "../kafka/transactions/kafka-transactional-destination.ts";
 import type { SinkOptions } from "../options.ts";
-import type { TransactionalSink } from "../port.ts";
+import type { TransactionalSink } from "../output.ts";
 import { transactionOptionsOf } from "./names.ts";
 import { TransactionSink } from "./transaction-sink.ts";
 

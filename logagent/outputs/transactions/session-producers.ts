@@ -1,15 +1,15 @@
 import type { CodedError } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
-import { DeliveryError } from "../destination.ts";
-import type { Position, PositionWrite, SessionFailure, SessionLoss } from "../port.ts";
-import { keyPrefixOf } from "../port.ts";
-import { retryAtMs } from "../send-window.ts";
-import { sinkProblem } from "../sink-problem.ts";
-import type { Producer } from "../transaction-log.ts";
-import { ProducerLost } from "../transaction-log.ts";
-import type { SessionContext } from "./parts.ts";
+import { DeliveryError } from "../batching/destination.ts";
+import { retryAtMs } from "../batching/retry-window.ts";
+import type { Position, PositionWrite, SessionFailure, SessionLoss } from "../output.ts";
+import { keyPrefixOf } from "../output.ts";
+import { sinkProblem } from "../problems.ts";
+import type { SessionContext } from "./context.ts";
 import type { Resolution } from "./run-mark.ts";
 import { encodeMark, isForeign, markKeyOf, resolveOutcome, SUPERSEDED } from "./run-mark.ts";
+import type { Producer } from "./transactional-destination.ts";
+import { ProducerLost } from "./transactional-destination.ts";
 
 /** A successor writes its mark right after fencing us. Wait this long for it before reading the mark. */
 export const SUCCESSOR_GRACE_MS = 1_000;

@@ -4,7 +4,8 @@ import { rejectWhenAborted, untilAborted } from "../../../base/async/abort.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent/config.ts";
-import { MemoryBudget } from "../fair-bytes.ts";
+import { FailureLog } from "../batching/failure-log.ts";
+import { MemoryBudget } from "../batching/memory-budget.ts";
 import type { QueueDeps } from "../options.ts";
 import type {
   Delivery,
@@ -17,12 +18,11 @@ import type {
   TopicStatus,
   TransactionalSink,
   TransactionCounts,
-} from "../port.ts";
-import type { TransactionalDestination } from "../transaction-log.ts";
-import { FailureLog } from "../trouble-log.ts";
+} from "../output.ts";
 import { Committer } from "./committer.ts";
-import type { SinkContext, TransactionLimits } from "./parts.ts";
-import { FailureHistory } from "./setbacks.ts";
+import type { SinkContext, TransactionLimits } from "./context.ts";
+import { FailureHistory } from "./failure-history.ts";
+import type { TransactionalDestination } from "./transactional-destination.ts";
 
 /** How long `close()` waits for the open transaction to abort. */
 export const LAST_ABORT_MS = 1_000;

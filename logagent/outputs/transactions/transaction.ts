@@ -1,9 +1,9 @@
-import { DeliveryError } from "../destination.ts";
-import type { PositionWrite, ShippedFile } from "../port.ts";
-import type { Producer } from "../transaction-log.ts";
-import { ProducerLost, SKIPPED } from "../transaction-log.ts";
-import type { PartitionBatch } from "./parcel.ts";
-import type { TopicTxnBatch } from "./topic-parcels.ts";
+import { DeliveryError } from "../batching/destination.ts";
+import type { PositionWrite, ShippedFile } from "../output.ts";
+import type { TopicTxnBatch } from "./topic-backlog.ts";
+import type { Producer } from "./transactional-destination.ts";
+import { ProducerLost, SKIPPED } from "./transactional-destination.ts";
+import type { PartitionBatch } from "./txn-batch.ts";
 
 export interface BatchFailure {
   readonly txnBatch: TopicTxnBatch;

@@ -1,7 +1,7 @@
 import { type FoundLines, findLines } from "./find-lines.ts";
-import { groupingInUtf8, groupLines } from "./group-lines.ts";
-import type { LineJoiner } from "./joining.ts";
+import type { LineJoiner } from "./joiner.ts";
 import { type LineCoding, UTF_8_LINES } from "./line-coding.ts";
+import { groupingInUtf8, groupLines } from "./multiline.ts";
 import { type Flush, LINE_START, type LinePosition } from "./types.ts";
 
 /** How text is split into records. Limits are in UTF-8 bytes. */

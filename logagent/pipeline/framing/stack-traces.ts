@@ -1,5 +1,5 @@
 import type { Multiline } from "../../../conf/collect/inputs/file.ts";
-import type { LineJoiner } from "./joining.ts";
+import type { LineJoiner } from "./joiner.ts";
 import { DOTNET } from "./traces/dotnet.ts";
 import { GO } from "./traces/go.ts";
 import { compileGrammar, type TraceGrammar } from "./traces/grammar.ts";

@@ -8,7 +8,7 @@ import type { RowFormat } from "../container/find-rows.ts";
 import { type LogRules, readLog } from "../container/read-log.ts";
 import type { FramingRules } from "../framing/line-framing.ts";
 import { LINE_START, type LineSpans } from "../framing/types.ts";
-import { CONTAINER_LINE_TIMEOUT_MS } from "./flush-due.ts";
+import { CONTAINER_LINE_TIMEOUT_MS } from "./flush-timeouts.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { type RecordRules, renumberParts } from "./record-rules.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";

@@ -4,9 +4,9 @@ import type { Entry } from "../../../conf/collect/entry.ts";
 import type { PartMark } from "../framing/types.ts";
 import { partHeader } from "../framing/types.ts";
 import { JsonLine } from "./json-line.ts";
-import { ecsSchema } from "./schemas/ecs-schema.ts";
-import { otelSchema } from "./schemas/otel-schema.ts";
-import { logagentSchema } from "./schemas/own-schema.ts";
+import { ecsSchema } from "./schemas/ecs.ts";
+import { logagentSchema } from "./schemas/logagent.ts";
+import { otelSchema } from "./schemas/otel.ts";
 import type { MessageMetadata, RecordOrigin, RecordStamp } from "./schemas/schema.ts";
 import { LineTimes } from "./time/line-times.ts";
 

@@ -2,8 +2,8 @@ import { asBuffer } from "../../../base/as-buffer.ts";
 import { compileGroups } from "../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { interpolate, TEXT_KEY, type Variables } from "../../../conf/collect/variables.ts";
-import { pathVariables } from "./file-texts.ts";
 import { quoteNumbers, valueAt } from "./json-line.ts";
+import { pathVariables } from "./path-variables.ts";
 import type { RecordOrigin } from "./schemas/schema.ts";
 
 const FIELD_PREFIX = "field:";

@@ -18,8 +18,8 @@ import { firstLook, lastLineStart } from "../../inputs/file/identity/mint-record
 import { writtenSize } from "../../inputs/file/identity/written-end.ts";
 import { neverAtPathMs } from "../../inputs/file/lanes/gap.ts";
 import { PatternFiles } from "../../inputs/file/matching/pattern-files.ts";
-import { topicOfFile } from "../../pipeline/rules/file-texts.ts";
-import { isIgnoredByAge } from "../../pipeline/rules/ignored-by-age.ts";
+import { isIgnoredByAge } from "../../pipeline/rules/ignore-older.ts";
+import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { type VersionedFile, versionedFile } from "../versioned-file.ts";
 

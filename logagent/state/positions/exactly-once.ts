@@ -1,6 +1,6 @@
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Condition } from "../../control/status/agent-view.ts";
-import type { TransactionalSink } from "../../outputs/port.ts";
+import type { TransactionalSink } from "../../outputs/output.ts";
 import type { InputTask, Sender, TailDeps } from "../../runtime/task.ts";
 import { Sessions, type SessionsDeps } from "./sessions.ts";
 

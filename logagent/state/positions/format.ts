@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { CodedError } from "../../../base/errors.ts";
 import { tryParseJson } from "../../../base/text/json.ts";
-import { keyPrefixOf, type Position } from "../../outputs/port.ts";
+import { keyPrefixOf, type Position } from "../../outputs/output.ts";
 import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import { verifiableEnd } from "../checkpoints/checkpoint-codec.ts";
 

@@ -1,4 +1,4 @@
-import { keyPrefixOf } from "../../outputs/port.ts";
+import { keyPrefixOf } from "../../outputs/output.ts";
 import { newAccount } from "../checkpoints/account.ts";
 import { type Checkpoint, isDetached } from "../checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";

@@ -1,4 +1,4 @@
-import type { PositionWrite, StagedChanges } from "../../outputs/port.ts";
+import type { PositionWrite, StagedChanges } from "../../outputs/output.ts";
 import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import {

@@ -10,7 +10,7 @@ import type {
   Sink,
   TopicStatus,
   TransactionalSink,
-} from "../../outputs/port.ts";
+} from "../../outputs/output.ts";
 import type { Attempt, Mirror } from "./mirror.ts";
 
 /** The sink for one session's tasks. Attaches a position to each file, and accepts nothing after the session ends. */

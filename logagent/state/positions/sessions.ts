@@ -9,8 +9,13 @@ import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { Condition } from "../../control/status/agent-view.ts";
 import { isAtItsPath } from "../../inputs/file/disk/stat-of.ts";
 import type { FileClaims } from "../../inputs/file/shared/file-claims.ts";
-import { keyPrefixOf, type Position, type SessionLoss, type TransactionalSink } from "../../outputs/port.ts";
-import { sinkProblem } from "../../outputs/sink-problem.ts";
+import {
+  keyPrefixOf,
+  type Position,
+  type SessionLoss,
+  type TransactionalSink,
+} from "../../outputs/output.ts";
+import { sinkProblem } from "../../outputs/problems.ts";
 import type { InputTask, TailDeps } from "../../runtime/task.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { decodePosition } from "./format.ts";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import { KafkaConnection } from "../../../logagent/outputs/kafka/connection/connection.ts";
 import type { Api } from "../../../logagent/outputs/kafka/protocol/api.ts";
-import { ProducerLost, SKIPPED } from "../../../logagent/outputs/transaction-log.ts";
+import { ProducerLost, SKIPPED } from "../../../logagent/outputs/transactions/transactional-destination.ts";
 import { soon, TransactionFixture } from "./transaction-fixture.ts";
 
 const { request } = KafkaConnection.prototype;

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { errorMessage } from "../../../base/errors.ts";
-import type { Batch } from "../../../logagent/outputs/destination.ts";
-import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
+import type { Batch } from "../../../logagent/outputs/batching/destination.ts";
+import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transactional-destination.ts";
 import type { SinkOptions } from "../../../logagent/outputs/options.ts";
-import type { Producer, TransactionOptions } from "../../../logagent/outputs/transaction-log.ts";
+import type {
+  Producer,
+  TransactionOptions,
+} from "../../../logagent/outputs/transactions/transactional-destination.ts";
 import { consumeAll } from "../../support/consume.ts";
 import { createTopic, uniqueTopic } from "../../support/kafka.ts";
 import { eventually } from "../../support/process.ts";

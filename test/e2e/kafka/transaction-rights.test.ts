@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import kafkajs from "kafkajs";
 import { errorMessage } from "../../../base/errors.ts";
-import { ProducerLost } from "../../../logagent/outputs/transaction-log.ts";
+import { ProducerLost } from "../../../logagent/outputs/transactions/transactional-destination.ts";
 import { startKafka, withAdmin } from "../../support/kafka.ts";
 import { eventually } from "../../support/process.ts";
 import { soon, TransactionFixture } from "./transaction-fixture.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { KafkaConnection } from "../../../logagent/outputs/kafka/connection/connection.ts";
-import { CODES } from "../../../logagent/outputs/kafka/outcomes.ts";
+import { CODES } from "../../../logagent/outputs/kafka/error-codes.ts";
 import type { Api } from "../../../logagent/outputs/kafka/protocol/api.ts";
-import { ProducerLost } from "../../../logagent/outputs/transaction-log.ts";
+import { ProducerLost } from "../../../logagent/outputs/transactions/transactional-destination.ts";
 import { sharedKafka, withAdmin } from "../../support/kafka.ts";
 import { eventually } from "../../support/process.ts";
 import { intercept, transactionContract } from "./transaction-contract.ts";

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import kafkajs from "kafkajs";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "../../../logagent/outputs/options.ts";
-import type { Sink } from "../../../logagent/outputs/port.ts";
+import type { Sink } from "../../../logagent/outputs/output.ts";
 import { consumeAll } from "../../support/consume.ts";
 import { type KafkaServer, startKafka, uniqueTopic, withAdmin } from "../../support/kafka.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";

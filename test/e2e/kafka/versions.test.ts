@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 import { KafkaConnection } from "../../../logagent/outputs/kafka/connection/connection.ts";
-import { CODES } from "../../../logagent/outputs/kafka/outcomes.ts";
+import { CODES } from "../../../logagent/outputs/kafka/error-codes.ts";
 import type { Api } from "../../../logagent/outputs/kafka/protocol/api.ts";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import { consumeAll } from "../../support/consume.ts";

@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { Writable } from "node:stream";
 import { describe, it } from "node:test";
 import { CodedError } from "../../../base/errors.ts";
-import { BatchedSink } from "../../../logagent/outputs/batched-sink.ts";
-import { LineBatch } from "../../../logagent/outputs/line-batch.ts";
-import { StreamDestination } from "../../../logagent/outputs/stream-destination.ts";
+import { BatchedSink } from "../../../logagent/outputs/batching/batched-sink.ts";
+import { LineBatch } from "../../../logagent/outputs/batching/line-batch.ts";
+import { StreamDestination } from "../../../logagent/outputs/stdout.ts";
 import { type ContractFixture, sinkContract } from "../../unit/logagent/outputs/contract.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 

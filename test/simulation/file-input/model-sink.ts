@@ -1,4 +1,4 @@
-import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../../logagent/outputs/port.ts";
+import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../../logagent/outputs/output.ts";
 import { waitingTopic } from "../../support/waiting-topic.ts";
 
 /** Bytes that were handed over, and are not settled. */

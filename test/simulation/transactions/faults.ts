@@ -1,11 +1,11 @@
 import type { TestContext } from "node:test";
 import { FETCH, LIST_OFFSETS } from "../../../logagent/outputs/kafka/protocol/fetch.ts";
 import { KafkaProducer } from "../../../logagent/outputs/kafka/transactions/kafka-producer.ts";
-import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
+import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transactional-destination.ts";
 import { ProducerEpoch } from "../../../logagent/outputs/kafka/transactions/producer-epoch.ts";
 import { Committer } from "../../../logagent/outputs/transactions/committer.ts";
 import { SessionProducers } from "../../../logagent/outputs/transactions/session-producers.ts";
-import { TopicBacklog } from "../../../logagent/outputs/transactions/topic-parcels.ts";
+import { TopicBacklog } from "../../../logagent/outputs/transactions/topic-backlog.ts";
 import { Transaction } from "../../../logagent/outputs/transactions/transaction.ts";
 
 type Mock = TestContext["mock"];

@@ -1,9 +1,9 @@
 import { pino } from "pino";
 import { seededRandom } from "../../../base/random.ts";
-import { MemoryBudget } from "../../../logagent/outputs/fair-bytes.ts";
-import type { KafkaOptions } from "../../../logagent/outputs/kafka/topic-facts.ts";
-import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
-import type { TransactionalSink } from "../../../logagent/outputs/port.ts";
+import { MemoryBudget } from "../../../logagent/outputs/batching/memory-budget.ts";
+import type { KafkaOptions } from "../../../logagent/outputs/kafka/common.ts";
+import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transactional-destination.ts";
+import type { TransactionalSink } from "../../../logagent/outputs/output.ts";
 import { TransactionSink } from "../../../logagent/outputs/transactions/transaction-sink.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 import { FIRST_PORT } from "./broker/cluster.ts";

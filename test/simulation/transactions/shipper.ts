@@ -3,7 +3,7 @@ import type {
   PositionWrite,
   StagedChanges,
   TransactionalSink,
-} from "../../../logagent/outputs/port.ts";
+} from "../../../logagent/outputs/output.ts";
 import { hold } from "../../support/violation.ts";
 import { positionKey } from "./invariants.ts";
 import type { LogFile } from "./log-file.ts";

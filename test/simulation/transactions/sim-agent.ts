@@ -1,4 +1,4 @@
-import type { Session, SessionLoss, TransactionalSink } from "../../../logagent/outputs/port.ts";
+import type { Session, SessionLoss, TransactionalSink } from "../../../logagent/outputs/output.ts";
 import { hold } from "../../support/violation.ts";
 import { positionKey } from "./invariants.ts";
 import type { LogFile } from "./log-file.ts";

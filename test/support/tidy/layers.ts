@@ -141,10 +141,10 @@ const PURE = [
   "logagent/control/identity/choose-identity.ts",
   "logagent/control/identity/machine.ts",
   "logagent/runtime/memory/read-budget.ts",
-  "logagent/outputs/send-window.ts",
+  "logagent/outputs/batching/retry-window.ts",
   "logagent/outputs/transactions/schedule.ts",
   "logagent/outputs/transactions/run-mark.ts",
-  "logagent/outputs/copy-bytes.ts",
+  "logagent/outputs/batching/copy-bytes.ts",
   "logagent/outputs/kafka/records/record-batch.ts",
   "logagent/outputs/kafka/records/record-headers.ts",
 ];

@@ -17,7 +17,7 @@ import {
   tailTarget,
 } from "../../../logagent/control/queries/live-tail.ts";
 import { Taps } from "../../../logagent/control/queries/taps.ts";
-import type { Delivery, Sink } from "../../../logagent/outputs/port.ts";
+import type { Delivery, Sink } from "../../../logagent/outputs/output.ts";
 import { PATIENT } from "../../e2e/console/harness/harness.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";

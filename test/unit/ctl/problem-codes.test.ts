@@ -9,15 +9,15 @@ import { selectAgents } from "../../../ctl/fleet/agents/selection.ts";
 import { buildStatus, encodeStatus } from "../../../logagent/control/status/build-status.ts";
 import { createMetrics } from "../../../logagent/control/status/metrics.ts";
 import { fileErrorProblem } from "../../../logagent/inputs/file/disk/file-problems.ts";
-import { DeliveryError } from "../../../logagent/outputs/destination.ts";
+import { DeliveryError } from "../../../logagent/outputs/batching/destination.ts";
+import { missingTopic } from "../../../logagent/outputs/kafka/common.ts";
 import { connectionError, protocolError } from "../../../logagent/outputs/kafka/kafka-errors.ts";
-import { missingTopic } from "../../../logagent/outputs/kafka/topic-facts.ts";
 import { authorizationError } from "../../../logagent/outputs/kafka/transactions/positions-topic.ts";
 import {
   transactionError,
   withRemedy,
 } from "../../../logagent/outputs/kafka/transactions/transaction-errors.ts";
-import { sinkProblem } from "../../../logagent/outputs/sink-problem.ts";
+import { sinkProblem } from "../../../logagent/outputs/problems.ts";
 import { agentView, taskStatus } from "../logagent/control/status/task-status.ts";
 import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
 

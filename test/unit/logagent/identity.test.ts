@@ -12,7 +12,7 @@ import {
   mergeFingerprints,
 } from "../../../logagent/control/identity/machine.ts";
 import { StoredIdentity } from "../../../logagent/control/identity/stored-identity.ts";
-import { partitionFor } from "../../../logagent/outputs/shares.ts";
+import { partitionFor } from "../../../logagent/outputs/batching/partitioner.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 

@@ -4,10 +4,14 @@ import { suite, test } from "node:test";
 import { systemClock } from "../../../base/async/clock.ts";
 import { seededRandom } from "../../../base/random.ts";
 import { LARGE_CHUNK_BYTES } from "../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { BatchedSink } from "../../../logagent/outputs/batched-sink.ts";
-import { type Batch, DeliveryError, type Destination } from "../../../logagent/outputs/destination.ts";
-import { LineBatch, newlineBytes } from "../../../logagent/outputs/line-batch.ts";
-import type { Delivery, ShippedFile } from "../../../logagent/outputs/port.ts";
+import { BatchedSink } from "../../../logagent/outputs/batching/batched-sink.ts";
+import {
+  type Batch,
+  DeliveryError,
+  type Destination,
+} from "../../../logagent/outputs/batching/destination.ts";
+import { LineBatch, newlineBytes } from "../../../logagent/outputs/batching/line-batch.ts";
+import type { Delivery, ShippedFile } from "../../../logagent/outputs/output.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
 import { SourceFixture } from "../../support/source-fixture.ts";
 

@@ -16,7 +16,7 @@ import { WATCHED_FOLDERS_MAX } from "../../../inputs/file/disk/folder-hints.ts";
 import { literalNameProblem } from "../../../inputs/file/disk/literal-name.ts";
 import { type OpenLimits, openLogFile } from "../../../inputs/file/disk/open-file.ts";
 import { fileKeyOf } from "../../../inputs/file/lanes/sighting.ts";
-import { textsOfFile } from "../../../pipeline/rules/file-texts.ts";
+import { textsOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { Denial, FileFacts } from "../checks/files.ts";
 import { obstacleAt } from "./obstacles.ts";
 

@@ -1,5 +1,5 @@
 import { invariant } from "../../../../base/invariant.ts";
-import type { Rejection, ShippedFile } from "../../../outputs/port.ts";
+import type { Rejection, ShippedFile } from "../../../outputs/output.ts";
 import { isLineStart, type LinePosition } from "../../../pipeline/framing/types.ts";
 import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";

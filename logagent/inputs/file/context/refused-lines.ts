@@ -2,8 +2,8 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
-import type { Rejection } from "../../../outputs/port.ts";
-import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
+import type { Rejection } from "../../../outputs/output.ts";
+import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Problems } from "./problems.ts";
 

@@ -1,6 +1,6 @@
 import type { Clock } from "../../../../base/async/clock.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
-import type { Sink } from "../../../outputs/port.ts";
+import type { Sink } from "../../../outputs/output.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { AllowList } from "../disk/allow-list.ts";
 import type { OwnFiles } from "../disk/own-files.ts";

@@ -1,6 +1,6 @@
 import { closeSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-due.ts";
+import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import { identityOf, isDistinct } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";

@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
+import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";

@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
+import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import {
   type Checkpoint,
   type FileIdentity,

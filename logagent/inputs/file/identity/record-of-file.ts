@@ -1,7 +1,7 @@
 import type { BigIntStats } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
 import { isCompressedName, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
-import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
+import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { hasEndedInPlace, isDistinct, isDone } from "../../../state/checkpoints/checkpoint.ts";
 import { isText } from "../compressed/packing.ts";

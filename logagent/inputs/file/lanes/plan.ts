@@ -1,5 +1,5 @@
 import type { Entry } from "../../../../conf/collect/entry.ts";
-import { isIgnoredByAge } from "../../../pipeline/rules/ignored-by-age.ts";
+import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { isDone } from "../../../state/checkpoints/checkpoint.ts";
 import { sameStamp } from "../disk/file-stamp.ts";

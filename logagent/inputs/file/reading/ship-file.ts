@@ -1,8 +1,8 @@
 import { untilAborted } from "../../../../base/async/abort.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
-import { type FileTexts, textsOfFile } from "../../../pipeline/rules/file-texts.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
+import { type FileTexts, textsOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import type { Shipment, TailedFile } from "../held/tailed-file.ts";
 import { hashOf, TAIL_BYTES } from "../identity/file-hash.ts";

@@ -1,6 +1,6 @@
 import type { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
-import { textsOfFile, topicOfFile } from "../../../pipeline/rules/file-texts.ts";
+import { textsOfFile, topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { RecordKeys } from "../../../pipeline/rules/record-key.ts";
 import { keyOfAll, recordKeys } from "../../../pipeline/rules/record-key.ts";
 import type { SourceContext } from "../context/source-context.ts";

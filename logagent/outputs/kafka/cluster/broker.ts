@@ -1,7 +1,7 @@
 import { backoffMs } from "../../../../base/async/backoff.ts";
 import type { HostPort } from "../../../../base/net/address.ts";
 import { hostPortText } from "../../../../base/net/address.ts";
-import type { DeliveryError } from "../../destination.ts";
+import type { DeliveryError } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
 import type { Dialer } from "../connection/dial.ts";

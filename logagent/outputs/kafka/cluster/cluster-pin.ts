@@ -4,8 +4,8 @@ import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { VersionedFile } from "../../../state/versioned-file.ts";
 import { versionedFile } from "../../../state/versioned-file.ts";
-import { DeliveryError } from "../../destination.ts";
-import type { KafkaOptions } from "../topic-facts.ts";
+import { DeliveryError } from "../../batching/destination.ts";
+import type { KafkaOptions } from "../common.ts";
 
 const PIN_VERSION = 1;
 const pinSchema = z.object({ clusterId: z.string(), brokers: z.array(z.string()) });

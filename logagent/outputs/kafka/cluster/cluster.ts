@@ -1,10 +1,10 @@
 import { SharedPromise } from "../../../../base/async/shared-promise.ts";
 import { CodedError, errorMessage } from "../../../../base/errors.ts";
 import { hostPortText, splitHostPort } from "../../../../base/net/address.ts";
-import type { ProducerIdentity, ProducerStamp, SendTarget } from "../../destination.ts";
+import type { ProducerIdentity, ProducerStamp, SendTarget } from "../../batching/destination.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
+import { CODES, outcomeOf } from "../error-codes.ts";
 import { connectionError, protocolError } from "../kafka-errors.ts";
-import { CODES, outcomeOf } from "../outcomes.ts";
 import type { Api } from "../protocol/api.ts";
 import { METADATA, type MetadataTopic } from "../protocol/metadata.ts";
 import type { PartitionResult } from "../protocol/produce.ts";
@@ -16,11 +16,11 @@ import {
   REPLICATION_FACTOR_FROM,
 } from "../protocol/topic-admin.ts";
 import type { KafkaBatch } from "../records/kafka-batch.ts";
-import { type BrokerCall, requestAny } from "./ask-any.ts";
 import { Broker, type BrokerContext } from "./broker.ts";
-import { type Leader, LeaderCache } from "./leaders.ts";
+import { CoalescedLookup } from "./coalesced-lookup.ts";
+import { type BrokerCall, requestAny } from "./hedged-request.ts";
+import { type Leader, LeaderCache } from "./leader-cache.ts";
 import { ProduceRequests } from "./produce-requests.ts";
-import { CoalescedLookup } from "./topic-questions.ts";
 
 const CONFIG_KEYS = [
   "max.message.bytes",

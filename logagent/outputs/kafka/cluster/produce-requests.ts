@@ -1,12 +1,12 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { BATCH_HEADER_BYTES } from "../../../pipeline/encode/batch-header.ts";
-import type { ProducerStamp } from "../../destination.ts";
-import { DeliveryError } from "../../destination.ts";
+import type { ProducerStamp } from "../../batching/destination.ts";
+import { DeliveryError } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
+import { CODES, NETWORK_REMEDIES } from "../error-codes.ts";
 import { connectionError, isConnectionReset } from "../kafka-errors.ts";
-import { CODES, NETWORK_REMEDIES } from "../outcomes.ts";
 import type { PartitionAddress, PartitionResult, ProduceRequest } from "../protocol/produce.ts";
 import { PRODUCE, produceApiFor, ZSTD_FROM } from "../protocol/produce.ts";
 import type { KafkaBatch } from "../records/kafka-batch.ts";

@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { CodedError } from "../../../../base/errors.ts";
-import { DeliveryError } from "../../destination.ts";
+import { DeliveryError } from "../../batching/destination.ts";
+import { CODES } from "../error-codes.ts";
 import { protocolError } from "../kafka-errors.ts";
-import { CODES } from "../outcomes.ts";
 import {
   type Api,
   commonVersion,

@@ -1,10 +1,10 @@
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../../../../base/async/clock.ts";
-import { DeliveryError } from "../../destination.ts";
+import { DeliveryError } from "../../batching/destination.ts";
+import type { KafkaOptions } from "../common.ts";
+import { CODES, outcomeOf } from "../error-codes.ts";
 import { loginError } from "../kafka-errors.ts";
-import { CODES, outcomeOf } from "../outcomes.ts";
 import { SASL_AUTHENTICATE, SASL_HANDSHAKE } from "../protocol/session.ts";
-import type { KafkaOptions } from "../topic-facts.ts";
 import type { KafkaConnection } from "./connection.ts";
 import { OauthTokens } from "./oauth-tokens.ts";
 import { scram } from "./scram.ts";

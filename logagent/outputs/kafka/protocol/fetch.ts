@@ -1,4 +1,4 @@
-import type { SendTarget } from "../../destination.ts";
+import type { SendTarget } from "../../batching/destination.ts";
 import type { Api } from "./api.ts";
 
 const CONSUMER = -1;

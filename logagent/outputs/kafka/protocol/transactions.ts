@@ -1,5 +1,5 @@
 import type { HostPort } from "../../../../base/net/address.ts";
-import type { ProducerIdentity, SendTarget } from "../../destination.ts";
+import type { ProducerIdentity, SendTarget } from "../../batching/destination.ts";
 import type { Api } from "./api.ts";
 import { API_VERSIONS, INIT_PRODUCER_ID } from "./session.ts";
 

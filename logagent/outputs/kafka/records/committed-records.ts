@@ -8,7 +8,7 @@ import {
 } from "../../../pipeline/encode/batch-header.ts";
 import { checksum } from "../../../pipeline/encode/checksum.ts";
 import { decompress } from "../../../pipeline/encode/compress.ts";
-import type { PositionWrite } from "../../port.ts";
+import type { PositionWrite } from "../../output.ts";
 import type { Fetched } from "../protocol/fetch.ts";
 import { keyAndValueOf, readRecords } from "./decoded-records.ts";
 

@@ -1,6 +1,6 @@
 import type { PartMark } from "../../../pipeline/framing/types.ts";
 import { partHeader, STREAM_NAMES } from "../../../pipeline/framing/types.ts";
-import type { ShippedFile } from "../../port.ts";
+import type { ShippedFile } from "../../output.ts";
 import { writeVarint } from "../protocol/varint.ts";
 
 /** Digits of the largest safe integer. */

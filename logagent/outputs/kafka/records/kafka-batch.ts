@@ -1,9 +1,9 @@
 import { invariant } from "../../../../base/invariant.ts";
 import { type Compression, sealBatchHeader } from "../../../pipeline/encode/batch-header.ts";
 import { compress, decompress, withCompressed } from "../../../pipeline/encode/compress.ts";
-import { BatchLedger } from "../../batch-ledger.ts";
-import type { Batch, ProducerStamp } from "../../destination.ts";
-import type { Delivery, ShippedFile } from "../../port.ts";
+import { BatchLedger } from "../../batching/batch-ledger.ts";
+import type { Batch, ProducerStamp } from "../../batching/destination.ts";
+import type { Delivery, ShippedFile } from "../../output.ts";
 import type { TimedBatch } from "../timestamps.ts";
 import { READ_AT_HEADER } from "../timestamps.ts";
 import type { RecordFields } from "./decoded-records.ts";

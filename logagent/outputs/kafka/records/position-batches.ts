@@ -1,5 +1,5 @@
-import { BatchLedger } from "../../batch-ledger.ts";
-import type { PositionWrite } from "../../port.ts";
+import { BatchLedger } from "../../batching/batch-ledger.ts";
+import type { PositionWrite } from "../../output.ts";
 import { varlong } from "../protocol/varint.ts";
 import type { RecordFields } from "./decoded-records.ts";
 import { writeRecords } from "./decoded-records.ts";

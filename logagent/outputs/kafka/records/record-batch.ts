@@ -1,8 +1,8 @@
 import { encodeRecords } from "../../../pipeline/encode/encode-records.ts";
 import { simdModule } from "../../../pipeline/encode/simd/module.ts";
 import type { LineSpans } from "../../../pipeline/framing/types.ts";
-import { copyBytes } from "../../copy-bytes.ts";
-import type { Delivery } from "../../port.ts";
+import { copyBytes } from "../../batching/copy-bytes.ts";
+import type { Delivery } from "../../output.ts";
 import { varintBytes, varlong, writeVarint } from "../protocol/varint.ts";
 import type { HeaderTemplate } from "./header-template.ts";
 import type { RecordBuffers } from "./record-buffers.ts";

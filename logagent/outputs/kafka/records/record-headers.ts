@@ -1,5 +1,5 @@
 import type { LineSpans, PartMark, RuntimeStamps } from "../../../pipeline/framing/types.ts";
-import { copyBytes } from "../../copy-bytes.ts";
+import { copyBytes } from "../../batching/copy-bytes.ts";
 import { type HeaderTemplate, onlyPartHeader } from "./header-template.ts";
 
 const DIGIT_0 = 48;

@@ -1,5 +1,5 @@
-import type { SendTarget } from "../../destination.ts";
-import { CODES } from "../outcomes.ts";
+import type { SendTarget } from "../../batching/destination.ts";
+import { CODES } from "../error-codes.ts";
 import type { TransactionalIdentity } from "../protocol/transactions.ts";
 import { ADD_PARTITIONS } from "../protocol/transactions.ts";
 import type { Coordinator } from "./coordinator.ts";

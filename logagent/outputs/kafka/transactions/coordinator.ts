@@ -1,12 +1,12 @@
 import { hostPortText } from "../../../../base/net/address.ts";
-import type { ProducerIdentity } from "../../destination.ts";
-import { DeliveryError } from "../../destination.ts";
-import type { TransactionOptions } from "../../transaction-log.ts";
-import type { BrokerCall } from "../cluster/ask-any.ts";
+import type { ProducerIdentity } from "../../batching/destination.ts";
+import { DeliveryError } from "../../batching/destination.ts";
+import type { TransactionOptions } from "../../transactions/transactional-destination.ts";
 import type { Broker } from "../cluster/broker.ts";
 import type { Cluster } from "../cluster/cluster.ts";
+import type { BrokerCall } from "../cluster/hedged-request.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
-import { CODES } from "../outcomes.ts";
+import { CODES } from "../error-codes.ts";
 import type { Api } from "../protocol/api.ts";
 import {
   ADD_PARTITIONS,

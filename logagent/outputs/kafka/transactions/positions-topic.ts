@@ -1,12 +1,12 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { BATCH_HEADER_BYTES } from "../../../pipeline/encode/batch-header.ts";
-import type { SendTarget } from "../../destination.ts";
-import { DeliveryError } from "../../destination.ts";
+import type { SendTarget } from "../../batching/destination.ts";
+import { DeliveryError } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
-import { ProducerLost } from "../../transaction-log.ts";
+import { ProducerLost } from "../../transactions/transactional-destination.ts";
 import type { Cluster, TopicMetadata } from "../cluster/cluster.ts";
 import { DESCRIBE_CONFIGS } from "../protocol/topic-admin.ts";
-import { Retrier } from "./patience.ts";
+import { Retrier } from "./retrier.ts";
 
 const REQUIRED = { "cleanup.policy": "compact" };
 /** Segments are small because the active one is never compacted, and every start reads all of it. */

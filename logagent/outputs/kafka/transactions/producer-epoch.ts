@@ -1,11 +1,11 @@
-import { DeliveryError } from "../../destination.ts";
+import { DeliveryError } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
-import { ProducerLost } from "../../transaction-log.ts";
-import { CODES } from "../outcomes.ts";
+import { ProducerLost } from "../../transactions/transactional-destination.ts";
+import { CODES } from "../error-codes.ts";
 import type { TransactionalIdentity } from "../protocol/transactions.ts";
 import { END_TRANSACTION, END_TRANSACTION_2 } from "../protocol/transactions.ts";
 import type { Coordinator } from "./coordinator.ts";
-import { Retrier } from "./patience.ts";
+import { Retrier } from "./retrier.ts";
 
 /** How long EndTxn is retried. After that the producer is lost, and the positions topic shows the outcome. */
 const END_TXN_TIMEOUT_MS = 15_000;

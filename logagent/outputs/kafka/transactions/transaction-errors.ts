@@ -1,9 +1,9 @@
-import { DeliveryError } from "../../destination.ts";
-import type { TransactionOptions } from "../../transaction-log.ts";
-import { ProducerLost } from "../../transaction-log.ts";
+import { DeliveryError } from "../../batching/destination.ts";
+import type { TransactionOptions } from "../../transactions/transactional-destination.ts";
+import { ProducerLost } from "../../transactions/transactional-destination.ts";
+import type { ErrorName } from "../error-codes.ts";
+import { outcomeOf } from "../error-codes.ts";
 import { protocolError } from "../kafka-errors.ts";
-import type { ErrorName } from "../outcomes.ts";
-import { outcomeOf } from "../outcomes.ts";
 
 interface Handling {
   /** `lost` ends the producer. */

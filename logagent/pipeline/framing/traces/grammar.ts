@@ -1,5 +1,5 @@
 import { invariant } from "../../../../base/invariant.ts";
-import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "../joining.ts";
+import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "../joiner.ts";
 import { PatternSet } from "./pattern-set.ts";
 
 /**

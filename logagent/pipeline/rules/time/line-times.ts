@@ -3,10 +3,10 @@ import { compileGroups } from "../../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import type { JsonLine } from "../json-line.ts";
 import { fieldsOfTruncatedJson } from "../json-line.ts";
+import type { TimeParts } from "./formats.ts";
+import { findTime } from "./formats.ts";
 import type { Instant } from "./instant.ts";
 import { fromEpoch, instantOf } from "./instant.ts";
-import type { TimeParts } from "./spellings.ts";
-import { findTime } from "./spellings.ts";
 import { isDatabaseName, offsetMsOf, Zone } from "./zones.ts";
 
 /** A timestamp further into a line is probably content, and not the line's own time. */

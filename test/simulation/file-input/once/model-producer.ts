@@ -10,7 +10,7 @@ import type {
   StagedChanges,
   TopicStatus,
   TransactionalSink,
-} from "../../../../logagent/outputs/port.ts";
+} from "../../../../logagent/outputs/output.ts";
 import type { Parcel } from "../model-sink.ts";
 import type { ModelLog } from "./model-log.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { BatchLedger } from "../../../../logagent/outputs/batch-ledger.ts";
+import { BatchLedger } from "../../../../logagent/outputs/batching/batch-ledger.ts";
 import { RecordedFile } from "./recorded-file.ts";
 
 function add(

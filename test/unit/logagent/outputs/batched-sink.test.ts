@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { systemRandom } from "../../../../base/random.ts";
-import { BatchedSink } from "../../../../logagent/outputs/batched-sink.ts";
-import { DeliveryError, type Destination } from "../../../../logagent/outputs/destination.ts";
+import { BatchedSink } from "../../../../logagent/outputs/batching/batched-sink.ts";
+import { DeliveryError, type Destination } from "../../../../logagent/outputs/batching/destination.ts";
+import { LineBatch, newlineBytes } from "../../../../logagent/outputs/batching/line-batch.ts";
+import { METADATA_MAX_AGE_MS } from "../../../../logagent/outputs/batching/topic-info-cache.ts";
 import { MESSAGE_OVERHEAD_BYTES, MessageBatch } from "../../../../logagent/outputs/kafkajs/message-batch.ts";
-import { LineBatch, newlineBytes } from "../../../../logagent/outputs/line-batch.ts";
-import { METADATA_MAX_AGE_MS } from "../../../../logagent/outputs/topic-info-cache.ts";
 import type { LineSpans } from "../../../../logagent/pipeline/framing/types.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Sink } from "../../../../logagent/outputs/port.ts";
+import type { Sink } from "../../../../logagent/outputs/output.ts";
 import { RecordedFile } from "./recorded-file.ts";
 
 /** A line as it is at the destination. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyRuns } from "../../../../logagent/outputs/shares.ts";
+import { keyRuns } from "../../../../logagent/outputs/batching/partitioner.ts";
 import { spansOf } from "./recorded-file.ts";
 
 test("keyRuns() leaves each record what the runtime of its container says of it", () => {

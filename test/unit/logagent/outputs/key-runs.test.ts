@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { keyRuns } from "../../../../logagent/outputs/shares.ts";
+import { keyRuns } from "../../../../logagent/outputs/batching/partitioner.ts";
 import type { LineSpans, PartMark } from "../../../../logagent/pipeline/framing/types.ts";
 import { spansOf } from "./recorded-file.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import kafkajs from "kafkajs";
-import { partitionFor } from "../../../../logagent/outputs/shares.ts";
+import { partitionFor } from "../../../../logagent/outputs/batching/partitioner.ts";
 import { RecordedFile } from "./recorded-file.ts";
 
 describe("partitionFor()", () => {

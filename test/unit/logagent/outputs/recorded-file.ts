@@ -3,7 +3,7 @@ import { pino } from "pino";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { systemRandom } from "../../../../base/random.ts";
 import type { SinkDeps } from "../../../../logagent/outputs/options.ts";
-import type { Delivery, Rejection, ShippedFile } from "../../../../logagent/outputs/port.ts";
+import type { Delivery, Rejection, ShippedFile } from "../../../../logagent/outputs/output.ts";
 import type { LineSpans } from "../../../../logagent/pipeline/framing/types.ts";
 
 interface Settled {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { hostname } from "node:os";
 import { suite, test } from "node:test";
 import { entryChecks, readLists } from "../../../../../logagent/control/config/entry-checks.ts";
-import { textsOfFile } from "../../../../../logagent/pipeline/rules/file-texts.ts";
+import { textsOfFile } from "../../../../../logagent/pipeline/rules/path-variables.ts";
 import { keyOfAll, recordKeys } from "../../../../../logagent/pipeline/rules/record-key.ts";
 import { ownList } from "./own-list.ts";
 

@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { checkConfig } from "../../../../../ctl/fleet/lists/check-config.ts";
 import { listRules, readLists } from "../../../../../logagent/control/config/entry-checks.ts";
 import { publishedRules } from "../../../../../logagent/control/status/build-status.ts";
-import { textsOfFile } from "../../../../../logagent/pipeline/rules/file-texts.ts";
+import { textsOfFile } from "../../../../../logagent/pipeline/rules/path-variables.ts";
 import { keyOfAll, recordKeys } from "../../../../../logagent/pipeline/rules/record-key.ts";
 import { alive, planOf } from "../../../ctl/plan/planned-fleet.ts";
 import { ownList } from "./own-list.ts";

@@ -9,7 +9,7 @@ import {
 import { problem } from "../../../../../conf/diagnostics/problems.ts";
 import { buildStatus, encodeStatus } from "../../../../../logagent/control/status/build-status.ts";
 import { unreadyReasons } from "../../../../../logagent/control/status/readiness.ts";
-import type { TopicStatus } from "../../../../../logagent/outputs/port.ts";
+import type { TopicStatus } from "../../../../../logagent/outputs/output.ts";
 import type { LossRecord } from "../../../../../logagent/state/losses/loss.ts";
 import { waitingTopic } from "../../../../support/waiting-topic.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";

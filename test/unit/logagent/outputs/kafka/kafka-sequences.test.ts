@@ -3,7 +3,7 @@ import { readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { describe, it } from "node:test";
 import { systemClock } from "../../../../../base/async/clock.ts";
-import { partitionFor } from "../../../../../logagent/outputs/shares.ts";
+import { partitionFor } from "../../../../../logagent/outputs/batching/partitioner.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 import { recordedLog } from "../../../../support/recorded-log.ts";
 import { RecordedFile } from "../recorded-file.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { partitionFor } from "../../../../../logagent/outputs/shares.ts";
+import { partitionFor } from "../../../../../logagent/outputs/batching/partitioner.ts";
 import { fileFor, SinkFixture, until, within } from "./sink-fixture.ts";
 
 test("the small batches of all partitions go in one request", async () => {

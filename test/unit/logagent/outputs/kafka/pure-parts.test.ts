@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { LeaderCache } from "../../../../../logagent/outputs/kafka/cluster/leaders.ts";
+import { LeaderCache } from "../../../../../logagent/outputs/kafka/cluster/leader-cache.ts";
 import {
   LIMIT_KEPT_MS,
   REQUEST_BYTES_MAX,

@@ -3,6 +3,7 @@ import { createRequire } from "node:module";
 import { describe, it } from "node:test";
 import { createRecordsBatch, jsCRC32C } from "@platformatic/kafka";
 import fc from "fast-check";
+import { splitInHalf } from "../../../../../logagent/outputs/batching/fix-rejected-batch.ts";
 import { readRecords, writeRecords } from "../../../../../logagent/outputs/kafka/records/decoded-records.ts";
 import { HeaderTemplate } from "../../../../../logagent/outputs/kafka/records/header-template.ts";
 import { HeaderTemplates, newKafkaBatch } from "../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
@@ -11,8 +12,7 @@ import {
   RecordBatchEncoder,
 } from "../../../../../logagent/outputs/kafka/records/record-batch.ts";
 import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
-import { splitInHalf } from "../../../../../logagent/outputs/mend.ts";
-import type { Delivery } from "../../../../../logagent/outputs/port.ts";
+import type { Delivery } from "../../../../../logagent/outputs/output.ts";
 import { NO_PRODUCER, sealBatchHeader } from "../../../../../logagent/pipeline/encode/batch-header.ts";
 import { RecordedFile, spansOf } from "../recorded-file.ts";
 

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { bookkeepingBytesPerLine } from "../../../../../logagent/outputs/batch-ledger.ts";
+import { bookkeepingBytesPerLine } from "../../../../../logagent/outputs/batching/batch-ledger.ts";
+import { splitInHalf } from "../../../../../logagent/outputs/batching/fix-rejected-batch.ts";
 import {
   HeaderTemplates,
   type KafkaBatch,
@@ -10,7 +11,6 @@ import {
 } from "../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
 import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../../logagent/outputs/kafkajs/message-batch.ts";
-import { splitInHalf } from "../../../../../logagent/outputs/mend.ts";
 import { NO_PRODUCER } from "../../../../../logagent/pipeline/encode/batch-header.ts";
 import type { LineSpans, PartMark } from "../../../../../logagent/pipeline/framing/types.ts";
 import { RecordedFile } from "../recorded-file.ts";

@@ -1,4 +1,4 @@
-import type { ProducerStamp } from "../../../../../logagent/outputs/destination.ts";
+import type { ProducerStamp } from "../../../../../logagent/outputs/batching/destination.ts";
 
 /** Error codes of the Kafka protocol. */
 export const NONE = 0;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { openSink } from "../../../../../logagent/outputs/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "../../../../../logagent/outputs/options.ts";
-import type { Sink } from "../../../../../logagent/outputs/port.ts";
+import type { Sink } from "../../../../../logagent/outputs/output.ts";
 import { RecordedFile, testDeps } from "../recorded-file.ts";
 import { sinkOptions } from "../sink-options.ts";
 import { FakeCluster } from "./fake-cluster.ts";

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import type { Random } from "../../../../../base/random.ts";
-import type { DeliveryError, ProducerStamp } from "../../../../../logagent/outputs/destination.ts";
+import type { DeliveryError, ProducerStamp } from "../../../../../logagent/outputs/batching/destination.ts";
+import {
+  IN_FLIGHT_MAX,
+  RetryWindow,
+  type Step,
+} from "../../../../../logagent/outputs/batching/retry-window.ts";
 import { connectionError, protocolError } from "../../../../../logagent/outputs/kafka/kafka-errors.ts";
-import { IN_FLIGHT_MAX, RetryWindow, type Step } from "../../../../../logagent/outputs/send-window.ts";
 import { NO_PRODUCER } from "../../../../../logagent/pipeline/encode/batch-header.ts";
 import { NONE, SequenceLog } from "./sequence-log.ts";
 

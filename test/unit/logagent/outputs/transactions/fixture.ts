@@ -1,12 +1,12 @@
 import { seededRandom } from "../../../../../base/random.ts";
-import type { DeliveryRemedy } from "../../../../../logagent/outputs/destination.ts";
-import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
+import type { DeliveryRemedy } from "../../../../../logagent/outputs/batching/destination.ts";
+import { DeliveryError } from "../../../../../logagent/outputs/batching/destination.ts";
 import type {
   Delivery,
   PositionedFile,
   PositionWrite,
   SessionLoss,
-} from "../../../../../logagent/outputs/port.ts";
+} from "../../../../../logagent/outputs/output.ts";
 import type { TransactionSinkOptions } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { TransactionSink } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { SettlingClock } from "../../../../support/settling-clock.ts";

@@ -1,9 +1,19 @@
-import type { Batch, SendTarget, TopicInfo } from "../../../../../logagent/outputs/destination.ts";
-import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
-import { lineTopic, newLineBatch, newlineBytes } from "../../../../../logagent/outputs/line-batch.ts";
-import type { PositionWrite } from "../../../../../logagent/outputs/port.ts";
-import type { Producer, TransactionalDestination } from "../../../../../logagent/outputs/transaction-log.ts";
-import { ProducerLost, SKIPPED } from "../../../../../logagent/outputs/transaction-log.ts";
+import type { Batch, SendTarget, TopicInfo } from "../../../../../logagent/outputs/batching/destination.ts";
+import { DeliveryError } from "../../../../../logagent/outputs/batching/destination.ts";
+import {
+  lineTopic,
+  newLineBatch,
+  newlineBytes,
+} from "../../../../../logagent/outputs/batching/line-batch.ts";
+import type { PositionWrite } from "../../../../../logagent/outputs/output.ts";
+import type {
+  Producer,
+  TransactionalDestination,
+} from "../../../../../logagent/outputs/transactions/transactional-destination.ts";
+import {
+  ProducerLost,
+  SKIPPED,
+} from "../../../../../logagent/outputs/transactions/transactional-destination.ts";
 
 /** What a test does to the calls. A hook may wait or throw. */
 export interface Hooks {

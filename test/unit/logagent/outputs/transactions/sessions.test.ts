@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { TopicStatus } from "../../../../../logagent/outputs/port.ts";
-import { ProducerLost } from "../../../../../logagent/outputs/transaction-log.ts";
-import { CONSECUTIVE_FAILURES_MAX } from "../../../../../logagent/outputs/transactions/setbacks.ts";
+import type { TopicStatus } from "../../../../../logagent/outputs/output.ts";
+import { CONSECUTIVE_FAILURES_MAX } from "../../../../../logagent/outputs/transactions/failure-history.ts";
 import { LAST_ABORT_MS } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
+import { ProducerLost } from "../../../../../logagent/outputs/transactions/transactional-destination.ts";
 import { Fixture, failing, LINGER_MS, NEVER, once, PlacedFile, refusal } from "./fixture.ts";
 
 const NO_ANSWER = new ProducerLost("ETIMEDOUT", "The coordinator does not answer");

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { BatchedSink } from "../../../../../logagent/outputs/batched-sink.ts";
-import { DeadLetters } from "../../../../../logagent/outputs/dead-letters.ts";
-import { MemoryBudget } from "../../../../../logagent/outputs/fair-bytes.ts";
+import { BatchedSink } from "../../../../../logagent/outputs/batching/batched-sink.ts";
+import { DeadLetters } from "../../../../../logagent/outputs/batching/dead-letters.ts";
+import { MemoryBudget } from "../../../../../logagent/outputs/batching/memory-budget.ts";
 import { KafkaDestination } from "../../../../../logagent/outputs/kafka/kafka-destination.ts";
 import { MemoryDisk } from "../../../../support/memory-disk.ts";
 import { sinkOptions } from "../sink-options.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { RowFormat } from "../../../../../logagent/pipeline/container/find-rows.ts";
 import { type LogRules, readLog } from "../../../../../logagent/pipeline/container/read-log.ts";
-import { lineJoiner } from "../../../../../logagent/pipeline/framing/group-lines.ts";
 import { lineCoding } from "../../../../../logagent/pipeline/framing/line-coding.ts";
+import { lineJoiner } from "../../../../../logagent/pipeline/framing/multiline.ts";
 import type { LogPosition } from "../../../../../logagent/pipeline/framing/types.ts";
 import {
   FINAL_FLUSH,

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { flushDue, timeoutsOfFile } from "../../../../../logagent/pipeline/rules/flush-due.ts";
-import { isIgnoredByAge } from "../../../../../logagent/pipeline/rules/ignored-by-age.ts";
+import { flushDue, timeoutsOfFile } from "../../../../../logagent/pipeline/rules/flush-timeouts.ts";
+import { isIgnoredByAge } from "../../../../../logagent/pipeline/rules/ignore-older.ts";
 import { RateLimit, TokenBucket } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
 import { entryOf } from "./pipeline-fixture.ts";
 

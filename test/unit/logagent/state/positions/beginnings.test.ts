@@ -16,7 +16,7 @@ import type { Disk } from "../../../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import type { FileEntry } from "../../../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
+import { DeliveryError } from "../../../../../logagent/outputs/batching/destination.ts";
 import { BEGINNINGS_FILE } from "../../../../../logagent/runtime/lazy-exactly-once.ts";
 import { eventually } from "../../../../support/process.ts";
 import { type Agent, ExactlyOnceFixture } from "./exactly-once-fixture.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, renameSync, rmSync, truncateSync, utimesSync } from "node:fs";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
+import { DeliveryError } from "../../../../../logagent/outputs/batching/destination.ts";
 import { eventually } from "../../../../support/process.ts";
 import { compress } from "../../inputs/file/reported-bugs/tail-case.ts";
 import { type Agent, ExactlyOnceFixture, IDENTITY } from "./exactly-once-fixture.ts";

@@ -1,0 +1,188 @@
+import { setMaxListeners } from "node:events";
+import { untilAborted } from "../../../base/async/abort.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent/config.ts";
+import type { QueueDeps } from "../options.ts";
+import type { Delivery, ShippedFile, Sink, TopicStatus } from "../output.ts";
+import type { Destination } from "./destination.ts";
+import { FailureLog } from "./failure-log.ts";
+import { MemoryBudget } from "./memory-budget.ts";
+import { splitByPartition } from "./partitioner.ts";
+import { TopicQueues } from "./topic-queues.ts";
+
+/** Buffer pools may hold this fraction of the in-flight limit, on top of it. */
+const SPARE_SHARE = 1 / 4;
+/** Like `linger.ms`. While earlier batches of its partition are unacknowledged, a partial batch waits for those too. */
+const LINGER_MS = 10;
+/** After this much idle time, more lines are unlikely. The batch then lingers only for reads in progress. */
+const IDLE_MS = 2_000;
+const LINGER_AFTER_IDLE_MS = 1;
+
+/** Another sink that shares this sink's memory budget. */
+export interface SiblingSink {
+  readonly inFlightBytes: () => number;
+  readonly limitSpares: (bytes: number) => void;
+}
+
+export interface MemoryShare {
+  readonly budget: MemoryBudget;
+  readonly leave: () => void;
+}
+
+/**
+ * The at-least-once sink. It admits deliveries within the in-flight limit and routes their lines to partition queues.
+ * The {@link Destination} decides where batches go: Kafka, files or stdout.
+ */
+export class BatchedSink implements Sink {
+  /** Shared with sibling sinks, so the dead-letter files have a single writer. */
+  readonly deps: QueueDeps;
+  readonly #destination: Destination;
+  readonly #budget: MemoryBudget;
+  readonly #failureLog: FailureLog;
+  readonly #topics = new Map<string, TopicQueues>();
+  readonly #siblings = new Set<SiblingSink>();
+  readonly #closing = new AbortController();
+  #closed: Promise<void> | undefined;
+  #lingeredAtMs = Number.NEGATIVE_INFINITY;
+  #lingering: Promise<void> | undefined;
+  #inFlightBytes = 0;
+  #spareBytes: number | undefined;
+
+  constructor(options: {
+    readonly destination: Destination;
+    readonly deps: QueueDeps;
+    readonly maxInFlightBytes?: number | undefined;
+  }) {
+    this.#destination = options.destination;
+    this.deps = options.deps;
+    // Every waiting topic adds a listener.
+    setMaxListeners(0, this.#closing.signal);
+    this.#failureLog = new FailureLog(options.deps);
+    this.#budget = new MemoryBudget(options.maxInFlightBytes ?? MAX_IN_FLIGHT_BYTES_DEFAULT);
+  }
+
+  get inFlightBytes(): number {
+    return this.#siblings
+      .values()
+      .reduce((sum, sibling) => sum + sibling.inFlightBytes(), this.#inFlightBytes);
+  }
+
+  /** Memory charged against the limit, including record framing. */
+  get heldBytes(): number {
+    return this.#budget.heldBytes;
+  }
+
+  /** The limit on `heldBytes`. A single larger delivery is admitted alone. */
+  get limitBytes(): number {
+    return this.#budget.limitBytes;
+  }
+
+  /** Changes the in-flight limit (record framing included), and empties the buffer pools. */
+  limitInFlight(bytes: number): void {
+    this.#budget.resize(bytes);
+    this.#spareBytes = bytes * SPARE_SHARE;
+    this.#shareSpares();
+  }
+
+  /** Shares the memory budget with another sink. This sink's byte counts then cover both. */
+  shareMemory(sibling: SiblingSink): MemoryShare {
+    this.#siblings.add(sibling);
+    this.#shareSpares();
+    const leave = () => {
+      this.#siblings.delete(sibling);
+      this.#shareSpares();
+    };
+    return { budget: this.#budget, leave };
+  }
+
+  async deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
+    const { signal } = options;
+    signal.throwIfAborted();
+    this.#closing.signal.throwIfAborted();
+    const { spans, file } = delivery;
+    if (spans.count === 0) {
+      if (spans.to > spans.from) file.acked(spans.from, spans.to, 0);
+      return;
+    }
+    await this.#queuesOf(delivery.topic).accept(splitByPartition(delivery, this.#destination), options);
+    this.#inFlightBytes += spans.to - spans.from;
+  }
+
+  async flush(options: { readonly signal: AbortSignal }): Promise<void> {
+    const signal = AbortSignal.any([options.signal, this.#closing.signal]);
+    signal.throwIfAborted();
+    const drained = this.#topics.values().map((topic) => topic.drain());
+    await untilAborted(Promise.all(drained), { signal });
+  }
+
+  topic(name: string): TopicStatus {
+    return this.#topics.get(name)?.status ?? { kind: "unknown" };
+  }
+
+  flows(topic: string, file: ShippedFile, key: Uint8Array | undefined): boolean {
+    return this.#topics.get(topic)?.canAccept(file, key) ?? false;
+  }
+
+  letGo({
+    topics,
+    files,
+  }: {
+    readonly topics: readonly string[];
+    readonly files: readonly ShippedFile[];
+  }): void {
+    for (const name of topics) this.#topics.get(name)?.letGo(files);
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  async #close(): Promise<void> {
+    const reason = new CodedError("ESINKCLOSED", "Cannot deliver: the sink is closed");
+    this.#closing.abort(reason);
+    this.#budget.fail(reason);
+    for (const topic of this.#topics.values()) topic.fail(reason);
+    await this.#destination.close();
+  }
+
+  #shareSpares(): void {
+    if (this.#spareBytes === undefined) return;
+    const bytes = Math.floor(this.#spareBytes / (1 + this.#siblings.size));
+    for (const pool of [this.#destination, ...this.#siblings]) pool.limitSpares?.(bytes);
+  }
+
+  #queuesOf(name: string): TopicQueues {
+    let topic = this.#topics.get(name);
+    if (topic === undefined) {
+      topic = new TopicQueues(name, {
+        budget: this.#budget,
+        destination: this.#destination,
+        deps: this.deps,
+        signal: this.#closing.signal,
+        linger: () => this.#linger(),
+        failureLog: this.#failureLog,
+        onFreed: ({ bytes }) => {
+          this.#inFlightBytes -= bytes;
+        },
+      });
+      this.#topics.set(name, topic);
+    }
+    return topic;
+  }
+
+  /** All partitions share one linger timer, so their batches share a request. */
+  #linger(): Promise<void> {
+    const { clock } = this.deps;
+    const wasIdle = clock.monotonicMs() - this.#lingeredAtMs >= IDLE_MS;
+    this.#lingering ??= clock.sleep(wasIdle ? LINGER_AFTER_IDLE_MS : LINGER_MS).then(() => {
+      this.#lingeredAtMs = clock.monotonicMs();
+      this.#lingering = undefined;
+    });
+    return this.#lingering;
+  }
+}

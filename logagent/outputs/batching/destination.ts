@@ -1,0 +1,129 @@
+import { CodedError } from "../../../base/errors.ts";
+import type { SinkProblemCode } from "../../../conf/diagnostics/problems.ts";
+import type { ProducerIdAndEpoch, ProducerState } from "../../pipeline/encode/batch-header.ts";
+import type { Delivery, TopicWarning } from "../output.ts";
+import type { BatchLedger } from "./batch-ledger.ts";
+
+/**
+ * The driver-specific part of a sink: how lines are encoded into a batch, and how a batch is made durable. Ordering,
+ * retries, limits and acknowledgements are common to all drivers and live in BatchedSink.
+ */
+export interface Destination {
+  /** Fetches a topic's metadata and opens what writing needs. After a DeliveryError it is retried with backoff. */
+  describe(topic: string, options: { readonly signal: AbortSignal }): Promise<TopicInfo>;
+  newBatch(topic: TopicInfo, compression?: Delivery["compression"]): Batch;
+  /** Caps the memory of pooled batch buffers. */
+  limitSpares?(bytes: number): void;
+  /** Upper bound on the memory that framing and headers add to each line of this delivery. */
+  lineOverheadBytes(delivery: Delivery): number;
+  /**
+   * Gets a producer id. Present only for an idempotent producer (KIP-98), which allows several in-flight batches per
+   * partition, each sent in order with its sequence. `isFresh` asks for an id that no other partition shares.
+   */
+  readonly initProducer?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdAndEpoch>;
+  /**
+   * Resolves once the batch is durable. Rejects with DeliveryError if it failed or the outcome is unknown. Without
+   * `initProducer`, each partition has one call in flight, and a durable batch is never sent again.
+   */
+  send(target: SendTarget, batch: Batch, producer?: ProducerState): Promise<void>;
+  /** For the remedy `rewrite`: returns a prepared copy that the topic may accept, or undefined if no option is left. */
+  rewrite?(topic: string, batch: Batch, error: DeliveryError): Promise<Batch | undefined>;
+  close(): Promise<void>;
+}
+
+export type { ProducerIdAndEpoch as ProducerIdentity, ProducerState as ProducerStamp };
+
+export interface SendTarget {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+export interface TopicInfo {
+  readonly name: string;
+  readonly partitions: number;
+  /** Like `batch.size`. A longer line gets a batch of its own. */
+  readonly batchBytesMax: number;
+  readonly warnings: readonly TopicWarning[];
+}
+
+/** Encoded lines for one partition, from any number of files. The holder owns its memory until `release()`. */
+export interface Batch {
+  readonly ledger: BatchLedger;
+  /** Size after `prepare()`, for batches that compress. The buffer is at most twice as large, or 1 KiB. */
+  readonly recordsBytes?: number;
+  /**
+   * Encodes as many lines from index `first` as fit (at least one if the batch is empty) and records them in the
+   * ledger. Returns the index after the last line taken, which is `first` if the batch is full.
+   */
+  append(delivery: Delivery, lines: { readonly first: number; readonly lineOverheadBytes: number }): number;
+  /** Compresses the batch. Called once, after the last append. */
+  prepare(): Promise<void>;
+  /** A prepared copy with only these lines. The indexes must ascend and not be empty. */
+  select(lines: readonly number[]): Promise<Batch>;
+  /** The values of a prepared batch. They stay valid after `release()`. */
+  lines(): Promise<readonly Buffer[]>;
+  /** Frees the memory. Idempotent. */
+  release(): void;
+}
+
+/**
+ * What the sink does after a failed attempt. No error makes it drop lines; only `Sink.letGo` does.
+ *
+ * - `again`: retry with fresh metadata or a new connection.
+ * - `too-large`: split the batch in half and retry. A single line is dead-lettered.
+ * - `rewrite`: retry with another timestamp or compression.
+ * - `next-epoch`, `new-producer`: bump the epoch or get a new producer id, and retry from sequence 0.
+ * - `dead-letter`: dead-letter the lines that the error names. If it names none, bisect the batch to find them.
+ * - `wait`: an operator must act, for example create the topic or grant an ACL. Retry slowly until then.
+ */
+export type DeliveryRemedy =
+  | "again"
+  | "too-large"
+  | "rewrite"
+  | "next-epoch"
+  | "new-producer"
+  | "dead-letter"
+  | "wait";
+
+/** A failed send or metadata request. The message is shown to operators. */
+export class DeliveryError extends CodedError {
+  readonly remedy: DeliveryRemedy;
+  /** The topic's metadata may be stale, and must be refreshed before the next attempt. */
+  readonly isTopicStale: boolean;
+  /** False if this attempt certainly wrote nothing. */
+  readonly mayBeWritten: boolean;
+  /** Reasons for permanently rejected lines, by index in the batch. */
+  readonly refusedLines: ReadonlyMap<number, string>;
+  /** Set when `code` alone does not determine the problem to report. Inherited from `cause`. */
+  readonly problemCode: SinkProblemCode | undefined;
+
+  constructor(
+    code: string,
+    message: string,
+    options: {
+      readonly remedy: DeliveryRemedy;
+      readonly isTopicStale?: boolean;
+      readonly mayBeWritten?: boolean;
+      readonly refusedLines?: ReadonlyMap<number, string>;
+      readonly problemCode?: SinkProblemCode | undefined;
+      readonly option?: string | undefined;
+      readonly cause?: unknown;
+    },
+  ) {
+    super(code, message, {
+      option: options.option,
+      ...(options.cause !== undefined && { cause: options.cause }),
+    });
+    this.remedy = options.remedy;
+    this.isTopicStale = options.isTopicStale ?? false;
+    this.mayBeWritten = options.mayBeWritten ?? true;
+    this.refusedLines = options.refusedLines ?? new Map();
+    this.problemCode =
+      options.problemCode ?? (options.cause instanceof DeliveryError ? options.cause.problemCode : undefined);
+  }
+
+  /** Retrying the batch unchanged can't succeed. */
+  get needsFix(): boolean {
+    return this.remedy === "too-large" || this.remedy === "rewrite" || this.remedy === "dead-letter";
+  }
+}

@@ -1,0 +1,142 @@
+import type { LineSpans, PartMark, RuntimeStamps } from "../../pipeline/framing/types.ts";
+import type { Delivery, ShippedFile } from "../output.ts";
+import { bookkeepingBytesPerLine } from "./batch-ledger.ts";
+import type { Destination } from "./destination.ts";
+
+/** Consecutive lines of a delivery that go to one partition. */
+export interface PartitionSlice {
+  readonly delivery: Delivery;
+  readonly key: Buffer | undefined;
+  /** The partition is `hash % partitions`. */
+  readonly hash: number;
+  /** Memory charged per line on top of its file bytes. */
+  readonly lineOverheadBytes: number;
+  readonly chargedBytes: number;
+}
+
+/** Splits a delivery by key, and computes each slice's partition hash and memory charge. */
+export function splitByPartition(
+  delivery: Delivery,
+  destination: Pick<Destination, "lineOverheadBytes">,
+): readonly PartitionSlice[] {
+  return keyRuns(delivery.spans).map(({ spans, key }) => {
+    const slice = spans === delivery.spans ? delivery : { ...delivery, spans };
+    const lineOverheadBytes = destination.lineOverheadBytes(slice) + bookkeepingBytesPerLine(spans);
+    return {
+      delivery: slice,
+      key,
+      hash: partitionHash(delivery.file, key),
+      lineOverheadBytes,
+      chargedBytes: spans.to - spans.from + spans.count * lineOverheadBytes,
+    };
+  });
+}
+
+/**
+ * The partition that the Java producer's default partitioner would choose for the key. Lines without a key are hashed
+ * by `ip` and `path`, so the lines of a path stay in order across rotations.
+ */
+export function partitionFor(file: ShippedFile, key: Uint8Array | undefined, partitions: number): number {
+  return partitionOf(partitionHash(file, key), partitions);
+}
+
+export function partitionOf(hash: number, partitions: number): number {
+  return hash % partitions;
+}
+
+/** The step of {@link partitionFor} that does not depend on the partition count. */
+export function partitionHash(file: ShippedFile, key: Uint8Array | undefined): number {
+  return murmur2(key ?? Buffer.from((file.partitionBy ?? file.ip) + file.path)) & 0x7fffffff;
+}
+
+/** 32-bit MurmurHash2, with the seed of Kafka's default partitioner. */
+function murmur2(bytes: Uint8Array): number {
+  const m = 0x5bd1e995;
+  let h = 0x9747b28c ^ bytes.length;
+  let i = 0;
+  for (; i + 4 <= bytes.length; i += 4) {
+    let k = bytes[i]! | (bytes[i + 1]! << 8) | (bytes[i + 2]! << 16) | (bytes[i + 3]! << 24);
+    k = Math.imul(k, m);
+    k ^= k >>> 24;
+    h = Math.imul(h, m) ^ Math.imul(k, m);
+  }
+  const rest = bytes.length - i;
+  if (rest === 3) h ^= bytes[i + 2]! << 16;
+  if (rest >= 2) h ^= bytes[i + 1]! << 8;
+  if (rest >= 1) h = Math.imul(h ^ bytes[i]!, m);
+  h ^= h >>> 13;
+  h = Math.imul(h, m);
+  return h ^ (h >>> 15);
+}
+
+/** Consecutive lines with the same key, or without a key. They go to the same partition. */
+export interface KeyRun {
+  readonly spans: LineSpans;
+  readonly key: Buffer | undefined;
+}
+
+/** Splits the spans wherever the key changes. Together the runs cover the same file range. */
+export function keyRuns(spans: LineSpans): readonly KeyRun[] {
+  const { keys, count } = spans;
+  if (keys === undefined) return [{ spans, key: undefined }];
+  if (keys instanceof Uint8Array) return [{ spans, key: keys }];
+  const runs: KeyRun[] = [];
+  const { parts = [] } = spans;
+  let marked = 0;
+  for (let first = 0; first < count; ) {
+    const key = keys[first];
+    let end = first + 1;
+    while (end < count && isSame(keys[end], key)) end += 1;
+    const firstMarked = marked;
+    while (marked < parts.length && parts[marked]!.record < end) marked += 1;
+    runs.push({
+      spans: sliceSpans(spans, { first, end, key, parts: parts.slice(firstMarked, marked) }),
+      key,
+    });
+    first = end;
+  }
+  return runs;
+}
+
+function isSame(a: Buffer | undefined, b: Buffer | undefined): boolean {
+  return a === b || (a !== undefined && b !== undefined && a.equals(b));
+}
+
+/** Lines [first, end) and their part marks. */
+interface Run {
+  readonly first: number;
+  readonly end: number;
+  readonly key: Buffer | undefined;
+  readonly parts: readonly PartMark[];
+}
+
+function sliceSpans(spans: LineSpans, { first, end, key, parts }: Run): LineSpans {
+  const { bytes, base, count, starts, ends, positions, stamps } = spans;
+  const lineStarts = positions ?? starts;
+  const marks = parts.map((mark) => ({ ...mark, record: mark.record - first }));
+  return {
+    bytes,
+    base,
+    count: end - first,
+    starts: starts.subarray(first, end),
+    ends: ends.subarray(first, end),
+    ...(positions === undefined ? {} : { positions: positions.subarray(first, end) }),
+    ...(stamps === undefined ? {} : { stamps: stampsFrom(stamps, first) }),
+    ...(marks.length === 0 ? {} : { parts: marks }),
+    ...(key === undefined ? {} : { keys: key }),
+    from: first === 0 ? spans.from : base + lineStarts[first]!,
+    to: end === count ? spans.to : base + lineStarts[end]!,
+  };
+}
+
+function stampsFrom(
+  { bytes, streams, timeStarts, timeLengths }: RuntimeStamps,
+  first: number,
+): RuntimeStamps {
+  return {
+    bytes,
+    streams: streams.subarray(first),
+    timeStarts: timeStarts.subarray(first),
+    timeLengths: timeLengths.subarray(first),
+  };
+}

@@ -1,0 +1,46 @@
+import { interpolate } from "../../../conf/collect/variables.ts";
+import { DeliveryError } from "../batching/destination.ts";
+import type { SinkDeps, SinkOptions } from "../options.ts";
+import type { TopicWarning } from "../output.ts";
+
+export type KafkaOptions = Pick<
+  SinkOptions,
+  | "brokers"
+  | "clientId"
+  | "clusterId"
+  | "clusterFile"
+  | "compression"
+  | "createTopics"
+  | "idempotent"
+  | "tls"
+  | "sasl"
+  | "requestTimeoutMs"
+>;
+
+/** Larger batches don't improve throughput, even if the topic allows them. */
+export const BATCH_BYTES_MAX = 1024 * 1024;
+
+export const REQUEST_TIMEOUT_MS_DEFAULT = 30_000;
+
+/** Expands the variables in `sink.clientId`. Called for each new connection. */
+export function clientIdOf({ clientId }: KafkaOptions, { variables }: Pick<SinkDeps, "variables">): string {
+  return interpolate(clientId, variables?.() ?? new Map());
+}
+
+export function missingTopic(topic: string, brokers: readonly string[]): DeliveryError {
+  return new DeliveryError(
+    "UNKNOWN_TOPIC_OR_PARTITION",
+    `Topic ${topic} does not exist on ${brokers.join(",")} and sink.createTopics is false: create it, or correct the name in the collect config`,
+    { remedy: "wait" },
+  );
+}
+
+export function warningsOf(topic: {
+  readonly replicas: number;
+  readonly minInsyncReplicas: number | undefined;
+}): readonly TopicWarning[] {
+  const warnings: TopicWarning[] = [];
+  if (topic.replicas === 1) warnings.push("one replica");
+  if (topic.minInsyncReplicas === 1) warnings.push("min.insync.replicas 1");
+  return warnings;
+}

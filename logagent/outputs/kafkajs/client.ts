@@ -1,0 +1,111 @@
+import { EventEmitter } from "node:events";
+import type { Socket } from "node:net";
+import type { Kafka, SASLOptions } from "kafkajs";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { splitHostPort } from "../../../base/net/address.ts";
+import { LOOKUP_TIMEOUT_MS } from "../../../base/net/lookup.ts";
+import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
+import { compress, decompress } from "../../pipeline/encode/compress.ts";
+import { clientIdOf, type KafkaOptions, REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/common.ts";
+import { CONNECT_TIMEOUT_MS, dialBroker } from "../kafka/connection/dial.ts";
+import { tlsFileError } from "../kafka/kafka-errors.ts";
+import type { SinkDeps } from "../options.ts";
+
+/**
+ * Re-authenticate this long before a session expires. With the default of 10 s, a short session would be renewed more
+ * often than brokers allow.
+ */
+const RENEW_BEFORE_MS = 300;
+
+/** Loads kafkajs and creates an unconnected client. `token` supplies OAUTHBEARER tokens. */
+export async function loadKafkajs(
+  options: KafkaOptions,
+  token: () => Promise<string>,
+  deps: SinkDeps,
+): Promise<Kafka> {
+  const { default: library } = await import("kafkajs");
+  const { tls, sasl } = options;
+  // kafkajs would report an unusable file as a network error.
+  if (tls.enabled) await readNamedTlsFiles(tls, tlsFileError);
+  // kafkajs has a constant for zstd but no codec.
+  library.CompressionCodecs[library.CompressionTypes.ZSTD] = () => ({
+    compress: (encoder: { readonly buffer: Buffer }) => compress(encoder.buffer, "zstd"),
+    decompress: (buffer: Buffer) => decompress(buffer, "zstd"),
+  });
+  return new library.Kafka({
+    reauthenticationThreshold: RENEW_BEFORE_MS,
+    // kafkajs splits an address at its first colon, so the colons of IPv6 addresses are escaped.
+    brokers: options.brokers
+      .map(splitHostPort)
+      .map(({ host, port }) => `${encodeURIComponent(host)}:${port}`),
+    clientId: clientIdOf(options, deps),
+    // kafkajs honors throttle times, but exposes them only in its debug log. Nothing is printed.
+    logLevel: library.logLevel.DEBUG,
+    logCreator:
+      () =>
+      ({ log }) => {
+        const throttleTimeMs: unknown = log.data?.clientSideThrottleTime;
+        if (typeof throttleTimeMs === "number" && throttleTimeMs > 0)
+          deps.observer?.onThrottle?.(throttleTimeMs);
+      },
+    requestTimeout: options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT,
+    // The sink does the retries, because it must know a batch's outcome before it sends the next.
+    retry: { retries: 0, initialRetryTime: 100 },
+    // Our dial has its own timeouts, which expire first.
+    connectionTimeout: LOOKUP_TIMEOUT_MS + 2 * CONNECT_TIMEOUT_MS,
+    socketFactory: ({ host, port, onConnect }) => {
+      const socket = new DialedSocket();
+      void socket.connect(
+        (abortable) => dialBroker({ host: decodeURIComponent(host), port }, tls, abortable),
+        onConnect,
+      );
+      return socket as unknown as Socket;
+    },
+    ...(sasl.mechanism !== "none" && { sasl: saslConfig(sasl, token) }),
+  });
+}
+
+function saslConfig(
+  { mechanism, username, password, extensions = [] }: KafkaOptions["sasl"],
+  token: () => Promise<string>,
+): SASLOptions {
+  if (mechanism !== "oauthbearer") return { mechanism, username, password } as SASLOptions;
+  const byName = Object.fromEntries(extensions.map((text) => text.split(/=(.*)/)));
+  return { mechanism, oauthBearerProvider: async () => ({ value: await token(), extensions: byName }) };
+}
+
+/** The subset of `net.Socket` that kafkajs uses. kafkajs needs a socket synchronously, but our dial is asynchronous. */
+export class DialedSocket extends EventEmitter {
+  readonly #ended = new AbortController();
+  #socket: Socket | undefined;
+
+  /** Calls `onConnect`, or emits "error". */
+  async connect(dial: (options: Abortable) => Promise<Socket>, onConnect: () => void): Promise<void> {
+    try {
+      this.#socket = await dial(this.#ended);
+    } catch (error) {
+      if (!this.#ended.signal.aborted) this.emit("error", error);
+      return;
+    }
+    const socket = this.#socket;
+    if (this.#ended.signal.aborted) return void socket.destroy();
+    for (const event of ["data", "end", "error"]) socket.on(event, (value) => this.emit(event, value));
+    // Otherwise kafkajs would apply its long connection timeout, which allows for DNS, to the first response.
+    const onTimeout = () => socket.destroy(new Error(`no response within ${CONNECT_TIMEOUT_MS} ms`));
+    socket.setTimeout(CONNECT_TIMEOUT_MS, onTimeout).once("data", () => socket.setTimeout(0));
+    onConnect();
+  }
+
+  write(bytes: Buffer): void {
+    this.#socket?.write(bytes);
+  }
+
+  end(): void {
+    this.#ended.abort();
+    this.#socket?.end();
+  }
+
+  unref(): void {
+    this.#socket?.unref();
+  }
+}

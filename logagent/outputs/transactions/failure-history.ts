@@ -1,0 +1,69 @@
+import { DeliveryError } from "../batching/destination.ts";
+import type { ProducerLost } from "./transactional-destination.ts";
+
+const SIZE_FACTOR_MIN = 1 / 64;
+/** This many consecutive timeouts or fencings indicate a configuration problem. */
+export const CONSECUTIVE_FAILURES_MAX = 3;
+/** Two agents that fence each other commit in between, so fencings count as consecutive if they are this close. */
+const FENCE_INTERVAL_MS_MAX = 5 * 60_000;
+const FENCED_CODES: ReadonlySet<string> = new Set(["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"]);
+
+/** Tracks lost producers, to adapt the transaction size and to diagnose a wrong setting. Pure. */
+export class FailureHistory {
+  readonly #timeoutMs: number;
+  #sizeFactor = 1;
+  #timeouts = 0;
+  #fences = 0;
+  #fencedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(timeoutMs = Number.POSITIVE_INFINITY) {
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Scales transactions and their batches. A lost producer halves it; committing a full transaction doubles it. */
+  get sizeFactor(): number {
+    return this.#sizeFactor;
+  }
+
+  get isAtSmallestSize(): boolean {
+    return this.#sizeFactor === SIZE_FACTOR_MIN;
+  }
+
+  get keepsTimingOut(): boolean {
+    return this.#timeouts >= CONSECUTIVE_FAILURES_MAX;
+  }
+
+  committed({ wasFull }: { readonly wasFull: boolean }): void {
+    this.#timeouts = 0;
+    if (wasFull) this.#sizeFactor = Math.min(1, this.#sizeFactor * 2);
+  }
+
+  /** Records a lost producer. Returns the error to report: `lost` itself, or advice on the setting to change. */
+  lost(
+    lost: ProducerLost,
+    { beganAtMs, nowMs }: { readonly beganAtMs: number; readonly nowMs: number },
+  ): ProducerLost | DeliveryError {
+    const isTimeout = nowMs - beganAtMs >= this.#timeoutMs;
+    this.#timeouts = isTimeout ? this.#timeouts + 1 : 0;
+    this.#sizeFactor = this.keepsTimingOut
+      ? SIZE_FACTOR_MIN
+      : Math.max(SIZE_FACTOR_MIN, this.#sizeFactor / 2);
+    if (this.keepsTimingOut)
+      return advice(
+        "TRANSACTIONS_TOO_SLOW",
+        `Cannot commit: ${this.#timeouts} transactions in a row took longer than ${this.#timeoutMs} ms. The next ones are as small as they can be. If this lasts, check the line to the brokers, or raise sink.transactions.timeoutMs`,
+      );
+    if (isTimeout || !FENCED_CODES.has(lost.code)) return lost;
+    this.#fences = nowMs - this.#fencedAtMs <= FENCE_INTERVAL_MS_MAX ? this.#fences + 1 : 1;
+    this.#fencedAtMs = nowMs;
+    if (this.#fences < CONSECUTIVE_FAILURES_MAX) return lost;
+    return advice(
+      "TRANSACTIONAL_ID_SHARED",
+      `Cannot keep the transactional id: another producer has taken it ${this.#fences} times in a row. Give each agent a sink.transactions.id of its own, or leave that setting out`,
+    );
+  }
+}
+
+function advice(code: string, message: string): DeliveryError {
+  return new DeliveryError(code, message, { remedy: "wait" });
+}
