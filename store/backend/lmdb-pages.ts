@@ -15,7 +15,7 @@ const PAGE_BYTES_MIN = 512;
 const PAGE_BYTES_MAX = 64 * 1024;
 /** LMDB doesn't write pages that are allocated and freed in one transaction, so the file may end before its last page. */
 const UNWRITTEN_PAGES_MAX = 1024 * 1024;
-const OWNER = { nobody: 0, tree: 1, freeList: 2 } as const;
+const OWNER = { none: 0, tree: 1, freeList: 2 } as const;
 
 /** A file that doesn't change while it is being read. */
 export interface PageSource {
@@ -68,7 +68,7 @@ export class LmdbPages {
       );
     this.#requirePages(number, count);
     for (let page = number; page < number + count; page += 1) {
-      if (this.#owners[page] !== OWNER.nobody) this.fail(`page ${page} is used twice`);
+      if (this.#owners[page] !== OWNER.none) this.fail(`page ${page} is used twice`);
       this.#owners[page] = OWNER.tree;
     }
   }
@@ -86,11 +86,7 @@ export class LmdbPages {
   /** Counts pages that are leaked or listed as free twice. They don't affect any record. */
   countStrayPages(): number {
     let count = this.#freedTwice;
-    for (
-      let at = this.#owners.indexOf(OWNER.nobody);
-      at >= 0;
-      at = this.#owners.indexOf(OWNER.nobody, at + 1)
-    )
+    for (let at = this.#owners.indexOf(OWNER.none); at >= 0; at = this.#owners.indexOf(OWNER.none, at + 1))
       count += 1;
     return count;
   }

@@ -99,7 +99,7 @@ export class WaitingReads {
   }
 
   #batches(): readonly Readers[] {
-    const asked = this.#inflight === undefined ? [] : [this.#inflight.readers];
-    return [this.#queued, ...asked, ...this.#indexed.map((batch) => batch.readers)];
+    const inflight = this.#inflight === undefined ? [] : [this.#inflight.readers];
+    return [this.#queued, ...inflight, ...this.#indexed.map((batch) => batch.readers)];
   }
 }
