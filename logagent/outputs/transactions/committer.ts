@@ -164,8 +164,11 @@ export class Committer {
     // If the positions write failed too, retriable errors are cluster-wide, so no topic is isolated for them.
     const blamed = failures.filter(({ error }) => positionsFailure === undefined || error.remedy !== "again");
     const blocked = new Set<object>();
-    for (const { txnBatch, piece, error } of blamed)
-      if (!blocked.has(txnBatch.topic) && (await txnBatch.topic.failed(txnBatch, piece, error)) === "blocked")
+    for (const { txnBatch, partitionBatch, error } of blamed)
+      if (
+        !blocked.has(txnBatch.topic) &&
+        (await txnBatch.topic.failed(txnBatch, partitionBatch, error)) === "blocked"
+      )
         blocked.add(txnBatch.topic);
     if (trialBeganAtMs !== undefined && blocked.size > 0)
       this.#schedule.trialFailed({ beganAtMs: trialBeganAtMs, nowMs: deps.clock.monotonicMs() });

@@ -127,7 +127,7 @@ export class TopicBacklog implements TxnBatchHost {
   /** Handles a failed record batch after its transaction was aborted. */
   async failed(
     txnBatch: TopicTxnBatch,
-    piece: PartitionBatch,
+    partitionBatch: PartitionBatch,
     error: DeliveryError,
   ): Promise<"fixed" | "blocked"> {
     const { destination, deps, failureLog } = this.#context;
@@ -137,8 +137,12 @@ export class TopicBacklog implements TxnBatchHost {
     }
     deps.observer?.onError({ topic: this.name, code: error.code });
     try {
-      const fixed = await fixRejectedBatch(piece.batch, error, { topic: this.name, destination, deps });
-      txnBatch.replace(piece, fixed, error);
+      const fixed = await fixRejectedBatch(partitionBatch.batch, error, {
+        topic: this.name,
+        destination,
+        deps,
+      });
+      txnBatch.replace(partitionBatch, fixed, error);
       const { deadLettered } = fixed;
       if (deadLettered !== undefined)
         failureLog.rejected(this.name, { error, lineBytes: deadLettered.bytes, lines: deadLettered.lines });

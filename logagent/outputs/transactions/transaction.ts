@@ -7,7 +7,7 @@ import type { PartitionBatch } from "./txn-batch.ts";
 
 export interface BatchFailure {
   readonly txnBatch: TopicTxnBatch;
-  readonly piece: PartitionBatch;
+  readonly partitionBatch: PartitionBatch;
   readonly error: DeliveryError;
 }
 
@@ -71,24 +71,27 @@ export class Transaction {
 
   /** Sends the first batches while the last ones are still being compressed. */
   async #write(producer: Producer, positions: readonly PositionWrite[]): Promise<void> {
-    const pieces = this.txnBatches.flatMap((txnBatch) =>
-      txnBatch.pieces.map((piece) => ({ txnBatch, piece })),
+    const partitionBatches = this.txnBatches.flatMap((txnBatch) =>
+      txnBatch.partitionBatches.map((partitionBatch) => ({ txnBatch, partitionBatch })),
     );
     // Waiting lets the positions share a Produce request with the first batch.
-    await pieces[0]?.piece.prepared;
+    await partitionBatches[0]?.partitionBatch.prepared;
     const writes = [
       this.#watch(producer.put(positions), (error) => {
         this.positionsFailure = error;
       }),
     ];
-    for (const { txnBatch, piece } of pieces) {
-      await piece.prepared;
+    for (const { txnBatch, partitionBatch } of partitionBatches) {
+      await partitionBatch.prepared;
       if (this.#mustAbort) break;
       // A recreated topic may have fewer partitions.
-      const target = { topic: txnBatch.topic.name, partition: piece.partition % txnBatch.topic.partitions };
+      const target = {
+        topic: txnBatch.topic.name,
+        partition: partitionBatch.partition % txnBatch.topic.partitions,
+      };
       writes.push(
-        this.#watch(producer.send(target, piece.batch), (error) =>
-          this.failures.push({ txnBatch, piece, error }),
+        this.#watch(producer.send(target, partitionBatch.batch), (error) =>
+          this.failures.push({ txnBatch, partitionBatch, error }),
         ),
       );
     }

@@ -58,7 +58,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
     number,
     { readonly batch: Batch; readonly compression: Delivery["compression"] }
   >();
-  #pieces: PartitionBatch[] = [];
+  #partitionBatches: PartitionBatch[] = [];
   #deadLettered: DeadLettered[] = [];
   #bytes = 0;
   #chargedBytes = 0;
@@ -90,8 +90,8 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   }
 
   /** Complete after `close()`. The batches of each partition are in order. */
-  get pieces(): readonly PartitionBatch[] {
-    return this.#pieces;
+  get partitionBatches(): readonly PartitionBatch[] {
+    return this.#partitionBatches;
   }
 
   /** Each file with the end offset of its last delivery. */
@@ -124,8 +124,8 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   }
 
   /** Dead-lettered lines are reported as rejected only on commit, because only then does the position move past them. */
-  replace(piece: PartitionBatch, { parts, deadLettered }: FixedBatch, error: DeliveryError): void {
-    this.#replace(piece, parts);
+  replace(partitionBatch: PartitionBatch, { parts, deadLettered }: FixedBatch, error: DeliveryError): void {
+    this.#replace(partitionBatch, parts);
     if (deadLettered !== undefined) this.#deadLettered.push({ lines: deadLettered, error });
   }
 
@@ -134,11 +134,11 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
     const dropped = new Set<ShippedFile>(this.#ranges.keys().filter(isUnwanted));
     const wantedOf = (ledger: BatchLedger) => ledger.linesWhere((_, file) => !dropped.has(file));
     this.close();
-    for (const piece of [...this.#pieces]) {
-      await piece.prepared;
-      const wanted = wantedOf(piece.batch.ledger);
-      if (wanted.length === piece.batch.ledger.lines) continue;
-      this.#replace(piece, wanted.length === 0 ? [] : [await piece.batch.select(wanted)]);
+    for (const partitionBatch of [...this.#partitionBatches]) {
+      await partitionBatch.prepared;
+      const wanted = wantedOf(partitionBatch.batch.ledger);
+      if (wanted.length === partitionBatch.batch.ledger.lines) continue;
+      this.#replace(partitionBatch, wanted.length === 0 ? [] : [await partitionBatch.batch.select(wanted)]);
     }
     this.#deadLettered = this.#deadLettered.map(({ lines, error }) => ({
       lines: lines.select(wantedOf(lines)),
@@ -156,14 +156,14 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   /** Called after the commit. */
   acknowledge(): void {
     for (const { lines, error } of this.#deadLettered) lines.rejected(error);
-    for (const { batch } of this.#pieces) batch.ledger.acked();
+    for (const { batch } of this.#partitionBatches) batch.ledger.acked();
     for (const [file, { emptyRanges }] of this.#ranges)
       for (const { from, to } of emptyRanges) file.acked(from, to, 0);
   }
 
   /** Releases all memory. No record batch may be in flight. */
   release(): void {
-    for (const { batch } of [...this.#pieces, ...this.#open.values()]) batch.release();
+    for (const { batch } of [...this.#partitionBatches, ...this.#open.values()]) batch.release();
     this.#releaseBytes(this.#heldBytes);
   }
 
@@ -186,7 +186,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
     const prepared = this.#prepare(batch);
     // It is awaited before the send. Until then a failure must not count as an unhandled rejection.
     prepared.catch(() => undefined);
-    this.#pieces.push({ partition, batch, prepared });
+    this.#partitionBatches.push({ partition, batch, prepared });
   }
 
   /** Lines stay in memory until the commit. Charging their uncompressed size for that long would limit throughput. */
@@ -204,8 +204,8 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   }
 
   #replace(old: PartitionBatch, parts: readonly Batch[]): void {
-    this.#pieces = this.#pieces.flatMap((piece) =>
-      piece === old ? parts.map((batch) => ({ ...old, batch })) : piece,
+    this.#partitionBatches = this.#partitionBatches.flatMap((partitionBatch) =>
+      partitionBatch === old ? parts.map((batch) => ({ ...old, batch })) : partitionBatch,
     );
     old.batch.release();
   }
