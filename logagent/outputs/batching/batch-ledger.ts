@@ -5,7 +5,7 @@ import type { Rejection, ShippedFile } from "../output.ts";
 /** Ledger memory per line. */
 const LEDGER_BYTES = 4;
 /** Ledger memory per run. With per-record keys, every line can be its own run. */
-export const LEDGER_RUN_BYTES = 96;
+const LEDGER_RUN_BYTES = 96;
 
 /** Consecutive lines of one file within a batch. */
 interface Run {

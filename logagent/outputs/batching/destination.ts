@@ -31,7 +31,7 @@ export interface Destination {
   close(): Promise<void>;
 }
 
-export type { ProducerIdAndEpoch as ProducerIdentity, ProducerState as ProducerStamp };
+export type { ProducerIdAndEpoch, ProducerState };
 
 export interface SendTarget {
   readonly topic: string;

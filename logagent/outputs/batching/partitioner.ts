@@ -45,7 +45,7 @@ export function partitionOf(hash: number, partitions: number): number {
 }
 
 /** The step of {@link partitionFor} that does not depend on the partition count. */
-export function partitionHash(file: ShippedFile, key: Uint8Array | undefined): number {
+function partitionHash(file: ShippedFile, key: Uint8Array | undefined): number {
   return murmur2(key ?? Buffer.from((file.partitionBy ?? file.ip) + file.path)) & 0x7fffffff;
 }
 

@@ -2,7 +2,7 @@ import { type BackoffLimits, backoffMs } from "../../../base/async/backoff.ts";
 import type { CodedError } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Random } from "../../../base/random.ts";
-import type { ProducerIdentity, ProducerStamp } from "./destination.ts";
+import type { ProducerIdAndEpoch, ProducerState } from "./destination.ts";
 import { DeliveryError } from "./destination.ts";
 
 /**
@@ -24,7 +24,7 @@ export type Step<B> =
       readonly batch: B;
       readonly attempt: number;
       readonly partition: number;
-      readonly producer: ProducerStamp | undefined;
+      readonly producer: ProducerState | undefined;
     }
   /** Get a producer id: the shared one, or with `isFresh` an unused one. */
   | { readonly kind: "init-producer"; readonly isFresh: boolean }
@@ -78,7 +78,7 @@ export class RetryWindow<B> {
   #nextAttempt = 0;
   #partition: number | undefined;
   readonly #isIdempotent: boolean;
-  #identity: ProducerIdentity | undefined;
+  #identity: ProducerIdAndEpoch | undefined;
   #needsFresh = false;
   #nextSequence = 0;
 
@@ -147,7 +147,7 @@ export class RetryWindow<B> {
   }
 
   /** Completes an "init-producer" step. */
-  setProducer(identity: ProducerIdentity): void {
+  setProducer(identity: ProducerIdAndEpoch): void {
     invariant(this.#identity === undefined, "an identity is taken when there is none");
     this.#identity = identity;
     this.#needsFresh = false;
@@ -169,7 +169,7 @@ export class RetryWindow<B> {
     now: Now,
   ): { readonly settled: readonly B[]; readonly failure: DeliveryError | undefined } {
     const slot = this.#slots.find((one) => one.attempt === attempt);
-    invariant(slot !== undefined, `attempt ${attempt} is on its way`);
+    invariant(slot !== undefined, `attempt ${attempt} is in flight`);
     slot.attempt = undefined;
     slot.outcome = error ?? "durable";
     slot.mayBeWritten ||= error?.mayBeWritten ?? true;
@@ -190,7 +190,7 @@ export class RetryWindow<B> {
   replace(old: B, parts: readonly { readonly batch: B; readonly lines: number }[]): void {
     const at = this.#slots.findIndex(({ batch }) => batch === old);
     const before = this.#slots[at];
-    invariant(this.isIdle && before !== undefined, "a batch is replaced while none is on its way");
+    invariant(this.isIdle && before !== undefined, "a batch is replaced while none is in flight");
     let { sequence } = before;
     const slots = parts.map((part): Slot<B> => {
       const slot = { ...before, ...part, sequence };
@@ -219,7 +219,7 @@ export class RetryWindow<B> {
     return partition;
   }
 
-  #assignSequence(slot: Slot<B>): ProducerStamp | undefined {
+  #assignSequence(slot: Slot<B>): ProducerState | undefined {
     if (this.#identity === undefined) return undefined;
     if (slot.sequence === undefined) {
       slot.sequence = this.#nextSequence;
@@ -262,7 +262,7 @@ export class RetryWindow<B> {
   }
 
   #restartSequence(): void {
-    invariant(this.#inFlight === 0, "numbers change while nothing is on its way");
+    invariant(this.#inFlight === 0, "sequences restart while nothing is in flight");
     this.#nextSequence = 0;
     for (const slot of this.#slots) slot.sequence = undefined;
   }

@@ -1,4 +1,4 @@
-import type { Delivery, ShippedFile, TopicStatus } from "../output.ts";
+import type { ShippedFile, TopicStatus } from "../output.ts";
 import { sinkProblem } from "../problems.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
 import type { DeliveryError, TopicInfo } from "./destination.ts";

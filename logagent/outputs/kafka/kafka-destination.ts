@@ -6,8 +6,8 @@ import {
   type Batch,
   DeliveryError,
   type Destination,
-  type ProducerIdentity,
-  type ProducerStamp,
+  type ProducerIdAndEpoch,
+  type ProducerState,
   type SendTarget,
   type TopicInfo,
 } from "../batching/destination.ts";
@@ -34,7 +34,7 @@ const COMPRESSION_KEPT_MS = 3_600_000;
 
 /** The native Kafka producer. */
 export class KafkaDestination implements Destination {
-  readonly initProducer?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdentity>;
+  readonly initProducer?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdAndEpoch>;
   readonly #options: KafkaOptions;
   readonly #deps: SinkDeps;
   readonly #buffers = new RecordBuffers();
@@ -99,7 +99,7 @@ export class KafkaDestination implements Destination {
     return this.#templates.lineOverheadBytes(delivery);
   }
 
-  async send(target: SendTarget, batch: Batch, producer: ProducerStamp = NO_PRODUCER): Promise<void> {
+  async send(target: SendTarget, batch: Batch, producer: ProducerState = NO_PRODUCER): Promise<void> {
     invariant(batch instanceof KafkaBatch, "a Kafka sink sends the batches it made");
     const { topic, partition } = target;
     const what = `Cannot deliver to partition ${partition} of topic ${topic} on ${this.#options.brokers.join(",")}`;

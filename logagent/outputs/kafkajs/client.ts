@@ -75,7 +75,7 @@ function saslConfig(
 }
 
 /** The subset of `net.Socket` that kafkajs uses. kafkajs needs a socket synchronously, but our dial is asynchronous. */
-export class DialedSocket extends EventEmitter {
+class DialedSocket extends EventEmitter {
   readonly #ended = new AbortController();
   #socket: Socket | undefined;
 

@@ -37,7 +37,6 @@ export class TopicBacklog implements TxnBatchHost {
     this.account = context.budget.newAccount();
     this.#metadata = new TopicInfoCache(name, {
       ...context,
-      destination: context.destination,
       isUnused: () => this.#isUnused,
       onUpdate: (info, previous) => this.#onMetadata(info, previous),
       onError: (error) => {
@@ -118,7 +117,7 @@ export class TopicBacklog implements TxnBatchHost {
   }
 
   committed(txnBatch: TopicTxnBatch): void {
-    invariant(this.txnBatches[0] === txnBatch, "the parcels of a topic are committed in order");
+    invariant(this.txnBatches[0] === txnBatch, "the transaction batches of a topic are committed in order");
     this.#recovered();
     this.#remove(txnBatch);
     txnBatch.acknowledge();

@@ -45,7 +45,7 @@ export const CODECS: Readonly<Record<"gzip" | "zstd", Codec>> = {
  * Exceeds the worst-case output of both codecs. If the buffer were filled exactly, Node would ask for more and zstd
  * would emit a second frame, which some clients can't read.
  */
-export function outputBytesFor(inputBytes: number): number {
+function outputBytesFor(inputBytes: number): number {
   return inputBytes + (inputBytes >>> 7) + 128;
 }
 

@@ -108,7 +108,7 @@ export function quoteNumbers(json: string): string {
 }
 
 /** Counts the members of all objects in valid JSON, including duplicate keys. */
-export function countMembers(json: string): number {
+function countMembers(json: string): number {
   let count = 0;
   for (let at = 0; at < json.length; at = json.charCodeAt(at) === QUOTE ? stringEnd(json, at) : at + 1)
     if (json.charCodeAt(at) === COLON) count += 1;

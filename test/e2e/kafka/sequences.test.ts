@@ -3,7 +3,7 @@ import { after, before, describe, it } from "node:test";
 import { alterClientQuotasV1, Connection } from "@platformatic/kafka";
 import { systemClock } from "../../../base/async/clock.ts";
 import { seededRandom } from "../../../base/random.ts";
-import { DeliveryError, type ProducerStamp } from "../../../logagent/outputs/batching/destination.ts";
+import { DeliveryError, type ProducerState } from "../../../logagent/outputs/batching/destination.ts";
 import { KafkaDestination } from "../../../logagent/outputs/kafka/kafka-destination.ts";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "../../../logagent/outputs/options.ts";
@@ -21,7 +21,7 @@ const within = (ms: number) => AbortSignal.timeout(ms);
 type QuotaOp = Parameters<typeof alterClientQuotasV1.createRequest>[0][number]["ops"][number];
 
 interface Attempt {
-  readonly stamp: ProducerStamp;
+  readonly stamp: ProducerState;
   readonly lines: readonly string[];
 }
 
@@ -66,7 +66,7 @@ describe("Kafka sink, numbered batches at a real broker", () => {
     // A broker that has just started gives no ids yet.
     const newId = () => eventually(async () => await destination.initProducer?.({ isFresh: true }));
     const ids = [await newId(), await newId()];
-    const next = new Map<number, ProducerStamp>();
+    const next = new Map<number, ProducerState>();
     const sent: Attempt[] = [];
     for (let i = 0; i < 250; i++) {
       const id = pick(2);

@@ -1,7 +1,7 @@
 import { SharedPromise } from "../../../../base/async/shared-promise.ts";
 import { CodedError, errorMessage } from "../../../../base/errors.ts";
 import { hostPortText, splitHostPort } from "../../../../base/net/address.ts";
-import type { ProducerIdentity, ProducerStamp, SendTarget } from "../../batching/destination.ts";
+import type { ProducerIdAndEpoch, ProducerState, SendTarget } from "../../batching/destination.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
 import { CODES, outcomeOf } from "../error-codes.ts";
 import { connectionError, protocolError } from "../kafka-errors.ts";
@@ -85,7 +85,7 @@ export class Cluster {
   }
 
   /** Sends a batch to the partition leader. After a failure, the next metadata request prefers other brokers. */
-  async produce(target: SendTarget, batch: KafkaBatch, producer: ProducerStamp): Promise<PartitionResult> {
+  async produce(target: SendTarget, batch: KafkaBatch, producer: ProducerState): Promise<PartitionResult> {
     const leader = this.#leaders.of(target);
     if (leader?.address === undefined) {
       this.#markFailed(leader);
@@ -186,7 +186,7 @@ export class Cluster {
       this.#metadataBroker?.deprioritize();
   }
 
-  #initProducerId(): Promise<ProducerIdentity> {
+  #initProducerId(): Promise<ProducerIdAndEpoch> {
     const what = `Cannot get a producer id from ${this.#name} (sink.idempotent: false does without)`;
     return this.#requestAny(async (connection, broker) => {
       requireApi(INIT_PRODUCER_ID, connection, `${what}: ${broker.name}`);
@@ -298,26 +298,26 @@ function requireApi(api: Api<never, unknown>, connection: KafkaConnection, what:
 }
 
 /** A sink's producer ids: one shared by its partitions, and fresh ones for partitions that can't keep using it. */
-export class ProducerIds {
-  readonly #newId: () => Promise<ProducerIdentity>;
+class ProducerIds {
+  readonly #newId: () => Promise<ProducerIdAndEpoch>;
   readonly #shared = new SharedPromise(() => this.fresh());
 
   /** `newId` sends InitProducerId, and rejects with DeliveryError. */
-  constructor(newId: () => Promise<ProducerIdentity>) {
+  constructor(newId: () => Promise<ProducerIdAndEpoch>) {
     this.#newId = newId;
   }
 
-  async fresh(): Promise<ProducerIdentity> {
+  async fresh(): Promise<ProducerIdAndEpoch> {
     return { ...(await this.#newId()), issuer: this };
   }
 
   /** An id from another cluster may belong to another producer here, and our batches would be dropped as duplicates. */
-  isForeign({ issuer = this }: ProducerIdentity): boolean {
+  isForeign({ issuer = this }: ProducerIdAndEpoch): boolean {
     return issuer !== this;
   }
 
   /** Cached after the first success. */
-  shared(): Promise<ProducerIdentity> {
+  shared(): Promise<ProducerIdAndEpoch> {
     return this.#shared.get();
   }
 }

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { BATCH_HEADER_BYTES } from "../../../pipeline/encode/batch-header.ts";
-import type { ProducerStamp } from "../../batching/destination.ts";
+import type { ProducerState } from "../../batching/destination.ts";
 import { DeliveryError } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
@@ -27,7 +27,7 @@ const CUT_OFF = "REQUEST_CUT_OFF";
 interface Waiting extends PromiseWithResolvers<PartitionResult> {
   readonly address: PartitionAddress;
   readonly batch: KafkaBatch;
-  readonly producer: ProducerStamp;
+  readonly producer: ProducerState;
   readonly bytes: number;
 }
 
@@ -70,7 +70,7 @@ export class ProduceRequests {
   async send(
     address: PartitionAddress,
     batch: KafkaBatch,
-    producer: ProducerStamp,
+    producer: ProducerState,
   ): Promise<PartitionResult> {
     const bytes = batch.recordsBytes + address.topic.length + BATCH_OVERHEAD_BYTES;
     // A single line is still attempted, because the real limit may be up to twice our estimate.

@@ -1,5 +1,5 @@
 import type { HostPort } from "../../../../base/net/address.ts";
-import type { ProducerIdentity, SendTarget } from "../../batching/destination.ts";
+import type { ProducerIdAndEpoch, SendTarget } from "../../batching/destination.ts";
 import type { Api } from "./api.ts";
 import { API_VERSIONS, INIT_PRODUCER_ID } from "./session.ts";
 
@@ -9,7 +9,7 @@ const FINALIZED_FEATURES_TAG = 2;
 const NEW_EPOCH_FROM = 5;
 
 /** A producer id and epoch with their transactional id (`id`). */
-export interface TransactionalIdentity extends ProducerIdentity {
+export interface TransactionalIdentity extends ProducerIdAndEpoch {
   readonly id: string;
 }
 
@@ -58,7 +58,7 @@ export const FIND_COORDINATOR: Api<string, HasErrorCode & HostPort> = {
 /** InitProducerId with a transactional id. It bumps the epoch, which fences the current producer. */
 export const INIT_TRANSACTIONS: Api<
   { readonly id: string; readonly timeoutMs: number },
-  HasErrorCode & ProducerIdentity
+  HasErrorCode & ProducerIdAndEpoch
 > = {
   ...INIT_PRODUCER_ID,
   write(writer, { id, timeoutMs }, version) {
@@ -96,7 +96,7 @@ export const ADD_PARTITIONS: Api<
 /** EndTxn for transaction version 1. */
 export const END_TRANSACTION: Api<
   TransactionalIdentity & { readonly isCommit: boolean },
-  HasErrorCode & { readonly next?: ProducerIdentity }
+  HasErrorCode & { readonly next?: ProducerIdAndEpoch }
 > = {
   name: "EndTxn",
   key: 26,

@@ -2,7 +2,7 @@ import { invariant } from "../../../../base/invariant.ts";
 import { type Compression, sealBatchHeader } from "../../../pipeline/encode/batch-header.ts";
 import { compress, decompress, withCompressed } from "../../../pipeline/encode/compress.ts";
 import { BatchLedger } from "../../batching/batch-ledger.ts";
-import type { Batch, ProducerStamp } from "../../batching/destination.ts";
+import type { Batch, ProducerState } from "../../batching/destination.ts";
 import type { Delivery, ShippedFile } from "../../output.ts";
 import type { TimedBatch } from "../timestamps.ts";
 import { READ_AT_HEADER } from "../timestamps.ts";
@@ -95,7 +95,7 @@ export class KafkaBatch implements TimedBatch {
   }
 
   /** The header and records for a Produce request. The batch still owns the memory. */
-  seal(producer: ProducerStamp): readonly [header: Buffer, records: Buffer] {
+  seal(producer: ProducerState): readonly [header: Buffer, records: Buffer] {
     const { bytes, ...rest } = this.#records();
     return [sealBatchHeader({ records: bytes, ...rest, producer }), bytes];
   }

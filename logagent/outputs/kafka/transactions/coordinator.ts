@@ -1,5 +1,5 @@
 import { hostPortText } from "../../../../base/net/address.ts";
-import type { ProducerIdentity } from "../../batching/destination.ts";
+import type { ProducerIdAndEpoch } from "../../batching/destination.ts";
 import { DeliveryError } from "../../batching/destination.ts";
 import type { TransactionOptions } from "../../transactions/transactional-destination.ts";
 import type { Broker } from "../cluster/broker.ts";
@@ -40,7 +40,7 @@ export class Coordinator {
   }
 
   /** Bumps the epoch, fencing the current producer. Fails with CONCURRENT_TRANSACTIONS while its transaction is aborted. */
-  async initProducerId(): Promise<ProducerIdentity> {
+  async initProducerId(): Promise<ProducerIdAndEpoch> {
     const { errorCode, ...identity } = await this.request(INIT_TRANSACTIONS, this.#options);
     this.check(errorCode, `Cannot take the transactional id ${this.#options.id}`);
     return identity;

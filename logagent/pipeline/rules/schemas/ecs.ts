@@ -69,7 +69,7 @@ const FIELDS: Readonly<Record<string, (attributes: Attributes) => unknown>> = {
 };
 
 /** Merges attributes into a record. One that collides with a name in `taken` is omitted, so the entry's field wins. */
-export function ecsAttributes(taken: readonly string[]): (record: Tree, attributes: Attributes) => Tree {
+function ecsAttributes(taken: readonly string[]): (record: Tree, attributes: Attributes) => Tree {
   const fields = Object.entries(FIELDS)
     .filter(([name]) => !taken.some((other) => overlaps(name, other)))
     .map(([name, pick]) => {

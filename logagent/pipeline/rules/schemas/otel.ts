@@ -69,10 +69,10 @@ function numberValue(digits: string): string {
 /** Indexed by syslog severity (OpenTelemetry Logs Data Model, Appendix B). */
 const SEVERITY_NUMBERS = [21, 19, 18, 17, 13, 10, 9, 5];
 
-export type Values = Readonly<Record<string, unknown>>;
+type Values = Readonly<Record<string, unknown>>;
 
 /** A message's resource attributes, named by the semantic conventions. */
-export function resourceOf(attributes: Attributes): Values {
+function resourceOf(attributes: Attributes): Values {
   const { app, pid, executable, uid, unit } = attributes;
   return defined({
     "host.name": senderOf(attributes),
@@ -85,7 +85,7 @@ export function resourceOf(attributes: Attributes): Values {
 }
 
 /** The `syslog` names are from the Logs Data Model, Appendix A. The `journald` names have no convention. */
-export function recordAttributesOf(attributes: Attributes): Values {
+function recordAttributesOf(attributes: Attributes): Values {
   return defined({
     "syslog.facility": attributes.facility,
     "syslog.procid": attributes.pid,
@@ -98,7 +98,7 @@ export function recordAttributesOf(attributes: Attributes): Values {
 }
 
 /** JSON members with a leading comma. */
-export function severityMembers({ priority }: Attributes): string {
+function severityMembers({ priority }: Attributes): string {
   if (priority === undefined) return "";
   return `,"severityNumber":${SEVERITY_NUMBERS[priority]},"severityText":"${PRIORITIES[priority]}"`;
 }

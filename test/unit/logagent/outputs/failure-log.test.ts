@@ -20,7 +20,7 @@ function newLog() {
   return { clock, lines, messages, troubleLog: new FailureLog({ logger: log, clock }) };
 }
 
-suite("TroubleLog", () => {
+suite("FailureLog", () => {
   test("says once for each reason that a topic is held up, then every minute with counts, then that it goes on", () => {
     const { troubleLog, clock, lines, messages } = newLog();
     for (let second = 0; second < 150; second += 1) {

@@ -18,7 +18,7 @@ async function isSettled(promise: Promise<void>): Promise<boolean> {
   return settled;
 }
 
-describe("FairBytes", () => {
+describe("MemoryBudget", () => {
   it("take() leaves room for others, however many accounts are stuck", async () => {
     const bytes = new MemoryBudget(1_000_000);
     for (let i = 0; i < 10; i++) {

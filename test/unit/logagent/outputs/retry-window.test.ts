@@ -9,7 +9,7 @@ const SEEDS = Number(process.env.SEND_WINDOW_SEEDS ?? 1_000);
 const FIRST_SEED = Number(process.env.SEND_WINDOW_SEED ?? 1);
 const STEPS = 300;
 
-describe("SendWindow, from seeds", () => {
+describe("RetryWindow, from seeds", () => {
   it("loses nothing, keeps order, and repeats nothing but where that is documented", () => {
     let faults = 0;
     let strict = 0;
@@ -32,7 +32,7 @@ describe("SendWindow, from seeds", () => {
   });
 });
 
-describe("SendWindow", () => {
+describe("RetryWindow", () => {
   const random = seededRandom(7);
   const fail = (remedy: DeliveryRemedy) => new DeliveryError("CODE", "failed", { remedy });
 

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createRequire } from "node:module";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { Reader, Writer } from "@platformatic/kafka";
-import type { ProducerStamp } from "../../../../../logagent/outputs/batching/destination.ts";
+import type { ProducerState } from "../../../../../logagent/outputs/batching/destination.ts";
 import "../../../../support/kafkajs-zstd.ts";
 import { NONE, SequenceLog } from "./sequence-log.ts";
 
@@ -24,7 +24,7 @@ export interface ProduceCall {
   readonly node: number;
   readonly topic: string;
   readonly partition: number;
-  readonly stamp: ProducerStamp;
+  readonly stamp: ProducerState;
   readonly lines: readonly string[];
 }
 

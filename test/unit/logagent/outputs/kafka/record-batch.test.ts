@@ -343,7 +343,7 @@ describe("writeRecords()", () => {
 
 describe("KafkaBatch", () => {
   for (const compression of ["none", "gzip", "zstd"] as const) {
-    it(`halvesOf() cuts a batch compressed with ${compression} and its ledger at the same line`, async () => {
+    it(`splitInHalf() splits a batch compressed with ${compression} and its ledger at the same line`, async () => {
       const file = new RecordedFile("k");
       const batch = newKafkaBatch({ ...shared, compression }, bigBatch);
       const lines = Array.from({ length: 7 }, (_, i) => `line ${i} ${"z".repeat(100)}`);

@@ -1,4 +1,4 @@
-import type { ProducerStamp } from "../../../../../logagent/outputs/batching/destination.ts";
+import type { ProducerState } from "../../../../../logagent/outputs/batching/destination.ts";
 
 /** Error codes of the Kafka protocol. */
 export const NONE = 0;
@@ -11,11 +11,11 @@ const REMEMBERED = 5;
 const SEQUENCES = 2 ** 31;
 
 interface Entry<Line> {
-  readonly stamp: ProducerStamp;
+  readonly stamp: ProducerState;
   readonly lines: readonly Line[];
 }
 
-interface ProducerState {
+interface BrokerProducerState {
   epoch: number;
   nextSequence: number;
   /** Base sequence and count of the latest batches of the epoch. */
@@ -30,7 +30,7 @@ interface ProducerState {
 export class SequenceLog<Line> {
   readonly #isOld: boolean;
   readonly #entries: Entry<Line>[] = [];
-  #producers = new Map<bigint, ProducerState>();
+  #producers = new Map<bigint, BrokerProducerState>();
 
   constructor(options: { readonly isOld?: boolean; readonly entries?: readonly Entry<Line>[] } = {}) {
     this.#isOld = options.isOld ?? false;
@@ -49,7 +49,7 @@ export class SequenceLog<Line> {
   }
 
   /** Stamps of the batches, in order. */
-  get stamps(): readonly ProducerStamp[] {
+  get stamps(): readonly ProducerState[] {
     return this.#entries.map(({ stamp }) => stamp);
   }
 
@@ -59,7 +59,7 @@ export class SequenceLog<Line> {
   }
 
   /** The code of the answer; 0 when it holds the batch, also from before. */
-  append(stamp: ProducerStamp, lines: readonly Line[]): number {
+  append(stamp: ProducerState, lines: readonly Line[]): number {
     const code = stamp.producerId === -1n ? NONE : this.#check(stamp, lines.length);
     if (code === "duplicate") return NONE;
     if (code !== NONE) return code;
@@ -82,7 +82,7 @@ export class SequenceLog<Line> {
     }
   }
 
-  #check(stamp: ProducerStamp, count: number): number | "duplicate" {
+  #check(stamp: ProducerState, count: number): number | "duplicate" {
     const { producerId, epoch, baseSequence } = stamp;
     const state = this.#producers.get(producerId);
     if (state === undefined) return this.#isOld && baseSequence !== 0 ? UNKNOWN_PRODUCER_ID : NONE;

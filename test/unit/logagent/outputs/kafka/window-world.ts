@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Random } from "../../../../../base/random.ts";
-import type { DeliveryError, ProducerStamp } from "../../../../../logagent/outputs/batching/destination.ts";
+import type { DeliveryError, ProducerState } from "../../../../../logagent/outputs/batching/destination.ts";
 import {
   IN_FLIGHT_MAX,
   RetryWindow,
@@ -16,7 +16,7 @@ interface Request {
   readonly attempt: number;
   readonly node: number;
   readonly partition: number;
-  readonly stamp: ProducerStamp;
+  readonly stamp: ProducerState;
   readonly lines: Lines;
   /** Code of the answer, once there is one. */
   code?: number;

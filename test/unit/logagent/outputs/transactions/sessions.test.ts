@@ -115,7 +115,7 @@ describe("A TransactionSink with one setback after another", () => {
   const limits = { lingerMs: LINGER_MS, bytes: 64 * 1024, timeoutMs: 5_000 };
   const reasonOf = (status: TopicStatus) => (status.kind === "waiting" ? status.problem.message : "");
 
-  it("has its lines read again for smaller transactions, when a parcel is too large for the line", async () => {
+  it("has its lines read again for smaller transactions, when a transaction batch is too large for the link", async () => {
     const fixture = new Fixture();
     const { sink, losses } = await fixture.opened({ limits });
     const lines = Array.from({ length: 40 }, (_, index) => `${index}`.padEnd(500));

@@ -192,7 +192,7 @@ describe("A TransactionSink with compression", () => {
 describe("BatchedSink.shareMemory()", () => {
   it("counts the lines of both sinks against one limit, and shares the spare memory", async () => {
     const fixture = new Fixture();
-    const spares = { host: 0, lodger: 0 };
+    const spares = { host: 0, sibling: 0 };
     const limit = (who: keyof typeof spares) => (bytes: number) => {
       spares[who] = bytes;
     };
@@ -205,11 +205,11 @@ describe("BatchedSink.shareMemory()", () => {
     host.limitInFlight(8_000);
     const { budget, leave } = host.shareMemory({
       inFlightBytes: () => sink.inFlightBytes,
-      limitSpares: limit("lodger"),
+      limitSpares: limit("sibling"),
     });
     const { sink } = await fixture.opened({ budget, onClose: leave });
     await sink.deliver(new PlacedFile("a").next("t", ["a1"]), NEVER);
-    assert.deepEqual([host.inFlightBytes, host.heldBytes, spares], [3, 8, { host: 1_000, lodger: 1_000 }]);
+    assert.deepEqual([host.inFlightBytes, host.heldBytes, spares], [3, 8, { host: 1_000, sibling: 1_000 }]);
     await sink.close();
     assert.deepEqual([host.heldBytes, spares.host], [0, 2_000]);
   });
