@@ -92,7 +92,7 @@ export function requirePermissions(table: ServiceTable, callers: Callers): Servi
 function ruleOf(path: string): Rule {
   const [, service = "", method = ""] = path.split("/");
   const rule = RULES[service]?.[method];
-  invariant(rule !== undefined, `auth-rules.ts says who may call ${path}`);
+  invariant(rule !== undefined, `access-rules.ts says who may call ${path}`);
   return rule;
 }
 
