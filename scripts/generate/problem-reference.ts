@@ -1,11 +1,11 @@
-/** Generates docs/operations/problems.md from the table of problem codes: `npm run docs`. */
+/** Generates docs/operations/problems.md from the table of problem codes: `npm run generate`. */
 
 import { writeFileSync } from "node:fs";
 import { PROBLEM_SECTIONS, type ProblemDefinition } from "../../conf/diagnostics/problems.ts";
 
 export const PROBLEM_REFERENCE = new URL("../../docs/operations/problems.md", import.meta.url);
 
-const INTRODUCTION = `<!-- Generated from conf/diagnostics/problems.ts by \`npm run docs\`. -->
+const INTRODUCTION = `<!-- Generated from conf/diagnostics/problems.ts by \`npm run generate\`. -->
 
 # Problem codes
 

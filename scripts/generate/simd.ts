@@ -32,5 +32,5 @@ export async function compileSimd(): Promise<string> {
 if (import.meta.main)
   writeFileSync(
     join(FOLDER, "compiled.ts"),
-    `/** \`npm run simd\` makes this of lines.as. */\nexport const COMPILED: string =\n  "${await compileSimd()}";\n`,
+    `/** \`npm run generate\` makes this of lines.as. */\nexport const COMPILED: string =\n  "${await compileSimd()}";\n`,
   );

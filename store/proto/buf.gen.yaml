@@ -1,4 +1,4 @@
-# Run by generate.ts (`npm run proto`).
+# Run by generate.ts (`npm run generate`).
 version: v2
 clean: true
 plugins:

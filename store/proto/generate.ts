@@ -1,4 +1,4 @@
-// Generates store/proto/gen from the .proto files (`npm run proto`). buf compiles them, so protoc is not needed.
+// Generates store/proto/gen from the .proto files (`npm run generate`). buf compiles them, so protoc is not needed.
 // ts-proto's output is then adapted to our reader and writer; see docs/adr/0001-protobuf-generator.md.
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** `npm run test:tour`: the whole of `npm start` as a person has it. `npm test` runs it as a script does, which costs a third. */
+/** `node test/interop/demo-in-browser.ts`: the whole of `npm start` as a person has it. `npm test` runs it as a script does, which costs a third. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stripVTControlCharacters } from "node:util";

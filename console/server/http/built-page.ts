@@ -15,7 +15,7 @@ export interface BuiltPage {
 
 /** Loads the page in a checkout. The bundler replaces this module with the inlined page. Throws CommandFailed. */
 export function builtPage(): BuiltPage {
-  const refuse = (what: string) => new CommandFailed(`the console's page ${what}. Run: npm run page`);
+  const refuse = (what: string) => new CommandFailed(`the console's page ${what}. Run: npm run setup`);
   try {
     const page: BuiltPage = JSON.parse(readFileSync(builtPageFile(), "utf8"));
     if (!isCurrent(page)) throw refuse("is older than its source");

@@ -18,7 +18,7 @@ import { Event, KeyValue } from "./kv.ts";
  * go.etcd.io/etcd/server/v3: v3lock.proto, v3election.proto); the comments are ours.
  * test/integration/store/proto.test.ts holds bytes that the published Go package wrote, so a wrong number here fails a test.
  *
- * After a change, regenerate store/proto/gen with `npm run proto` and commit both. Why ts-proto:
+ * After a change, regenerate store/proto/gen with `npm run generate` and commit both. Why ts-proto:
  * docs/adr/0001-protobuf-generator.md.
  *
  * `jstype = JS_NUMBER` marks what is a `number` in TypeScript: revisions, terms, indexes, counts, sizes in bytes,

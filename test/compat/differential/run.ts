@@ -16,7 +16,7 @@ import type { Operation } from "./operations.ts";
 import { playRound } from "./round.ts";
 import { operationsIn, tallyText } from "./tally.ts";
 
-// `npm run differential`. README.md has the flags.
+// `npm run soak -- differential`. README.md has the flags.
 const { values } = parseArgs({
   options: {
     operations: { type: "string", default: "100000" },

@@ -1,5 +1,5 @@
-// npm run cures: breaks what an agent needs, runs the commands that `logagent doctor` prints, and sees it mended.
-//   npm run cures -- --match 'Kafka'         the suites and tests whose names match
+// node test/install/doctor-fixes/run.ts: breaks what an agent needs, runs the commands that `logagent doctor` prints, and sees it mended.
+//   node test/install/doctor-fixes/run.ts --match 'Kafka'         the suites and tests whose names match
 import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { parseArgs } from "node:util";
@@ -24,7 +24,7 @@ if (lack === undefined) {
   process.exitCode =
     spawnSync("unshare", ["--net", "--mount", ...node], { stdio: "inherit", env }).status ?? 1;
 } else {
-  process.stderr.write(`npm run cures ${lack}.\n`);
+  process.stderr.write(`node test/install/doctor-fixes/run.ts ${lack}.\n`);
   process.exitCode = 1;
 }
 

@@ -10,7 +10,7 @@ export const OLD = { commit: "2ed16deb", version: "0.0.9" } as const;
 
 export function packagesFolder(name: "old" | "new" | "npm"): string {
   const folder = process.env[PACKAGES_VARIABLE];
-  assert.ok(folder, "These tests are started by npm run installs");
+  assert.ok(folder, "These tests are started by node test/install/packages/run.ts");
   return path.join(folder, name);
 }
 

@@ -1,6 +1,6 @@
-// npm run installs: the packages on booted systems, by the commands of docs/install.md.
-//   npm run installs -- --match 'rpm'         the suites and tests whose names match
-//   npm run installs -- --packages FOLDER     keeps the packages there, and makes only those of old/, new/ and npm/ that are missing
+// node test/install/packages/run.ts: the packages on booted systems, by the commands of docs/install.md.
+//   node test/install/packages/run.ts --match 'rpm'         the suites and tests whose names match
+//   node test/install/packages/run.ts --packages FOLDER     keeps the packages there, and makes only those of old/, new/ and npm/ that are missing
 import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { parseArgs } from "node:util";
@@ -15,10 +15,10 @@ import { PACKAGES_VARIABLE } from "./packages.ts";
 const { values } = parseArgs({ options: { match: { type: "string" }, packages: { type: "string" } } });
 try {
   if (process.getuid?.() !== 0)
-    throw new DependencyError("npm run installs boots systems, and only root may do that.");
+    throw new DependencyError("node test/install/packages/run.ts boots systems, and only root may do that.");
   if ((await ensureKafka()).kind !== "jars")
     throw new DependencyError(
-      "npm run installs starts Kafka in a network of its own. Install Java 17 and Maven.",
+      "node test/install/packages/run.ts starts Kafka in a network of its own. Install Java 17 and Maven.",
     );
   await ensureDebianRoot();
   const packages = path.resolve(values.packages ?? temporaryFolder("packages"));

@@ -303,7 +303,7 @@ describe("store/proto against the published interface", () => {
         assert.equal(
           readFileSync(join(folder, "gen", name), "utf8"),
           committed,
-          `run: npm run proto (${name})`,
+          `run: npm run generate (${name})`,
         );
       }
     } finally {

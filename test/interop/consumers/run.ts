@@ -1,4 +1,4 @@
-// `npm run readers`: all readers, one after the other, on one broker. They fetch too much for `npm test`.
+// `node test/interop/consumers/run.ts`: all readers, one after the other, on one broker. They fetch too much for `npm test`.
 import "./all-clients.ts";
 import "./tables.ts";
 import "./schemas.ts";

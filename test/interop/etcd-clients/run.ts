@@ -1,4 +1,4 @@
-// `npm run clients`: public clients of etcd do their usual work, with TLS and a login, on the real etcd and on logstore. Each must print
+// `node test/interop/etcd-clients/run.ts`: public clients of etcd do their usual work, with TLS and a login, on the real etcd and on logstore. Each must print
 // the same on both. They fetch too much for `npm test`.
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, symlinkSync } from "node:fs";

@@ -13,9 +13,9 @@ import { WRITERS } from "./writers.ts";
  * It exits with 1 when a line is missing, comes twice or out of order, when the agent reports what is not so, and when a writer could
  * not be run.
  *
- *   npm run writers                            all of them
- *   npm run writers -- --only logback,pino     those whose names begin like this
- *   npm run writers -- --list
+ *   node test/interop/logging-libraries/run.ts                            all of them
+ *   node test/interop/logging-libraries/run.ts --only logback,pino     those whose names begin like this
+ *   node test/interop/logging-libraries/run.ts --list
  */
 const ONLY = "only";
 const { values } = parseArgs({

@@ -10,7 +10,7 @@ import { eventually, run, temporaryFolder } from "../../support/process.ts";
 import { startRsyslog, startSyslogNg } from "./daemons.ts";
 import { eachOnce, type HarnessPort, SLOW, startSyslogHarness } from "./syslog-harness.ts";
 
-/** Real senders of syslog, a real agent and a real Kafka: `npm run senders`. */
+/** Real senders of syslog, a real agent and a real Kafka: `node test/interop/syslog-senders/run.ts`. */
 const certificates = new Certificates(temporaryFolder("senders"));
 const ca = certificates.ca.cert;
 const [server, client] = [certificates.sign("agent"), certificates.sign("sender")];

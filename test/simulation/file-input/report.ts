@@ -4,5 +4,5 @@ import type { Outcome } from "./run-plan.ts";
 export function report({ plan, violation, history }: Outcome): string {
   const what = violation instanceof Error ? (violation.stack ?? violation.message) : String(violation);
   const flags = plan.delivery === undefined ? "" : ` -- --delivery ${plan.delivery}`;
-  return [...history, what, `again: MODEL_SEED=${plan.seed} npm run model${flags}`].join("\n");
+  return [...history, what, `again: MODEL_SEED=${plan.seed} npm run soak -- file-input${flags}`].join("\n");
 }

@@ -8,8 +8,8 @@ import { addTo, readTally, sequencesPerSecond, writeTally } from "./tally.ts";
 /**
  * Lives through random sequences, one after another, and keeps the running total in a file, where the next run goes on.
  *
- *   npm run model -- --sequences 100000     until the total is 100,000 sequences
- *   MODEL_SEED=17 npm run model             the one sequence, shrunk to what breaks the invariant; --whole: as it is
+ *   npm run soak -- file-input --sequences 100000     until the total is 100,000 sequences
+ *   MODEL_SEED=17 npm run soak -- file-input             the one sequence, shrunk to what breaks the invariant; --whole: as it is
  *
  * With `--delivery exactly-once` the entry ships in transactions. That mode has a total of its own.
  */

@@ -3,7 +3,7 @@ import { runFleet } from "./identities/run-fleet.ts";
 import { runWorld } from "./rollouts/run-world.ts";
 
 /**
- * `npm run fleet:sim -- --seeds 5000`, or `-- --from 17 --seeds 1` for one of them. `--agents 2000` sets the size of each fleet.
+ * `npm run soak -- fleet --seeds 5000`, or `-- --from 17 --seeds 1` for one of them. `--agents 2000` sets the size of each fleet.
  * `--identities` runs the simulation of addresses and clones instead.
  */
 const { values } = parseArgs({

@@ -8,8 +8,8 @@ import { addTo, readTally, summary, writeTally } from "./tally.ts";
 /**
  * Lives through seeds, one after another, and keeps the running total in a file, where the next run goes on.
  *
- *   npm run sim -- --seeds 100000      until the total is 100,000 seeds
- *   SIM_SEED=17 npm run sim            the one seed, with its last messages; --log debug: and its members' logs
+ *   npm run soak -- raft --seeds 100000      until the total is 100,000 seeds
+ *   SIM_SEED=17 npm run soak -- raft            the one seed, with its last messages; --log debug: and its members' logs
  */
 const { values } = parseArgs({
   options: {

@@ -5,7 +5,7 @@ import { report } from "./report.ts";
 import { runCoreSeed } from "./run-core-seed.ts";
 import { type Outcome, runSeed } from "./run-seed.ts";
 
-/** Each bug of mutations.ts shows in the first thirty lives. `npm run sim` is the long run. */
+/** Each bug of mutations.ts shows in the first thirty lives. `npm run soak -- raft` is the long run. */
 const SEEDS = 100;
 /** A test has its time, on a machine that has much else to do. */
 const SEEDS_A_TEST = 50;

@@ -53,7 +53,7 @@ export async function runSequence(seed: number, { keepsScenario = false } = {}):
 /** The scenario of a sequence, what it has broken, and the command that lives it again. */
 export function report({ seed, violation, scenario }: Outcome): string {
   const what = violation instanceof Error ? (violation.stack ?? violation.message) : String(violation);
-  return [...scenario, what, `again: npm run transactions -- --seed ${seed}`].join("\n");
+  return [...scenario, what, `again: npm run soak -- transactions --seed ${seed}`].join("\n");
 }
 
 async function liveThroughFaults(world: World, agents: Agents): Promise<void> {

@@ -5,8 +5,8 @@ import { report, runSequence } from "./run-sequence.ts";
 /**
  * Lives through random sequences, and keeps the running total in a file, where the next run goes on.
  *
- *   npm run transactions -- --sequences 100000     until the total is 100,000 sequences
- *   npm run transactions -- --seed 17              the one sequence, with its scenario
+ *   npm run soak -- transactions --sequences 100000     until the total is 100,000 sequences
+ *   npm run soak -- transactions --seed 17              the one sequence, with its scenario
  */
 const { values } = parseArgs({
   options: {

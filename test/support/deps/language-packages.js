@@ -1,4 +1,4 @@
-// What the programs of `npm run writers` and `npm run readers` need: libraries by the package manager of their language, pinned by
+// What the programs of `node test/interop/logging-libraries/run.ts` and `node test/interop/consumers/run.ts` need: libraries by the package manager of their language, pinned by
 // a file beside the program, and kept in the cache of test parts. Each has a part of its own: nobody fetches what he does not run.
 import { existsSync } from "node:fs";
 import { cp, readdir, rm } from "node:fs/promises";

@@ -50,7 +50,7 @@ suite("docs/operations/", () => {
   });
 
   test("has the current table of problem codes", () => {
-    assert.equal(readFileSync(PROBLEM_REFERENCE, "utf8"), problemReference(), "run npm run docs");
+    assert.equal(readFileSync(PROBLEM_REFERENCE, "utf8"), problemReference(), "run npm run generate");
   });
 });
 

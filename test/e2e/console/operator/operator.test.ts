@@ -9,7 +9,7 @@ import { Browser } from "../harness/browser.ts";
 import { Harness, PATIENT } from "../harness/harness.ts";
 import { HOSTS, orderLine, Shop, TYPO } from "./shop.ts";
 
-/** `npm run screenshot` sets it. Only then does the test write into the clone. */
+/** `RENEW_SCREENSHOT=1 node test/run.ts test/e2e/console/operator` sets it. Only then does the test write into the clone. */
 const RENEWS_PICTURE = process.env.RENEW_SCREENSHOT === "1";
 const PICTURE = path.resolve(import.meta.dirname, "../../../../docs/console.png");
 /** So long the shop works before that picture, so that its charts have something to show. */

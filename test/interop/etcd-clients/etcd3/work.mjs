@@ -1,4 +1,4 @@
-// @ts-nocheck: its package is fetched by `npm run clients` only.
+// @ts-nocheck: its package is fetched by `node test/interop/etcd-clients/run.ts` only.
 // The usual work of npm's etcd3.
 import { on, once } from "node:events";
 import { readFileSync } from "node:fs";

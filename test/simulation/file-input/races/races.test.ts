@@ -12,7 +12,7 @@ suite("an agent that races logrotate", () => {
     for (let seed = 1; seed <= RACES; seed += 1) {
       const outcome = await runRace(seed);
       if (outcome.violation !== undefined)
-        assert.fail(`${outcome.violation}\nagain: npm run races -- --seed ${seed}`);
+        assert.fail(`${outcome.violation}\nagain: npm run soak -- races --seed ${seed}`);
       lines += outcome.lines;
     }
     // Worth something only if something happened.

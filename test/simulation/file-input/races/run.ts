@@ -4,8 +4,8 @@ import { runRace } from "./run-race.ts";
 /**
  * Lets an agent race logrotate, seed after seed.
  *
- *   npm run races -- --sequences 5000 --from 1
- *   npm run races -- --seed 17                     the one race, with all that happened
+ *   npm run soak -- races --sequences 5000 --from 1
+ *   npm run soak -- races --seed 17                     the one race, with all that happened
  */
 const { values } = parseArgs({
   options: {
