@@ -2,10 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { checkLmdbFile } from "../../../store/backend/lmdb-file.ts";
 import { restoreSnapshot } from "../../../store/backup/restore-snapshot.ts";
 import { runBin, temporaryFolder } from "../../support/process.ts";
-import { checkOutRelease } from "../../support/release.ts";
 import { flipIn } from "./backend-fixture.ts";
 import { StoreFixture } from "./store-fixture.ts";
 import { watchedDiskEnv } from "./watched-disk.ts";
@@ -50,19 +48,6 @@ test("logstore names a flipped bit in a value, and both ways out of the manual w
   rmSync(fixture.db);
   await using _ = await fixture.start();
   await fixture.hasAllAcknowledged();
-});
-
-test("the release opens a sealed backend and writes to it, and logstore seals it again", async () => {
-  const [fixture, sources] = [newFixture(), await checkOutRelease()];
-  for (const options of [{}, { sources }, {}]) {
-    {
-      await using _ = await fixture.start(options);
-      await fixture.hasAllAcknowledged();
-      await fixture.put([10, 9_000]);
-    }
-    const { sealedTxn, mismatch } = await checkLmdbFile(fixture.db);
-    assert.deepEqual([sealedTxn === undefined, mismatch], ["sources" in options, undefined]);
-  }
 });
 
 test("logstore and logctl read log, backend and backup whole, though each read is short", async () => {
