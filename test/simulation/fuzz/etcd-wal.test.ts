@@ -36,7 +36,7 @@ test("EtcdLog makes a log that Raft can go on with of any records, or refuses th
       const log = new EtcdLog(APPLIED);
       for (const { kind, data } of RECORDS)
         log.replay({ kind, data: random.next() < 0.15 ? mutated(Buffer.from(data), random) : data });
-      const { hardState, entries } = log.position({ hasLogins: false });
+      const { hardState, entries } = log.position({ isAuthEnabled: false });
       let before = APPLIED;
       for (const { index, term } of entries) {
         assert.ok(
