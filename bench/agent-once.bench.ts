@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Entry } from "../conf/collect/entry.ts";
 import { startLogstore } from "../test/support/harness.ts";
-import { startKafka } from "../test/support/kafka.ts";
+import { startKafka } from "../test/support/kafka/broker.ts";
 import { temporaryFolder } from "../test/support/process.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";

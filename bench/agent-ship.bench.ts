@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { startLogstore } from "../test/support/harness.ts";
-import { startKafka } from "../test/support/kafka.ts";
+import { startKafka } from "../test/support/kafka/broker.ts";
 import { temporaryFolder } from "../test/support/process.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Browser } from "../test/e2e/console/harness/browser.ts";
 import { SimulatedHosts } from "../test/e2e/console/harness/simulated-hosts.ts";
-import { etcdProgram } from "../test/support/etcd.ts";
+import { etcdProgram } from "../test/support/etcd/etcd.ts";
 import { openClient } from "../test/support/harness.ts";
 import { freePort, run, startProcess } from "../test/support/process.ts";
 import { firstViewMs, heapMb, scrolling } from "./console/in-page.ts";

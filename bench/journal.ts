@@ -5,7 +5,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { CONFIG_KEY, openClient, startAgent, startLogstore } from "../test/support/harness.ts";
 import { JOURNAL_ENV, JOURNAL_TOOLS, numbered, TestJournal } from "../test/support/journal.ts";
-import { startKafka, uniqueTopic } from "../test/support/kafka.ts";
+import { startKafka, uniqueTopic } from "../test/support/kafka/broker.ts";
 import { eventually } from "../test/support/process.ts";
 
 const ENTRIES = 200_000;

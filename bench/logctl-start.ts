@@ -1,7 +1,7 @@
 import path from "node:path";
 import { performance } from "node:perf_hooks";
 import { builtPackage } from "../test/support/built-package.ts";
-import { etcdProgram, startEtcd } from "../test/support/etcd.ts";
+import { etcdProgram, startEtcd } from "../test/support/etcd/etcd.ts";
 import { run } from "../test/support/process.ts";
 
 /**

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { builtPackage } from "../test/support/built-package.ts";
 import { startLogstore } from "../test/support/harness.ts";
-import { startKafka, uniqueTopic, withAdmin } from "../test/support/kafka.ts";
+import { startKafka, uniqueTopic, withAdmin } from "../test/support/kafka/broker.ts";
 import { eventually, temporaryFolder } from "../test/support/process.ts";
 import { cleanUpOnSignals } from "./runner/clean-up.ts";
 import type { Row } from "./runner/row.ts";

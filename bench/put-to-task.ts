@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { StoreClient } from "../store/client/client.ts";
-import { startEtcd } from "../test/support/etcd.ts";
+import { startEtcd } from "../test/support/etcd/etcd.ts";
 import { freePort, spawnBin, temporaryFolder } from "../test/support/process.ts";
 
 /**

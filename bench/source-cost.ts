@@ -6,7 +6,7 @@ import { mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { openClient, startLogstore } from "../test/support/harness.ts";
-import { startKafka, withAdmin } from "../test/support/kafka.ts";
+import { startKafka, withAdmin } from "../test/support/kafka/broker.ts";
 import { freePort, temporaryFolder } from "../test/support/process.ts";
 import { inMiB, usageOf } from "./runner/usage.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { etcdctl } from "../test/support/etcd.ts";
+import { etcdctl } from "../test/support/etcd/etcd.ts";
 import { Authority } from "../test/unit/store/tls/tls-fixture.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";

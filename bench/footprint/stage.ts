@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openClient, startLogstore } from "../../test/support/harness.ts";
-import { startKafka, uniqueTopic, withAdmin } from "../../test/support/kafka.ts";
+import { startKafka, uniqueTopic, withAdmin } from "../../test/support/kafka/broker.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../../test/support/process.ts";
 import type { Setting } from "../runner/row.ts";
 import { linesIn } from "../runner/topic-lines.ts";

@@ -1,8 +1,8 @@
 import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { join } from "node:path";
 import kafkajs from "kafkajs";
-import { startKafka } from "../../test/support/kafka.ts";
-import "../../test/support/kafkajs-zstd.ts";
+import { startKafka } from "../../test/support/kafka/broker.ts";
+import "../../test/support/kafka/kafkajs-zstd.ts";
 import { temporaryFolder } from "../../test/support/process.ts";
 
 /** Where the agent's lines go, and who reads them there while they come. */

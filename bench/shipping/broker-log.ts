@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { startKafka, uniqueTopic } from "../../test/support/kafka.ts";
+import { startKafka, uniqueTopic } from "../../test/support/kafka/broker.ts";
 import { temporaryFolder } from "../../test/support/process.ts";
 
 /** More than a batch, so that no codec sees that the text is repeated. */

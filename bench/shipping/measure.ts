@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { globSync, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { KafkaServer } from "../../test/support/kafka.ts";
-import { uniqueTopic, withAdmin } from "../../test/support/kafka.ts";
+import type { KafkaServer } from "../../test/support/kafka/broker.ts";
+import { uniqueTopic, withAdmin } from "../../test/support/kafka/broker.ts";
 import type { RunningProcess } from "../../test/support/process.ts";
 import { temporaryFolder } from "../../test/support/process.ts";
 import { linesIn } from "../runner/topic-lines.ts";

@@ -3,7 +3,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { StatusResponse } from "../../store/proto/gen/rpc.ts";
-import { etcdProgram } from "../../test/support/etcd.ts";
+import { etcdProgram } from "../../test/support/etcd/etcd.ts";
 import {
   eventually,
   freePort,

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, renameSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { type ConsumedRecord, consumeAll } from "../support/consume.ts";
 import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
-import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
+import { sharedKafka, uniqueTopic } from "../support/kafka/broker.ts";
+import { type ConsumedRecord, consumeAll } from "../support/kafka/consume.ts";
 import { eventually, runBin } from "../support/process.ts";
 import { runtimeLog } from "../unit/logagent/pipeline/container/runtime-log.ts";
 

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
-import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
+import { sharedKafka, uniqueTopic } from "../support/kafka/broker.ts";
 import { eventually } from "../support/process.ts";
 
 const MIB = 1024 * 1024;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { consumeAll } from "../support/consume.ts";
 import { AGENT_IP, CONFIG_KEY, openClient, startAgent, startLogstore } from "../support/harness.ts";
 import { numbered, TestJournal } from "../support/journal.ts";
-import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
+import { sharedKafka, uniqueTopic } from "../support/kafka/broker.ts";
+import { consumeAll } from "../support/kafka/consume.ts";
 import { eventually, runBin } from "../support/process.ts";
 
 const ROUNDS = 4;

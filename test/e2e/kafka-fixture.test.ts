@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import kafkajs from "kafkajs";
-import { consumeAll } from "../support/consume.ts";
-import { type KafkaServer, sharedKafka, startKafka, uniqueTopic } from "../support/kafka.ts";
+import { type KafkaServer, sharedKafka, startKafka, uniqueTopic } from "../support/kafka/broker.ts";
+import { consumeAll } from "../support/kafka/consume.ts";
 
 const { CompressionTypes, Kafka, logLevel, Partitioners } = kafkajs;
 

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Random, seededRandom } from "../../base/random.ts";
 import type { StoreClient } from "../../store/client/client.ts";
-import { type ConsumedRecord, consumeAll } from "../support/consume.ts";
 import { type HarnessAgent, openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
-import { startKafka, uniqueTopic } from "../support/kafka.ts";
+import { startKafka, uniqueTopic } from "../support/kafka/broker.ts";
+import { type ConsumedRecord, consumeAll } from "../support/kafka/consume.ts";
 import { eventually } from "../support/process.ts";
 
 /**

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { consumeAll } from "../support/consume.ts";
 import {
   AGENT_IP,
   CONFIG_KEY,
@@ -11,7 +10,8 @@ import {
   startAgent,
   startLogstore,
 } from "../support/harness.ts";
-import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
+import { sharedKafka, uniqueTopic } from "../support/kafka/broker.ts";
+import { consumeAll } from "../support/kafka/consume.ts";
 import { eventually } from "../support/process.ts";
 
 suite("an entry's rules, from the store to the broker", () => {

@@ -3,10 +3,10 @@ import { appendFileSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { type ConsumedRecord, consumeAll } from "../support/consume.ts";
-import { etcdctl, etcdProgram } from "../support/etcd.ts";
+import { etcdctl, etcdProgram } from "../support/etcd/etcd.ts";
 import { CONFIG_KEY, STORES, startAgent } from "../support/harness.ts";
-import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
+import { sharedKafka, uniqueTopic } from "../support/kafka/broker.ts";
+import { type ConsumedRecord, consumeAll } from "../support/kafka/consume.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../support/process.ts";
 
 /**

@@ -4,9 +4,9 @@ import { after, before, suite, test } from "node:test";
 import { agentStatusSchema } from "../../conf/diagnostics/agent-status.ts";
 import { root } from "../../scripts/build/dependency-cache.js";
 import { GuideMachine, printedVariables } from "../compat/etcd/guide-machines.ts";
-import { consumeAll } from "../support/consume.ts";
-import { etcdProgram } from "../support/etcd.ts";
-import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
+import { etcdProgram } from "../support/etcd/etcd.ts";
+import { sharedKafka, uniqueTopic } from "../support/kafka/broker.ts";
+import { consumeAll } from "../support/kafka/consume.ts";
 import { eventually, type RunResult, run, runBin, temporaryFolder } from "../support/process.ts";
 import { LoggingServer } from "./operator-day-agents.ts";
 

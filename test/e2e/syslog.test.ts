@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
 import { eachOnce, SLOW, startSyslogHarness } from "../interop/syslog-senders/syslog-harness.ts";
-import { sharedKafka } from "../support/kafka.ts";
+import { sharedKafka } from "../support/kafka/broker.ts";
 import { eventually, run, runBin } from "../support/process.ts";
 
 const PYTHON = `

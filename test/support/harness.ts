@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { StoreClient } from "../../store/client/client.ts";
-import { startEtcd } from "./etcd.ts";
+import { startEtcd } from "./etcd/etcd.ts";
 import {
   type BinOptions,
   eventually,

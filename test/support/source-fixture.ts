@@ -20,8 +20,8 @@ import { OpenFiles } from "../../logagent/inputs/file/shared/open-files.ts";
 import { ScanQueue } from "../../logagent/inputs/file/shared/scan-queue.ts";
 import { TailSource } from "../../logagent/inputs/file/tail-source.ts";
 import { CheckpointStore } from "../../logagent/state/checkpoints/checkpoint-store.ts";
-import { ManualClock } from "./manual-clock.ts";
-import { MemorySink } from "./memory-sink.ts";
+import { ManualClock } from "./fakes/manual-clock.ts";
+import { MemorySink } from "./fakes/memory-sink.ts";
 
 /** A log line of the agent, as it was written. */
 export interface Logged {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
-import { DiskFaults, diskFaultsEnv } from "../support/disk-faults.ts";
+import { DiskFaults, diskFaultsEnv } from "../support/faults/disk-faults.ts";
 import { run, temporaryFolder } from "../support/process.ts";
 
 /** Writes 100 bytes twice at the start of a file in the data folder, once behind them, and one outside; prints what happened. */

@@ -1,6 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { type KafkaServer, startKafka, withAdmin } from "../../../test/support/kafka.ts";
+import { type KafkaServer, startKafka, withAdmin } from "../../../test/support/kafka/broker.ts";
 import { must } from "../../../test/support/namespace.ts";
 import { freePort } from "../../../test/support/process.ts";
 import { linesIn } from "../../runner/topic-lines.ts";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import kafkajs from "kafkajs";
-import { startKafka } from "../../../test/support/kafka.ts";
-import "../../../test/support/kafkajs-zstd.ts";
+import { startKafka } from "../../../test/support/kafka/broker.ts";
+import "../../../test/support/kafka/kafkajs-zstd.ts";
 import { Tally } from "../tally.ts";
 import type { Destination } from "./destination.ts";
 

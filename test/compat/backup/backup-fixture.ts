@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import path from "node:path";
 import { StoreClient } from "../../../store/client/client.ts";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import {
   freePort,
   type RunningProcess,

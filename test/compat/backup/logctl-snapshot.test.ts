@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { before, test } from "node:test";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually, startProcess } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { etcdctl, etcdutl } from "../../support/etcd.ts";
+import { etcdctl, etcdutl } from "../../support/etcd/etcd.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 import { newFile, type Seat, seat, snapshot, succeeded } from "./backup-fixture.ts";
 

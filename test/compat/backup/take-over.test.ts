@@ -7,7 +7,7 @@ import { runAtOnce } from "../../../base/async/steps.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { openMember } from "../../../store/server/bootstrap/open-member.ts";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import { runBin, temporaryFolder } from "../../support/process.ts";
 import { loneMember } from "../../unit/store/server/lone-member.ts";
 import {

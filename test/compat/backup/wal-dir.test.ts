@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, realpathSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { etcdctl, etcdutl } from "../../support/etcd.ts";
+import { etcdctl, etcdutl } from "../../support/etcd/etcd.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { newFile, type Seat, seat, snapshot, stateAt, succeeded } from "./backup-fixture.ts";
 

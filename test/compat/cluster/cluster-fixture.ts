@@ -2,8 +2,8 @@ import path from "node:path";
 import { localAddresses } from "../../../scripts/demo/cluster/local-addresses.ts";
 import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
 import type { LocalMember } from "../../../scripts/demo/cluster/local-member.ts";
-import { DiskFaults, diskFaultsEnv } from "../../support/disk-faults.ts";
-import { PeerWires } from "../../support/peer-wires.ts";
+import { DiskFaults, diskFaultsEnv } from "../../support/faults/disk-faults.ts";
+import { PeerWires } from "../../support/faults/peer-network.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 /** Three `logstore` processes with default timeouts, whose wires can be cut and whose disks can be slow or full. */

@@ -1,4 +1,4 @@
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import type { Reply, SeenKey } from "./history.ts";
 import type { RegisterClient, Span } from "./register-client.ts";
 

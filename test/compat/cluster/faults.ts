@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { LocalMember } from "../../../scripts/demo/cluster/local-member.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
-import type { Wire } from "../../support/peer-wires.ts";
+import type { Wire } from "../../support/faults/peer-network.ts";
 import type { ClusterFixture } from "./cluster-fixture.ts";
 
 /** Who suffers. */

@@ -6,7 +6,7 @@ import { cancelKillOnExit, killOnExit } from "../../../scripts/demo/reaper.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import type { History } from "./history.ts";
 
 const KEPT = "kept/";

@@ -8,7 +8,7 @@ import { StoreClient } from "../../../store/client/client.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import { Event_EventType } from "../../../store/proto/gen/kv.ts";
 import { WatchRequest, WatchResponse } from "../../../store/proto/gen/rpc.ts";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { type AnswerKey, parseAnswer, seenKey } from "./etcdctl-register-client.ts";
 import type { KeyAt, RevisionReader } from "./revisions.ts";
 

@@ -4,7 +4,7 @@ import { SESSION_IDLE_MS } from "../../../console/server/http/sessions.ts";
 import { CHECK_EVERY_MS } from "../../../console/server/http/store-user.ts";
 import { FLEETS_MAX } from "../../../console/server/http/users.ts";
 import { StoreClient } from "../../../store/client/client.ts";
-import { startEtcd } from "../../support/etcd.ts";
+import { startEtcd } from "../../support/etcd/etcd.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { Caller } from "../../unit/console/http/caller.ts";
 import { serve } from "../../unit/console/http/served.ts";

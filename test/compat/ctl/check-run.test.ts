@@ -13,7 +13,7 @@ import { checkPerf } from "../../../ctl/maintenance/check/perf.ts";
 import { residentBytes } from "../../../ctl/maintenance/check/resident-bytes.ts";
 import { createProgram } from "../../../ctl/program.ts";
 import { StoreClient } from "../../../store/client/client.ts";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { STORES } from "../../unit/store/client/stores.ts";
 import { type Logstore, startLogstore } from "../etcd/logstore.ts";

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { type Background, startEtcdctl, startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually } from "../../support/process.ts";
 import { startEtcdctl, startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";

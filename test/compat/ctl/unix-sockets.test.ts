@@ -5,7 +5,7 @@ import { after, before, suite, test } from "node:test";
 import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
 import { residentBytes } from "../../../ctl/maintenance/check/resident-bytes.ts";
 import { Certificates } from "../../support/certificates.ts";
-import { type EtcdServer, etcdctl, startEtcd } from "../../support/etcd.ts";
+import { type EtcdServer, etcdctl, startEtcd } from "../../support/etcd/etcd.ts";
 import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 

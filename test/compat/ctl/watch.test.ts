@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { eventually, startProcess } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 import { type RunningStore, STORES } from "../../unit/store/client/stores.ts";

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync } 
 import os from "node:os";
 import path from "node:path";
 import process from "node:process";
-import { startEtcd } from "../../support/etcd.ts";
+import { startEtcd } from "../../support/etcd/etcd.ts";
 import { PEER_URL } from "../etcd/both-stores.ts";
 import { startLogstore } from "../etcd/logstore.ts";
 import { Connection, type Fault } from "./connection.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { startProcess } from "../../support/process.ts";
 import { Authority, ctlAt, placeOf, READY, startMember } from "../../unit/store/tls/tls-fixture.ts";
 

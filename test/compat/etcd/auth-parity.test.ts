@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { ServiceError } from "@grpc/grpc-js";
 import { seededRandom } from "../../../base/random.ts";
 import { Passwords } from "../../../store/auth/passwords.ts";
-import { etcdctl, startEtcd } from "../../support/etcd.ts";
+import { etcdctl, startEtcd } from "../../support/etcd/etcd.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { keys, type Message } from "../../unit/store/auth/methods.ts";
 import { TokenClient } from "../../unit/store/auth/token-client.ts";

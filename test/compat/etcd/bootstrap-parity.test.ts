@@ -5,7 +5,7 @@ import { loadStoreConfig } from "../../../conf/store/load.ts";
 import { bootstrapPlan } from "../../../store/membership/bootstrap.ts";
 import { idText } from "../../../store/raft/id-text.ts";
 import { bootstrapConfig } from "../../../store/server/bootstrap/bootstrap-config.ts";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { freePort, startProcess, temporaryFolder } from "../../support/process.ts";
 
 /** What came of the same flags. */

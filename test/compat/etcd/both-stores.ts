@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type EtcdServer, etcdctl, etcdProgram, startEtcd } from "../../support/etcd.ts";
+import { type EtcdServer, etcdctl, etcdProgram, startEtcd } from "../../support/etcd/etcd.ts";
 import { type RunningProcess, startProcess, temporaryFolder } from "../../support/process.ts";
 import { type Logstore, startLogstore } from "./logstore.ts";
 

@@ -5,7 +5,7 @@ import { Permission_Type } from "../../../store/proto/gen/auth.ts";
 import type { LeaderKey } from "../../../store/proto/gen/election.ts";
 import type { KeyValue } from "../../../store/proto/gen/kv.ts";
 import { RangeRequest_SortOrder, RangeRequest_SortTarget } from "../../../store/proto/gen/rpc.ts";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { eventually, spawnBin, startProcess } from "../../support/process.ts";
 import { keys, type Message } from "../../unit/store/auth/methods.ts";
 import { method } from "../../unit/store/server/concurrency/methods.ts";

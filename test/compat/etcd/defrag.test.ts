@@ -3,8 +3,8 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
-import { DiskFaults, diskFaultsEnv } from "../../support/disk-faults.ts";
-import { etcdctl, startEtcd } from "../../support/etcd.ts";
+import { etcdctl, startEtcd } from "../../support/etcd/etcd.ts";
+import { DiskFaults, diskFaultsEnv } from "../../support/faults/disk-faults.ts";
 import { eventually, freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { startLogstore } from "./logstore.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
-import { startDnsServer } from "../../support/dns-server.ts";
+import { startDnsServer } from "../../support/fakes/dns-server.ts";
 import { eventually } from "../../support/process.ts";
 import { idsOf, NOT_REACHED, oneCluster, planOf } from "./discovery-fixture.ts";
 import { initialClusterFlag, launch, launchAll, newSeat, READY, type Seat } from "./seats.ts";

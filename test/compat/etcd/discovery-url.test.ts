@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
-import { type OldEtcd, startOldEtcd } from "../../support/old-etcd.ts";
+import { type OldEtcd, startOldEtcd } from "../../support/etcd/old-etcd.ts";
 import { eventually } from "../../support/process.ts";
 import { idsOf, oneCluster, planOf, WAITING } from "./discovery-fixture.ts";
 import { launch, launchAll, newSeat, READY } from "./seats.ts";

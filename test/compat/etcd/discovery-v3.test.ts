@@ -5,9 +5,9 @@ import { after, before, test } from "node:test";
 import { readTlsFiles } from "../../../base/net/tls-files.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { Certificates } from "../../support/certificates.ts";
-import { type EtcdServer, startEtcd } from "../../support/etcd.ts";
+import { type EtcdServer, startEtcd } from "../../support/etcd/etcd.ts";
+import { recordedLog } from "../../support/fakes/recorded-log.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { recordedLog } from "../../support/recorded-log.ts";
 import { idsOf, NOT_REACHED, oneCluster, planOf, WAITING } from "./discovery-fixture.ts";
 import { initialClusterFlag, launch, launchAll, newSeat, READY } from "./seats.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { type EtcdServer, etcdctl, etcdProgram, etcdutl, startEtcd } from "../../support/etcd.ts";
+import { type EtcdServer, etcdctl, etcdProgram, etcdutl, startEtcd } from "../../support/etcd/etcd.ts";
 import { startProcess } from "../../support/process.ts";
 
 let etcd: EtcdServer;

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
-import { etcdMixin, type Mixin, promtoolProgram } from "../../support/monitoring.ts";
+import { etcdMixin, type Mixin, promtoolProgram } from "../../support/etcd/monitoring.ts";
 import { eventually, type RunningProcess, run, temporaryFolder } from "../../support/process.ts";
 import { Scrape } from "./scrape.ts";
 import { initialClusterFlag, launchAll, newSeat, type Program, type Seat } from "./seats.ts";

@@ -50,7 +50,7 @@ function sameOutput(process: RunningProcess): string {
 }
 
 async function nextRevision(): Promise<number> {
-  const { etcdctl } = await import("../../support/etcd.ts");
+  const { etcdctl } = await import("../../support/etcd/etcd.ts");
   const { stdout } = await etcdctl(["get", "a", "-w", "json"], { endpoint: both.endpoints[1] });
   return JSON.parse(stdout).header.revision + 1;
 }

@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 import path from "node:path";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import {
   eventually,
   type RunningProcess,

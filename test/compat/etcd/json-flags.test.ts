@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startEtcd } from "../../support/etcd.ts";
+import { startEtcd } from "../../support/etcd/etcd.ts";
 import { freePort, temporaryFolder } from "../../support/process.ts";
 import { base64, send } from "../../unit/store/server/json/http-client.ts";
 import { Authority } from "../../unit/store/tls/tls-fixture.ts";

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import type { RequestOptions } from "node:https";
 import { after, test } from "node:test";
 import { ROUTES } from "../../../store/server/transport/json/routes.ts";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { eventually } from "../../support/process.ts";
 import { type Answer, base64, Following, send } from "../../unit/store/server/json/http-client.ts";
 import { BothStores } from "./both-stores.ts";

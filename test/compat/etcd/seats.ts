@@ -1,5 +1,5 @@
 import path from "node:path";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import {
   freePort,
   type RunningProcess,

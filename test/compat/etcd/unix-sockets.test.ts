@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import { runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { Authority, READY } from "../../unit/store/tls/tls-fixture.ts";
 

@@ -4,7 +4,7 @@ import path from "node:path";
 import { errorCode } from "../../../base/errors.ts";
 import { ensureDependency, root } from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import { type HarnessStore, startLogstore } from "../../support/harness.ts";
 import {
   binOf,

@@ -6,8 +6,8 @@ import { type AgentStatus, agentStatusSchema } from "../../../conf/diagnostics/a
 import type { ReportedProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import type { TaskStatus } from "../../../logagent/runtime/task.ts";
 import { StoreClient } from "../../../store/client/client.ts";
-import { DiskFaults, diskFaultsEnv } from "../../support/disk-faults.ts";
-import { type EtcdServer, startEtcd } from "../../support/etcd.ts";
+import { type EtcdServer, startEtcd } from "../../support/etcd/etcd.ts";
+import { DiskFaults, diskFaultsEnv } from "../../support/faults/disk-faults.ts";
 import {
   eventually,
   freePort,

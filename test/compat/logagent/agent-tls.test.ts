@@ -3,7 +3,7 @@ import { appendFile, copyFile, mkdir, readFile, writeFile } from "node:fs/promis
 import path from "node:path";
 import { before, suite, test } from "node:test";
 import { Certificates, type KeyPair } from "../../support/certificates.ts";
-import { etcdctl, startEtcd } from "../../support/etcd.ts";
+import { etcdctl, startEtcd } from "../../support/etcd/etcd.ts";
 import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
 
 const KEY = "/logagent/tls/collect_config";

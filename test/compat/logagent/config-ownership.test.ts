@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { StoreClient } from "../../../store/client/client.ts";
-import { etcdctl, etcdProgram, startEtcd } from "../../support/etcd.ts";
+import { etcdctl, etcdProgram, startEtcd } from "../../support/etcd/etcd.ts";
+import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import type { HarnessStore } from "../../support/harness.ts";
 import { openClient, STORES } from "../../support/harness.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../../support/process.ts";
-import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { callOptions, LifeFixture, PATIENCE } from "../../system/agent-lifecycle/life-fixture.ts";
 
 /** A store behind an address that a test can give to another one. */

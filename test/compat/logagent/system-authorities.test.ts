@@ -6,7 +6,7 @@ import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { createServer } from "node:tls";
 import { Certificates, type KeyPair } from "../../support/certificates.ts";
-import { type EtcdServer, etcdctl, startEtcd } from "../../support/etcd.ts";
+import { type EtcdServer, etcdctl, startEtcd } from "../../support/etcd/etcd.ts";
 import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
 
 /** Ends a program that asks Node for authorities. */

@@ -3,7 +3,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
-import { startEtcd } from "../../support/etcd.ts";
+import { startEtcd } from "../../support/etcd/etcd.ts";
 import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
 
 const { signal } = new AbortController();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadProxyConfig, type ProxyKind } from "../../../conf/store/proxy-command-line.ts";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { run, runBin } from "../../support/process.ts";
 
 const load = (kind: ProxyKind, line: string, environment = {}) =>

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
 import type { RangeResponse } from "../../../store/proto/gen/rpc.ts";
-import { startEtcd } from "../../support/etcd.ts";
+import { startEtcd } from "../../support/etcd/etcd.ts";
+import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { PEER_URL } from "../etcd/both-stores.ts";
 import { becomes, bytes, hasHad, metric, PATIENT, Peer, revisionsOf, startProxy } from "./proxy-fixture.ts";
 

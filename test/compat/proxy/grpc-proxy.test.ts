@@ -7,10 +7,10 @@ import { agentStatusSchema } from "../../../conf/diagnostics/agent-status.ts";
 import { ProtoFields } from "../../../store/backup/proto-fields.ts";
 import { Permission_Type } from "../../../store/proto/gen/auth.ts";
 import type { LeaseKeepAliveResponse, RangeResponse, WatchResponse } from "../../../store/proto/gen/rpc.ts";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
+import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import { CONFIG_KEY, startAgent } from "../../support/harness.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { forAll, GROUP_KEY, renew, startFleet } from "./fleet.ts";
 import {
   becomes,

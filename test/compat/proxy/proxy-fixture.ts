@@ -11,7 +11,7 @@ import { loadProxyConfig } from "../../../conf/store/proxy-command-line.ts";
 import type { WatchResponse } from "../../../store/proto/gen/rpc.ts";
 import { Gateway } from "../../../store/proxy/gateway/gateway.ts";
 import { GrpcProxy } from "../../../store/proxy/grpc/grpc-proxy.ts";
-import { startEtcd } from "../../support/etcd.ts";
+import { startEtcd } from "../../support/etcd/etcd.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { type Message, method } from "../../unit/store/auth/methods.ts";
 import { startLogstore } from "../etcd/logstore.ts";

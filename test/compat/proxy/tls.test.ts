@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, suite, test } from "node:test";
-import { startDnsServer } from "../../support/dns-server.ts";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
+import { startDnsServer } from "../../support/fakes/dns-server.ts";
 import { eventually, freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { Authority } from "../../unit/store/tls/tls-fixture.ts";
 import { becomes, bytes, metric, PATIENT, Peer, STORES, startProxy } from "./proxy-fixture.ts";

@@ -6,8 +6,8 @@ import { CodedError } from "../../../base/errors.ts";
 import type { SingleChange } from "../../../store/raft/conf-change.ts";
 import { enterJoint, leaveJoint, simpleChange } from "../../../store/raft/conf-changer.ts";
 import { emptyTrackerState, type TrackerState } from "../../../store/raft/tracker.ts";
-import { argValues, type Directive, runScript } from "../../support/data-driven.ts";
 import { ensureRaftScripts } from "../../support/deps/programs.js";
+import { argValues, type Directive, runScript } from "../../support/raft/data-driven.ts";
 import { parseChanges } from "./changes.ts";
 import { describeConfig, describeProgressMap } from "./describe.ts";
 

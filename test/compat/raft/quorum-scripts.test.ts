@@ -3,8 +3,8 @@ import { readdirSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { committedIndex, type JointVoters, voteResult } from "../../../store/raft/quorum.ts";
-import { argValues, type Directive, runScript } from "../../support/data-driven.ts";
 import { ensureRaftScripts } from "../../support/deps/programs.js";
+import { argValues, type Directive, runScript } from "../../support/raft/data-driven.ts";
 import { describeAcked, describeIndex } from "./describe.ts";
 
 const RESULTS = { won: "VoteWon", lost: "VoteLost", pending: "VotePending" };

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { appendFileSync, renameSync, rmSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { consumeAll } from "../../support/consume.ts";
 import { CONFIG_KEY, openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";
-import { sharedKafka, uniqueTopic } from "../../support/kafka.ts";
+import { sharedKafka, uniqueTopic } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { runBin, startProcess } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
 

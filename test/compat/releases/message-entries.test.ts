@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { after, before, suite, test } from "node:test";
+import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import { type HarnessStore, startLogstore } from "../../support/harness.ts";
 import { TestJournal } from "../../support/journal.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
-import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 import { PATIENT, Server } from "./groups-fixture.ts";
 

@@ -9,9 +9,9 @@ import { encodeFrame, FRAME_TYPE } from "../../../store/peer/frame.ts";
 import type { CallHandler } from "../../../store/peer/peer-call.ts";
 import { PEER_LIMITS } from "../../../store/peer/peer-limits.ts";
 import type { TcpTransportOptions } from "../../../store/peer/tcp-transport.ts";
+import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import { eventually, freePort } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
-import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { append, CLUSTER, dialAs, heartbeat, TestMember, until } from "../../unit/store/peer/peer-fixture.ts";
 import { PeerWires } from "../../unit/store/server/peer-wires.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { runAtOnce } from "../../../base/async/steps.ts";
 import type { KvHash } from "../../../store/apply/types.ts";
-import { etcdctl, startEtcd } from "../../support/etcd.ts";
+import { etcdctl, startEtcd } from "../../support/etcd/etcd.ts";
 import { StateFixture } from "../../unit/store/apply/state-fixture.ts";
 
 interface EtcdHash {

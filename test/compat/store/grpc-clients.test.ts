@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
+import { ensureH2spec } from "../../support/deps/h2spec.ts";
 import { ensurePythonPackages } from "../../support/deps/language-packages.js";
-import { etcdctl } from "../../support/etcd.ts";
-import { ensureH2spec } from "../../support/h2spec.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { HANDLERS } from "../../unit/store/http2/connection-fixture.ts";
 import { ADAPTERS } from "../../unit/store/server/adapter-fixture.ts";

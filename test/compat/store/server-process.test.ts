@@ -12,7 +12,7 @@ import {
   RangeRequest,
   RangeResponse,
 } from "../../../store/proto/gen/rpc.ts";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { eventually, freePort, run, spawnBin, startProcess, temporaryFolder } from "../../support/process.ts";
 import { startLogstore } from "../etcd/logstore.ts";
 import { RawClient } from "../etcd/raw-client.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { initialCluster, placeOf, READY, startMember } from "../../unit/store/tls/tls-fixture.ts";
 import { summaryOf, type V2Answer, V2Client, type Waiter } from "./v2-client.ts";

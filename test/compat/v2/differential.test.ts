@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { seededRandom } from "../../../base/random.ts";
-import { startOldEtcd } from "../../support/old-etcd.ts";
+import { startOldEtcd } from "../../support/etcd/old-etcd.ts";
 import { eventually } from "../../support/process.ts";
 import { type Known, RandomRequests } from "./random-requests.ts";
 import { Side } from "./side.ts";

@@ -1,7 +1,7 @@
 // etcd's own emulation of v2 stops working when v3 logins are required (etcd-io/etcd 9608), and its real v2 ignores them.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually } from "../../support/process.ts";
 import { Authority, ctlAt, placeOf, READY, startMember } from "../../unit/store/tls/tls-fixture.ts";
 import { startV2Store, summaryOf, type V2Answer, V2Client, v2ctl } from "./v2-client.ts";

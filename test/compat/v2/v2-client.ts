@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import { createInterface } from "node:readline";
-import { oldEtcdctl } from "../../support/old-etcd.ts";
+import { oldEtcdctl } from "../../support/etcd/old-etcd.ts";
 import { type RunResult, temporaryFolder } from "../../support/process.ts";
 import { type Logstore, startLogstore } from "../etcd/logstore.ts";
 

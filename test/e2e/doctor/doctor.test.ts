@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { CHECKS } from "../../../logagent/cli/doctor/checks/finding.ts";
 import { startLogstore } from "../../support/harness.ts";
-import { sharedKafka, uniqueTopic, withAdmin } from "../../support/kafka.ts";
+import { sharedKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
 import { eventually, runBin } from "../../support/process.ts";
 import { Practice, RUN } from "./practice.ts";
 

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import kafkajs, { type Batch, type Consumer } from "kafkajs";
-import "../../support/kafkajs-zstd.ts";
+import "../../support/kafka/kafkajs-zstd.ts";
 import { type Flaws, LineCount } from "./line-count.ts";
 import { FILES, GROWING_TOPICS, lineOf, TOPICS } from "./numbered-logs.ts";
 

@@ -7,7 +7,7 @@ import {
   startAgent,
   startLogstore,
 } from "../../support/harness.ts";
-import { type KafkaCluster, startKafkaCluster } from "../../support/kafka-cluster.ts";
+import { type KafkaCluster, startKafkaCluster } from "../../support/kafka/cluster.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { GROWING_TOPICS, NumberedLogs, TOPICS } from "./numbered-logs.ts";
 

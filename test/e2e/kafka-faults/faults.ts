@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import kafkajs, { type AclEntry } from "kafkajs";
 import type { Random } from "../../../base/random.ts";
-import { withAdmin } from "../../support/kafka.ts";
-import type { ClusterBroker } from "../../support/kafka-cluster-broker.ts";
+import { withAdmin } from "../../support/kafka/broker.ts";
+import type { ClusterBroker } from "../../support/kafka/cluster-broker.ts";
 import { type FaultFixture, HOUR_MS, replicasFor, usualConfigs } from "./fault-fixture.ts";
 import { GROWING_TOPICS, STAMPED_TOPICS, TOPICS } from "./numbered-logs.ts";
 

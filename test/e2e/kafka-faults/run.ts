@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { seededRandom } from "../../../base/random.ts";
-import { keepClasses } from "../../support/kafka.ts";
+import { keepClasses } from "../../support/kafka/broker.ts";
 import { Audit } from "./audit.ts";
 import { type FaultFixture, openFaultFixture } from "./fault-fixture.ts";
 import { FAULTS, type Fault, shuffled } from "./faults.ts";

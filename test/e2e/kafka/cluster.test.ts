@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, beforeEach, suite, test } from "node:test";
-import { consumeAll } from "../../support/consume.ts";
 import {
   type HarnessAgent,
   openClient,
@@ -10,9 +9,10 @@ import {
   startAgent,
   startLogstore,
 } from "../../support/harness.ts";
-import { withAdmin } from "../../support/kafka.ts";
-import { type KafkaCluster, startKafkaCluster } from "../../support/kafka-cluster.ts";
-import type { ClusterBroker } from "../../support/kafka-cluster-broker.ts";
+import { withAdmin } from "../../support/kafka/broker.ts";
+import { type KafkaCluster, startKafkaCluster } from "../../support/kafka/cluster.ts";
+import type { ClusterBroker } from "../../support/kafka/cluster-broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };

@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import { appendFileSync, existsSync, readFileSync, renameSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { consumeAll } from "../../support/consume.ts";
 import { openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";
-import { sharedKafka, uniqueTopic } from "../../support/kafka.ts";
+import { sharedKafka, uniqueTopic } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 
 suite("dead letters of an agent", () => {

@@ -11,12 +11,12 @@ import { systemClock } from "../../../base/async/clock.ts";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import type { SinkOptions } from "../../../logagent/outputs/options.ts";
 import { Certificates } from "../../support/certificates.ts";
-import { consumeAll } from "../../support/consume.ts";
+import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import { openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";
-import type { KafkaServer } from "../../support/kafka.ts";
-import { startKafka, uniqueTopic } from "../../support/kafka.ts";
+import type { KafkaServer } from "../../support/kafka/broker.ts";
+import { startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
-import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 

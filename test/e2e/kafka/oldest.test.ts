@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { appendFileSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
-import { consumeAll } from "../../support/consume.ts";
 import {
   type HarnessAgent,
   openClient,
@@ -10,7 +9,8 @@ import {
   startAgent,
   startLogstore,
 } from "../../support/harness.ts";
-import { type OldestKafka, startOldestKafka } from "../../support/oldest-kafka.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
+import { type OldestKafka, startOldestKafka } from "../../support/kafka/oldest-broker.ts";
 import { eventually } from "../../support/process.ts";
 import { transactionContract } from "./transaction-contract.ts";
 

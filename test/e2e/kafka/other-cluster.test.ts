@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { consumeAll } from "../../support/consume.ts";
+import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import { openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";
-import type { KafkaServer } from "../../support/kafka.ts";
-import { startKafka, uniqueTopic } from "../../support/kafka.ts";
+import type { KafkaServer } from "../../support/kafka/broker.ts";
+import { startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually, freePort } from "../../support/process.ts";
-import { TcpProxy } from "../../support/tcp-proxy.ts";
 
 test("another cluster at a broker's old address gets no line, also after a restart of the agent", async () => {
   const [port, topic] = [await freePort(), uniqueTopic("moved")];

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "../../../base/async/clock.ts";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
-import { consumeAll } from "../../support/consume.ts";
+import { recordedLog } from "../../support/fakes/recorded-log.ts";
 import { openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";
-import { sharedKafka, startKafka, uniqueTopic, withAdmin } from "../../support/kafka.ts";
+import { sharedKafka, startKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { recordedLog } from "../../support/recorded-log.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 

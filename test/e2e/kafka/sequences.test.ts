@@ -8,8 +8,8 @@ import { KafkaDestination } from "../../../logagent/outputs/kafka/kafka-destinat
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "../../../logagent/outputs/options.ts";
 import type { Sink } from "../../../logagent/outputs/output.ts";
-import { consumeAll } from "../../support/consume.ts";
-import { type KafkaServer, startKafka, uniqueTopic, withAdmin } from "../../support/kafka.ts";
+import { type KafkaServer, startKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { NONE, SequenceLog } from "../../unit/logagent/outputs/kafka/sequence-log.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";

@@ -1,8 +1,8 @@
 import { after } from "node:test";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import type { SinkOptions } from "../../../logagent/outputs/options.ts";
-import { consumeAll } from "../../support/consume.ts";
-import { type KafkaServer, startKafka, uniqueTopic } from "../../support/kafka.ts";
+import { type KafkaServer, startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { type ContractFixture, sinkContract } from "../../unit/logagent/outputs/contract.ts";
 import { testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";

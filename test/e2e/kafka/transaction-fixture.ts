@@ -7,8 +7,8 @@ import type {
   Producer,
   TransactionOptions,
 } from "../../../logagent/outputs/transactions/transactional-destination.ts";
-import { consumeAll } from "../../support/consume.ts";
-import { createTopic, uniqueTopic } from "../../support/kafka.ts";
+import { createTopic, uniqueTopic } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";

@@ -3,7 +3,7 @@ import { after, test } from "node:test";
 import kafkajs from "kafkajs";
 import { errorMessage } from "../../../base/errors.ts";
 import { ProducerLost } from "../../../logagent/outputs/transactions/transactional-destination.ts";
-import { startKafka, withAdmin } from "../../support/kafka.ts";
+import { startKafka, withAdmin } from "../../support/kafka/broker.ts";
 import { eventually } from "../../support/process.ts";
 import { soon, TransactionFixture } from "./transaction-fixture.ts";
 

@@ -4,7 +4,7 @@ import { KafkaConnection } from "../../../logagent/outputs/kafka/connection/conn
 import { CODES } from "../../../logagent/outputs/kafka/error-codes.ts";
 import type { Api } from "../../../logagent/outputs/kafka/protocol/api.ts";
 import { ProducerLost } from "../../../logagent/outputs/transactions/transactional-destination.ts";
-import { sharedKafka, withAdmin } from "../../support/kafka.ts";
+import { sharedKafka, withAdmin } from "../../support/kafka/broker.ts";
 import { eventually } from "../../support/process.ts";
 import { intercept, transactionContract } from "./transaction-contract.ts";
 import { soon, TransactionFixture } from "./transaction-fixture.ts";

@@ -8,11 +8,11 @@ import kafkajs from "kafkajs";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "../../../logagent/outputs/options.ts";
 import type { Sink } from "../../../logagent/outputs/output.ts";
-import { consumeAll } from "../../support/consume.ts";
-import { type KafkaServer, startKafka, uniqueTopic, withAdmin } from "../../support/kafka.ts";
+import { recordedLog } from "../../support/fakes/recorded-log.ts";
+import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
+import { type KafkaServer, startKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
-import { recordedLog } from "../../support/recorded-log.ts";
-import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 

@@ -6,9 +6,9 @@ import { KafkaConnection } from "../../../logagent/outputs/kafka/connection/conn
 import { CODES } from "../../../logagent/outputs/kafka/error-codes.ts";
 import type { Api } from "../../../logagent/outputs/kafka/protocol/api.ts";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
-import { consumeAll } from "../../support/consume.ts";
 import { ensureKafka } from "../../support/deps/programs.js";
-import { sharedKafka, uniqueTopic } from "../../support/kafka.ts";
+import { sharedKafka, uniqueTopic } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 
@@ -65,7 +65,7 @@ for (const [name, table] of Object.entries(TABLES)) {
 test("the table of outcomes has exactly the errors of Kafka's own library", async () => {
   const part = await ensureKafka();
   assert.ok(part.kind === "jars", "this test needs Java and Maven");
-  const program = join(import.meta.dirname, "../../support/java/ListErrors.java");
+  const program = join(import.meta.dirname, "../../support/kafka/ListErrors.java");
   const printed = execFileSync("java", ["-cp", join(part.folder, "*"), program], { encoding: "utf8" });
   assert.deepEqual(
     Object.entries(CODES).map(([name, code]) => `${code} ${name}`),

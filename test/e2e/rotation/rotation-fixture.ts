@@ -1,6 +1,6 @@
 import type { StoreClient } from "../../../store/client/client.ts";
 import { CONFIG_KEY, type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
-import { type KafkaServer, startKafka, uniqueTopic } from "../../support/kafka.ts";
+import { type KafkaServer, startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 /** What rounds share: a broker that is ours to stop, and a store. */

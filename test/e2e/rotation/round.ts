@@ -3,7 +3,7 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { KafkaMessage } from "kafkajs";
 import type { Random } from "../../../base/random.ts";
-import type { KafkaServer } from "../../support/kafka.ts";
+import type { KafkaServer } from "../../support/kafka/broker.ts";
 import { eventually } from "../../support/process.ts";
 import { AgentLives } from "./agent-lives.ts";
 import { copiesOf, sizesIn } from "./copies.ts";

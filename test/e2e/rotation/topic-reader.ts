@@ -1,5 +1,5 @@
 import kafkajs, { type Consumer, type KafkaMessage } from "kafkajs";
-import "../../support/kafkajs-zstd.ts";
+import "../../support/kafka/kafkajs-zstd.ts";
 
 export interface TopicReaderOptions {
   readonly brokers: readonly string[];

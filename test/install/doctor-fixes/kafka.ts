@@ -6,10 +6,10 @@ import { Practice, RUN } from "../../e2e/doctor/practice.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { ensureKafka } from "../../support/deps/programs.js";
 import { startLogstore } from "../../support/harness.ts";
-import { startKafka } from "../../support/kafka.ts";
-import { startKafkaCluster } from "../../support/kafka-cluster.ts";
-import { QUICK_JVM, writeProperties } from "../../support/kafka-node.ts";
-import { startOldestKafka } from "../../support/oldest-kafka.ts";
+import { startKafka } from "../../support/kafka/broker.ts";
+import { startKafkaCluster } from "../../support/kafka/cluster.ts";
+import { QUICK_JVM, writeProperties } from "../../support/kafka/node.ts";
+import { startOldestKafka } from "../../support/kafka/oldest-broker.ts";
 import { eventually, freePort } from "../../support/process.ts";
 
 /** The classes behind Kafka's scripts. */

@@ -4,7 +4,7 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { Practice, RUN } from "../../e2e/doctor/practice.ts";
 import { Certificates } from "../../support/certificates.ts";
-import { startEtcd } from "../../support/etcd.ts";
+import { startEtcd } from "../../support/etcd/etcd.ts";
 import { startLogstore } from "../../support/harness.ts";
 import { freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
 

@@ -1,6 +1,6 @@
 // Started by run-installs.ts, in a network that has nothing yet.
 import { after } from "node:test";
-import { startKafka } from "../../support/kafka.ts";
+import { startKafka } from "../../support/kafka/broker.ts";
 import { must } from "../../support/namespace.ts";
 import { npm } from "./cases/npm.ts";
 import { otherStarts } from "./cases/other-starts.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { consumeAll } from "../../support/consume.ts";
-import { withAdmin } from "../../support/kafka.ts";
+import { withAdmin } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { PATIENCE } from "./system.ts";
 

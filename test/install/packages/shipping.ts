@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { consumeAll } from "../../support/consume.ts";
-import { type KafkaServer, uniqueTopic, withAdmin } from "../../support/kafka.ts";
+import { type KafkaServer, uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { INSTALL, namedBlocks } from "./manual.ts";
 import { NumberedLog } from "./numbered-log.ts";

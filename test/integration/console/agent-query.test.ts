@@ -7,8 +7,8 @@ import type { RequestContext } from "../../../console/server/http/module.ts";
 import { checkQuota, MEASURE_EVERY_MS } from "../../../console/server/http/store-quota.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { startLogstore } from "../../compat/etcd/logstore.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { openClient } from "../../support/harness.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { PATIENT } from "../../unit/console/http/caller.ts";
 

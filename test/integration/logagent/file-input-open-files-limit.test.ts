@@ -272,7 +272,7 @@ suite("TailSource with fewer descriptors than files", () => {
   });
 
   test("goes on with fewer files when the system has no descriptors left (EMFILE)", () => {
-    const script = new URL("../../support/few-descriptors.ts", import.meta.url).pathname;
+    const script = new URL("./ship-with-few-descriptors.ts", import.meta.url).pathname;
     assert.ok(existsSync(script));
     const { stdout, stderr, status } = spawnSync(
       "sh",

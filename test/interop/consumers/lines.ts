@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import type { ConsumedRecord } from "../../support/consume.ts";
+import type { ConsumedRecord } from "../../support/kafka/consume.ts";
 
 const MIB = 1024 * 1024;
 

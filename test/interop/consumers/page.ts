@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import path from "node:path";
-import { uniqueTopic } from "../../support/kafka.ts";
+import { uniqueTopic } from "../../support/kafka/broker.ts";
 
 const PAGE = path.resolve(import.meta.dirname, "../../../docs/read-the-topics.md");
 

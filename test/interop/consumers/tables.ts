@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import os from "node:os";
 import { before, suite, test } from "node:test";
-import type { ConsumedRecord } from "../../support/consume.ts";
 import { ensurePythonPackages } from "../../support/deps/language-packages.js";
+import type { ConsumedRecord } from "../../support/kafka/consume.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { assertSameLines, asText, fileOf, joined, LINES, printed } from "./lines.ts";
 import { pointedAt, snippet } from "./page.ts";

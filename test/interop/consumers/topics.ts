@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { appendFileSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { type ConsumedRecord, consumeAll } from "../../support/consume.ts";
 import { openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";
-import { sharedKafka, uniqueTopic, withAdmin } from "../../support/kafka.ts";
+import { sharedKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
+import { type ConsumedRecord, consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { assertSameLines, asText, fileOf, joined, LAST_LINE, LINES } from "./lines.ts";
 import type { Place } from "./page.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Certificates } from "../../support/certificates.ts";
-import { etcdctl, etcdProgram } from "../../support/etcd.ts";
+import { etcdctl, etcdProgram } from "../../support/etcd/etcd.ts";
 import { freePort, spawnBin, startProcess, temporaryFolder } from "../../support/process.ts";
 
 export type StoreName = "etcd" | "logstore";

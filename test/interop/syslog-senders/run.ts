@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import path from "node:path";
 import { after, test } from "node:test";
 import { Certificates } from "../../support/certificates.ts";
-import { startKafka } from "../../support/kafka.ts";
+import { startKafka } from "../../support/kafka/broker.ts";
 import { eventually, run, temporaryFolder } from "../../support/process.ts";
 import { startRsyslog, startSyslogNg } from "./daemons.ts";
 import { eachOnce, type HarnessPort, SLOW, startSyslogHarness } from "./syslog-harness.ts";

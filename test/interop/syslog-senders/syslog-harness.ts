@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { type ConsumedRecord, consumeAll } from "../../support/consume.ts";
 import {
   CONFIG_KEY,
   type HarnessAgent,
@@ -9,7 +8,8 @@ import {
   startAgent,
   startLogstore,
 } from "../../support/harness.ts";
-import { type KafkaServer, uniqueTopic } from "../../support/kafka.ts";
+import { type KafkaServer, uniqueTopic } from "../../support/kafka/broker.ts";
+import { type ConsumedRecord, consumeAll } from "../../support/kafka/consume.ts";
 import { eventually, freePort } from "../../support/process.ts";
 
 export const SLOW = { timeoutMs: 120_000 };

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
-import { consumeAll } from "../../support/consume.ts";
-import type { KafkaServer } from "../../support/kafka.ts";
+import type { KafkaServer } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { type Container, PATIENCE } from "./container.ts";
 import type { Image } from "./image.ts";

@@ -1,7 +1,7 @@
 /** The suites share one file, because the image and Kafka cost more than all that runs on them. */
 import { after, before, suite } from "node:test";
 import { ensureKafka } from "../../support/deps/programs.js";
-import { startKafka } from "../../support/kafka.ts";
+import { startKafka } from "../../support/kafka/broker.ts";
 import { inNamespace } from "../../support/namespace.ts";
 import { BROKER, type Harness } from "./checks.ts";
 import { ensureBase, runBuildStage, runLastStage } from "./image.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { before, test } from "node:test";
-import { consumeAll } from "../../support/consume.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { compose, read, type Service } from "../deploy/deployed-files.ts";
 import { assertConfined, BROKER, type Harness, STOPPED, succeeds } from "./checks.ts";

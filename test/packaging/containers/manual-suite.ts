@@ -5,7 +5,7 @@ import { hostname } from "node:os";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { INSTALL, namedBlocks } from "../../install/packages/manual.ts";
-import { consumeAll } from "../../support/consume.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { must } from "../../support/namespace.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "../deploy/deployed-files.ts";

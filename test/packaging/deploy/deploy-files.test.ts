@@ -5,7 +5,7 @@ import { suite, test } from "node:test";
 import kafkajs from "kafkajs";
 import { readOverrides } from "../../../conf/agent/env-overrides.ts";
 import { parseAgentConfig } from "../../../conf/agent/load.ts";
-import { sharedKafka, withAdmin } from "../../support/kafka.ts";
+import { sharedKafka, withAdmin } from "../../support/kafka/broker.ts";
 import { runBin } from "../../support/process.ts";
 import { commands, commandsOf, compose, dockerfile, read, root, units } from "./deployed-files.ts";
 

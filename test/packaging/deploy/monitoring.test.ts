@@ -6,8 +6,8 @@ import { before, suite, test } from "node:test";
 import { parse } from "yaml";
 import type { Scrape } from "../../compat/etcd/scrape.ts";
 import { change, PATIENT, Server } from "../../compat/releases/groups-fixture.ts";
+import { promtoolProgram } from "../../support/etcd/monitoring.ts";
 import { openClient, startLogstore } from "../../support/harness.ts";
-import { promtoolProgram } from "../../support/monitoring.ts";
 import { eventually, run, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "./deployed-files.ts";
 

@@ -1,4 +1,4 @@
-import { MemoryDisk } from "../../support/memory-disk.ts";
+import { MemoryDisk } from "../../support/fakes/memory-disk.ts";
 
 /** A disk for a data folder, whose calls take no turn of the event loop. */
 export function quickDisk(): MemoryDisk {

@@ -1,4 +1,4 @@
-import { hold } from "../../support/violation.ts";
+import { hold } from "../../support/simulation/violation.ts";
 import type { Content } from "./content.ts";
 import { hasReusedNumber, isBackWithoutBirth, isRenumberedAndMoved, looksCopiedOver } from "./exceptions.ts";
 import type { Inode } from "./inode.ts";

@@ -1,5 +1,5 @@
 import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
-import { hold } from "../../support/violation.ts";
+import { hold } from "../../support/simulation/violation.ts";
 import type { AgentLife } from "./agent-life.ts";
 import type { Content } from "./content.ts";
 import type { Facts } from "./facts.ts";

@@ -1,5 +1,5 @@
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
-import { hold } from "../../support/violation.ts";
+import { hold } from "../../support/simulation/violation.ts";
 import type { Arrival } from "./arrivals.ts";
 import { ByteSet } from "./byte-set.ts";
 import type { Content } from "./content.ts";

@@ -1,8 +1,8 @@
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
-import type { ManualClock } from "../../support/manual-clock.ts";
-import { hold } from "../../support/violation.ts";
+import type { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { hold } from "../../support/simulation/violation.ts";
 import { AgentLife, type LifeOptions, type ModelEntry } from "./agent-life.ts";
 import type { Arrivals } from "./arrivals.ts";
 import type { Content } from "./content.ts";

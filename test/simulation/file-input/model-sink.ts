@@ -1,5 +1,5 @@
 import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../../logagent/outputs/output.ts";
-import { waitingTopic } from "../../support/waiting-topic.ts";
+import { waitingTopic } from "../../support/fakes/waiting-topic.ts";
 
 /** Bytes that were handed over, and are not settled. */
 export interface Parcel {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { syncBuiltinESMExports } from "node:module";
 import { suite, test } from "node:test";
-import { seedsFrom } from "../../support/seeds-from.ts";
-import { Violation } from "../../support/violation.ts";
+import { seedsFrom } from "../../support/simulation/seeds-from.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import { FAULTS, FIRST_SEEDS, NEEDED_OPS } from "./faults.ts";
 import type { OpKind } from "./plan.ts";
 import { planOf } from "./plan.ts";

@@ -1,4 +1,4 @@
-import { invariantOf } from "../../support/violation.ts";
+import { invariantOf } from "../../support/simulation/violation.ts";
 import type { Op, Plan } from "./plan.ts";
 import { type Outcome, runPlan } from "./run-plan.ts";
 

@@ -1,4 +1,4 @@
-import { perCpuSecond, readTotal, writeTotal } from "../../support/running-total.ts";
+import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/running-total.ts";
 import type { Outcome } from "./run-plan.ts";
 
 /** What was lived through so far, over all runs of the script. */

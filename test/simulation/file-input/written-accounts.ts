@@ -6,7 +6,7 @@ import { decodeCheckpoints } from "../../../logagent/state/checkpoints/checkpoin
 import { CURRENT_FILE, PREVIOUS_FILE } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
 import { decodeJournal } from "../../../logagent/state/losses/loss-codec.ts";
 import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../../logagent/state/losses/loss-journal.ts";
-import { hold } from "../../support/violation.ts";
+import { hold } from "../../support/simulation/violation.ts";
 
 /** What is on the agent's disk adds up, wherever it ended. `mayRepeatLoss`: positions have vanished, so a removed record may come back. */
 export async function checkWritten(

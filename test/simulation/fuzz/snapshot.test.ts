@@ -15,7 +15,7 @@ import { encodeRevisionKey } from "../../../store/mvcc/revision.ts";
 import { Role, User } from "../../../store/proto/gen/auth.ts";
 import { KeyValue } from "../../../store/proto/gen/kv.ts";
 import { AlarmMember } from "../../../store/proto/gen/rpc.ts";
-import { MemBackend } from "../../support/mem-backend.ts";
+import { MemBackend } from "../../support/fakes/mem-backend.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { PAGE_BYTES, writtenFile } from "../../system/crash/backend-fixture.ts";
 import { type Buckets, boltFile, fileOf, pair } from "../../unit/store/backup/files-in-memory.ts";

@@ -1,5 +1,5 @@
 import type { KeyValue } from "../../../store/proto/gen/kv.ts";
-import { Violation } from "../../support/violation.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import type { Chronicle, Span } from "./chronicle.ts";
 import type { SimProcess } from "./sim-process.ts";
 

@@ -1,6 +1,6 @@
 import { type ConfChange, encodeConfChange } from "../../../store/raft/conf-change.ts";
 import type { ConfState, Entry, Message, RaftCore } from "../../../store/raft/types.ts";
-import { Violation } from "../../support/violation.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import { Chance } from "./chance.ts";
 import { CoreDisk, type ListSnapshot } from "./core-disk.ts";
 import { CoreMember } from "./core-member.ts";

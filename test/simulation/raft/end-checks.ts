@@ -2,7 +2,7 @@ import { runAtOnce } from "../../../base/async/steps.ts";
 import { BUCKETS } from "../../../store/backend/backend.ts";
 import { KeyValue } from "../../../store/proto/gen/kv.ts";
 import { RangeRequest } from "../../../store/proto/gen/rpc.ts";
-import { Violation } from "../../support/violation.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import { assertRange } from "./answer-invariants.ts";
 import type { SimMember } from "./sim-member.ts";
 import { digestOf, type World } from "./world.ts";

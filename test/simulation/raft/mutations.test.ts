@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { seedsFrom } from "../../support/seeds-from.ts";
-import { Violation } from "../../support/violation.ts";
+import { seedsFrom } from "../../support/simulation/seeds-from.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import { outsideOfMicrotasks } from "./drain.ts";
 import { MUTATIONS } from "./mutations.ts";
 import { type Plan, planOf } from "./plan.ts";

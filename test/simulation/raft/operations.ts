@@ -1,4 +1,4 @@
-import { Violation } from "../../support/violation.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import type { Chapter, Chronicle, KeyState } from "./chronicle.ts";
 
 /** A write that a client has begun. Its values are unique, so that its traces in the history are known. */

@@ -1,5 +1,5 @@
 import type { Entry } from "../../../store/raft/types.ts";
-import { Violation } from "../../support/violation.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import type { LogMirror } from "./log-mirror.ts";
 
 interface Known {

@@ -1,5 +1,5 @@
 import type { RaftCore } from "../../../store/raft/types.ts";
-import { Violation } from "../../support/violation.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import { CoreCluster } from "./core-cluster.ts";
 import { coreMembership } from "./core-membership.ts";
 import { type CorePlan, corePlanOf } from "./core-plan.ts";

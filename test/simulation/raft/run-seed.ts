@@ -1,5 +1,5 @@
 import type { Logger } from "pino";
-import { Violation } from "../../support/violation.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import type { BulkClient } from "./bulk-client.ts";
 import { assertAgreement, isQuiet, unquiet } from "./end-checks.ts";
 import type { KvClient } from "./kv-client.ts";

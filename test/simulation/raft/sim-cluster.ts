@@ -1,6 +1,6 @@
 import { errorMessage } from "../../../base/errors.ts";
 import { type Member, unstartedMember } from "../../../store/membership/types.ts";
-import { Violation } from "../../support/violation.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import { closeEndpoint, type Endpoint } from "./caller.ts";
 import type { Chance } from "./chance.ts";
 import type { MessageLog } from "./message-log.ts";

@@ -1,6 +1,6 @@
 import { CodedError } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { type DiskOperation, MemoryDisk } from "../../support/memory-disk.ts";
+import { type DiskOperation, MemoryDisk } from "../../support/fakes/memory-disk.ts";
 import type { Chance } from "./chance.ts";
 import type { SimProcess } from "./sim-process.ts";
 

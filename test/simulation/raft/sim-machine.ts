@@ -1,5 +1,5 @@
 import type { Member } from "../../../store/membership/types.ts";
-import { MemFile } from "../../support/mem-backend.ts";
+import { MemFile } from "../../support/fakes/mem-backend.ts";
 import type { Chance } from "./chance.ts";
 import { SimClock } from "./sim-clock.ts";
 import { SimDisk } from "./sim-disk.ts";

@@ -8,7 +8,7 @@ import { DEFAULT_REPLICA_LIMITS, type ReplicaLimits } from "../../../store/repli
 import { openMemberReplica, openMemberState } from "../../../store/server/bootstrap/open-replica.ts";
 import { MemberServices } from "../../../store/server/member-services.ts";
 import { MemberPeers } from "../../../store/server/peers/member-peers.ts";
-import { MemBackend } from "../../support/mem-backend.ts";
+import { MemBackend } from "../../support/fakes/mem-backend.ts";
 import type { Chance } from "./chance.ts";
 import { simCalls } from "./sim-call.ts";
 import { simLater } from "./sim-clock.ts";

@@ -1,4 +1,4 @@
-import { perCpuSecond, readTotal, writeTotal } from "../../support/running-total.ts";
+import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/running-total.ts";
 import { type CpuTimes, NO_TIMES, percentileMs, withTime } from "./cpu-times.ts";
 import type { Outcome } from "./run-seed.ts";
 

@@ -1,6 +1,6 @@
 import { Event } from "../../../store/proto/gen/kv.ts";
 import { WatchRequest, WatchResponse } from "../../../store/proto/gen/rpc.ts";
-import { Violation } from "../../support/violation.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import type { OpenStream } from "./caller.ts";
 import type { Span } from "./chronicle.ts";
 import { type ClientWorld, MemberChoice } from "./clients.ts";

@@ -5,7 +5,7 @@ import { RawNode } from "../../../store/raft/raw-node.ts";
 import type { Entry, RaftCore } from "../../../store/raft/types.ts";
 import type { CreateCore } from "../../../store/replica/open-replica.ts";
 import type { WatchHub, WatchOutput } from "../../../store/watch/types.ts";
-import { Violation } from "../../support/violation.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import type { Chronicle } from "./chronicle.ts";
 import type { EntryLedger } from "./entry-ledger.ts";
 import { ObservedCore } from "./observed-core.ts";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { Logger } from "pino";
 import { AlarmType, DeleteRangeResponse } from "../../../store/proto/gen/rpc.ts";
-import { Violation } from "../../support/violation.ts";
+import { Violation } from "../../support/simulation/violation.ts";
 import { BulkClient } from "./bulk-client.ts";
 import { Caller } from "./caller.ts";
 import { Chronicle } from "./chronicle.ts";

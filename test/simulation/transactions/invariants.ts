@@ -1,4 +1,4 @@
-import { hold } from "../../support/violation.ts";
+import { hold } from "../../support/simulation/violation.ts";
 import type { Committed } from "./broker/coordinator.ts";
 import type { Partition } from "./broker/partition.ts";
 import type { LogRecord } from "./broker/record-batch.ts";

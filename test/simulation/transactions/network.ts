@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from "node:module";
 import net from "node:net";
 import { CodedError } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
-import { hold } from "../../support/violation.ts";
+import { hold } from "../../support/simulation/violation.ts";
 import { FIRST_PORT } from "./broker/cluster.ts";
 import { nameOf, serve } from "./broker/serve.ts";
 import type { ProcessTime } from "./timeline.ts";

@@ -1,4 +1,4 @@
-import { hold } from "../../support/violation.ts";
+import { hold } from "../../support/simulation/violation.ts";
 import { Agents } from "./agents.ts";
 import { EVENTS, type EventName, SPELL_MAX_MS } from "./events.ts";
 import type { LogFile } from "./log-file.ts";

@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { perCpuSecond, readTotal, writeTotal } from "../../support/running-total.ts";
+import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/running-total.ts";
 import { report, runSequence } from "./run-sequence.ts";
 
 /**

@@ -4,7 +4,7 @@ import type {
   StagedChanges,
   TransactionalSink,
 } from "../../../logagent/outputs/output.ts";
-import { hold } from "../../support/violation.ts";
+import { hold } from "../../support/simulation/violation.ts";
 import { positionKey } from "./invariants.ts";
 import type { LogFile } from "./log-file.ts";
 import type { World } from "./world.ts";

@@ -1,5 +1,5 @@
 import type { Session, SessionLoss, TransactionalSink } from "../../../logagent/outputs/output.ts";
-import { hold } from "../../support/violation.ts";
+import { hold } from "../../support/simulation/violation.ts";
 import { positionKey } from "./invariants.ts";
 import type { LogFile } from "./log-file.ts";
 import { openModelSink } from "./open-model-sink.ts";

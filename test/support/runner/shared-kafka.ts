@@ -1,4 +1,4 @@
-import { type KafkaServer, keepClasses, publishSharedKafka, startKafka } from "../kafka.ts";
+import { type KafkaServer, keepClasses, publishSharedKafka, startKafka } from "../kafka/broker.ts";
 
 let kafka: KafkaServer | undefined;
 

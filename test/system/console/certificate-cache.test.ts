@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { createServer } from "node:tls";
 import { listenOn } from "../../../base/net/listen.ts";
 import { CertificateCache, REFRESH_MS, RETRY_MS } from "../../../console/server/store/certificate-cache.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { freePort } from "../../support/process.ts";
 import { Authority } from "../../unit/store/tls/tls-fixture.ts";
 

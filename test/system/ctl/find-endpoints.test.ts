@@ -3,7 +3,7 @@ import dns from "node:dns";
 import { after, before, suite, test } from "node:test";
 import { startLogstore } from "../../compat/etcd/logstore.ts";
 import { Certificates } from "../../support/certificates.ts";
-import { type DnsServer, startDnsServer } from "../../support/dns-server.ts";
+import { type DnsServer, startDnsServer } from "../../support/fakes/dns-server.ts";
 import { freePort, runBin, temporaryFolder } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 

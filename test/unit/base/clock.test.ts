@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sleepUnlessAborted, systemClock, untilGridMs } from "../../../base/async/clock.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 
 test("sleepUnlessAborted() resolves after the time, and at once when the signal is aborted", async () => {
   const clock = new ManualClock();

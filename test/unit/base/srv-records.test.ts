@@ -4,7 +4,7 @@ import dns from "node:dns";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { clientEndpointsBySrv, systemResolveSrv } from "../../../base/net/srv-records.ts";
-import { startDnsServer } from "../../support/dns-server.ts";
+import { startDnsServer } from "../../support/fakes/dns-server.ts";
 
 test("clientEndpointsBySrv() lists https before http, by priority, and needs one of the two names", async () => {
   await using server = await startDnsServer({

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TimeSlice } from "../../../base/async/slice.ts";
 import { runAtOnce, runInSlices } from "../../../base/async/steps.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 
 function* counting(count: number, onStep: (step: number) => void): Generator<undefined, string> {
   for (let step = 1; step <= count; step += 1) {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { etcdctl } from "../../support/etcd.ts";
+import { etcdctl } from "../../support/etcd/etcd.ts";
 
 export interface Flag {
   /** `--write-out` */

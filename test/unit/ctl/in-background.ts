@@ -1,5 +1,5 @@
 import { Interrupted } from "../../../ctl/errors.ts";
-import { etcdProgram } from "../../support/etcd.ts";
+import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { startProcess } from "../../support/process.ts";
 import { type LogctlResult, logctl } from "./run-logctl.ts";
 

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { LeaseSession } from "../../../ctl/concurrency/lease-session.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import type { CallOptions } from "../../../store/client/types.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 
 const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
 const STEP_MS = 100;

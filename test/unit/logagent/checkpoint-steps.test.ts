@@ -26,7 +26,7 @@ import {
   WriteRateLimiter,
 } from "../../../logagent/state/checkpoints/checkpoint-writer.ts";
 import { listInodes } from "../../../logagent/state/checkpoints/folder-inodes.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 
 const FILES = 2_000;
 const SIZE = 100;

@@ -27,8 +27,8 @@ import {
 } from "../../../logagent/state/checkpoints/checkpoint-writer.ts";
 import { listInodes } from "../../../logagent/state/checkpoints/folder-inodes.ts";
 import { CHECKPOINT_RETENTION_MS, PRUNE_INTERVAL_MS } from "../../../logagent/state/checkpoints/pruner.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
-import { MortalDisk } from "../../support/mortal-disk.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { MortalDisk } from "../../support/faults/crashing-disk.ts";
 
 let folder: string;
 let clock: ManualClock;

@@ -12,7 +12,7 @@ import {
 } from "../../../logagent/outputs/batching/destination.ts";
 import { LineBatch, newlineBytes } from "../../../logagent/outputs/batching/line-batch.ts";
 import type { Delivery, ShippedFile } from "../../../logagent/outputs/output.ts";
-import { recordedLog } from "../../support/recorded-log.ts";
+import { recordedLog } from "../../support/fakes/recorded-log.ts";
 import { SourceFixture } from "../../support/source-fixture.ts";
 
 const { signal } = new AbortController();

@@ -28,8 +28,8 @@ import {
   LOSSES_PENDING_MAX,
   LossJournal,
 } from "../../../logagent/state/losses/loss-journal.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
-import { MortalDisk } from "../../support/mortal-disk.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { MortalDisk } from "../../support/faults/crashing-disk.ts";
 
 let folder: string;
 let logged: { level: number; msg: string }[];

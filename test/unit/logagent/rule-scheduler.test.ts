@@ -16,10 +16,10 @@ import { tailStatus } from "../../../logagent/inputs/file/tail-status.ts";
 import { MessageShipper } from "../../../logagent/inputs/shared/message-shipper.ts";
 import { type SyslogMessage, SyslogParser } from "../../../logagent/inputs/syslog/syslog-parser.ts";
 import { startRuleWorker } from "../../../logagent/start-rule-worker.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
-import { MemorySink } from "../../support/memory-sink.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { MemorySink } from "../../support/fakes/memory-sink.ts";
+import { recordedLog } from "../../support/fakes/recorded-log.ts";
 import { eventually } from "../../support/process.ts";
-import { recordedLog } from "../../support/recorded-log.ts";
 import { type Running, SourceFixture } from "../../support/source-fixture.ts";
 import { runtimeLog } from "./pipeline/container/runtime-log.ts";
 

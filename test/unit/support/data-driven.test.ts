@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { argValues, parseScript, runScript } from "../../support/data-driven.ts";
+import { argValues, parseScript, runScript } from "../../support/raft/data-driven.ts";
 
 const parsed = (...lines: string[]) =>
   parseScript("s", lines.join("\n")).map(({ position: _, ...rest }) => rest);

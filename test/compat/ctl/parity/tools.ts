@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { Interrupted } from "../../../../ctl/errors.ts";
-import { etcdProgram } from "../../../support/etcd.ts";
+import { etcdProgram } from "../../../support/etcd/etcd.ts";
 import { logctl } from "../../../unit/ctl/run-logctl.ts";
 
 /** `stdout` has a character for each byte. */

@@ -1,6 +1,6 @@
 import { invariant } from "../../../../base/invariant.ts";
 import type { RaftOptions, SnapshotMeta } from "../../../../store/raft/types.ts";
-import type { Directive } from "../../../support/data-driven.ts";
+import type { Directive } from "../../../support/raft/data-driven.ts";
 import { argumentsOf } from "./arguments.ts";
 import type { Environment } from "./environment.ts";
 import { Member } from "./member.ts";

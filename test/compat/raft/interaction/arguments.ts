@@ -1,5 +1,5 @@
 import { invariant } from "../../../../base/invariant.ts";
-import type { Directive } from "../../../support/data-driven.ts";
+import type { Directive } from "../../../support/raft/data-driven.ts";
 import type { Environment } from "./environment.ts";
 import type { Member } from "./member.ts";
 

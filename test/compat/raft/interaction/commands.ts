@@ -1,6 +1,6 @@
 import { invariant } from "../../../../base/invariant.ts";
 import type { ProposeOutcome } from "../../../../store/raft/types.ts";
-import type { Directive } from "../../../support/data-driven.ts";
+import type { Directive } from "../../../support/raft/data-driven.ts";
 import { addNodes, ELECTION_TICKS, HEARTBEAT_TICKS } from "./add-nodes.ts";
 import { argumentsOf, memberOf, membersOf } from "./arguments.ts";
 import { parseConfChange, parseTransition } from "./conf-change-text.ts";

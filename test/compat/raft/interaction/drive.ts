@@ -1,5 +1,5 @@
 import { invariant } from "../../../../base/invariant.ts";
-import type { Directive } from "../../../support/data-driven.ts";
+import type { Directive } from "../../../support/raft/data-driven.ts";
 import { argumentsOf, membersOf } from "./arguments.ts";
 import { describeMessage, describeReady, NO_WORK } from "./describe.ts";
 import type { Environment } from "./environment.ts";

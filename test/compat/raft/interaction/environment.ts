@@ -1,5 +1,5 @@
 import { invariant } from "../../../../base/invariant.ts";
-import type { Directive } from "../../../support/data-driven.ts";
+import type { Directive } from "../../../support/raft/data-driven.ts";
 import { commands } from "./commands.ts";
 import type { ElectionTimeouts } from "./election-timeouts.ts";
 import type { Member } from "./member.ts";

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { parseScript, runScript } from "../../../support/data-driven.ts";
+import { parseScript, runScript } from "../../../support/raft/data-driven.ts";
 import { ELECTION_TICKS } from "./add-nodes.ts";
 import { ElectionTimeouts } from "./election-timeouts.ts";
 import { Environment } from "./environment.ts";

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../../store/client/client.ts";
-import { type EtcdServer, etcdctl, startEtcd } from "../../../support/etcd.ts";
+import { type EtcdServer, etcdctl, startEtcd } from "../../../support/etcd/etcd.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 import { logctl } from "../../../unit/ctl/run-logctl.ts";
 

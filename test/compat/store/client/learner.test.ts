@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../../store/client/client.ts";
-import { type EtcdServer, etcdctl, startEtcd } from "../../../support/etcd.ts";
+import { type EtcdServer, etcdctl, startEtcd } from "../../../support/etcd/etcd.ts";
+import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { eventually, freePort } from "../../../support/process.ts";
-import { TcpProxy } from "../../../support/tcp-proxy.ts";
 
 const signal = AbortSignal.timeout(240_000);
 /** Chooses the first endpoint. */

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../../store/client/client.ts";
 import { LeaseKeeper, type LeaseState } from "../../../../store/client/lease-keeper.ts";
+import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { eventually } from "../../../support/process.ts";
-import { TcpProxy } from "../../../support/tcp-proxy.ts";
 import { type RunningStore, STORES } from "../../../unit/store/client/stores.ts";
 
 const signal = AbortSignal.timeout(240_000);

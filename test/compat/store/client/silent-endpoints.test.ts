@@ -3,9 +3,9 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../../store/client/client.ts";
-import { type EtcdServer, startEtcd } from "../../../support/etcd.ts";
+import { type EtcdServer, startEtcd } from "../../../support/etcd/etcd.ts";
+import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { eventually, freePort, runBin } from "../../../support/process.ts";
-import { TcpProxy } from "../../../support/tcp-proxy.ts";
 
 /** Longer than a test may take: a client that waits for a silent endpoint fails. */
 const NEVER_MS = 3_600_000;

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../../store/client/client.ts";
 import type { ConnectionState, WatchItem, WatchOptions } from "../../../../store/client/types.ts";
-import { startEtcd } from "../../../support/etcd.ts";
+import { startEtcd } from "../../../support/etcd/etcd.ts";
+import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { freePort } from "../../../support/process.ts";
-import { TcpProxy } from "../../../support/tcp-proxy.ts";
 import { type RunningStore, STORES } from "../../../unit/store/client/stores.ts";
 
 const signal = AbortSignal.timeout(240_000);

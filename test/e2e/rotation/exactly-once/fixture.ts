@@ -1,10 +1,10 @@
 import path from "node:path";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { builtPackage } from "../../../support/built-package.ts";
+import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { openClient, startLogstore } from "../../../support/harness.ts";
-import { startKafka } from "../../../support/kafka.ts";
+import { startKafka } from "../../../support/kafka/broker.ts";
 import { freePort, PROGRAMS_VARIABLE } from "../../../support/process.ts";
-import { TcpProxy } from "../../../support/tcp-proxy.ts";
 import { JavaConsumer } from "./java-consumer.ts";
 import { SharedBroker } from "./shared-broker.ts";
 

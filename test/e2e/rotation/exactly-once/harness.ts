@@ -1,7 +1,7 @@
 import { appendFileSync, mkdirSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { TcpProxy } from "../../../support/tcp-proxy.ts";
+import type { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { Agent, type AgentOptions } from "./agent.ts";
 import type { AgentFault, Cut } from "./plan.ts";
 import { whileStopped } from "./stopped.ts";

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { ensureKafka } from "../../../support/deps/programs.js";
-import { QUICK_JVM } from "../../../support/kafka-node.ts";
+import { QUICK_JVM } from "../../../support/kafka/node.ts";
 
-const PROGRAM = path.join(import.meta.dirname, "../../../support/java/ReadCommitted.java");
+const PROGRAM = path.join(import.meta.dirname, "../../../support/kafka/ReadCommitted.java");
 const ERROR_CHARACTERS_MAX = 4_000;
 
 export interface CommittedRecord {

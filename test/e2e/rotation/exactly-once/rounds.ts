@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { readTotal, writeTotal } from "../../../support/running-total.ts";
+import { readTotal, writeTotal } from "../../../support/simulation/running-total.ts";
 import { startFixture } from "./fixture.ts";
 import { type Plan, planOf } from "./plan.ts";
 import { playRound, type RoundResult } from "./round.ts";

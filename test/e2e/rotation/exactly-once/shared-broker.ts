@@ -1,4 +1,4 @@
-import type { KafkaServer } from "../../../support/kafka.ts";
+import type { KafkaServer } from "../../../support/kafka/broker.ts";
 
 /** A broker that any round may kill, at any moment of the others. */
 export class SharedBroker {

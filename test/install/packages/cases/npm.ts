@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, globSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import type { KafkaServer } from "../../../support/kafka.ts";
+import type { KafkaServer } from "../../../support/kafka/broker.ts";
 import { differences, fileTree, USERS } from "../file-tree.ts";
 import { INSTALL, namedBlocks } from "../manual.ts";
 import { download, packagesFolder } from "../packages.ts";

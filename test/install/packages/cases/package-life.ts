@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { globSync, statSync, truncateSync } from "node:fs";
 import { after, before, suite } from "node:test";
 import { packageVersion } from "../../../../base/version.ts";
-import type { KafkaServer } from "../../../support/kafka.ts";
+import type { KafkaServer } from "../../../support/kafka/broker.ts";
 import { eventually } from "../../../support/process.ts";
 import { differences, type FileTree, fileTree, USERS } from "../file-tree.ts";
 import type { PackageManager } from "../package-managers.ts";

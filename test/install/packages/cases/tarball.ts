@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, suite } from "node:test";
 import { packageVersion } from "../../../../base/version.ts";
-import type { KafkaServer } from "../../../support/kafka.ts";
+import type { KafkaServer } from "../../../support/kafka/broker.ts";
 import { differences, type FileTree, fileTree, USERS } from "../file-tree.ts";
 import { INSTALL, namedBlocks } from "../manual.ts";
 import { DEBIAN_MANUAL } from "../package-managers.ts";

@@ -1,5 +1,5 @@
 import type { Checkpoint } from "../../../../logagent/state/checkpoints/checkpoint.ts";
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import type { Arrivals } from "../arrivals.ts";
 import { hasReusedNumber, isBackWithoutBirth, isRenumberedAndMoved } from "../exceptions.ts";
 import type { Facts } from "../facts.ts";

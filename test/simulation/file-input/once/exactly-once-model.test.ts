@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { seedsFrom } from "../../../support/seeds-from.ts";
-import { Violation } from "../../../support/violation.ts";
+import { seedsFrom } from "../../../support/simulation/seeds-from.ts";
+import { Violation } from "../../../support/simulation/violation.ts";
 import { exactlyOncePlanOf } from "../plan.ts";
 import { report } from "../report.ts";
 import { type Outcome, runPlan } from "../run-plan.ts";

@@ -1,7 +1,7 @@
 import { untilAborted } from "../../../../base/async/abort.ts";
 import type { Random } from "../../../../base/random.ts";
 import type { Position, TopicStatus } from "../../../../logagent/outputs/output.ts";
-import { waitingTopic } from "../../../support/waiting-topic.ts";
+import { waitingTopic } from "../../../support/fakes/waiting-topic.ts";
 import type { Parcel, SteeredSink } from "../model-sink.ts";
 import type { Lines, ModelProducer, Transaction } from "./model-producer.ts";
 

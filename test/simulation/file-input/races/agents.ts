@@ -4,7 +4,7 @@ import type { Random } from "../../../../base/random.ts";
 import { CHUNK_POOL_BYTES } from "../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import type { Checkpoint } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import type { LossRecord } from "../../../../logagent/state/losses/loss.ts";
-import type { MemoryDisk } from "../../../support/memory-disk.ts";
+import type { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
 import { AgentLife } from "../agent-life.ts";
 import { copyOfFolder, quickDisk } from "../data-folder.ts";

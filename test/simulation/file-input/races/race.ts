@@ -1,6 +1,6 @@
 import { getCallSites } from "node:util";
 import { type Random, seededRandom } from "../../../../base/random.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import type { Inode } from "../inode.ts";
 import { ModelLog } from "../once/model-log.ts";
 import { pick } from "../plan.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { Violation } from "../../../support/violation.ts";
+import { Violation } from "../../../support/simulation/violation.ts";
 import { runRace } from "./run-race.ts";
 
 const RACES = 150;

@@ -1,5 +1,5 @@
 import type { LossRecord } from "../../../../logagent/state/losses/loss.ts";
-import { Violation } from "../../../support/violation.ts";
+import { Violation } from "../../../support/simulation/violation.ts";
 import type { LogJudge } from "../once/model-log.ts";
 import type { Transaction } from "../once/model-producer.ts";
 

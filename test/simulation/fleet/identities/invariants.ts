@@ -1,7 +1,7 @@
 import type { AgentReport } from "../../../../ctl/fleet/agents/report.ts";
 import { fleetReport } from "../../../../ctl/fleet/agents/report.ts";
 import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import { configKey } from "./events.ts";
 import type { Fleet } from "./fleet.ts";
 import type { SimAgent } from "./sim-agent.ts";

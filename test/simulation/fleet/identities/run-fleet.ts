@@ -1,5 +1,5 @@
 import { errorMessage } from "../../../../base/errors.ts";
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import { History } from "../store/history.ts";
 import { configKey, EVENTS, fillStore, freeAddress } from "./events.ts";
 import { Fleet } from "./fleet.ts";

@@ -1,6 +1,6 @@
 import { writeFileAtomically } from "../../../../base/fs/atomic-file.ts";
 import type { Machine, MachineFingerprint } from "../../../../logagent/control/identity/machine.ts";
-import { MemoryDisk } from "../../../support/memory-disk.ts";
+import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 
 export const DATA_DIR = "/data";
 

@@ -9,7 +9,7 @@ import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import type { Sender } from "../../../../logagent/runtime/task.ts";
 import { NO_BYTES } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import { agentView, taskStatus } from "../../../unit/logagent/control/status/task-status.ts";
 import type { History } from "../store/history.ts";
 import { StoreLink } from "../store/store-link.ts";

@@ -1,4 +1,4 @@
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import type { Commit } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
 import type { Host } from "./host.ts";

@@ -8,7 +8,7 @@ import { Session } from "../../../../logagent/control/identity/session.ts";
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import type { InputTask } from "../../../../logagent/runtime/task.ts";
-import { MemoryDisk } from "../../../support/memory-disk.ts";
+import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { agentView, taskStatus } from "../../../unit/logagent/control/status/task-status.ts";
 import { Server } from "../identities/server.ts";
 import type { History } from "../store/history.ts";

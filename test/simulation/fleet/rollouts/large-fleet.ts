@@ -1,4 +1,4 @@
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import { badList, goodList } from "./lists.ts";
 import { apply, paceOf, resume } from "./operator-events.ts";
 import { groupKey, memberKey, PREFIX } from "./oracle.ts";

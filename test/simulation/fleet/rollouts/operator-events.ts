@@ -12,7 +12,7 @@ import { DEFAULT_GATES } from "../../../../ctl/fleet/rollout/gates/gates.ts";
 import type { FinishedChange } from "../../../../ctl/fleet/rollout/history/history.ts";
 import type { RolloutContext } from "../../../../ctl/fleet/rollout/storage/context.ts";
 import type { Pace } from "../../../../ctl/fleet/rollout/storage/schema.ts";
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import { anySetting, type Setting, type WorldEvent } from "./fleet-events.ts";
 import { badList, FAULTS, type Fault, GROUPS, goodList, memberList } from "./lists.ts";
 import { groupKey, memberKey } from "./oracle.ts";

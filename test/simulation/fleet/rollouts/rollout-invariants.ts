@@ -1,5 +1,5 @@
 /** The invariants of what `logctl` writes. They look at each revision of the store, and know nothing of the engine's code. */
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import type { Commit } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
 import { GateInvariants } from "./gate-invariants.ts";

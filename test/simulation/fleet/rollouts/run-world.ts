@@ -1,4 +1,4 @@
-import { hold, Violation } from "../../../support/violation.ts";
+import { hold, Violation } from "../../../support/simulation/violation.ts";
 import { History } from "../store/history.ts";
 import { HAND_EVENTS, HOST_EVENTS, STORE_EVENTS, STORE_LOSSES, type WorldEvent } from "./fleet-events.ts";
 import { Host } from "./host.ts";

@@ -1,5 +1,5 @@
 import { listsOf, outcomeOf, readStatus } from "../../../../ctl/fleet/hosts.ts";
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import type { Host } from "./host.ts";
 import { listOf, PREFIX, REFUSED } from "./oracle.ts";
 import { keysAt } from "./timeline.ts";

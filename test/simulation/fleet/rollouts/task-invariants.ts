@@ -1,5 +1,5 @@
 import type { Entry } from "../../../../conf/collect/entry.ts";
-import { Violation } from "../../../support/violation.ts";
+import { Violation } from "../../../support/simulation/violation.ts";
 import type { Host, Surroundings } from "./host.ts";
 import { lineOf } from "./oracle.ts";
 import { type Moment, type Reading, readingsAt } from "./timeline.ts";

@@ -1,4 +1,4 @@
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import { Coordinator, type CoordinatorParts, refusal, type Verdict } from "./coordinator.ts";
 import { type Answer, ERRORS, type ErrorName, type MessageName, type Request } from "./messages.ts";
 import { Partition } from "./partition.ts";

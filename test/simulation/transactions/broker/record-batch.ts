@@ -1,6 +1,6 @@
 // The record batch of Kafka's message format 2, without compression.
 import { crc32c } from "@node-rs/crc32";
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import type { Cursor } from "./fields.ts";
 import { int8, int16, int32, int64, PLAIN, readVarint, take, writeVarint } from "./fields.ts";
 

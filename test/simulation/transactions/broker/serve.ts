@@ -1,4 +1,4 @@
-import { hold } from "../../../support/violation.ts";
+import { hold } from "../../../support/simulation/violation.ts";
 import type { Cluster, Via } from "./cluster.ts";
 import type { Field, Layout } from "./fields.ts";
 import { int8, int16, int32, PLAIN, skipTags, string, struct, structs, writeVarint } from "./fields.ts";

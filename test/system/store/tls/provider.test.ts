@@ -10,8 +10,8 @@ import { systemClock } from "../../../../base/async/clock.ts";
 import { listenOn } from "../../../../base/net/listen.ts";
 import type { TlsSettings } from "../../../../base/net/tls-settings.ts";
 import { openTlsProvider, type TlsProvider } from "../../../../store/tls/provider.ts";
+import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 import { eventually } from "../../../support/process.ts";
-import { recordedLog } from "../../../support/recorded-log.ts";
 import { Authority } from "../../../unit/store/tls/tls-fixture.ts";
 
 const HOST = "127.0.0.1";

@@ -3,8 +3,8 @@ import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type NotifierOptions, SystemdNotifier } from "../../../../base/systemd/notifier.ts";
 import { openNotifier, watchdogMsOf } from "../../../../base/systemd/open-notifier.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { recordedLog } from "../../../support/recorded-log.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 
 function harness(options: Partial<NotifierOptions> = {}) {
   const clock = new ManualClock();

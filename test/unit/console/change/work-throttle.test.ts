@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { WAITING_MAX, WorkThrottle } from "../../../../console/server/change/work-throttle.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 
 test("WorkThrottle.run() pauses three times as long as it has worked, and drops work that nobody waits for", async () => {
   let nowMs = 0;

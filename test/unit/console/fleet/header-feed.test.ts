@@ -6,7 +6,7 @@ import { type FleetCache, UPDATE_INTERVAL_MS } from "../../../../console/server/
 import { headerFeed, WARN_AGAIN_MS } from "../../../../console/server/fleet/header-feed.ts";
 import type { RequestContext } from "../../../../console/server/http/module.ts";
 import { MEASURE_EVERY_MS } from "../../../../console/server/http/store-quota.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 
 /** Two pages of one user, with a fleet of one host. */
 function twoPages(failure?: Error) {

@@ -4,7 +4,7 @@ import { statsRequestKey } from "../../../../conf/fleet/keys.ts";
 import { StatsRequester } from "../../../../console/server/fleet/stats-requester.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
 import type { KeyValue } from "../../../../store/client/types.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 import { keyValue } from "../../ctl/fleet-keys.ts";
 
 function fixture({ mayWrite = true } = {}) {

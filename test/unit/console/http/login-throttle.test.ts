@@ -7,7 +7,7 @@ import {
   REMEMBERED_MAX,
   WAIT_ANYWHERE,
 } from "../../../../console/server/http/login-throttle.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 
 const ANN = { address: "10.0.0.1", name: "ann" };
 const [wrong, right] = [async () => undefined, async () => true];

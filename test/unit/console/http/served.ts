@@ -3,7 +3,7 @@ import { pino } from "pino";
 import { z } from "zod";
 import { type ConsoleOptions, startConsole } from "../../../../console/server/console.ts";
 import { action, type ConsoleModule } from "../../../../console/server/http/module.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { eventually } from "../../../support/process.ts";
 import { PATIENT } from "./caller.ts";
 

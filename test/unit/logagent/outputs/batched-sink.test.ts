@@ -7,8 +7,8 @@ import { LineBatch, newlineBytes } from "../../../../logagent/outputs/batching/l
 import { METADATA_MAX_AGE_MS } from "../../../../logagent/outputs/batching/topic-info-cache.ts";
 import { MESSAGE_OVERHEAD_BYTES, MessageBatch } from "../../../../logagent/outputs/kafkajs/message-batch.ts";
 import type { LineSpans } from "../../../../logagent/pipeline/framing/types.ts";
-import { recordedLog } from "../../../support/recorded-log.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { recordedLog } from "../../../support/fakes/recorded-log.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 import { RecordedFile, spansOf, testDeps } from "./recorded-file.ts";
 
 const LINE_BYTES = 10;

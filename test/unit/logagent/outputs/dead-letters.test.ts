@@ -11,7 +11,7 @@ import { LineBatch } from "../../../../logagent/outputs/batching/line-batch.ts";
 import { HeaderTemplates, newKafkaBatch } from "../../../../logagent/outputs/kafka/records/kafka-batch.ts";
 import { RecordBuffers } from "../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../logagent/outputs/kafkajs/message-batch.ts";
-import { MemoryDisk } from "../../../support/memory-disk.ts";
+import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 import { RecordedFile } from "./recorded-file.ts";
 

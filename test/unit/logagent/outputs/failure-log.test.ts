@@ -5,9 +5,9 @@ import { BatchedSink } from "../../../../logagent/outputs/batching/batched-sink.
 import { DeliveryError, type Destination } from "../../../../logagent/outputs/batching/destination.ts";
 import { FailureLog, TOPIC_LINES_MAX } from "../../../../logagent/outputs/batching/failure-log.ts";
 import { LineBatch } from "../../../../logagent/outputs/batching/line-batch.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { recordedLog } from "../../../support/recorded-log.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { recordedLog } from "../../../support/fakes/recorded-log.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 import { RecordedFile } from "./recorded-file.ts";
 
 const AWAY = new DeliveryError("ECONNREFUSED", "Cannot reach Kafka at k:9092: refused", { remedy: "again" });

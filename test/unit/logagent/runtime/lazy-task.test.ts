@@ -5,7 +5,7 @@ import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../../conf/diagnostics/problems.ts";
 import { initialStatus, startLazyTask } from "../../../../logagent/runtime/lazy-task.ts";
 import type { InputTask } from "../../../../logagent/runtime/task.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { eventually } from "../../../support/process.ts";
 
 const STOP = { drain: true, signal: new AbortController().signal };

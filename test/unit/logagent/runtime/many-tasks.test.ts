@@ -10,7 +10,7 @@ import { followPaths } from "../../../../logagent/inputs/file/follow-paths.ts";
 import { startTailTask } from "../../../../logagent/inputs/file/tail-task.ts";
 import { Scheduler } from "../../../../logagent/runtime/scheduler.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
-import { recordedLog } from "../../../support/recorded-log.ts";
+import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 import { SourceFixture } from "../../../support/source-fixture.ts";
 
 const SENDER = { ip: "10.0.0.1", partitionBy: "10.0.0.1" };

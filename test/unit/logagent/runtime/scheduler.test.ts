@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
 import { type ScheduledTask, Scheduler, TICK_MIN_MS } from "../../../../logagent/runtime/scheduler.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 
 /** A clock that counts how often somebody slept. */
 class CountingClock extends SettlingClock {

@@ -4,8 +4,8 @@ import fc from "fast-check";
 import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import type { InputTask, TaskStatus } from "../../../../logagent/runtime/task.ts";
-import { recordedLog } from "../../../support/recorded-log.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { recordedLog } from "../../../support/fakes/recorded-log.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 import { taskStatus } from "../control/status/task-status.ts";
 
 const SENDER = { ip: "10.0.0.1", partitionBy: "10.0.0.1" };

@@ -14,7 +14,7 @@ import {
   TxnRequest,
 } from "../../../../store/proto/gen/rpc.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
-import { MemBackend } from "../../../support/mem-backend.ts";
+import { MemBackend } from "../../../support/fakes/mem-backend.ts";
 import { Received, specOf } from "../watch/watch-fixture.ts";
 import { bytes, type Request, responseOf, StateFixture } from "./state-fixture.ts";
 

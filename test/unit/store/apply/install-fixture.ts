@@ -13,8 +13,8 @@ import {
 } from "../../../../store/proto/gen/rpc.ts";
 import { encodeConfChange } from "../../../../store/raft/conf-change.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
-import { MemBackend, MemFile } from "../../../support/mem-backend.ts";
-import { MemoryDisk } from "../../../support/memory-disk.ts";
+import { MemBackend, MemFile } from "../../../support/fakes/mem-backend.ts";
+import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { bytes, hashOf, type Request } from "./state-fixture.ts";
 
 /** The entries of one log, for any number of members to apply. */

@@ -14,7 +14,7 @@ import {
   TxnResponse,
 } from "../../../../store/proto/gen/rpc.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
-import { MemBackend, MemFile } from "../../../support/mem-backend.ts";
+import { MemBackend, MemFile } from "../../../support/fakes/mem-backend.ts";
 import { configurer } from "../membership/configurer.ts";
 import { fromRecord, type ModelKv } from "../mvcc/model.ts";
 

@@ -18,7 +18,7 @@ import {
   TxnResponse,
 } from "../../../../store/proto/gen/rpc.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
-import { MemBackend } from "../../../support/mem-backend.ts";
+import { MemBackend } from "../../../support/fakes/mem-backend.ts";
 import { noConfigure } from "../membership/configurer.ts";
 import { fromRecord } from "../mvcc/model.ts";
 import { bytes, refusal, responseOf, StateFixture } from "./state-fixture.ts";

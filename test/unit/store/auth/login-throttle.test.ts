@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { LoginThrottle, QUEUED_AFTER_FAILURE_MAX } from "../../../../store/auth/login-throttle.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 
 const NEVER = new AbortController().signal;
 

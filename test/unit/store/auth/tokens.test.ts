@@ -8,8 +8,8 @@ import { AuthStore } from "../../../../store/auth/auth-store.ts";
 import { JwtTokens, readJwtKeys } from "../../../../store/auth/jwt-tokens.ts";
 import { SimpleTokens } from "../../../../store/auth/simple-tokens.ts";
 import type { Tokens } from "../../../../store/auth/types.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { MemBackend } from "../../../support/mem-backend.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { MemBackend } from "../../../support/fakes/mem-backend.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 
 const options = { signal: new AbortController().signal };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { visitBucket } from "../../../../store/backend/backend.ts";
-import { MemBackend } from "../../../support/mem-backend.ts";
+import { MemBackend } from "../../../support/fakes/mem-backend.ts";
 
 for (const [count, steps] of [
   [0, 0],

@@ -10,7 +10,7 @@ import { type ImportOptions, importContent } from "../../../../store/backup/impo
 import { encodeLease, encodeLeaseKey } from "../../../../store/lease/lease-record.ts";
 import { encodeRevisionKey } from "../../../../store/mvcc/revision.ts";
 import { KeyValue } from "../../../../store/proto/gen/kv.ts";
-import { MemBackend } from "../../../support/mem-backend.ts";
+import { MemBackend } from "../../../support/fakes/mem-backend.ts";
 import { type Buckets, boltFile, contentOf, damage, fileOf, pair } from "./files-in-memory.ts";
 
 const revisionKey = (revision: number) => encodeRevisionKey(revision, 0, false);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
 import { untilAlignedMs } from "../../../../store/client/align.ts";
 import { LeaseKeeper } from "../../../../store/client/lease-keeper.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 
 test("untilBeatMs() ends at the first whole second that is not too early", () => {
   const clock = { wallMs: () => 5_300 };

@@ -1,5 +1,5 @@
 import { startLogstore } from "../../../compat/etcd/logstore.ts";
-import { startEtcd } from "../../../support/etcd.ts";
+import { startEtcd } from "../../../support/etcd/etcd.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 
 /** A store that a test can kill and start again, with its data, at the same address. */

@@ -6,7 +6,7 @@ import { unreachable } from "../../../../store/discovery/errors.ts";
 import { rendezvous, WAIT_MS_MAX } from "../../../../store/discovery/rendezvous.ts";
 import type { Registration } from "../../../../store/discovery/roster.ts";
 import type { Registry } from "../../../../store/discovery/types.ts";
-import { recordedLog } from "../../../support/recorded-log.ts";
+import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 
 const OWN = { id: "a", text: "a=http://a:2380" };
 const OTHER = { id: "b", text: "b=http://b:2380", order: 2 };

@@ -4,7 +4,7 @@ import { Connection, type ConnectionOptions } from "../../../../store/http2/conn
 import { FrameWriter } from "../../../../store/http2/frame-writer.ts";
 import type { Handler } from "../../../../store/server/rpc/service.ts";
 import { router } from "../../../../store/server/transport/grpc/route.ts";
-import { recordedLog } from "../../../support/recorded-log.ts";
+import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 import { block, framesOf, HELLO, type SeenFrame } from "./client-frames.ts";
 
 export const ECHO = block("/echo");

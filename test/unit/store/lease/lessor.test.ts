@@ -3,7 +3,7 @@ import { it } from "node:test";
 import fc from "fast-check";
 import { runAtOnce } from "../../../../base/async/steps.ts";
 import { EXPIRED_RETRY_MS, LEASE_TTL_SECONDS_MAX, ReplicatedLessor } from "../../../../store/lease/lessor.ts";
-import { MemBackend, MemFile } from "../../../support/mem-backend.ts";
+import { MemBackend, MemFile } from "../../../support/fakes/mem-backend.ts";
 
 function makeLessor(backend = new MemBackend()): ReplicatedLessor {
   return new ReplicatedLessor(backend, { minTtlSeconds: 2 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberTable } from "../../../../store/membership/member-table.ts";
 import { type Member, type MemberChange, unstartedMember } from "../../../../store/membership/types.ts";
-import { MemBackend, MemFile } from "../../../support/mem-backend.ts";
+import { MemBackend, MemFile } from "../../../support/fakes/mem-backend.ts";
 
 const one: Member = { ...unstartedMember(0xffff_0000_0000_0001n, ["http://one:2380"]), name: "one" };
 const two = unstartedMember(2n, ["http://two:2380", "http://two:2382"]);

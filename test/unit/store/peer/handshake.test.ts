@@ -22,7 +22,7 @@ import {
 } from "../../../../store/peer/handshake.ts";
 import { PeerError } from "../../../../store/peer/peer-error.ts";
 import { PEER_LIMITS } from "../../../../store/peer/peer-limits.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { CLUSTER, heartbeat, TestMember, until } from "./peer-fixture.ts";
 
 const HELLO: Hello = {

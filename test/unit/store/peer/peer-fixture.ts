@@ -12,8 +12,8 @@ import type {
   Message,
   SnapshotMessage,
 } from "../../../../store/raft/types.ts";
-import { type LogLine, recordedLog } from "../../../support/recorded-log.ts";
-import { TcpProxy } from "../../../support/tcp-proxy.ts";
+import { type LogLine, recordedLog } from "../../../support/fakes/recorded-log.ts";
+import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 
 export const CLUSTER = 0xcdf818194e3a8c32n;
 

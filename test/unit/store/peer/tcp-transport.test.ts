@@ -6,7 +6,7 @@ import { encodeFrame, FRAME_TYPE } from "../../../../store/peer/frame.ts";
 import { encodeMessage } from "../../../../store/peer/message-codec.ts";
 import { PeerError } from "../../../../store/peer/peer-error.ts";
 import type { Message } from "../../../../store/raft/types.ts";
-import { TcpProxy } from "../../../support/tcp-proxy.ts";
+import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { anyMessage } from "./arbitrary-message.ts";
 import { append, dialAs, heartbeat, pair, TestMember, until, wiredPair } from "./peer-fixture.ts";
 

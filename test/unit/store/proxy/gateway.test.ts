@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { chooseTarget } from "../../../../store/proxy/gateway/choose-target.ts";
 import { type RunningProxy, startProxy } from "../../../compat/proxy/proxy-fixture.ts";
-import { startDnsServer } from "../../../support/dns-server.ts";
+import { startDnsServer } from "../../../support/fakes/dns-server.ts";
 import { freePort } from "../../../support/process.ts";
 
 /** Answers with its name and all that it got, when the client has ended its side. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { type DiskStart, RaftNetwork } from "../../../support/raft-network.ts";
+import { type DiskStart, RaftNetwork } from "../../../support/raft/network.ts";
 
 const PLAIN = { preVote: false, checkQuorum: false };
 const FIVE = [1n, 2n, 3n, 4n, 5n];

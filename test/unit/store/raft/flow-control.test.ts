@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { RaftLimits } from "../../../../store/raft/types.ts";
-import { RaftNetwork } from "../../../support/raft-network.ts";
+import { RaftNetwork } from "../../../support/raft/network.ts";
 
 /** Two members, 1 leads; from now on member 2 is told nothing, or hears all and says nothing. */
 function leaderOf({ limits = {}, lost }: { limits?: Partial<RaftLimits>; lost?: "appends" | "answers" }) {

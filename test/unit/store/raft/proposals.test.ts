@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { RaftLimits } from "../../../../store/raft/types.ts";
-import { RaftNetwork } from "../../../support/raft-network.ts";
+import { RaftNetwork } from "../../../support/raft/network.ts";
 
 const THREE = [1n, 2n, 3n];
 

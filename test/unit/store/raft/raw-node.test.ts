@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
 import { RawNode } from "../../../../store/raft/raw-node.ts";
 import type { Message, RaftLimits, RaftStart, Ready, Write } from "../../../../store/raft/types.ts";
-import { entriesOf, LIMITS } from "../../../support/raft-network.ts";
+import { entriesOf, LIMITS } from "../../../support/raft/network.ts";
 
 const confStateOf = (voters: readonly bigint[]) => ({
   voters,

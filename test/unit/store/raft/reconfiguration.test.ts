@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { ConfChange, ConfChangeTransition, SingleChange } from "../../../../store/raft/conf-change.ts";
-import { RaftNetwork, type RaftNetworkOptions } from "../../../support/raft-network.ts";
+import { RaftNetwork, type RaftNetworkOptions } from "../../../support/raft/network.ts";
 
 const THREE = [1n, 2n, 3n];
 

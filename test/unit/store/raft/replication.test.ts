@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { type DiskStart, RaftNetwork, type RaftNetworkOptions } from "../../../support/raft-network.ts";
+import { type DiskStart, RaftNetwork, type RaftNetworkOptions } from "../../../support/raft/network.ts";
 
 const PLAIN = { preVote: false, checkQuorum: false };
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { ConfState, SnapshotMessage, SnapshotMeta } from "../../../../store/raft/types.ts";
-import type { RaftMember } from "../../../support/raft-member.ts";
-import { RaftNetwork } from "../../../support/raft-network.ts";
+import type { RaftMember } from "../../../support/raft/member.ts";
+import { RaftNetwork } from "../../../support/raft/network.ts";
 
 const THREE = [1n, 2n, 3n];
 const PLAIN = { preVote: false, checkQuorum: false };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { RaftNetwork } from "../../../support/raft-network.ts";
+import { RaftNetwork } from "../../../support/raft/network.ts";
 
 const THREE = [1n, 2n, 3n];
 

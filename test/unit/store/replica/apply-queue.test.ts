@@ -4,8 +4,8 @@ import type { Configure } from "../../../../store/apply/types.ts";
 import { type ConfChange, encodeConfChange } from "../../../../store/raft/conf-change.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
 import { ApplyQueue } from "../../../../store/replica/apply-queue.ts";
-import { EMPTY_LIST, ListState, proposal } from "../../../support/list-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { EMPTY_LIST, ListState, proposal } from "../../../support/raft/list-state.ts";
 
 function entries(from: number, to: number): Entry[] {
   const indexes = Array.from({ length: to - from + 1 }, (_, i) => from + i);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { ListState } from "../../../support/list-state.ts";
+import { ListState } from "../../../support/raft/list-state.ts";
 import { ClusterFixture, ELECTION_MS, type Member, TICK_MS } from "./cluster-fixture.ts";
 import { put, read } from "./replica-fixture.ts";
 

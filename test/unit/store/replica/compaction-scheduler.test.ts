@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { CompactionScheduler } from "../../../../store/replica/compaction-scheduler.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { ClusterFixture } from "./cluster-fixture.ts";
 import { put } from "./replica-fixture.ts";
 

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { encodeConfChange } from "../../../../store/raft/conf-change.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
 import { Wal } from "../../../../store/wal/wal.ts";
-import { ListState, proposal } from "../../../support/list-state.ts";
-import { firstEntries } from "../../../support/no-peers.ts";
+import { ListState, proposal } from "../../../support/raft/list-state.ts";
+import { firstEntries } from "../../../support/raft/no-peers.ts";
 import { FOLDER, put, ReplicaFixture } from "./replica-fixture.ts";
 
 const [A, B, C] = [0xa1n, 0xb1n, 0xc1n];

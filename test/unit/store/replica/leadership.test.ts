@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import type { ProgressView } from "../../../../store/raft/progress.ts";
 import type { ConfState, RaftCore, RaftStatus, Role } from "../../../../store/raft/types.ts";
 import { Leadership } from "../../../../store/replica/leadership.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 
 const TICK_MS = 100;
 const ELECTION_TICKS = 10;

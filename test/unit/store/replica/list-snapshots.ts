@@ -4,7 +4,7 @@ import type { SnapshotMeta } from "../../../../store/raft/types.ts";
 import type { OutgoingSnapshot, SnapshotStore } from "../../../../store/replica/snapshot-exchange.ts";
 import { readFileStream, writeFileStream } from "../../../../store/snap/file-stream.ts";
 import { readWalStart } from "../../../../store/wal/wal.ts";
-import type { ListImage, ListState } from "../../../support/list-state.ts";
+import type { ListImage, ListState } from "../../../support/raft/list-state.ts";
 
 const CHUNK_BYTES = 100;
 

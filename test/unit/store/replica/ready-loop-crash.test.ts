@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import type { Disk } from "../../../../base/fs/disk.ts";
 import { type Random, seededRandom } from "../../../../base/random.ts";
 import type { ReadyLoop } from "../../../../store/replica/ready-loop.ts";
-import { EMPTY_LIST, type ListImage, ListState } from "../../../support/list-state.ts";
+import { EMPTY_LIST, type ListImage, ListState } from "../../../support/raft/list-state.ts";
 import { put, ReplicaFixture, read, turns, withoutSync } from "./replica-fixture.ts";
 
 const SEEDS = 60;

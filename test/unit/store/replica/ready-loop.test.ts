@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
-import { EMPTY_LIST, ListState } from "../../../support/list-state.ts";
-import { NO_SNAPSHOTS } from "../../../support/no-peers.ts";
+import { EMPTY_LIST, ListState } from "../../../support/raft/list-state.ts";
+import { NO_SNAPSHOTS } from "../../../support/raft/no-peers.ts";
 import { FOLDER, put, ReplicaFixture, read, turns } from "./replica-fixture.ts";
 
 suite("openReplica()", () => {

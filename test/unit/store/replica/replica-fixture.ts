@@ -6,10 +6,10 @@ import type { ReadyLoop } from "../../../../store/replica/ready-loop.ts";
 import type { ProposeOptions } from "../../../../store/replica/replica.ts";
 import type { ReplicaLimits } from "../../../../store/replica/replica-limits.ts";
 import type { SnapshotStore } from "../../../../store/replica/snapshot-exchange.ts";
-import { EMPTY_LIST, type ListImage, ListState, proposal } from "../../../support/list-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { MemoryDisk } from "../../../support/memory-disk.ts";
-import { firstEntries, NO_PEERS, NO_SNAPSHOTS } from "../../../support/no-peers.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
+import { EMPTY_LIST, type ListImage, ListState, proposal } from "../../../support/raft/list-state.ts";
+import { firstEntries, NO_PEERS, NO_SNAPSHOTS } from "../../../support/raft/no-peers.ts";
 
 export const FOLDER = "/data/wal";
 

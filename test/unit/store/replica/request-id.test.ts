@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { createRequestIds } from "../../../../store/replica/request-id.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 
 suite("createRequestIds()", () => {
   test("lays out member, time and counter as etcd does", () => {

@@ -4,8 +4,8 @@ import { pino } from "pino";
 import type { SnapshotContent } from "../../../../store/peer/transport.ts";
 import type { HardState, SnapshotMessage, SnapshotMeta } from "../../../../store/raft/types.ts";
 import { type OutgoingSnapshot, SnapshotExchange } from "../../../../store/replica/snapshot-exchange.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { NO_PEERS, NO_SNAPSHOTS } from "../../../support/no-peers.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { NO_PEERS, NO_SNAPSHOTS } from "../../../support/raft/no-peers.ts";
 import { turns } from "./replica-fixture.ts";
 
 const CONF_STATE = {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { LoopDelay, Ticker } from "../../../../store/replica/ticker.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 
 class Fixture {
   readonly clock = new SettlingClock();

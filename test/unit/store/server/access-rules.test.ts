@@ -5,8 +5,8 @@ import { AlarmRequest_AlarmAction, WatchRequest, WatchResponse } from "../../../
 import { requirePermissions } from "../../../../store/server/auth/access-rules.ts";
 import type { Callers } from "../../../../store/server/auth/callers.ts";
 import type { CallContext, Handler } from "../../../../store/server/rpc/service.ts";
+import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 import { eventually } from "../../../support/process.ts";
-import { recordedLog } from "../../../support/recorded-log.ts";
 import { keys, METHODS, type Message, method } from "../auth/methods.ts";
 import { LiveStream, MemberFixture } from "./member-fixture.ts";
 

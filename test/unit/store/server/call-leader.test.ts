@@ -6,7 +6,7 @@ import { StoreError, type StoreErrorCode } from "../../../../store/proto/errors.
 import type { SoftState } from "../../../../store/raft/types.ts";
 import { createCallLeader } from "../../../../store/server/peers/call-leader.ts";
 import { callMember } from "../../../../store/server/peers/call-member.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 import { TestMember } from "../peer/peer-fixture.ts";
 import { ClusterFixture, started } from "./cluster-fixture.ts";
 

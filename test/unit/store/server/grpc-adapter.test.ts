@@ -9,7 +9,7 @@ import { GRPC_CODE, StoreError } from "../../../../store/proto/errors.ts";
 import type { RaftStatus } from "../../../../store/raft/types.ts";
 import { requireLeader } from "../../../../store/server/rpc/require-leader.ts";
 import { CallError, type Handler } from "../../../../store/server/rpc/service.ts";
-import { TcpProxy } from "../../../support/tcp-proxy.ts";
+import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { ADAPTERS, failure, identity, MIB, patterned, REQUEST_BYTES_MAX, unary } from "./adapter-fixture.ts";
 
 for (const { name, withAdapter } of ADAPTERS) {

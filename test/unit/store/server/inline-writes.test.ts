@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Disk, DiskFile } from "../../../../base/fs/disk.ts";
 import { withInlineWrites } from "../../../../store/server/bootstrap/inline-writes.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 
 async function diskFixture({ isAlone } = { isAlone: true }) {
   const clock = new ManualClock();

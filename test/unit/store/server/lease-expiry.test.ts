@@ -6,8 +6,8 @@ import { StoreError } from "../../../../store/proto/errors.ts";
 import { LeaseRevokeRequest } from "../../../../store/proto/gen/rpc.ts";
 import type { RaftStatus, SoftState } from "../../../../store/raft/types.ts";
 import { LeaseExpiry } from "../../../../store/server/lease/lease-expiry.ts";
-import { MemBackend } from "../../../support/mem-backend.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { MemBackend } from "../../../support/fakes/mem-backend.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 
 const PAUSE_MS = 1_000;
 

@@ -5,7 +5,7 @@ import { readSnapshotMeta } from "../../../../store/apply/applied-index.ts";
 import type { SnapshotStore } from "../../../../store/replica/snapshot-exchange.ts";
 import { memberSnapshots } from "../../../../store/server/bootstrap/open-replica.ts";
 import { SnapshotFolder } from "../../../../store/snap/snapshot-folder.ts";
-import { MemoryDisk } from "../../../support/memory-disk.ts";
+import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { Log, MemberFixture } from "../apply/install-fixture.ts";
 import { logger } from "../snap/snap-fixture.ts";
 

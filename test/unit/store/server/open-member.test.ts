@@ -9,8 +9,8 @@ import { unstartedMember } from "../../../../store/membership/types.ts";
 import { PutRequest } from "../../../../store/proto/gen/rpc.ts";
 import { type OpenedMember, openMember } from "../../../../store/server/bootstrap/open-member.ts";
 import { encodeRaftRequest } from "../../../../store/server/rpc/raft-request.ts";
+import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 import { temporaryFolder } from "../../../support/process.ts";
-import { recordedLog } from "../../../support/recorded-log.ts";
 import { CLUSTER_ID, loneMember, MEMBER_ID } from "./lone-member.ts";
 
 function open(dataFolder: string): Promise<OpenedMember> {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { SoftState } from "../../../../store/raft/types.ts";
 import { LeaderLoss, requireLeader } from "../../../../store/server/rpc/require-leader.ts";
 import type { CallContext, Handler } from "../../../../store/server/rpc/service.ts";
-import { SettlingClock } from "../../../support/settling-clock.ts";
+import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 import { ClusterFixture, started } from "./cluster-fixture.ts";
 
 const ELECTION_MS = 1_000;

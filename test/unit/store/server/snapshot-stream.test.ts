@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { LmdbBackend } from "../../../../store/backend/lmdb-backend.ts";
 import { GRPC_CODE } from "../../../../store/proto/errors.ts";
 import { SNAPSHOT_LIMITS, streamSnapshot } from "../../../../store/server/maintenance/snapshot-stream.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { eventually, temporaryFolder } from "../../../support/process.ts";
 
 const { copies, waiting, stalledMs } = SNAPSHOT_LIMITS;

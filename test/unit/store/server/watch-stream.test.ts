@@ -13,8 +13,8 @@ import { TimeSlicer } from "../../../../store/server/rpc/time-slicer.ts";
 import { StepPump } from "../../../../store/server/watch/step-pump.ts";
 import { WatchStream } from "../../../../store/server/watch/watch-service.ts";
 import type { WatchHub, WatchSpec, WatchSubscriber } from "../../../../store/watch/types.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { MemBackend } from "../../../support/mem-backend.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { MemBackend } from "../../../support/fakes/mem-backend.ts";
 
 const BUFFER_BYTES_MAX = 1_000;
 const RESPONSE_BYTES_MAX = 500;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { YoungGeneration } from "../../../../store/server/young-generation.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 
 test("YoungGeneration grows except while a crowd comes in", async () => {
   const clock = new ManualClock();

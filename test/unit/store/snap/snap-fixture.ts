@@ -10,7 +10,7 @@ import type { ConfState, EntryId, SnapshotMeta } from "../../../../store/raft/ty
 import { recoverSnapshot } from "../../../../store/snap/recover-snapshot.ts";
 import { type LocalSnapshot, SnapshotFolder } from "../../../../store/snap/snapshot-folder.ts";
 import { type OpenedWal, readWalStart, Wal } from "../../../../store/wal/wal.ts";
-import { MemBackend, type MemFile } from "../../../support/mem-backend.ts";
+import { MemBackend, type MemFile } from "../../../support/fakes/mem-backend.ts";
 
 export const logger = pino({ level: "silent" });
 export const SNAP = "/data/snap";

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
 import { readSnapshotMeta } from "../../../../store/apply/applied-index.ts";
 import { readLogId, writeLogId } from "../../../../store/backend/log-id.ts";
-import { MemFile } from "../../../support/mem-backend.ts";
-import { MemoryDisk } from "../../../support/memory-disk.ts";
+import { MemFile } from "../../../support/fakes/mem-backend.ts";
+import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { entry } from "../wal/wal-fixture.ts";
 import { foreignSnapshot, inChunks, SNAP, startMember, stateOf, writeState } from "./snap-fixture.ts";
 

@@ -10,8 +10,8 @@ import { readSnapshotMeta } from "../../../../store/apply/applied-index.ts";
 import { LmdbBackend } from "../../../../store/backend/lmdb-backend.ts";
 import { readLogId, writeLogId } from "../../../../store/backend/log-id.ts";
 import { recoverSnapshot } from "../../../../store/snap/recover-snapshot.ts";
-import { MemBackend, MemFile } from "../../../support/mem-backend.ts";
-import { MemoryDisk } from "../../../support/memory-disk.ts";
+import { MemBackend, MemFile } from "../../../support/fakes/mem-backend.ts";
+import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import {
   CONF,
   collect,

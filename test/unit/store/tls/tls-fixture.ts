@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../../../../scripts/build/dependency-cache.js";
-import { etcdctl } from "../../../support/etcd.ts";
+import { etcdctl } from "../../../support/etcd/etcd.ts";
 import {
   freePort,
   type RunningProcess,

@@ -3,7 +3,7 @@ import { type Logger, pino } from "pino";
 import { type Random, seededRandom } from "../../../../base/random.ts";
 import type { Entry, EntryId, HardState } from "../../../../store/raft/types.ts";
 import { type OpenedWal, Wal, type WalOptions } from "../../../../store/wal/wal.ts";
-import { MemoryDisk } from "../../../support/memory-disk.ts";
+import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 
 export const FOLDER = "/data/wal";
 export const START: EntryId = { index: 0, term: 0 };

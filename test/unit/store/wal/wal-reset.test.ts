@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { errorCode } from "../../../../base/errors.ts";
 import { seededRandom } from "../../../../base/random.ts";
 import { readWalStart } from "../../../../store/wal/wal.ts";
-import { MemoryDisk } from "../../../support/memory-disk.ts";
+import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { entry, FOLDER, hardState, texts, WalFixture } from "./wal-fixture.ts";
 
 const TO = { index: 100, term: 3 };

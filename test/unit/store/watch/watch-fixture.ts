@@ -3,7 +3,7 @@ import { MvccStore } from "../../../../store/mvcc/mvcc-store.ts";
 import { Event, Event_EventType, type KeyValue } from "../../../../store/proto/gen/kv.ts";
 import { MvccWatchHub } from "../../../../store/watch/mvcc-watch-hub.ts";
 import type { Watcher, WatchOutput, WatchSpec, WatchSubscriber } from "../../../../store/watch/types.ts";
-import { MemBackend } from "../../../support/mem-backend.ts";
+import { MemBackend } from "../../../support/fakes/mem-backend.ts";
 
 /** A put of a key and a value, or the deletion of a key or of a range. Texts are latin1. */
 export type Write =

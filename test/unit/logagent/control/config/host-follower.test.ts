@@ -19,8 +19,8 @@ import type {
   WatchItem,
   WatchOptions,
 } from "../../../../../store/client/types.ts";
-import { recordedLog } from "../../../../support/recorded-log.ts";
-import { SettlingClock } from "../../../../support/settling-clock.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
+import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 
 const HOST = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [], hasFleet: true };
 const LIST = groupListKey("/logagent", "all");

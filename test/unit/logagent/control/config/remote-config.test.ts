@@ -20,8 +20,8 @@ import type {
   WatchItem,
   WatchOptions,
 } from "../../../../../store/client/types.ts";
-import { recordedLog } from "../../../../support/recorded-log.ts";
-import { SettlingClock } from "../../../../support/settling-clock.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
+import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 
 const KEY = "/logagent/a/collect_config";
 const GOOD = '[{"path":"/a","topic":"t"}]';

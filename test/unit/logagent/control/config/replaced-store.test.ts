@@ -4,7 +4,7 @@ import { hostKeys } from "../../../../../conf/fleet/keys.ts";
 import { HostFollower } from "../../../../../logagent/control/config/host-follower.ts";
 import { History } from "../../../../simulation/fleet/store/history.ts";
 import { StoreLink } from "../../../../simulation/fleet/store/store-link.ts";
-import { SettlingClock } from "../../../../support/settling-clock.ts";
+import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 
 test("HostFollower holds no deletion against a store that has replaced the one which told of it", async () => {
   const host = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [], hasFleet: true };

@@ -4,8 +4,8 @@ import {
   STORE_OUTAGE_AFTER_MS,
   StoreAvailability,
 } from "../../../../../logagent/control/config/store-availability.ts";
-import { recordedLog } from "../../../../support/recorded-log.ts";
-import { SettlingClock } from "../../../../support/settling-clock.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
+import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 
 function storeContact() {
   const clock = new SettlingClock();

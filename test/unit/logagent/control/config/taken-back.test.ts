@@ -8,8 +8,8 @@ import type { LastGood } from "../../../../../logagent/control/config/last-good.
 import { RemoteConfig } from "../../../../../logagent/control/config/remote-config.ts";
 import { History } from "../../../../simulation/fleet/store/history.ts";
 import { StoreLink } from "../../../../simulation/fleet/store/store-link.ts";
-import { recordedLog } from "../../../../support/recorded-log.ts";
-import { SettlingClock } from "../../../../support/settling-clock.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
+import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 
 const KEYS = hostKeys("/logagent", "a");
 const list = (topic: string) => JSON.stringify([{ path: "/a", topic }]);

@@ -11,7 +11,7 @@ import { buildStatus, encodeStatus } from "../../../../../logagent/control/statu
 import { unreadyReasons } from "../../../../../logagent/control/status/readiness.ts";
 import type { TopicStatus } from "../../../../../logagent/outputs/output.ts";
 import type { LossRecord } from "../../../../../logagent/state/losses/loss.ts";
-import { waitingTopic } from "../../../../support/waiting-topic.ts";
+import { waitingTopic } from "../../../../support/fakes/waiting-topic.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 const LOSS: LossRecord = {

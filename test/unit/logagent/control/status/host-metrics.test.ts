@@ -5,7 +5,7 @@ import type { AgentView } from "../../../../../logagent/control/status/agent-vie
 import { type AppliedConfig, NO_CONFIG } from "../../../../../logagent/control/status/config-state.ts";
 import { hostMetricsText } from "../../../../../logagent/control/status/host-metrics.ts";
 import { NO_COUNTS } from "../../../../../logagent/runtime/task.ts";
-import { waitingTopic } from "../../../../support/waiting-topic.ts";
+import { waitingTopic } from "../../../../support/fakes/waiting-topic.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 /** The series whose names match, without `logagent_`. */

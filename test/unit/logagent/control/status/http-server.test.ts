@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import type { AgentView } from "../../../../../logagent/control/status/agent-view.ts";
 import { startStatusServer } from "../../../../../logagent/control/status/http-server.ts";
 import { createMetrics } from "../../../../../logagent/control/status/metrics.ts";
-import { recordedLog } from "../../../../support/recorded-log.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 async function withServer(

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { problem } from "../../../../../conf/diagnostics/problems.ts";
 import { statusLine } from "../../../../../logagent/control/status/readiness.ts";
-import { waitingTopic } from "../../../../support/waiting-topic.ts";
+import { waitingTopic } from "../../../../support/fakes/waiting-topic.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 test("statusLine() sums up the tasks", () => {

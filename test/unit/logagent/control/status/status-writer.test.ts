@@ -17,9 +17,9 @@ import type {
   Transaction,
   TxnResult,
 } from "../../../../../store/client/types.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
+import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
-import { recordedLog } from "../../../../support/recorded-log.ts";
-import { SettlingClock } from "../../../../support/settling-clock.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 const KEY = "/logagent/a/status";

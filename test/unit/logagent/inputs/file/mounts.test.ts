@@ -9,7 +9,7 @@ import {
   PRUNE_INTERVAL_MS,
 } from "../../../../../logagent/state/checkpoints/pruner.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
+import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 const ROOT = "27 0 259:3 / / rw,relatime shared:1 - ext4 /dev/sda1 rw";

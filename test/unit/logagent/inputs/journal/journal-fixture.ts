@@ -8,11 +8,11 @@ import { compileAllowList } from "../../../../../logagent/inputs/file/disk/allow
 import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { progressFile, progressPath } from "../../../../../logagent/inputs/journal/checkpointer.ts";
 import { SCAN_EVERY_MS, startJournalTask } from "../../../../../logagent/inputs/journal/journal-task.ts";
+import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
+import { MemorySink } from "../../../../support/fakes/memory-sink.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { setJournalctl, TestJournal } from "../../../../support/journal.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
-import { MemorySink } from "../../../../support/memory-sink.ts";
 import { eventually, temporaryFolder } from "../../../../support/process.ts";
-import { recordedLog } from "../../../../support/recorded-log.ts";
 
 const NEVER = new AbortController().signal;
 const PATIENCE = { timeoutMs: 60_000 };

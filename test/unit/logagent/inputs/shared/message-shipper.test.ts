@@ -7,10 +7,10 @@ import { messagesOf, problem } from "../../../../../conf/diagnostics/problems.ts
 import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { MessageShipper } from "../../../../../logagent/inputs/shared/message-shipper.ts";
 import type { Message } from "../../../../../logagent/inputs/shared/types.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
-import { MemorySink } from "../../../../support/memory-sink.ts";
+import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
+import { MemorySink } from "../../../../support/fakes/memory-sink.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { eventually } from "../../../../support/process.ts";
-import { recordedLog } from "../../../../support/recorded-log.ts";
 
 const DRAIN = { drain: true, signal: new AbortController().signal };
 const FIGURES = { isStarting: false, unreadBytes: 0 };

@@ -17,9 +17,9 @@ import { startLazyTask } from "../../../../../logagent/runtime/lazy-task.ts";
 import { Supervisor } from "../../../../../logagent/runtime/supervisor.ts";
 import type { TaskStatus } from "../../../../../logagent/runtime/task.ts";
 import { CheckpointStore } from "../../../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { MemorySink } from "../../../../support/memory-sink.ts";
+import { MemorySink } from "../../../../support/fakes/memory-sink.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { eventually, freePort, temporaryFolder } from "../../../../support/process.ts";
-import { recordedLog } from "../../../../support/recorded-log.ts";
 
 export const SLOW = { timeoutMs: 60_000 };
 /** `freePort()` holds the UDP port of 127.0.0.1 as its lock. */

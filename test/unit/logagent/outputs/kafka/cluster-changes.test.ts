@@ -9,8 +9,8 @@ import { IN_FLIGHT_MAX } from "../../../../../logagent/outputs/batching/retry-wi
 import { CODES } from "../../../../../logagent/outputs/kafka/error-codes.ts";
 import { PRODUCE } from "../../../../../logagent/outputs/kafka/protocol/produce.ts";
 import { openSink } from "../../../../../logagent/outputs/open-sink.ts";
+import { TcpProxy } from "../../../../support/faults/tcp-proxy.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
-import { TcpProxy } from "../../../../support/tcp-proxy.ts";
 import { RecordedFile, testDeps } from "../recorded-file.ts";
 import { sinkOptions } from "../sink-options.ts";
 import { FakeCluster } from "./fake-cluster.ts";

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { partitionFor } from "../../../../../logagent/outputs/batching/partitioner.ts";
 import { CODES } from "../../../../../logagent/outputs/kafka/error-codes.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
-import { recordedLog } from "../../../../support/recorded-log.ts";
 import { fileFor, SinkFixture, until, within } from "./sink-fixture.ts";
 
 /** What each code has to lead to while a broker keeps giving it. All others wait, and name the cause. */

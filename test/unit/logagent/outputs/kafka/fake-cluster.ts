@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { Reader, Writer } from "@platformatic/kafka";
 import type { ProducerState } from "../../../../../logagent/outputs/batching/destination.ts";
-import "../../../../support/kafkajs-zstd.ts";
+import "../../../../support/kafka/kafkajs-zstd.ts";
 import { NONE, SequenceLog } from "./sequence-log.ts";
 
 const require = createRequire(import.meta.url);

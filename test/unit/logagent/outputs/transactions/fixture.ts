@@ -9,7 +9,7 @@ import type {
 } from "../../../../../logagent/outputs/output.ts";
 import type { TransactionSinkOptions } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { TransactionSink } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
-import { SettlingClock } from "../../../../support/settling-clock.ts";
+import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 import { RecordedFile, testDeps } from "../recorded-file.ts";
 import { MemoryBroker } from "./memory-log.ts";
 

@@ -4,7 +4,7 @@ import { BatchedSink } from "../../../../../logagent/outputs/batching/batched-si
 import { DeadLetters } from "../../../../../logagent/outputs/batching/dead-letters.ts";
 import { MemoryBudget } from "../../../../../logagent/outputs/batching/memory-budget.ts";
 import { KafkaDestination } from "../../../../../logagent/outputs/kafka/kafka-destination.ts";
-import { MemoryDisk } from "../../../../support/memory-disk.ts";
+import { MemoryDisk } from "../../../../support/fakes/memory-disk.ts";
 import { sinkOptions } from "../sink-options.ts";
 import { Fixture, failing, LINGER_MS, NEVER, once, PlacedFile, refusal } from "./fixture.ts";
 

@@ -9,7 +9,7 @@ import {
   SHRINK_EVERY_MS,
   tuneHeap,
 } from "../../../../../logagent/runtime/memory/heap-tuner.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
+import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 
 const CALM_MS = QUIET_SAMPLES * HEAP_SAMPLE_MS;
 

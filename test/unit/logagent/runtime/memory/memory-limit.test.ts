@@ -13,7 +13,7 @@ import {
   HALVINGS_MAX,
   STOPPED_MAX_MS,
 } from "../../../../../logagent/runtime/memory/read-budget.ts";
-import { SettlingClock } from "../../../../support/settling-clock.ts";
+import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 
 const FULL = 64 * 1024 * 1024;
 const LIMIT = 1_000;

@@ -21,7 +21,7 @@ import { TransactionSink } from "../../../../../logagent/outputs/transactions/tr
 import { LazyExactlyOnce } from "../../../../../logagent/runtime/lazy-exactly-once.ts";
 import { WrittenFiles } from "../../../../../logagent/runtime/own-files/written-files.ts";
 import { CheckpointStore } from "../../../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { MemorySink } from "../../../../support/memory-sink.ts";
+import { MemorySink } from "../../../../support/fakes/memory-sink.ts";
 import { eventually } from "../../../../support/process.ts";
 import type { Logged } from "../../../../support/source-fixture.ts";
 import { MemoryBroker } from "../../outputs/transactions/memory-log.ts";

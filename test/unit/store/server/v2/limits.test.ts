@@ -15,7 +15,7 @@ import {
 } from "../../../../../store/server/v2/core/layout.ts";
 import { runExpiry } from "../../../../../store/server/v2/expiry.ts";
 import { Tree } from "../../../../../store/server/v2/tree.ts";
-import { recordedLog } from "../../../../support/recorded-log.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 
 test("parseForm() refuses more fields than its limit", () => {
   const fields = (count: number) => Array.from({ length: count }, (_, at) => `${at}=1`).join("&");

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { type Random, seededRandom } from "../../../../../../base/random.ts";
 import { DiskBuffer } from "../../../../../../logagent/inputs/syslog/buffer/disk-buffer.ts";
-import { MemoryDisk } from "../../../../../support/memory-disk.ts";
-import { recordedLog } from "../../../../../support/recorded-log.ts";
-import { seedsFrom } from "../../../../../support/seeds-from.ts";
+import { MemoryDisk } from "../../../../../support/fakes/memory-disk.ts";
+import { recordedLog } from "../../../../../support/fakes/recorded-log.ts";
+import { seedsFrom } from "../../../../../support/simulation/seeds-from.ts";
 
 const FOLDER = "/data/buffers/one";
 const LIMIT_BYTES = 16 * 1024;

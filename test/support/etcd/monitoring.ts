@@ -1,13 +1,18 @@
 // What etcd's users monitor it with: its alert rules and dashboard ("mixin"), and promtool, which evaluates them.
 import { copyFile, mkdir, readFile, rm } from "node:fs/promises";
 import path from "node:path";
-import { DependencyError, ensureDependency, GO_BUILD, onPath } from "../../scripts/build/dependency-cache.js";
-import { runWithProgress } from "../../scripts/build/progress.js";
-import { unpackPackages } from "./deps/debian-packages.js";
-import { run } from "./process.ts";
+import {
+  DependencyError,
+  ensureDependency,
+  GO_BUILD,
+  onPath,
+} from "../../../scripts/build/dependency-cache.js";
+import { runWithProgress } from "../../../scripts/build/progress.js";
+import { unpackPackages } from "../deps/debian-packages.js";
+import { run } from "../process.ts";
 
 const MIXIN_MODULE = "go.etcd.io/etcd/v3@v3.7.3";
-const RECIPES = path.join(import.meta.dirname, "deps/recipes");
+const RECIPES = path.join(import.meta.dirname, "../deps/recipes");
 
 export interface Mixin {
   /** The alert rules, as Prometheus loads them. */

@@ -1,4 +1,4 @@
-import type { Clock } from "../../base/async/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 
 interface Sleeper {
   readonly dueMs: number;

@@ -1,6 +1,6 @@
 import { mkdirSync, rmSync } from "node:fs";
 import path from "node:path";
-import { ensureEtcd } from "./deps/programs.js";
+import { ensureEtcd } from "../deps/programs.js";
 import {
   freePort,
   type RunningProcess,
@@ -8,7 +8,7 @@ import {
   run,
   startProcess,
   temporaryFolder,
-} from "./process.ts";
+} from "../process.ts";
 
 export interface EtcdServer extends AsyncDisposable {
   /** `http://127.0.0.1:PORT` */

@@ -2,11 +2,11 @@ import { mkdirSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import kafkajs, { type Admin } from "kafkajs";
-import type { KafkaDistribution } from "./deps/programs.js";
-import { CLUSTER_ID_DEFAULT, type Settings, startKafkaNode, writeProperties } from "./kafka-node.ts";
-import type { KafkaWires } from "./kafka-wires.ts";
-import { freePort, type RunningProcess, temporaryFolder } from "./process.ts";
-import { TcpProxy } from "./tcp-proxy.ts";
+import type { KafkaDistribution } from "../deps/programs.js";
+import { TcpProxy } from "../faults/tcp-proxy.ts";
+import { freePort, type RunningProcess, temporaryFolder } from "../process.ts";
+import type { KafkaWires } from "./cluster-network.ts";
+import { CLUSTER_ID_DEFAULT, type Settings, startKafkaNode, writeProperties } from "./node.ts";
 
 const HEAP_MIB = 320;
 

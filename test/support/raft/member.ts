@@ -1,5 +1,5 @@
-import { decodeConfChange } from "../../store/raft/conf-change.ts";
-import { RawNode } from "../../store/raft/raw-node.ts";
+import { decodeConfChange } from "../../../store/raft/conf-change.ts";
+import { RawNode } from "../../../store/raft/raw-node.ts";
 import type {
   ConfState,
   Entry,
@@ -11,7 +11,7 @@ import type {
   Ready,
   SnapshotMeta,
   Write,
-} from "../../store/raft/types.ts";
+} from "../../../store/raft/types.ts";
 
 /** What a member still has after a crash: its log, and the state that its backend holds. */
 export interface MemberDisk {

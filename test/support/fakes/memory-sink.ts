@@ -1,6 +1,6 @@
-import { untilAborted } from "../../base/async/abort.ts";
-import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../logagent/outputs/output.ts";
-import type { PartMark } from "../../logagent/pipeline/framing/types.ts";
+import { untilAborted } from "../../../base/async/abort.ts";
+import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../../logagent/outputs/output.ts";
+import type { PartMark } from "../../../logagent/pipeline/framing/types.ts";
 import { waitingTopic } from "./waiting-topic.ts";
 
 /** One line as it arrived. */

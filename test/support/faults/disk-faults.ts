@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { closeSync, mkdirSync, openSync, writeFileSync, writeSync } from "node:fs";
 import path from "node:path";
-import { temporaryFolder } from "./process.ts";
+import { temporaryFolder } from "../process.ts";
 
 /**
  * Variables that make `logstore` obey a {@link DiskFaults} in its data folder, or another program in `folder`, which lies in the one

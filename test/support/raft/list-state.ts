@@ -1,7 +1,7 @@
-import type { Applied, Configure } from "../../store/apply/types.ts";
-import { decodeConfChange } from "../../store/raft/conf-change.ts";
-import type { ConfState, Entry } from "../../store/raft/types.ts";
-import type { ReplicaState } from "../../store/replica/ready-loop.ts";
+import type { Applied, Configure } from "../../../store/apply/types.ts";
+import { decodeConfChange } from "../../../store/raft/conf-change.ts";
+import type { ConfState, Entry } from "../../../store/raft/types.ts";
+import type { ReplicaState } from "../../../store/replica/ready-loop.ts";
 
 /** What a {@link ListState} has made durable: a test keeps it over a crash. */
 export interface ListImage {

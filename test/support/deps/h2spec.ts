@@ -1,10 +1,15 @@
 import path from "node:path";
-import { DependencyError, ensureDependency, GO_BUILD, onPath } from "../../scripts/build/dependency-cache.js";
-import { runWithProgress } from "../../scripts/build/progress.js";
+import {
+  DependencyError,
+  ensureDependency,
+  GO_BUILD,
+  onPath,
+} from "../../../scripts/build/dependency-cache.js";
+import { runWithProgress } from "../../../scripts/build/progress.js";
 
 /** The path of h2spec, the conformance suite of HTTP/2. Go builds it once. */
 export async function ensureH2spec(): Promise<string> {
-  const recipe = path.join(import.meta.dirname, "deps/recipes/h2spec");
+  const recipe = path.join(import.meta.dirname, "recipes/h2spec");
   const folder = await ensureDependency("h2spec", recipe, (target) => {
     if (!onPath("go"))
       throw new DependencyError("h2spec cannot be built: go is not on the PATH. Install Go 1.24 or newer.");

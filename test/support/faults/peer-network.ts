@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
-import { FrameDecoder } from "../../store/peer/frame.ts";
-import { decodeHello, HANDSHAKE_BYTES_MAX } from "../../store/peer/handshake.ts";
+import { FrameDecoder } from "../../../store/peer/frame.ts";
+import { decodeHello, HANDSHAKE_BYTES_MAX } from "../../../store/peer/handshake.ts";
 
 /** From one member to another. */
 export interface Wire {

@@ -1,10 +1,10 @@
 import { basename, dirname } from "node:path";
-import { CodedError } from "../../base/errors.ts";
-import type { Disk, DiskFile } from "../../base/fs/disk.ts";
-import { invariant } from "../../base/invariant.ts";
-import type { Random } from "../../base/random.ts";
-import { MemoryFile } from "./memory-file.ts";
-import { MemoryFolder } from "./memory-folder.ts";
+import { CodedError } from "../../../base/errors.ts";
+import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
+import { invariant } from "../../../base/invariant.ts";
+import type { Random } from "../../../base/random.ts";
+import { MemoryFile } from "../memory-file.ts";
+import { MemoryFolder } from "../memory-folder.ts";
 
 export type DiskOperation =
   | "open"

@@ -1,5 +1,5 @@
-import { problem } from "../../conf/diagnostics/problems.ts";
-import type { TopicStatus } from "../../logagent/outputs/output.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
+import type { TopicStatus } from "../../../logagent/outputs/output.ts";
 
 /** The status of a topic that accepts no records, with this message. */
 export function waitingTopic(reason: string): Extract<TopicStatus, { kind: "waiting" }> {

@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { errorCode } from "../../base/errors.ts";
+import { errorCode } from "../../../base/errors.ts";
 
 /** What a script has run through so far, over all its runs; `nothing` when there was none, and for fields that are new. */
 export function readTotal<Total extends object>(path: string, nothing: Total): Total {

@@ -1,7 +1,7 @@
 // etcd 3.4 out of Debian's packages. It judges what etcd 3.7 no longer has: the v2 API, and discovery by a URL.
 import path from "node:path";
-import { DependencyError, ensureDependency, onPath } from "../../scripts/build/dependency-cache.js";
-import { unpackPackages } from "./deps/debian-packages.js";
+import { DependencyError, ensureDependency, onPath } from "../../../scripts/build/dependency-cache.js";
+import { unpackPackages } from "../deps/debian-packages.js";
 import {
   freePort,
   type RunningProcess,
@@ -9,7 +9,7 @@ import {
   run,
   startProcess,
   temporaryFolder,
-} from "./process.ts";
+} from "../process.ts";
 
 export interface OldEtcd extends AsyncDisposable {
   /** `http://127.0.0.1:PORT` */
@@ -66,7 +66,7 @@ export async function oldEtcdctl(endpoint: string, args: readonly string[]): Pro
  * @throws {DependencyError}
  */
 export async function oldEtcdProgram(name: "etcd" | "etcdctl"): Promise<string> {
-  const recipe = path.join(import.meta.dirname, "deps/recipes/old-etcd");
+  const recipe = path.join(import.meta.dirname, "../deps/recipes/old-etcd");
   const folder = await ensureDependency("old-etcd", recipe, (target) => {
     if (!(onPath("apt-get") && onPath("dpkg")))
       throw new DependencyError(

@@ -1,5 +1,5 @@
 import { writeFileSync } from "node:fs";
-import { SourceFixture } from "./source-fixture.ts";
+import { SourceFixture } from "../../support/source-fixture.ts";
 
 /**
  * For a process that may open fewer files than there are: ships them all, and prints what arrived, how many files are held

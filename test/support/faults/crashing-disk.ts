@@ -1,5 +1,5 @@
-import type { Disk, DiskFile } from "../../base/fs/disk.ts";
-import { nodeDisk } from "../../base/fs/node-disk.ts";
+import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 
 /** The machine's disk as one process sees it: when the process dies, nothing that it still wanted to do happens. */
 export class MortalDisk implements Disk {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import path from "node:path";
-import { ensureOldestKafka } from "./deps/programs.js";
-import { createTopic, type KafkaServer, withAdmin } from "./kafka.ts";
-import { QUICK_JVM, READY_TIMEOUT_MS, type Settings, writeProperties } from "./kafka-node.ts";
-import { eventually, freePort, startProcess, temporaryFolder } from "./process.ts";
+import { ensureOldestKafka } from "../deps/programs.js";
+import { eventually, freePort, startProcess, temporaryFolder } from "../process.ts";
+import { createTopic, type KafkaServer, withAdmin } from "./broker.ts";
+import { QUICK_JVM, READY_TIMEOUT_MS, type Settings, writeProperties } from "./node.ts";
 
 export interface OldestKafka extends Pick<KafkaServer, "brokers" | "createTopic">, AsyncDisposable {
   /** The record batches of partition 0, as the broker has stored them. */

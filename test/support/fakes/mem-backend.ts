@@ -1,20 +1,20 @@
 import { dirname } from "node:path";
 import { crc32c } from "@node-rs/crc32";
 import BTreeModule from "sorted-btree";
-import { CodedError, errorCode } from "../../base/errors.ts";
-import { readWholeFile } from "../../base/fs/atomic-file.ts";
-import type { Disk } from "../../base/fs/disk.ts";
-import { invariant } from "../../base/invariant.ts";
+import { CodedError, errorCode } from "../../../base/errors.ts";
+import { readWholeFile } from "../../../base/fs/atomic-file.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import { invariant } from "../../../base/invariant.ts";
 import {
   type Backend,
   type BackendKey,
   type BackendPair,
   BUCKETS,
   type Bucket,
-} from "../../store/backend/backend.ts";
-import { bytesFromLatin1, latin1FromBytes } from "../../store/backend/encoding.ts";
-import { checkFormatVersion } from "../../store/backend/format.ts";
-import { Overlay, type WriteLayer } from "../../store/backend/overlay.ts";
+} from "../../../store/backend/backend.ts";
+import { bytesFromLatin1, latin1FromBytes } from "../../../store/backend/encoding.ts";
+import { checkFormatVersion } from "../../../store/backend/format.ts";
+import { Overlay, type WriteLayer } from "../../../store/backend/overlay.ts";
 
 /** Estimated overhead per pair, for size(). */
 const PAIR_OVERHEAD_BYTES = 16;

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { ensureKafka } from "./deps/programs.js";
-import { createTopic, type TopicOptions } from "./kafka.ts";
-import { ClusterBroker } from "./kafka-cluster-broker.ts";
-import { READY_TIMEOUT_MS, type Settings, startKafkaNode } from "./kafka-node.ts";
-import { KafkaWires } from "./kafka-wires.ts";
-import { eventually, freePort, temporaryFolder } from "./process.ts";
+import { ensureKafka } from "../deps/programs.js";
+import { eventually, freePort, temporaryFolder } from "../process.ts";
+import { createTopic, type TopicOptions } from "./broker.ts";
+import { ClusterBroker } from "./cluster-broker.ts";
+import { KafkaWires } from "./cluster-network.ts";
+import { READY_TIMEOUT_MS, type Settings, startKafkaNode } from "./node.ts";
 
 const CONTROLLER_ID = 100;
 const CONTROLLER_HEAP_MIB = 192;

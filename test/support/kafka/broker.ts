@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import kafkajs, { type Admin } from "kafkajs";
-import { ensureKafka, type KafkaDistribution } from "./deps/programs.js";
-import { classArchive, type NodeOptions, startKafkaNode } from "./kafka-node.ts";
-import { eventually, freePort, type RunningProcess, temporaryFolder } from "./process.ts";
+import { ensureKafka, type KafkaDistribution } from "../deps/programs.js";
+import { eventually, freePort, type RunningProcess, temporaryFolder } from "../process.ts";
+import { classArchive, type NodeOptions, startKafkaNode } from "./node.ts";
 
 /** Set by test/support/runner/shared-kafka.ts for the test files of one run. */
 const SHARED_BROKERS_VARIABLE = "TEST_KAFKA_BROKERS";

@@ -1,8 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import type { KafkaDistribution } from "./deps/programs.js";
-import { type RunningProcess, run, startProcess } from "./process.ts";
+import type { KafkaDistribution } from "../deps/programs.js";
+import { type RunningProcess, run, startProcess } from "../process.ts";
 
 /** A broker needs seven seconds of a core, which on a busy machine take their time; one that fails ends. */
 export const READY_TIMEOUT_MS = 180_000;

@@ -6,8 +6,8 @@ import type {
   ProposeOutcome,
   RaftLimits,
   RaftPolicy,
-} from "../../store/raft/types.ts";
-import { type MemberDisk, RaftMember } from "./raft-member.ts";
+} from "../../../store/raft/types.ts";
+import { type MemberDisk, RaftMember } from "./member.ts";
 
 export const LIMITS: RaftLimits = {
   electionTicks: 10,

@@ -1,5 +1,5 @@
 import kafkajs, { type KafkaMessage } from "kafkajs";
-import { withAdmin } from "./kafka.ts";
+import { withAdmin } from "./broker.ts";
 import "./kafkajs-zstd.ts";
 
 /** A record as it is in the topic. */
