@@ -3,8 +3,6 @@ import { CodedError } from "../../../base/errors.ts";
 import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Random } from "../../../base/random.ts";
-import { MemoryFile } from "../memory-file.ts";
-import { MemoryFolder } from "../memory-folder.ts";
 
 export type DiskOperation =
   | "open"
@@ -213,4 +211,150 @@ export class MemoryDisk implements Disk {
 
 function nodeError(code: string, message: string): CodedError {
   return new CodedError(code, `${code}: ${message}`);
+}
+
+type FolderChange =
+  | { readonly kind: "link"; readonly name: string; readonly file: MemoryFile }
+  | { readonly kind: "unlink"; readonly name: string }
+  | { readonly kind: "rename"; readonly from: string; readonly to: string; readonly file: MemoryFile };
+
+/** A folder's names: as a running process sees them, and as they are on the platter. */
+export class MemoryFolder {
+  entries = new Map<string, MemoryFile>();
+  #durable = new Map<string, MemoryFile>();
+  #changes: FolderChange[] = [];
+
+  change(change: FolderChange): void {
+    this.#changes.push(change);
+    applyToFolder(this.entries, change);
+  }
+
+  sync(): void {
+    this.#durable = new Map(this.entries);
+    this.#changes = [];
+  }
+
+  crash(random: Random): void {
+    for (const change of this.#changes) {
+      if (random.next() < 0.5) applyToFolder(this.#durable, change);
+    }
+    this.#changes = [];
+    this.entries = new Map(this.#durable);
+  }
+}
+
+function applyToFolder(entries: Map<string, MemoryFile>, change: FolderChange): void {
+  switch (change.kind) {
+    case "link":
+      entries.set(change.name, change.file);
+      return;
+    case "unlink":
+      entries.delete(change.name);
+      return;
+    case "rename":
+      entries.delete(change.from);
+      entries.set(change.to, change.file);
+      return;
+    default:
+      change satisfies never;
+  }
+}
+
+const SECTOR_BYTES = 512;
+
+type FileChange =
+  | { readonly kind: "write"; readonly position: number; readonly bytes: Buffer }
+  | { readonly kind: "truncate"; readonly length: number };
+
+/** A file's bytes: as a running process sees them, and as they are on the platter. */
+export class MemoryFile {
+  #live = new Content();
+  #durable = new Content();
+  #changes: FileChange[] = [];
+
+  get live(): Buffer {
+    return this.#live.bytes;
+  }
+
+  /** Number of changes that a sync which begins now covers. */
+  get unsynced(): number {
+    return this.#changes.length;
+  }
+
+  change(change: FileChange): void {
+    this.#changes.push(change);
+    this.#live.apply(change);
+  }
+
+  sync(changes: number): void {
+    for (const change of this.#changes.splice(0, changes)) this.#durable.apply(change);
+  }
+
+  reset(bytes: Buffer): void {
+    this.#changes = [];
+    this.#live = new Content(bytes);
+    this.#durable = new Content(bytes);
+  }
+
+  crash(random: Random): void {
+    for (const change of this.#changes) {
+      for (const kept of survivors(change, random)) this.#durable.apply(kept);
+    }
+    // What is equal needs no copy: most files have not changed.
+    if (this.#changes.length > 0) this.#live = new Content(this.#durable.bytes);
+    this.#changes = [];
+  }
+}
+
+/** What a power cut leaves of a change: all, nothing, or of a write some of its sectors. */
+function survivors(change: FileChange, random: Random): readonly FileChange[] {
+  const fate = random.next();
+  if (fate < 1 / 3) return [change];
+  if (fate < 2 / 3 || change.kind === "truncate") return [];
+  const kept: FileChange[] = [];
+  const end = change.position + change.bytes.length;
+  for (let at = change.position; at < end; ) {
+    const next = Math.min(end, (Math.floor(at / SECTOR_BYTES) + 1) * SECTOR_BYTES);
+    if (random.next() < 0.5) {
+      const bytes = change.bytes.subarray(at - change.position, next - change.position);
+      kept.push({ kind: "write", position: at, bytes });
+    }
+    at = next;
+  }
+  return kept;
+}
+
+/** Bytes that grow, with room ahead so that appending is not quadratic. */
+class Content {
+  #room: Buffer;
+  #length: number;
+
+  constructor(bytes: Buffer = Buffer.alloc(0)) {
+    this.#room = Buffer.from(bytes);
+    this.#length = bytes.length;
+  }
+
+  get bytes(): Buffer {
+    return this.#room.subarray(0, this.#length);
+  }
+
+  apply(change: FileChange): void {
+    if (change.kind === "truncate") {
+      this.#setLength(change.length);
+      return;
+    }
+    const end = change.position + change.bytes.length;
+    if (end > this.#length) this.#setLength(end);
+    change.bytes.copy(this.#room, change.position);
+  }
+
+  #setLength(length: number): void {
+    if (length > this.#room.length) {
+      const room = Buffer.alloc(Math.max(length, 2 * this.#room.length));
+      this.#room.copy(room, 0, 0, this.#length);
+      this.#room = room;
+    }
+    this.#room.fill(0, Math.min(length, this.#length), Math.max(length, this.#length));
+    this.#length = length;
+  }
 }
