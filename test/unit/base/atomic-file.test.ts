@@ -21,7 +21,7 @@ suite("writeFileAtomically()", () => {
     assert.equal((await readWholeFile(disk, PATH)).toString(), "short");
   });
 
-  test("leaves the old content or the new over a power cut at any moment, and the new once it resolved", async () => {
+  test("leaves the old or the new content after a power loss at any point, and the new once it has resolved", async () => {
     for (let seed = 1; seed <= 300; seed += 1) {
       const random = seededRandom(seed);
       const disk = await newDisk();
@@ -44,7 +44,7 @@ suite("writeFileAtomically()", () => {
   });
 
   for (const operation of ["open", "truncate", "write", "sync", "rename"] as const) {
-    test(`rejects and leaves the old content alone when ${operation} fails, and works the next time`, async () => {
+    test(`rejects and keeps the old content when ${operation} fails, and succeeds on retry`, async () => {
       const disk = await newDisk();
       await writeFileAtomically(disk, PATH, Buffer.from("old"));
       disk.failNth(operation, 1, "EIO");

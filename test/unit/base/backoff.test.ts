@@ -20,7 +20,7 @@ suite("backoffMs()", () => {
     }
   });
 
-  test("draws from the whole range: a fleet does not come back as one", () => {
+  test("spreads the jitter over the whole range, so a fleet does not retry in lockstep", () => {
     const random = seededRandom(4);
     const draws = Array.from({ length: 1000 }, () => backoffMs(10, limits, random));
     for (let tenth = 0; tenth < 10; tenth += 1) {

@@ -5,13 +5,13 @@ import { seededRandom } from "../../../base/random.ts";
 
 const signal = new AbortController().signal;
 
-/** Turns of the microtask queue, in which grants arrive. */
+/** Runs enough microtasks for pending grants to resolve. */
 async function settle(): Promise<void> {
   for (let i = 0; i < 5; i += 1) await Promise.resolve();
 }
 
 suite("ByteSemaphore", () => {
-  test("acquire() takes what fits and waits for what does not", async () => {
+  test("acquire() resolves if the bytes are available, and waits otherwise", async () => {
     const semaphore = new ByteSemaphore(100);
     await semaphore.acquire(60, { signal });
     let granted = false;
@@ -25,7 +25,7 @@ suite("ByteSemaphore", () => {
     assert.deepEqual([granted, semaphore.heldBytes, semaphore.waiting], [true, 100, 0]);
   });
 
-  test("acquire() serves first come first: a small request does not overtake a large one", async () => {
+  test("acquire() is FIFO: a small request does not overtake a large one", async () => {
     const semaphore = new ByteSemaphore(100);
     await semaphore.acquire(90, { signal });
     const order: string[] = [];
@@ -39,7 +39,7 @@ suite("ByteSemaphore", () => {
     assert.deepEqual(order, ["large", "small"]);
   });
 
-  test("acquire() lets a request above the whole limit through, alone", async () => {
+  test("acquire() grants a request larger than the limit once nothing else is held", async () => {
     const semaphore = new ByteSemaphore(100);
     await semaphore.acquire(1, { signal });
     const huge = semaphore.acquire(1000, { signal });
@@ -50,7 +50,7 @@ suite("ByteSemaphore", () => {
     assert.equal(semaphore.tryAcquire(100), true);
   });
 
-  test("acquire() rejects with the signal's reason and takes nothing, waiting or not", async () => {
+  test("acquire() rejects with the signal's reason and holds nothing, whether or not it was waiting", async () => {
     const semaphore = new ByteSemaphore(100);
     const reason = new Error("stop");
     await assert.rejects(semaphore.acquire(1, { signal: AbortSignal.abort(reason) }), reason);
@@ -63,7 +63,7 @@ suite("ByteSemaphore", () => {
     assert.deepEqual([semaphore.heldBytes, semaphore.waiting], [90, 0]);
   });
 
-  test("acquire() wakes who waits behind a request that is given up", async () => {
+  test("acquire() wakes the waiters behind an aborted request", async () => {
     const semaphore = new ByteSemaphore(100);
     await semaphore.acquire(90, { signal });
     const controller = new AbortController();
@@ -75,7 +75,7 @@ suite("ByteSemaphore", () => {
     assert.equal(semaphore.heldBytes, 100);
   });
 
-  test("acquire() that was granted is not taken back by its signal", async () => {
+  test("acquire() ignores an abort that comes after the grant", async () => {
     const semaphore = new ByteSemaphore(100);
     const controller = new AbortController();
     await semaphore.acquire(100, { signal });
@@ -86,13 +86,13 @@ suite("ByteSemaphore", () => {
     assert.equal(semaphore.heldBytes, 10);
   });
 
-  test("release() trips over more than is held", () => {
+  test("release() throws if more is released than is held", () => {
     const semaphore = new ByteSemaphore(100);
     assert.equal(semaphore.tryAcquire(10), true);
     assert.throws(() => semaphore.release(11), /released 11 bytes more than were held/);
   });
 
-  test("holds its limit and loses nobody under random use", async () => {
+  test("stays within its limit and serves every waiter under random load", async () => {
     const random = seededRandom(42);
     const semaphore = new ByteSemaphore(1000);
     let served = 0;
@@ -110,7 +110,7 @@ suite("ByteSemaphore", () => {
     assert.deepEqual([served, semaphore.heldBytes, semaphore.waiting], [1000, 0, 0]);
   });
 
-  test("resize() gives out what fits now, takes nothing back, and nothing is given out at 0", async () => {
+  test("resize() grants what now fits, revokes nothing, and grants nothing at a limit of 0", async () => {
     const semaphore = new ByteSemaphore(100);
     await semaphore.acquire(80, { signal });
     semaphore.resize(50);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { sleepUnlessAborted, systemClock, untilGridMs } from "../../../base/async/clock.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 
-test("sleepUnlessAborted() resolves after the time, and at once when the signal is aborted", async () => {
+test("sleepUnlessAborted() resolves after the delay, or immediately on abort", async () => {
   const clock = new ManualClock();
   const stopping = new AbortController();
   const slept = sleepUnlessAborted(clock, 100, stopping);
@@ -16,17 +16,17 @@ test("sleepUnlessAborted() resolves after the time, and at once when the signal 
   assert.equal(clock.monotonicMs(), 100);
 });
 
-test("sleepUnlessAborted() throws what a clock fails with", async () => {
+test("sleepUnlessAborted() rethrows an error from the clock", async () => {
   const broken = { sleep: () => Promise.reject(new Error("no timer")) };
   await assert.rejects(sleepUnlessAborted(broken, 100, new AbortController()), /no timer/);
 });
 
-test("untilGridMs() gives the time to the next step, and a timer that fires early skips to the one after it", () => {
+test("untilGridMs() returns the time to the next grid point, and skips it if a timer fired early", () => {
   const at = (nowMs: number) => untilGridMs({ monotonicMs: () => nowMs }, 1_000);
   assert.deepEqual([0, 0.5, 1_400, 1_999.5].map(at), [1_000, 1_000, 600, 1_001]);
 });
 
-test("systemClock.sleep() prints no warning for a time that has passed", async ({ mock }) => {
+test("systemClock.sleep() emits no warning for a negative delay", async ({ mock }) => {
   const warnings = mock.method(process, "emitWarning").mock;
   await systemClock.sleep(-3);
   assert.equal(warnings.callCount(), 0);

@@ -6,7 +6,7 @@ import { compileAllowList } from "../../../logagent/inputs/file/disk/allow-list.
 const matches = (pattern: string, path: string) => matchesAny(compileGlob(pattern), path);
 
 suite("compileGlob()", () => {
-  test("matches within a name, across folders, classes, braces and escapes", () => {
+  test("supports wildcards, globstars, character classes, braces and escapes", () => {
     const yes: [string, string][] = [
       ["/a/b.log", "/a/b.log"],
       ["/a//b.log", "/a/b.log"],
@@ -34,7 +34,7 @@ suite("compileGlob()", () => {
     for (const [pattern, path] of yes) assert.ok(matches(pattern, path), `${pattern} matches ${path}`);
   });
 
-  test("does not match more than that", () => {
+  test("does not match other paths", () => {
     const no: [string, string][] = [
       ["/a/*.log", "/a/b/c.log"],
       ["/a/*.log", "/a/.log"],
@@ -50,7 +50,7 @@ suite("compileGlob()", () => {
     for (const [pattern, path] of no) assert.ok(!matches(pattern, path), `${pattern} does not match ${path}`);
   });
 
-  test("refuses what cannot be meant, naming the pattern", () => {
+  test("rejects an invalid pattern and names it", () => {
     const refused: [string, RegExp][] = [
       ["a/*.log", /Cannot use path pattern "a\/\*\.log": it does not start with \//],
       ["/a/../b", /it has a "\.\." segment/],
@@ -77,7 +77,7 @@ suite("compileGlob()", () => {
     assert.equal(compileGlob("/*")[0]?.literalPrefix, "/");
   });
 
-  test("takes no time that a pattern could make explode", () => {
+  test("does not backtrack exponentially", () => {
     const [glob] = compileGlob(`/a/${"*a".repeat(60)}b`);
     assert.equal(glob?.matches(`/a/${"a".repeat(250)}`), false);
     const [deep] = compileGlob(`/a${"/**/x".repeat(40)}/y`);

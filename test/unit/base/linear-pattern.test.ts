@@ -31,7 +31,7 @@ suite("compilePattern()", () => {
     ["x\\", "trailing backslash at end of expression at character 2"],
     ["(?P<n>a)(?P<n>b)", "duplicate capture group name at character 13"],
   ] as const) {
-    test(`says what is wrong with ${pattern}, and where`, () => {
+    test(`reports the error in ${pattern} and its position`, () => {
       assert.equal(patternProblem(pattern), problem);
       assert.throws(() => compilePattern(pattern), {
         code: "EBADPATTERN",
@@ -40,7 +40,7 @@ suite("compilePattern()", () => {
     });
   }
 
-  test("shows what stands at the place in a pattern that is too long to count", () => {
+  test("quotes the text at the error position in a long pattern", () => {
     const words = Array.from({ length: 30 }, (_, n) => `word${n}`).join("|");
     assert.equal(
       patternProblem(`${words}|[z-b]{2} and more of it`),
@@ -55,7 +55,7 @@ suite("compilePattern()", () => {
     ["a**|b**", /^invalid nested repetition operator at character 902: /],
     [")", /^unexpected \) at character 901: /],
   ] as const) {
-    test(`finds ${mistake} in a long pattern in a few steps, and once for all who have the same`, (context) => {
+    test(`locates ${mistake} in a long pattern with few compilations, and caches the result`, (context) => {
       const engine = context.mock.method(RE2JS, "compile");
       const found = patternProblem(words + mistake);
       assert.match(found ?? "", problem);
@@ -66,14 +66,14 @@ suite("compilePattern()", () => {
     });
   }
 
-  test("refuses patterns that are long, or make long programs", () => {
+  test("rejects patterns that are too long or compile to too many steps", () => {
     const long = "a".repeat(PATTERN_CHARACTERS_MAX + 1);
     assert.equal(patternProblem(long), "it has 1025 characters, expected 1024 or less");
     assert.match(patternProblem("[ab]{0,900}") ?? "", /^it compiles to \d+ steps, expected 500 or less$/);
     assert.equal(patternProblem("a".repeat(PATTERN_STEPS_MAX - 10)), undefined);
   });
 
-  test("gives the same pattern for the same text, of the last few hundred", () => {
+  test("caches the last few hundred compiled patterns", () => {
     const first = compilePattern("the first");
     assert.equal(compilePattern("the first"), first);
     for (let i = 0; i < 300; i++) compilePattern(`another ${i}`);
@@ -82,7 +82,7 @@ suite("compilePattern()", () => {
 });
 
 suite("LinearPattern", () => {
-  test("test() looks at bytes as they are", () => {
+  test("test() matches raw bytes, including invalid UTF-8", () => {
     const bytes = Buffer.from([0x61, 0xff, 0xc3, 0xa9, 0x00, 0x62]);
     assert.ok(compilePattern("é").test(bytes));
     assert.ok(compilePattern("^a.é\\x00b$").test(bytes));
@@ -91,7 +91,7 @@ suite("LinearPattern", () => {
     assert.ok(!compilePattern("a|b").test(Buffer.from("axb").subarray(1, 2)));
   });
 
-  test("forEachMatch() gives byte ranges, at most so many", () => {
+  test("forEachMatch() reports byte ranges, up to a limit", () => {
     assert.deepEqual(matchesOf("[^a]", Buffer.from([0x61, 0xff, 0x62, 0xc3, 0xa9])), [
       [1, 2],
       [2, 3],
@@ -109,7 +109,7 @@ suite("LinearPattern", () => {
     ]);
   });
 
-  test("agrees with RegExp where both have a meaning", () => {
+  test("agrees with RegExp on the syntax that both support", () => {
     const atom = fc.constantFrom(
       "a",
       "b",
@@ -136,7 +136,7 @@ suite("LinearPattern", () => {
         const expected = [...line.matchAll(new RegExp(source, "g"))].filter(([found]) => found !== "");
         const found = matchesOf(source, Buffer.from(line)).filter(([from, to]) => from < to);
         assert.equal(compilePattern(source).test(Buffer.from(line)), new RegExp(source).test(line));
-        // With empty matches between them the two go on at different places.
+        // The two engines resume at different positions after an empty match.
         if (new RegExp(`^(?:${source})$`).test("")) return;
         assert.deepEqual(
           found.map(([from, to]) => line.slice(from, to)),

@@ -16,7 +16,7 @@ async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
 }
 
 suite("nodeDisk", () => {
-  test("writes many buffers one after another, reads them back, and says the length", () =>
+  test("writes many buffers in order, reads them back, and reports the size", () =>
     inFolder(async (folder) => {
       const file = await nodeDisk.open(join(folder, "file"), { create: true });
       // More than one writev(2) takes (IOV_MAX is 1024).
@@ -35,7 +35,7 @@ suite("nodeDisk", () => {
       await file.close();
     }));
 
-  test("keeps what it makes private to the user, and lists names sorted", () =>
+  test("creates files and folders with owner-only permissions, and lists names sorted", () =>
     inFolder(async (folder) => {
       const made = join(folder, "a", "b");
       await nodeDisk.makeFolder(made);
@@ -80,7 +80,7 @@ suite("nodeDisk", () => {
 });
 
 suite("writeAll()", () => {
-  test("goes on where a partial writev ended, inside a buffer or between two", async () => {
+  test("resumes after a partial writev, inside a buffer or between two", async () => {
     const random = seededRandom(8);
     for (let round = 0; round < 300; round += 1) {
       const buffers = Array.from({ length: Math.floor(random.next() * 8) }, (_, i) =>

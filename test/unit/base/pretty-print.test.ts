@@ -5,10 +5,10 @@ import { prettyLine } from "../../../base/log/pretty-print.ts";
 
 const entry = { level: 30, time: "2026-03-04T05:06:07.089Z", daemon: "logstore", msg: "stopping" };
 const plain = (fields: object) => prettyLine(JSON.stringify(fields), { hasColors: false });
-/** What follows the time, which is the machine's own. */
+/** The line without its timestamp, which depends on the local time zone. */
 const behindTime = (fields: object) => plain(fields).slice("05:06:07.089 ".length);
 
-suite("readableLine()", () => {
+suite("prettyLine()", () => {
   test("shows time, level, daemon, message and fields", () => {
     const line = plain({ ...entry, signal: "SIGTERM", files: 3, path: "/var/log/a b.log", at: ["x"] });
     assert.match(line, /^\d\d:\d\d:07\.089 /);
@@ -16,7 +16,7 @@ suite("readableLine()", () => {
     assert.equal(line.slice("05:06:07.089 ".length), rest);
   });
 
-  test("puts a stack on lines of its own", () => {
+  test("prints a stack trace on separate lines", () => {
     const stack = "Error: no\n    at a (b.ts:1:2)";
     assert.equal(
       behindTime({ ...entry, level: 60, stack }),
@@ -24,7 +24,7 @@ suite("readableLine()", () => {
     );
   });
 
-  test("lets text of others not steer the terminal", () => {
+  test("escapes terminal control characters in untrusted text", () => {
     const evil = "\u001b]0;title\u0007 \u001b[2J \u009b31m \r\b x";
     for (const fields of [
       { ...entry, msg: evil },
@@ -35,7 +35,7 @@ suite("readableLine()", () => {
     }
   });
 
-  test("colours only when told to", () => {
+  test("uses colours only when they are enabled", () => {
     const colored = prettyLine(JSON.stringify(entry), { hasColors: true });
     assert.ok(colored.includes("\u001b[32mINFO"), colored);
     assert.equal(stripVTControlCharacters(colored), plain(entry));

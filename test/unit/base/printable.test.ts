@@ -19,7 +19,7 @@ test("printableLines() keeps only line feeds and tabs", () => {
   assert.equal(printableLines("a\tb\r\n\x9bc\n"), "a\tb\\u000d\n\\u009bc\n");
 });
 
-test("a log line on a terminal stays one line, in its order", () => {
+test("prettyLine() escapes line feeds and bidi overrides", () => {
   const entry = { level: 30, time: "2026-01-01T00:00:00Z", msg: "a\nb", path: "\u202egol.a" };
   assert.match(prettyLine(JSON.stringify(entry), { hasColors: false }), / a\\u000ab path="\\u202egol.a"\n$/);
 });

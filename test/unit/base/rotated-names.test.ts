@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { compareMarks, gapsOfLiveName, parseRotatedName } from "../../../base/patterns/rotated-names.ts";
 
-suite("namesBefore()", () => {
+suite("parseRotatedName()", () => {
   const cases: readonly (readonly [string, readonly string[]])[] = [
     ["app.log.1", ["app.log"]],
     ["app.log-20261121", ["app.log"]],
@@ -33,7 +33,7 @@ suite("namesBefore()", () => {
   }
 });
 
-suite("namesBefore() finds the name at which a program writes, as its generations are called by", () => {
+suite("parseRotatedName() derives the live file name from the rotation scheme of", () => {
   for (const [program, live, generation] of [
     ["logrotate, hourly dates", "nginx.log", "nginx.log-2026121811"],
     ["the kubelet", "0.log", "0.log.20261218-110000"],
@@ -61,7 +61,7 @@ suite("namesBefore() finds the name at which a program writes, as its generation
     ["java.util.logging, with a count", "app.log.0", "app.log.2"],
     ["flexi_logger", "svc_rCURRENT.log", "svc_r00001.log"],
   ] as const) {
-    test(`${program}, whose file has a mark as well: ${generation}`, () => {
+    test(`${program}, whose live file name also has a marker: ${generation}`, () => {
       const gaps = gapsOfLiveName(live);
       assert.ok(parseRotatedName(generation).some(({ gap }) => gaps.includes(gap)));
     });

@@ -13,14 +13,14 @@ function newShared(outcomes: readonly (number | Error)[]) {
 }
 
 suite("SharedPromise", () => {
-  test("get() begins once for all who ask", async () => {
+  test("get() starts the work once for all callers", async () => {
     const { shared, begun } = newShared([1, 2]);
     assert.deepEqual(await Promise.all([shared.get(), shared.get()]), [1, 1]);
     assert.equal(await shared.get(), 1);
     assert.equal(begun(), 1);
   });
 
-  test("get() tells all who wait of a failure, and begins anew for the next", async () => {
+  test("get() rejects all waiters on a failure, and retries on the next call", async () => {
     const { shared, begun } = newShared([new Error("no"), 2]);
     const both = [shared.get(), shared.get()];
     for (const promise of both) await assert.rejects(promise, { message: "no" });
@@ -28,7 +28,7 @@ suite("SharedPromise", () => {
     assert.equal(begun(), 2);
   });
 
-  test("forget() of one that is not shared any more keeps its successor", async () => {
+  test("forget() of a stale promise keeps the current one", async () => {
     const { shared, begun } = newShared([1, 2]);
     const first = shared.get();
     assert.equal(shared.forget(first), true);
@@ -38,7 +38,7 @@ suite("SharedPromise", () => {
     assert.equal(begun(), 2);
   });
 
-  test("take() leaves nothing behind", async () => {
+  test("take() returns the promise and clears it", async () => {
     const { shared } = newShared([1, 2]);
     assert.equal(shared.take(), undefined);
     await shared.get();

@@ -8,7 +8,7 @@ interface Item {
   readonly place: number;
 }
 
-test("sortInSteps() sorts stably, as toSorted() does, whatever the length", () => {
+test("sortInSteps() is a stable sort like toSorted(), at any length", () => {
   const random = seededRandom(7);
   for (const length of [0, 1, 2, 4095, 4096, 4097, 3 * 4096, 50_000]) {
     const items = Array.from(

@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { clientEndpointsBySrv, systemResolveSrv } from "../../../base/net/srv-records.ts";
 import { startDnsServer } from "../../support/fakes/dns-server.ts";
 
-test("clientEndpointsBySrv() lists https before http, by priority, and needs one of the two names", async () => {
+test("clientEndpointsBySrv() lists https before http, by priority, and fails only if both SRV lookups do", async () => {
   await using server = await startDnsServer({
     "_etcd-client._tcp.example.test": [{ host: "127.0.0.1", port: 1 }],
     "_etcd-client-ssl._tcp.example.test": [
@@ -29,7 +29,7 @@ test("clientEndpointsBySrv() lists https before http, by priority, and needs one
   await assert.rejects(find("red"), /dns lookup errors: .*_etcd-client-ssl-red\..* and .*_etcd-client-red\./);
 });
 
-test("startDnsServer() has the variables that make it the only name server of a program", async () => {
+test("startDnsServer() provides an environment that makes it a child process's only name server", async () => {
   await using server = await startDnsServer();
   const { stdout } = await promisify(execFile)(process.execPath, ["-p", "dns.getServers().join()"], {
     env: server.env,

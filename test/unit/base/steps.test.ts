@@ -12,7 +12,7 @@ function* counting(count: number, onStep: (step: number) => void): Generator<und
   return `${count} steps`;
 }
 
-test("runInSlices() ends a slice after 10 ms and goes on in a later turn", async () => {
+test("runInSlices() ends a slice after 10 ms and resumes in a later event loop turn", async () => {
   const clock = new ManualClock();
   const later: (() => void)[] = [];
   let steps = 0;
@@ -31,7 +31,7 @@ test("runInSlices() ends a slice after 10 ms and goes on in a later turn", async
   assert.equal(later.length, 0);
 });
 
-test("runInSlices() rejects with what a step throws, in any slice", async () => {
+test("runInSlices() rejects with the error of a step in any slice", async () => {
   const clock = new ManualClock();
   const later: (() => void)[] = [];
   const run = runInSlices({ clock, later: (work) => void later.push(work) });
@@ -45,7 +45,7 @@ test("runInSlices() rejects with what a step throws, in any slice", async () => 
   await assert.rejects(result, /second step/);
 });
 
-test("runAtOnce() gives the result of all steps", () => {
+test("runAtOnce() runs all steps and returns the result", () => {
   let steps = 0;
   assert.equal(
     runAtOnce(
@@ -58,7 +58,7 @@ test("runAtOnce() gives the result of all steps", () => {
   assert.equal(steps, 5);
 });
 
-test("Slice is over after 10 ms, and the next begins when others have had their turn", async () => {
+test("TimeSlice expires after 10 ms, and restarts after yielding to the event loop", async () => {
   const clock = new ManualClock();
   const slice = new TimeSlice(clock);
   clock.advance(9);
@@ -77,7 +77,7 @@ test("Slice is over after 10 ms, and the next begins when others have had their 
   assert.equal(slice.isOver, true);
 });
 
-test("Slice.giveTurn() rejects with the reason of a signal that is aborted meanwhile", async () => {
+test("TimeSlice.yieldTurn() rejects if the signal is aborted while it yields", async () => {
   const stop = new AbortController();
   const turn = new TimeSlice(new ManualClock()).yieldTurn(stop);
   stop.abort(new Error("the task stops"));

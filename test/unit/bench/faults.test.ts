@@ -14,7 +14,7 @@ suite("the no-loss table", () => {
     assert.equal(withTable(read("README.md"), verdictTable(recorded)), read("README.md"));
   });
 
-  test("has each fault for each shipper that a clone gets by itself", () => {
+  test("covers every fault for every shipper that the benchmark can fetch", () => {
     const shippers = ["logagent, exactly once", "logagent", "rsyslog", "syslog-ng"];
     assert.deepEqual(
       recorded.map(({ fault, shipper }) => [fault, shipper]),
@@ -22,7 +22,7 @@ suite("the no-loss table", () => {
     );
   });
 
-  test("differences() names another verdict, and not another count", () => {
+  test("differences() reports a changed verdict, but not a changed count", () => {
     const then = { ...count(["a"], [lineOf(0, "a")]), fault: "f", shipper: "s", crashes: 0, peakMiB: 1 };
     assert.deepEqual(differences([{ ...then, twice: 2 }], [{ ...then, twice: 1 }]), []);
     assert.deepEqual(differences([{ ...then, twice: 2 }], [then]), [

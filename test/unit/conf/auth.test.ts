@@ -10,7 +10,7 @@ function settings(...argv: string[]) {
   return authSettings(command.settings.flags);
 }
 
-test("authSettings() takes etcd's defaults for no value, and for one that asks for nothing", () => {
+test("authSettings() uses etcd's defaults for missing, empty and out-of-range values", () => {
   assert.deepEqual(settings(), DEFAULT_AUTH_SETTINGS);
   assert.deepEqual(
     settings("--auth-token=", "--auth-token-ttl=0", "--bcrypt-cost=99"),
@@ -40,7 +40,7 @@ test("authSettings() reads the options of a JWT", () => {
   );
 });
 
-test("--auth-token says what it expected", () => {
+test("an invalid --auth-token reports what was expected", () => {
   for (const [text, expected] of Object.entries({
     oauth: /expected simple, or jwt/,
     "jwt,priv-key=a": /expected a sign-method/,

@@ -30,18 +30,18 @@ suite("readNumber()", () => {
     ["", "none", undefined],
     ["ten", "ms", undefined],
   ] as const) {
-    test(`reads "${text}" as ${number} where ${unit} counts`, () =>
+    test(`reads "${text}" as ${number} with unit ${unit}`, () =>
       assert.equal(readNumber(text, unit), number));
   }
 });
 
-test("numberHint() gives both readings of a number that may be two", () => {
+test("numberHint() offers both readings of an ambiguous number", () => {
   assert.equal(numberHint("10.000", "ms"), "10000 or 10");
   assert.equal(numberHint("64M", "bytes"), "67108864 for 64 MiB, 64000000 for 64 MB");
   assert.equal(numberHint("soon", "ms"), undefined);
 });
 
-test("splitList() leaves a comma inside of braces, brackets and behind a backslash", () => {
+test("splitList() does not split at commas in braces or brackets, or after a backslash", () => {
   assert.deepEqual(splitList("/a/{b,{c,d}}/*.log, /e/[f,g],/h\\,i,"), [
     "/a/{b,{c,d}}/*.log",
     "/e/[f,g]",
@@ -50,8 +50,8 @@ test("splitList() leaves a comma inside of braces, brackets and behind a backsla
   assert.deepEqual(splitList("[::1]:9092,b:9092"), ["[::1]:9092", "b:9092"]);
 });
 
-suite("parseAgentConfig() reads what people write:", () => {
-  test("numbers with units, words for booleans, words in other letter cases", () => {
+suite("parseAgentConfig() accepts common spellings:", () => {
+  test("numbers with units, words for booleans, and enum values in any case", () => {
     const { config } = parse(
       "sink: {type: File, compression: ZSTD, createTopics: yes, idempotent: Off}\nlogLevel: INFO\n" +
         "shutdown: {drainMs: 10s}\nmemory: {max: 1GiB, maxInFlightBytes: 8_388_608}\nopenFilesMax: 1e3\n" +
@@ -74,7 +74,7 @@ suite("parseAgentConfig() reads what people write:", () => {
     assert.deepEqual([config.store.username, config.store.password], ["007", "1e3"]);
   });
 
-  test("a number that may be two is refused, with both", () => {
+  test("an ambiguous number is rejected, with both readings", () => {
     const message = (text: string, env?: Record<string, string>) => {
       try {
         parse(text, env);
@@ -98,7 +98,7 @@ suite("parseAgentConfig() reads what people write:", () => {
     );
   });
 
-  test("variables out of a file that a shell did not read: line ends of Windows, quotes, braces", () => {
+  test("variables from an env file that no shell parsed: CRLF, quotes, braces", () => {
     const { config, warnings } = parse("", {
       LOGAGENT_IP: '"web1"\r',
       LOGAGENT_ALLOW: "/var/log/{a,b}/*.log,/srv/**\r",
@@ -119,7 +119,7 @@ suite("parseAgentConfig() reads what people write:", () => {
   });
 });
 
-suite("parseCollectConfig() names the right spelling:", () => {
+suite("parseCollectConfig() suggests the correct spelling:", () => {
   for (const [fields, clause] of [
     ['"maxLineBytes": "64KiB"', "expected a number: write 65536"],
     ['"partialLineTimeoutMs": "5s"', "expected a number: write 5000"],
@@ -145,26 +145,26 @@ suite("parseCollectConfig() names the right spelling:", () => {
     });
   }
 
-  test("control characters that mean the same in JSON and in a pattern go on working", () => {
+  test("control characters that mean the same in JSON and in a pattern are accepted", () => {
     const value = '[{"path": "/a", "topic": "t", "include": ["\\t\\n\\f\\u001b\\\\b"]}]';
     assert.deepEqual(parseCollectConfig(Buffer.from(value)).entries[0]?.include, ["\t\n\f\u001b\\b"]);
   });
 
-  test("a path with a control character is a slip, not a mistake", () => {
+  test("a control character in a path is a warning, not an error", () => {
     assert.deepEqual(parseCollectConfig(Buffer.from('[{"path": "/logs\\new", "topic": "t"}]')).warnings, [
       'entry 1 ("/logs\\new"): field "path" has a control character in it: JSON reads \\n and the like as one, write \\\\ for a backslash',
     ]);
   });
 
-  test("UTF-16, which other readers of the store do not know", () => {
+  test("UTF-16 is rejected, because other store clients cannot read it", () => {
     assert.throws(() => parseCollectConfig(Buffer.from("\ufeff[]", "utf16le")), {
       message: "Cannot use collect config: it is UTF-16LE: save it as UTF-8",
     });
   });
 });
 
-suite("parseAgentConfig() and what an option means:", () => {
-  test("ip and http take their words in any letter case", () => {
+suite("parseAgentConfig() option handling:", () => {
+  test("the keywords of ip and http are case-insensitive", () => {
     const { ip, http } = parse("ip: AUTO\nhttp: Off\n").config;
     assert.deepEqual([ip, http], ["auto", "off"]);
     assert.equal(parse("", { LOGAGENT_IP: "Auto", LOGAGENT_HTTP: "false" }).config.http, "off");
@@ -178,7 +178,7 @@ suite("parseAgentConfig() and what an option means:", () => {
     });
   });
 
-  test("a control character of double quotes is refused, but in a password", () => {
+  test("a control character from a double-quoted escape is rejected, except in a password", () => {
     assert.throws(
       () => parse('ip: a\ndataDir: "/data\\blog"\n'),
       /line 2, column 1: field "dataDir" is "\/data\\blog"/,
@@ -191,7 +191,7 @@ suite("parseAgentConfig() and what an option means:", () => {
     assert.equal(parse("dataDir: |\n  /data\n").config.dataDir, "/data");
   });
 
-  test("an identity that every server has is warned of, unless the store is on this one", () => {
+  test("a loopback identity is a warning, unless the store is local too", () => {
     assert.match(
       parse("ip: localhost\nstore: {endpoints: [http://s:2379]}\n").warnings.join(),
       /^Option ip is localhost/,
@@ -200,7 +200,7 @@ suite("parseAgentConfig() and what an option means:", () => {
     assert.deepEqual(parse("ip: 10.0.0.1\nstore: {endpoints: [http://s:2379]}\n").warnings, []);
   });
 
-  test("a section that is one word for want of a blank is refused without its value", () => {
+  test("a missing space after a colon is reported without echoing the value", () => {
     assert.throws(() => parse("store:\n  password:hunter2\n"), {
       message:
         'Cannot use config file agent.yaml: line 1, column 1: field "store" is one word, expected an object: ' +
@@ -212,7 +212,7 @@ suite("parseAgentConfig() and what an option means:", () => {
     );
   });
 
-  test("a broker that became a field is shown as it should be", () => {
+  test("a broker address that YAML parsed as a mapping is reported with the correct spelling", () => {
     assert.throws(
       () => parse("sink:\n  brokers:\n    - kafka: 9092\n"),
       /line 3, column 7: .* write "kafka:9092"$/,

@@ -16,13 +16,13 @@ function mistakesOf(...entries: readonly object[]) {
 const keysOf = (...entries: readonly object[]) => mistakesOf(...entries).map(({ key }) => key);
 const entry = (name: string, more = {}) => ({ path: `/var/log/${name}`, topic: "t", ...more });
 
-test("the key of a mistake does not depend on the entry's position", () => {
+test("the key of an issue does not depend on the entry's position", () => {
   const broken = [entry("a", { from: "yesterday" }), entry("b"), entry("b")];
   assert.equal(keysOf(...broken).length, 2);
   assert.deepEqual(keysOf(entry("new"), ...broken), keysOf(...broken));
 });
 
-test("the key of a mistake differs for another entry and for another mistake", () => {
+test("the key of an issue differs between entries and between issues", () => {
   const [key] = keysOf(entry("a", { from: "yesterday" }));
   assert.notEqual(keysOf(entry("b", { from: "yesterday" }))[0], key);
   assert.notEqual(keysOf(entry("a", { format: "xml" }))[0], key);

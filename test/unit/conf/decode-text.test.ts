@@ -27,14 +27,14 @@ suite("decodeText()", () => {
     test(`reads ${what}`, () => assert.equal(textOf(bytes), text));
   }
 
-  test("leaves line ends of Windows, and drops a Ctrl-Z and NULs at the end", () => {
+  test("keeps CRLF, and drops a trailing Ctrl-Z and trailing NULs", () => {
     assert.equal(textOf(Buffer.from("a\r\nb\r\n")), "a\r\nb\r\n");
     assert.equal(textOf(Buffer.from("a\r\n\x1a")), "a");
     assert.equal(textOf(Buffer.from("a\n\0\0\0")), "a");
     assert.equal(textOf(new Uint8Array()), "");
   });
 
-  test("names the line and the character of what is not UTF-8", () => {
+  test("reports the line and column of invalid UTF-8", () => {
     const latin1 = Buffer.concat([
       Buffer.from("# \ufffd ü\r\nip: m"),
       Buffer.from([0xfc]),
@@ -46,7 +46,7 @@ suite("decodeText()", () => {
     );
   });
 
-  test("refuses what lost its text, and halves of characters", () => {
+  test("rejects a file of NULs, a truncated character, and UTF-32", () => {
     assert.match(problemOf(new Uint8Array(4096)), /^it holds nothing but NULs/);
     assert.match(
       problemOf(Buffer.from("\ufeffabc", "utf16le").subarray(0, 7)),
@@ -55,7 +55,7 @@ suite("decodeText()", () => {
     assert.match(problemOf(Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0])), /^it is UTF-32/);
   });
 
-  test("lets the options behind a comment of an old Mac count", () => {
+  test("ends a comment at a lone CR, so the options after it apply", () => {
     const file = { path: "agent.yaml", text: textOf(Buffer.from("# the agent\rip: web1\r")) };
     assert.equal(parseAgentConfig(file, {}).config.ip, "web1");
   });

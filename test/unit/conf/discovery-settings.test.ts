@@ -25,7 +25,7 @@ function fromFile(text: string) {
   return discovery(["--config-file", file]);
 }
 
-test("discoverySettings() refuses flags that conflict or lack their partner", () => {
+test("discoverySettings() rejects conflicting or incomplete flags", () => {
   const ways = [
     V3,
     ["--discovery=http://one/t"],
@@ -50,7 +50,7 @@ test("discoverySettings() refuses flags that conflict or lack their partner", ()
   for (const [argv, message] of cases) assert.throws(() => discovery(argv), { name: "UsageError", message });
 });
 
-test("discoverySettings() asks for nothing with empty settings and etcd's defaults", () => {
+test("discoverySettings() disables discovery for empty settings and etcd's defaults", () => {
   assert.equal(
     discovery(["--discovery-srv=", "--discovery-insecure-transport", "--discovery-dial-timeout=2s"]),
     undefined,
@@ -63,13 +63,13 @@ test("discoverySettings() asks for nothing with empty settings and etcd's defaul
   assert.equal(discovery([], { ETCD_DISCOVERY: "https://one/t" })?.kind, "v2");
 });
 
-test("discoverySettings() gives TLS to endpoints without a scheme as etcd does", () => {
+test("discoverySettings() enables TLS for endpoints without a scheme, as etcd does", () => {
   assert.deepEqual(v3().endpoints, ["one:2379", "http://two:2379"]);
   for (const flag of ["cacert=ca.pem", "insecure-transport=false", "insecure-skip-tls-verify"])
     assert.deepEqual(v3(`--discovery-${flag}`).endpoints, ["https://one:2379", "http://two:2379"]);
 });
 
-test("discoverySettings() reads a login in both forms, and keeps pings as rare as servers want them", () => {
+test("discoverySettings() reads credentials in both forms, and respects the servers' minimum keepalive interval", () => {
   assert.deepEqual(v3("--discovery-user=u:p:q").login, { user: "u", password: "p:q" });
   assert.deepEqual(v3("--discovery-user=u:v", "--discovery-password=p").login, {
     user: "u:v",

@@ -9,7 +9,7 @@ import { compress, kernelTick, openCase, rotate } from "../logagent/inputs/file/
 
 type Fields = Partial<FileEntry> & { readonly path: string };
 
-/** As a config is applied: first whose files are whose, then its tasks. */
+/** Applies entries as the agent applies a config: assigns files to entries, then starts the tasks. */
 async function apply(fixture: SourceFixture, ...entries: readonly Fields[]): Promise<Running[]> {
   await followPaths(
     entries.map((entry) => ({ topic: "t", ...entry })),
@@ -21,7 +21,7 @@ async function apply(fixture: SourceFixture, ...entries: readonly Fields[]): Pro
 suite("excludedPaths()", () => {
   const has = (pattern: string, path: string) => excludedPaths({ excludePaths: [pattern] })?.has(path);
 
-  test("leaves out what a pattern matches, dot files included, and what rotation has made of it", () => {
+  test("excludes matching paths, including dot files and rotated names", () => {
     const yes: [string, string][] = [
       ["/x/debug.log", "/x/debug.log"],
       ["/x/debug.log", "/x/debug.log.1"],
@@ -39,7 +39,7 @@ suite("excludedPaths()", () => {
     for (const [pattern, path] of yes) assert.ok(has(pattern, path), `${pattern} leaves out ${path}`);
   });
 
-  test("leaves out no more than that", () => {
+  test("excludes nothing else", () => {
     const no: [string, string][] = [
       ["/x/debug.log", "/x/a.log"],
       ["/x/debug.log", "/y/debug.log"],
@@ -53,7 +53,7 @@ suite("excludedPaths()", () => {
 });
 
 suite("an entry with excludePaths", () => {
-  test("ships all of a folder but one file, under whatever name that is rotated", async () => {
+  test("ships a whole folder except one file and its rotated names", async () => {
     await using fixture = await SourceFixture.open();
     for (const name of ["app.log", "debug.log", "debug.log.1", "debug.log.2"])
       writeFileSync(fixture.path(name), `${name}\n`);
@@ -73,7 +73,7 @@ suite("an entry with excludePaths", () => {
     await fixture.stop(all);
   });
 
-  test("claims nothing that it leaves out: the next entry that matches ships it", async () => {
+  test("does not claim excluded files, so the next matching entry ships them", async () => {
     await using fixture = await SourceFixture.open();
     for (const name of ["app.log", "debug.log"]) writeFileSync(fixture.path(name), `${name}\n`);
     const running = await apply(
@@ -91,7 +91,7 @@ suite("an entry with excludePaths", () => {
     for (const one of running) await fixture.stop(one);
   });
 
-  test("stops at a file that it leaves out from now on, and goes on where it stopped when it no longer does", async () => {
+  test("stops shipping a newly excluded file, and resumes at the same offset when it is included again", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("*.log");
     writeFileSync(fixture.path("a.log"), "a1\n");
@@ -109,7 +109,7 @@ suite("an entry with excludePaths", () => {
     appendFileSync(fixture.path("b.log"), "b2\n");
     await fixture.run(running, 20_000);
     assert.deepEqual(fixture.sink.lines("t"), ["a1", "b1", "a2"]);
-    // Also under the name that rotation gives it.
+    // The file stays excluded under its rotated name.
     renameSync(fixture.path("b.log"), fixture.path("b.log.1"));
     writeFileSync(fixture.path("b.log"), "b3\n");
     await fixture.run(running, 20_000);
@@ -123,7 +123,7 @@ suite("an entry with excludePaths", () => {
     );
   });
 
-  test("does not go after what was rotated while it was left out", async () => {
+  test("does not backfill files that were rotated while excluded", async () => {
     await using fixture = await openCase();
     const path = fixture.path("*.log");
     const excludePaths = [fixture.path("new.log"), fixture.path("known.log")];
@@ -154,7 +154,7 @@ suite("an entry with excludePaths", () => {
     await fixture.stop(third);
   });
 
-  test("ships what was rotated while no agent ran, though rotated names are left out", async () => {
+  test("ships a file that was rotated while the agent was offline, even if rotated names are excluded", async () => {
     await using fixture = await SourceFixture.open();
     const entry = { path: fixture.path("app.log*"), excludePaths: [fixture.path("app.log.*")] };
     writeFileSync(fixture.path("app.log"), "1\n");
@@ -172,7 +172,7 @@ suite("an entry with excludePaths", () => {
     await fixture.stop(second);
   });
 
-  test("leaves out files of a folder, and not what is in folders below, be they links", async () => {
+  test("excludes a folder's own files but not its subfolders, even symlinked ones", async () => {
     await using fixture = await SourceFixture.open();
     mkdirSync(fixture.path("real"));
     symlinkSync("real", fixture.path("link"));
@@ -185,7 +185,7 @@ suite("an entry with excludePaths", () => {
     await fixture.stop(below);
   });
 
-  test("reads no folder of which all is left out", async () => {
+  test("does not scan a folder that is excluded entirely", async () => {
     await using fixture = await SourceFixture.open();
     for (const folder of ["cache/1", "app"]) mkdirSync(fixture.path(folder), { recursive: true });
     writeFileSync(fixture.path("cache/1/a.log"), "cached\n");

@@ -16,7 +16,7 @@ suite("excludePaths of a collect config", () => {
     assert.deepEqual(warnings, []);
   });
 
-  test("refuses a pattern of names alone, and says how it is written", () => {
+  test("rejects a bare file name pattern and suggests the full form", () => {
     assert.throws(() => parse("/x/*.log", "*.gz"), {
       message:
         'Cannot use collect config: entry 1 ("/x/*.log"): field "excludePaths[0]" is "*.gz", ' +
@@ -24,7 +24,7 @@ suite("excludePaths of a collect config", () => {
     });
   });
 
-  test("refuses what is no pattern", () => {
+  test("rejects an invalid pattern", () => {
     assert.throws(() => parse("/x/*.log", "/x/a", "/x/[a"), {
       message:
         'Cannot use collect config: entry 1 ("/x/*.log"): excludePaths[1] is "/x/[a": it has a "[" without "]" at character 4, ' +
@@ -32,7 +32,7 @@ suite("excludePaths of a collect config", () => {
     });
   });
 
-  test("warns of a pattern that leaves out nothing, or all", () => {
+  test("warns about a pattern that excludes nothing or everything", () => {
     const said = (path: string, excluded: string) => parse(path, excluded).warnings;
     assert.deepEqual(said("/x/*.log", "/y/debug.log"), [
       'entry 1 ("/x/*.log"): excludePaths[0] is "/y/debug.log" and leaves out nothing, for the path leads elsewhere',

@@ -9,7 +9,7 @@ function gates(...argv: string[]) {
   return command.settings.featureGates;
 }
 
-test("--feature-gates are etcd's, both checks off by default", () => {
+test("--feature-gates accepts etcd's gates, with both checks off by default", () => {
   const off = { CompactHashCheck: false, InitialCorruptCheck: false };
   assert.deepEqual(gates(), off);
   assert.deepEqual(gates("--feature-gates="), off);
@@ -25,14 +25,14 @@ test("--feature-gates are etcd's, both checks off by default", () => {
   assert.deepEqual(gates("--feature-gates=LeaseCheckpoint=true,AllBeta=false"), off);
 });
 
-test("--feature-gates that change nothing here are told of", () => {
+test("--feature-gates warns about gates that have no effect here", () => {
   const command = loadStoreConfig([], { ETCD_FEATURE_GATES: "LeaseCheckpoint=true,CompactHashCheck=true" });
   assert.ok(command.kind === "run");
   const names = ["ETCD_FEATURE_GATES LeaseCheckpoint"];
   assert.deepEqual(command.warnings, [{ message: "settings of etcd that have no effect here", names }]);
 });
 
-test("--feature-gates and --compact-hash-check-time are refused in etcd's words", () => {
+test("invalid --feature-gates and --compact-hash-check-time values get etcd's error messages", () => {
   const refused: readonly (readonly [argument: string, message: string])[] = [
     [
       "--feature-gates=X=true",

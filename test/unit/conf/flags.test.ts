@@ -41,7 +41,7 @@ function withFile(content: string, use: (path: string) => void): void {
   }
 }
 
-test("loadStoreConfig() gives etcd's defaults", () => {
+test("loadStoreConfig() uses etcd's defaults", () => {
   const { name, dataFolder, clientAddresses, advertiseClientUrls, autoCompaction, flags } = settings([]);
   assert.equal(name, "default");
   assert.equal(dataFolder, "default.etcd");
@@ -63,7 +63,7 @@ test("loadStoreConfig() gives etcd's defaults", () => {
   assert.equal(flags["watch-progress-notify-interval"], 600_000);
 });
 
-test("loadStoreConfig() gives etcd's defaults of membership, and this member alone as the first cluster", () => {
+test("loadStoreConfig() uses etcd's membership defaults, with a single-member initial cluster", () => {
   const { peerAddresses, advertisePeerUrls, initialCluster, clusterToken, mayBootstrap, flags } = settings([
     "--name=a",
   ]);
@@ -77,7 +77,7 @@ test("loadStoreConfig() gives etcd's defaults of membership, and this member alo
   );
 });
 
-test("loadStoreConfig() reads the members of --initial-cluster, several URLs of one name together", () => {
+test("loadStoreConfig() parses --initial-cluster, grouping URLs by member name", () => {
   const text = "b=http://b:2,a=http://a:1,b= http://b:1,";
   for (const given of [
     settings([`--initial-cluster=${text}`]),
@@ -100,7 +100,7 @@ test("loadStoreConfig() reads the members of --initial-cluster, several URLs of 
   assert.equal(settings([], { ETCD_INITIAL_CLUSTER_STATE: "existing" }).mayBootstrap, false);
 });
 
-test("loadStoreConfig() reads flags as Go does: one or two dashes, = or the next argument, the last counts", () => {
+test("loadStoreConfig() parses flags as Go does: one or two dashes, = or the next argument, last one wins", () => {
   for (const argv of [
     ["--name=a"],
     ["-name=a"],
@@ -113,14 +113,14 @@ test("loadStoreConfig() reads flags as Go does: one or two dashes, = or the next
   }
 });
 
-test("loadStoreConfig() takes a flag before its variable, and a variable before the default", () => {
+test("loadStoreConfig() prefers a flag to its variable, and a variable to the default", () => {
   const environment = { ETCD_NAME: "by-variable", ETCD_DATA_DIR: "/d" };
   assert.equal(settings(["--name=by-flag"], environment).name, "by-flag");
   assert.equal(settings(["--name=by-flag"], environment).dataFolder, "/d");
   assert.equal(settings([], { ETCD_NAME: "" }).name, "default");
 });
 
-test("loadStoreConfig() lets a config file alone count, and says what it ignored", () => {
+test("loadStoreConfig() ignores flags and variables when given a config file, and warns about them", () => {
   withFile("name: by-file\nmax-txn-ops: 7\nelection-timeout: 2000\n", (path) => {
     for (const [argv, environment] of [
       [["--config-file", path, "--name=x"], { ETCD_DATA_DIR: "/d" }],
@@ -135,7 +135,7 @@ test("loadStoreConfig() lets a config file alone count, and says what it ignored
   });
 });
 
-test("loadStoreConfig() refuses an unknown key of a config file, naming the nearest", () => {
+test("loadStoreConfig() rejects an unknown config file key and suggests the nearest", () => {
   withFile("listen-clinet-urls: http://127.0.0.1:1\n", (path) => {
     assert.equal(
       refusal(["--config-file", path]),
@@ -144,7 +144,7 @@ test("loadStoreConfig() refuses an unknown key of a config file, naming the near
   });
 });
 
-test("loadStoreConfig() refuses a config file that is not there, not YAML or not a mapping", () => {
+test("loadStoreConfig() rejects a config file that is missing, not YAML or not a mapping", () => {
   assert.match(
     refusal(["--config-file=/does/not/exist"]),
     /^Cannot use config file \/does\/not\/exist: ENOENT/,
@@ -155,7 +155,7 @@ test("loadStoreConfig() refuses a config file that is not there, not YAML or not
   );
 });
 
-test("loadStoreConfig() refuses an unknown flag, naming the nearest", () => {
+test("loadStoreConfig() rejects an unknown flag and suggests the nearest", () => {
   assert.equal(
     refusal(["--dta-dir=x"]),
     'Cannot read command line: unknown flag --dta-dir, did you mean "data-dir"?',
@@ -179,7 +179,7 @@ test("loadStoreConfig() warns of unknown variables and of flags without effect",
   );
 });
 
-test("loadStoreConfig() takes the keys of old releases from a config file, unless they ask for something", () => {
+test("loadStoreConfig() accepts config keys of old etcd releases, unless they enable a removed feature", () => {
   withFile(
     "discovery:\ndiscovery-fallback: proxy\nproxy: 'off'\nproxy-dial-timeout: 1000\nenable-v2: false\n",
     (path) => {
@@ -191,7 +191,7 @@ test("loadStoreConfig() takes the keys of old releases from a config file, unles
   );
 });
 
-test("loadStoreConfig() reads the two sections for TLS of a config file", () => {
+test("loadStoreConfig() reads both TLS sections of a config file", () => {
   const text =
     "listen-peer-urls: https://127.0.0.1:2380\nclient-transport-security:\n  cert-file:\npeer-transport-security:\n  cert-file: /c\n  key-file: /k\n  client-cert-auth: true\n  allowed-cn: [a, b]\n";
   withFile(text, (path) => {
@@ -209,7 +209,7 @@ test("loadStoreConfig() reads the two sections for TLS of a config file", () => 
   );
 });
 
-test("loadStoreConfig() refuses flags for TLS that would not do what they seem to", () => {
+test("loadStoreConfig() rejects invalid or ineffective TLS flags", () => {
   const secure = [
     "--listen-client-urls=https://127.0.0.1:1",
     "--advertise-client-urls=https://a:1",
@@ -240,7 +240,7 @@ test("loadStoreConfig() refuses flags for TLS that would not do what they seem t
   ]);
 });
 
-test("loadStoreConfig() refuses values that are none, with flag, value and expectation", () => {
+test("loadStoreConfig() rejects invalid values, naming the flag, the value and what was expected", () => {
   const table: readonly (readonly [argv: readonly string[], message: string])[] = [
     [["--max-txn-ops=many"], 'Cannot use --max-txn-ops "many": expected a whole number from 0 to 4294967295'],
     [
@@ -338,7 +338,7 @@ test("loadStoreConfig() reads --auto-compaction-retention as etcd does", () => {
   }
 });
 
-test("loadStoreConfig() answers --version and --help before anything else is looked at", () => {
+test("loadStoreConfig() handles --version and --help before validating other flags", () => {
   assert.deepEqual(loadStoreConfig(["--version", "--max-txn-ops=x"], {}), { kind: "version" });
   const help = loadStoreConfig(["-h"], {});
   assert.equal(help.kind, "help");
@@ -347,7 +347,7 @@ test("loadStoreConfig() answers --version and --help before anything else is loo
   }
 });
 
-test("every flag is in one class alone", () => {
+test("every flag belongs to exactly one class", () => {
   const classes = [Object.keys(storeFlagsSchema.shape), FLAGS_WITHOUT_EFFECT].flat();
   assert.equal(new Set(classes).size, classes.length);
   assert.equal(new Set(KNOWN_FLAGS).size, KNOWN_FLAGS.length);

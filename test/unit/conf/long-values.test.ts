@@ -4,11 +4,11 @@ import { readNumber } from "../../../conf/schema/coerce.ts";
 import { withoutLineEnd } from "../../../conf/schema/env-values.ts";
 import { parseGoDuration } from "../../../conf/schema/go-parse.ts";
 
-/** With a time that grows with the square of it, each of these takes minutes. */
+/** Long enough that a quadratic algorithm would take minutes. */
 const LENGTH = 500_000;
 
-suite("A value as long as a config file may be is read at once", () => {
-  test("parseGoDuration() and readNumber(): digits that are no number", () => {
+suite("values as long as a whole config file are parsed in linear time", () => {
+  test("parseGoDuration() and readNumber(): digits followed by a letter", () => {
     const text = `${"1".repeat(LENGTH)}x`;
     assert.equal(parseGoDuration(text), undefined);
     assert.equal(readNumber(text), undefined);

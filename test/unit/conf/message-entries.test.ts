@@ -16,7 +16,7 @@ interface Agent {
   readonly isLastGood?: boolean;
 }
 
-/** What an agent makes of its own list and those of its groups. */
+/** Resolves the host's own list and its groups' lists as an agent does. */
 function run(lists: Record<string, readonly object[]>, agent: Agent = {}) {
   const { ip = "10.0.0.7", allow = ["/var/log/**"], variables = {}, isLastGood = false } = agent;
   const sources = Object.entries(lists).map(([name, entries]) => ({
@@ -28,7 +28,7 @@ function run(lists: Record<string, readonly object[]>, agent: Agent = {}) {
 
 const pathsOf = (...args: Parameters<typeof run>) => run(...args).entries.map(({ path }) => path);
 
-/** Why an agent refuses a list of this one entry. */
+/** The error with which an agent rejects a list of only this entry. */
 function mistakeIn(entry: object, agent?: Agent): string {
   try {
     run({ own: [entry] }, agent);
@@ -39,7 +39,7 @@ function mistakeIn(entry: object, agent?: Agent): string {
 }
 
 suite("the derived path of an entry", () => {
-  test("is the journal's name, or else its filters in one order", () => {
+  test("is the journal's name, or else its filters in canonical order", () => {
     const own = [
       journal({}),
       journal({ units: ["b.service", "a.service"], priority: "info" }),
@@ -52,17 +52,17 @@ suite("the derived path of an entry", () => {
     ]);
   });
 
-  test("has one spelling for a syslog address", () => {
+  test("normalizes a syslog address", () => {
     const own = ["TCP://[0:0::1]:0514", "udp://localhost:514"].map((listen) => syslog(listen));
     assert.deepEqual(pathsOf({ own }), ["syslog:tcp://[::1]:514", "syslog:udp://127.0.0.1:514"]);
   });
 
-  test("is no pattern: a unit may have wildcards, brackets and backslashes", () => {
+  test("is not a glob: a unit may contain wildcards, brackets and backslashes", () => {
     const { warnings } = run({ own: [journal({ units: ["getty@tty[1].service", "a\\x2db.mount", "{*"] })] });
     assert.deepEqual(warnings, []);
   });
 
-  test("stands once in a list", () => {
+  test("must be unique in a list", () => {
     assert.throws(() => run({ own: [journal({}), journal({}, { topic: "u" })] }), {
       message:
         'Cannot use collect config: entry 2 ("journal:all"): the same path is in entry 1, expected each path once: give each its own "journal.name"',
@@ -70,10 +70,10 @@ suite("the derived path of an entry", () => {
   });
 });
 
-suite("entries for messages in several lists", () => {
+suite("journal and syslog entries in several lists", () => {
   const web = [journal({ units: ["a.service", "b.service"] }), syslog("udp://0.0.0.0:514")];
 
-  test("an own entry replaces that of a group, and two groups that differ have a conflict", () => {
+  test("a host's entry overrides a group's, and two groups that differ conflict", () => {
     const own = [journal({ units: ["b.service", "a.service"] }, { topic: "mine" })];
     const { entries, merged } = run({ own, web, db: [syslog("UDP://0.0.0.0:514", { topic: "db" })] });
     assert.deepEqual(
@@ -83,7 +83,7 @@ suite("entries for messages in several lists", () => {
     assert.deepEqual(merged.conflicts, [{ path: "syslog:udp://0.0.0.0:514", groups: ["web", "db"] }]);
   });
 
-  test("they are turned off by their field, or by their path", () => {
+  test("an entry is turned off by its input field or by its path", () => {
     const own = [
       { journal: { units: ["a.service", "b.service"] }, off: true },
       { path: "syslog:udp://0.0.0.0:514", off: true },
@@ -93,7 +93,7 @@ suite("entries for messages in several lists", () => {
     assert.deepEqual(pathsOf({ own: [journal({}, { off: false })] }), ["journal:all"]);
   });
 
-  test("one that turns nothing off is warned of, and a slip in it is named", () => {
+  test("an `off` entry that matches nothing is a warning, and a typo in it is an error", () => {
     assert.match(
       run({ own: [{ journal: {}, off: true }], web }).warnings.join(),
       /"journal:all"\): it turns nothing off/,
@@ -134,7 +134,7 @@ suite("two entries on one port", () => {
     });
   }
 
-  test("are named with their groups, and one that is off takes no port", () => {
+  test("are reported with their groups, and an entry that is off uses no port", () => {
     const lists = { web: [syslog("tcp://0.0.0.0:514")], db: [syslog("tls://10.0.0.7:514")] };
     assert.throws(() => run(lists), {
       message:
@@ -156,7 +156,7 @@ suite("variables in journal and syslog", () => {
     }
   });
 
-  test("the path, the filters and the topic have their values", () => {
+  test("are interpolated in the path, the filters and the topic", () => {
     const own = [journal({ units: ["app@${env}.service"] }, { topic: "${env}-app" })];
     const [entry] = run({ own }, { variables: { env: "prod" } }).entries;
     assert.deepEqual(
@@ -165,7 +165,7 @@ suite("variables in journal and syslog", () => {
     );
   });
 
-  test("what gives no address is refused, also in the last good config", () => {
+  test("a value that yields no address is rejected, even in the last good config", () => {
     assert.match(
       mistakeIn(syslog("tcp://${ip}:514"), { ip: "web-1" }),
       /^with its variables, field "syslog.listen" is "tcp:\/\/web-1:514", expected .* an IP address/,
@@ -182,8 +182,8 @@ suite("variables in journal and syslog", () => {
   });
 });
 
-suite("the folder of a journal and allow", () => {
-  test("all of the folder has to be allowed", () => {
+suite("allow and the journal folder", () => {
+  test("the whole folder must be allowed", () => {
     for (const allow of ["/var/log/**", "/var/log/journal/**"])
       run({ own: [journal({})] }, { allow: [allow] });
     run({ own: [journal({ directory: "/srv/[j]/" })] }, { allow: ["/srv/**"] });
@@ -198,12 +198,12 @@ suite("the folder of a journal and allow", () => {
     );
   });
 
-  test("a port needs nothing of it", () => {
+  test("a syslog port needs no allow pattern", () => {
     assert.equal(run({ own: [syslog("udp://0.0.0.0:514")] }, { allow: ["/srv/a.log"] }).entries.length, 1);
   });
 });
 
-suite("a slip in an entry for messages is told with what to write", () => {
+suite("an error in a journal or syslog entry suggests the fix", () => {
   const BOTH = 'write "udp://0.0.0.0:514" or "tcp://0.0.0.0:514"';
   const SLIPS: readonly (readonly [object, string])[] = [
     [journal(true), 'write "journal": {} for the whole journal'],
@@ -255,7 +255,7 @@ suite("a slip in an entry for messages is told with what to write", () => {
     });
   }
 
-  test("each field that is only for files is refused by its name", () => {
+  test("each file-only field is rejected by name", () => {
     const names = [
       "excludePaths",
       "pathPattern",
@@ -274,7 +274,7 @@ suite("a slip in an entry for messages is told with what to write", () => {
     }
   });
 
-  test("what is valid and ships nothing that was meant is a warning", () => {
+  test("a valid entry that would not ship what was intended is a warning", () => {
     const warningsOf = (entry: object) => parseCollectConfig(json([entry])).warnings.join();
     assert.match(
       warningsOf({ path: "/var/log/journal/**", topic: "t" }),

@@ -34,7 +34,7 @@ test("JSON is read up to the limit, and no further", () => {
   assert.equal(findJsonError(brackets(NESTING_MAX + 1))?.column, NESTING_MAX + 1);
 });
 
-test("each kind of input names the nesting limit", () => {
+test("every parser reports the nesting limit", () => {
   const text = brackets(60_000);
   const agentFile = (text: string) => parseAgentConfig({ path: "agent.yaml", text }, {});
   assert.throws(() => parseCollectConfig(Buffer.from(text)), tooDeep);

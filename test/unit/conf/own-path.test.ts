@@ -10,7 +10,7 @@ sink: {type: file, path: ../out, tls: {ca: ca.pem}}
 store: {tls: {cert: pem/cert.pem, key: /etc/key.pem}}
 `;
 
-  test("counts relative paths from the folder of the config file", () => {
+  test("resolves relative paths against the config file's folder", () => {
     const { config } = parseAgentConfig({ path: "/srv/agent/agent.yaml", text }, {});
     assert.equal(config.dataDir, "/srv/agent/data");
     assert.deepEqual(config.allow, ["/srv/agent/logs/**", "/var/log/**"]);
@@ -19,7 +19,7 @@ store: {tls: {cert: pem/cert.pem, key: /etc/key.pem}}
     assert.deepEqual(config.store.tls, { cert: "/srv/agent/pem/cert.pem", key: "/etc/key.pem" });
   });
 
-  test("takes the folder of the config file as it is called, also where that looks like a pattern", () => {
+  test("escapes glob characters in the name of the config file's folder", () => {
     const { config, warnings } = parseAgentConfig({ path: "/srv/App [1] {a,b}/agent.yaml", text }, {});
     assert.deepEqual(config.allow, ["/srv/App \\[1] \\{a,b}/logs/**", "/var/log/**"]);
     assert.equal(config.dataDir, "/srv/App [1] {a,b}/data");

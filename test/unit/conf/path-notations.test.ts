@@ -18,7 +18,7 @@ suite("foreignNotation()", () => {
     [/invisible character/, "/log/\u200ba.log", "/log/a.log\ufeff/b"],
   ] as const) {
     for (const path of paths) {
-      test(`finds that of ${path}`, () => assert.match(foreignNotation(path) ?? "", problem));
+      test(`detects ${path}`, () => assert.match(foreignNotation(path) ?? "", problem));
     }
   }
 
@@ -33,11 +33,11 @@ suite("foreignNotation()", () => {
     "/log/a (1).log",
     "/log/10:00:00.log",
   ]) {
-    test(`finds nothing in ${path}`, () => assert.equal(foreignNotation(path), undefined));
+    test(`accepts ${path}`, () => assert.equal(foreignNotation(path), undefined));
   }
 });
 
-test("needlessVariable() finds variables where there are none", () => {
+test("needlessVariable() detects variable syntax where variables are not supported", () => {
   for (const name of ["$HOME", "$".concat("{HOME}"), "$(pwd)"]) {
     const slip = `${JSON.stringify(name)} in the path is plain text: only a collect config has variables`;
     assert.equal(needlessVariable(`/srv/${name}/data`), slip);

@@ -7,7 +7,7 @@ const warningsOf = (fields: object) =>
     (warning) => warning.replace('entry 1 ("/a"): ', ""),
   );
 
-suite("parseCollectConfig() says of rules for lines that they find nothing:", () => {
+suite("parseCollectConfig() warns about ineffective line rules:", () => {
   test("a pattern with the slashes and flags of other languages", () => {
     assert.deepEqual(warningsOf({ redact: [{ pattern: "/password=\\S+/gi" }] }), [
       'field "redact" has "/password=\\\\S+/gi", whose slashes are part of the pattern: write "(?i)password=\\\\S+"',
@@ -18,14 +18,14 @@ suite("parseCollectConfig() says of rules for lines that they find nothing:", ()
     assert.deepEqual(warningsOf({ exclude: ["/health/", "GET /api/v1/status"] }), []);
   });
 
-  test("a replacement with groups", () => {
+  test("a replacement that refers to capture groups", () => {
     assert.deepEqual(warningsOf({ redact: [{ pattern: "(user)=x", replacement: "$1=***" }] }), [
       'field "redact" has the replacement "$1=***", which is written as it is: it refers to no groups',
     ]);
     assert.deepEqual(warningsOf({ redact: [{ pattern: "x", replacement: "$" }] }), []);
   });
 
-  test("a key that looks for a field with a name that none has", () => {
+  test("a key that names a field in another tool's syntax", () => {
     for (const name of ["$.user", '"user"', "<user>", ".user"]) {
       assert.deepEqual(warningsOf({ key: `field:${name}` }), [
         `field "key" looks for a field that is called ${JSON.stringify(name)}, expected a name alone, as in "field:user"`,
@@ -37,7 +37,7 @@ suite("parseCollectConfig() says of rules for lines that they find nothing:", ()
   });
 });
 
-test("parseCollectConfig() gives the object that a text stands for, and our word for another's", () => {
+test("parseCollectConfig() suggests the object form of a string, and our term for another tool's", () => {
   for (const [fields, hint] of [
     [{ multiline: "java" }, 'write {"preset":"java"}'],
     [{ multiline: "^\\d" }, 'write {"start":"^\\\\d"}'],

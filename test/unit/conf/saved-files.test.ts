@@ -13,12 +13,12 @@ async function load(content: string | Buffer, env: Record<string, string> = {}) 
 }
 
 suite("loadAgentConfig()", () => {
-  test("reads the options behind a comment in a file with the line ends of an old Mac", async () => {
+  test("reads the options after a comment in a file with CR line endings", async () => {
     const { ip, dataDir } = await load("# the agent\rip: web1\rdataDir: /srv/data\r");
     assert.deepEqual([ip, dataDir], ["web1", "/srv/data"]);
   });
 
-  test("refuses a file in Windows-1252, which would make a folder of another name", async () => {
+  test("rejects a Windows-1252 file, which would otherwise create a misnamed folder", async () => {
     const message = `Cannot use config file ${file}: line 2, column 16: the byte 0xFC is not UTF-8 ("ü" in Windows-1252): save it as UTF-8`;
     await assert.rejects(load(Buffer.from("ip: web1\ndataDir: /srv/m\xfcller\n", "latin1")), { message });
   });
@@ -29,16 +29,16 @@ suite("loadAgentConfig()", () => {
     });
   });
 
-  test("takes AUTO for auto, and not for a name that the whole fleet shares", async () => {
+  test("reads AUTO as auto, not as an identity that the whole fleet would share", async () => {
     assert.equal((await load("ip: AUTO\n")).ip, "auto");
   });
 
-  test("leaves a comma within braces in a list of a variable", async () => {
+  test("does not split a list in a variable at a comma in braces", async () => {
     const { allow } = await load("", { LOGAGENT_ALLOW: "/srv/{a,b}/*.log,/var/log/**" });
     assert.deepEqual(allow, ["/srv/{a,b}/*.log", "/var/log/**"]);
   });
 
-  test("leaves out the line end of Windows behind a variable", async () => {
+  test("strips a trailing CR from a variable", async () => {
     assert.equal((await load("", { LOGAGENT_SINK_PATH: "/srv/out\r" })).sink.path, "/srv/out");
   });
 });

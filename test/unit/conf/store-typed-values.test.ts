@@ -22,7 +22,7 @@ function ofFile(content: Uint8Array | string) {
   }
 }
 
-test("loadStoreConfig() reads a config file as editors save it", () => {
+test("loadStoreConfig() accepts the encodings and line endings that editors write", () => {
   const text = "# of the store\nname: müller\nforce-new-cluster: no\nlog-level: WARN\n";
   for (const content of [
     `\ufeff${text}`,
@@ -37,7 +37,7 @@ test("loadStoreConfig() reads a config file as editors save it", () => {
   }
 });
 
-test("loadStoreConfig() says where a config file cannot be read, and what to write", () => {
+test("loadStoreConfig() reports the position of a config file error and the fix", () => {
   assert.throws(
     () => ofFile(Buffer.from("data-dir: /srv/m\xfcller\n", "latin1")),
     /line 1, column 17: .* 0xFC is not UTF-8/,
@@ -46,7 +46,7 @@ test("loadStoreConfig() says where a config file cannot be read, and what to wri
   assert.throws(() => ofFile("name:a\n"), /"name:" has no blank behind it: write "name: " and the value$/);
 });
 
-test("loadStoreConfig() reads ETCD_ variables and flags out of files of Windows", () => {
+test("loadStoreConfig() accepts ETCD_ variables and flags from files with CRLF", () => {
   const { name, flags, dataFolder } = settings(["--data-dir=/d\r"], {
     ETCD_NAME: '"a"\r',
     ETCD_QUOTA_BACKEND_BYTES: "8GiB",
@@ -61,7 +61,7 @@ test("loadStoreConfig() reads ETCD_ variables and flags out of files of Windows"
   );
 });
 
-test("loadStoreConfig() and parseAgentConfig() stay with a data folder that was made with a line end in its name", () => {
+test("loadStoreConfig() and parseAgentConfig() keep using an existing data folder whose name ends in CR", () => {
   const folder = mkdtempSync(join(tmpdir(), "store-typed-values-"));
   const data = join(folder, "data");
   const written = `${data}\r`;

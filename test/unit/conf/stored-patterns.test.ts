@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 
-suite("parseCollectConfig() of a list that an earlier version took", () => {
+suite("parseCollectConfig() with a list that an earlier version accepted", () => {
   const fields = {
     include: ["\bstart"],
     multiline: { start: "\b[A-Z]" },
@@ -10,7 +10,7 @@ suite("parseCollectConfig() of a list that an earlier version took", () => {
   };
   const list = Buffer.from(JSON.stringify([{ path: "/a", topic: "t", ...fields }]));
 
-  test("reads a backspace in a pattern as the edge of a word, and says so", () => {
+  test("reads a backspace in a pattern as a word boundary, with a warning", () => {
     const { entries, warnings } = parseCollectConfig(list, { isStored: true });
     assert.deepEqual(entries[0]?.include, ["\\bstart"]);
     assert.equal(entries[0]?.multiline?.start, "\\b[A-Z]");
@@ -22,7 +22,7 @@ suite("parseCollectConfig() of a list that an earlier version took", () => {
     );
   });
 
-  test("refuses it on its way into the store", () => {
+  test("rejects the list if it is not stored yet", () => {
     assert.throws(() => parseCollectConfig(list), /"include\[0\]" is "\\bstart", expected a pattern without/);
   });
 });

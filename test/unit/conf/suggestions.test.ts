@@ -23,7 +23,7 @@ suite("nearestHint()", () => {
     [SINK, { hosts: "brokers", bootstrap_servers: "brokers", compresion: "compression" }],
   ] as const) {
     for (const [name, ours] of Object.entries(names)) {
-      test(`knows that ${name} is ${ours}`, () => {
+      test(`suggests ${ours} for ${name}`, () => {
         assert.equal(nearestHint(name, known), `, did you mean "${ours}"?`);
       });
     }

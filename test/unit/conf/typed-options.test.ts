@@ -5,8 +5,8 @@ import { parseAgentConfig } from "../../../conf/agent/load.ts";
 const parse = (text: string, env: Record<string, string> = {}) =>
   parseAgentConfig({ path: "/srv/agent.yaml", text }, env);
 
-suite("parseAgentConfig() and what people type:", () => {
-  test("an identity that means auto, or that nobody filled in, is warned of", () => {
+suite("parseAgentConfig() and common mistakes:", () => {
+  test("an identity that looks like auto or a placeholder is a warning", () => {
     const store = "store: {endpoints: ['http://s:2379']}";
     for (const ip of ["automatic", "eth0", "ens160", "default", "undefined", "changeme", "None"]) {
       assert.match(parse(`ip: ${ip}\n${store}`).warnings.join(), /a name that every server has/, ip);
@@ -29,7 +29,7 @@ suite("parseAgentConfig() and what people type:", () => {
     assert.deepEqual(parse("", { LOGAGENT_ALLOW: "/a/[xy],/[ab]" }).config.allow, ["/a/[xy]", "/[ab]"]);
   });
 
-  test("a list without commas is one pattern, and said to be", () => {
+  test("a list without commas is one pattern, with a warning", () => {
     for (const allow of ["/a/** /b/**", "/a/**;/b/**", "/a/**:/b/**"]) {
       assert.match(
         parse("", { LOGAGENT_ALLOW: allow }).warnings.join(),
@@ -39,7 +39,7 @@ suite("parseAgentConfig() and what people type:", () => {
     assert.match(parse("allow:\n- /a/**\n  - /b/**\n").warnings.join(), /looks like several/);
   });
 
-  test("variables that became one, for want of a comma, are warned of", () => {
+  test("variables merged by a missing comma are a warning", () => {
     const { config, warnings } = parse("", { LOGAGENT_VARIABLES: "env=prod;region=eu" });
     assert.deepEqual(config.variables, { env: "prod;region=eu" });
     assert.deepEqual(warnings, [
@@ -48,7 +48,7 @@ suite("parseAgentConfig() and what people type:", () => {
     assert.deepEqual(parse("", { LOGAGENT_VARIABLES: "a=b c, d=e=f" }).warnings, []);
   });
 
-  test("a variable of a shell is text here", () => {
+  test("a shell variable is literal text, with a warning", () => {
     assert.match(
       parse("dataDir: $HOME/logagent\n").warnings.join(),
       /^Option dataDir is .*"\$HOME" in the path is plain text/,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { allowWarnings, pathsAmongPatterns, pathWarnings } from "../../../conf/collect/warnings.ts";
 
-test("pathsAmongPatterns() finds files in what is about lines", () => {
+test("pathsAmongPatterns() detects file paths in line filters", () => {
   const entry = {
     path: "/var/log/*.log",
     include: ["/var/log/app.log", "GET /var"],
@@ -14,7 +14,7 @@ test("pathsAmongPatterns() finds files in what is about lines", () => {
   ]);
 });
 
-suite("pathSlips()", () => {
+suite("pathWarnings()", () => {
   for (const [path, ...slips] of [
     ["/log/a.log "],
     ["/log/a.log\t"],
@@ -22,19 +22,19 @@ suite("pathSlips()", () => {
     ["/log/[order]/*.log"],
     ["/log/App [1]/*.log"],
   ] as const) {
-    test(`finds what is wrong with ${JSON.stringify(path)}`, () => {
+    test(`warns about ${JSON.stringify(path)}`, () => {
       assert.equal(pathWarnings(path).length, 1, slips.join());
     });
   }
 
-  test("says how a name with brackets is written in JSON", () => {
+  test("shows how to escape brackets in JSON", () => {
     assert.deepEqual(pathWarnings("/log/[shop][sql server].log"), [
       '"[shop]" in the path stands for one of these characters; for a name with brackets in it write ' +
         '"/log/\\\\[shop]\\\\[sql server].log"',
     ]);
   });
 
-  test("leaves brackets as they are that are written right", () => {
+  test("leaves correctly escaped brackets unchanged", () => {
     assert.match(pathWarnings("/\\[a]/[shop].log").join(), /write "\/\\\\\[a\]\/\\\\\[shop\]\.log"$/);
   });
 
@@ -47,12 +47,12 @@ suite("pathSlips()", () => {
     "/log/[!drop].log",
     "/log/\\[shop].log",
   ]) {
-    test(`finds nothing wrong with ${path}`, () => assert.deepEqual(pathWarnings(path), []));
+    test(`accepts ${path}`, () => assert.deepEqual(pathWarnings(path), []));
   }
 });
 
-suite("allowSlips()", () => {
-  test("says how a folder with brackets in its name is allowed", () => {
+suite("allowWarnings()", () => {
+  test("shows how to allow a folder with brackets in its name", () => {
     assert.deepEqual(allowWarnings({ allow: ["/var/log/**", "/srv/App [1]/**", "/srv/App \\[2]/**"] }), [
       'Option allow has "/srv/App [1]/**": "[1]" in the path stands for one of these characters; ' +
         'for a name with brackets in it write "/srv/App \\\\[1]/**"',

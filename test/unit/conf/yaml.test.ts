@@ -75,7 +75,7 @@ suite("readYaml()", () => {
     ],
   ];
   for (const [what, text, problem] of traps) {
-    test(`says where ${what} is, and what to write`, () => {
+    test(`reports the position and the fix for ${what}`, () => {
       const yaml = read(text);
       assert.ok("problem" in yaml, JSON.stringify(yaml));
       if (typeof problem === "string") assert.equal(yaml.problem, problem);
@@ -83,7 +83,7 @@ suite("readYaml()", () => {
     });
   }
 
-  test("repeats no value, which may be a password", () => {
+  test("never echoes a value, which may be a password", () => {
     for (const value of [
       "*hunter2",
       "!hunter2",
@@ -101,20 +101,20 @@ suite("readYaml()", () => {
     assert.ok("problem" in joined && !joined.problem.includes("hunter2"));
   });
 
-  test("takes no-break spaces in the layout for blanks, and leaves them in a value", () => {
+  test("treats no-break spaces as spaces in the layout, and keeps them in values", () => {
     assert.deepEqual(valueIn("sink:\n\u00a0\u00a0type:\u00a0file\u00a0\nallow:\n-\u00a0/a\u00a0b\n"), {
       sink: { type: "file" },
       allow: ["/a\u00a0b"],
     });
   });
 
-  test("keeps the spelling of numbers and booleans where it is asked to", () => {
+  test("keeps the spelling of numbers and booleans with keepsSpelling", () => {
     const text = "a: 010\nb: 10.000\nc: True\nd: 10\ne: true\n";
     assert.deepEqual(valueIn(text), { a: "010", b: "10.000", c: "True", d: 10, e: true });
     assert.deepEqual(valueIn("a: 010\nc: True\n", false), { a: 10, c: true });
   });
 
-  test("refuses a number that may be two where the spelling is not kept", () => {
+  test("rejects an ambiguous number without keepsSpelling", () => {
     assert.deepEqual(read("a: 1\nb: 10.000\n", false), {
       problem: "line 2, column 4: 10.000 may be two numbers: write 10000 or 10",
     });
@@ -124,13 +124,13 @@ suite("readYaml()", () => {
 suite("readYaml() with valuesMax", () => {
   const large = (text: string) => readYaml(text, { keepsSpelling: true, valuesMax: 1_000 });
 
-  test("takes hundreds of aliases, and the fields of other sections", () => {
+  test("accepts hundreds of aliases, and merge keys", () => {
     const yaml = large(`a: &a {x: 1, y: 2}\nb: {y: 3, <<: *a}\nc: [${"*a, ".repeat(150)}]\n`);
     const a = { x: 1, y: 2 };
     assert.deepEqual("value" in yaml && yaml.value, { a, b: { x: 1, y: 3 }, c: Array(150).fill(a) });
   });
 
-  test("refuses aliases that repeat too much, or themselves, and a << of no section", () => {
+  test("rejects excessive alias expansion, recursive aliases, and a merge key without a mapping", () => {
     const tenOf = (name: string) => `[${`*${name}, `.repeat(10)}]`;
     const problems = [
       `a: &a [1]\nb: &b ${tenOf("a")}\nc: &c ${tenOf("b")}\nd: ${tenOf("c")}\n`,
@@ -144,13 +144,13 @@ suite("readYaml() with valuesMax", () => {
     ]);
   });
 
-  test("tells the names of a section in the order of the text", () => {
+  test("lists the keys of a mapping in source order", () => {
     const yaml = large("a: {b: 1, 10: 1, 2: 1}\n");
     assert.deepEqual("value" in yaml && yaml.namesAt(["a"]), ["b", "10", "2"]);
   });
 });
 
-test("readYaml() takes a list behind byte order marks", () => {
+test("readYaml() accepts a list after byte order marks", () => {
   for (const marks of ["\ufeff", "\ufeff\ufeff"])
     assert.deepEqual(valueIn(`${marks}- a: x\n  b: y\n`), [{ a: "x", b: "y" }]);
 });

@@ -41,7 +41,7 @@ test("lookupHost() shares one lookup per name, runs two at a time, and drops a q
   assert.deepEqual(calls, ["a.test", "b.test", "d.test"]);
 });
 
-test("lookupHost() gives a retry the result of a lookup that came too late, and refreshes it", async (t) => {
+test("lookupHost() gives a retry the result of a lookup that timed out, and refreshes it", async (t) => {
   const { answer } = manualResolver(t);
   const first = lookupHost("slow.test", forever);
   t.mock.timers.tick(LOOKUP_TIMEOUT_MS);
@@ -55,7 +55,7 @@ test("lookupHost() gives a retry the result of a lookup that came too late, and 
   }
 });
 
-test("lookupHost() prefers a new answer, survives a DNS outage, and forgets a name that is gone", async (t) => {
+test("lookupHost() prefers a fresh result, survives a DNS outage, and forgets a name that no longer exists", async (t) => {
   const { answer, fail } = manualResolver(t);
   const lookUp = (respond: () => unknown) => {
     const result = lookupHost("moving.test", forever);

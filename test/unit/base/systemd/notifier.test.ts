@@ -23,7 +23,7 @@ function harness(options: Partial<NotifierOptions> = {}) {
     logger: log,
     ...options,
   });
-  /** Returns what systemd has got since the last call. */
+  /** Advances the clock and returns the messages that systemd received since the last call. */
   const pass = async (seconds: number) => {
     for (let second = 0; second < seconds; second += 1) {
       clock.advance(1_000);
@@ -35,7 +35,7 @@ function harness(options: Partial<NotifierOptions> = {}) {
 }
 
 suite("SystemdNotifier", () => {
-  test("says ready once, a status when it changes, and four signs of life within the limit", async () => {
+  test("sends READY once, STATUS on a change, and four watchdog pings per timeout", async () => {
     const { notifier, pass } = harness();
     let status = "one";
     assert.deepEqual(await pass(9), []);
@@ -46,7 +46,7 @@ suite("SystemdNotifier", () => {
     assert.deepEqual(await pass(1), ["STATUS=two", "WATCHDOG=1"]);
   });
 
-  test("gives no sign of life if nobody watches, and still keeps the status fresh", async () => {
+  test("sends no pings without a watchdog, but still updates the status", async () => {
     const { notifier, pass } = harness({ watchdogMs: undefined });
     let status = "one";
     notifier.ready(() => status);
@@ -55,7 +55,7 @@ suite("SystemdNotifier", () => {
     assert.deepEqual(await pass(15), ["STATUS=two"]);
   });
 
-  test("is silent while the proof of life is missing", async () => {
+  test("sends no pings while the liveness probe hangs", async () => {
     const proof = Promise.withResolvers<void>();
     const { notifier, pass } = harness({ proveAlive: () => proof.promise });
     notifier.ready(() => "up");
@@ -64,7 +64,7 @@ suite("SystemdNotifier", () => {
     assert.deepEqual(await pass(1), ["WATCHDOG=1"]);
   });
 
-  test("stays alive while it stops, is never ready again, and ends when it is disposed", async () => {
+  test("keeps pinging while stopping, never sends READY again, and ends when disposed", async () => {
     const { notifier, pass } = harness();
     notifier.ready(() => "up");
     await pass(0);
@@ -75,7 +75,7 @@ suite("SystemdNotifier", () => {
     assert.deepEqual(await pass(9), []);
   });
 
-  test("says again what systemd did not take, and logs that once", async () => {
+  test("resends messages that failed, and logs the failure once", async () => {
     const { notifier, systemd, lines, pass } = harness();
     systemd.isBusy = true;
     notifier.ready(() => "up");
@@ -88,7 +88,7 @@ suite("SystemdNotifier", () => {
     );
   });
 
-  test("keeps a status to one short line", async () => {
+  test("limits a status to one short line", async () => {
     const { notifier, pass } = harness();
     notifier.ready(() => `a\nSTOPPING=1\u001b${"€".repeat(5_000)}`);
     const [message = ""] = await pass(0);
@@ -97,7 +97,7 @@ suite("SystemdNotifier", () => {
   });
 });
 
-test("watchdogMsOf() takes only a limit that is meant for this process", () => {
+test("watchdogMsOf() accepts only a valid timeout that is meant for this process", () => {
   assert.equal(watchdogMsOf({ WATCHDOG_USEC: "60000000", WATCHDOG_PID: "7" }, 7), 60_000);
   assert.equal(watchdogMsOf({ WATCHDOG_USEC: "60000000" }, 7), 60_000);
   assert.equal(watchdogMsOf({ WATCHDOG_USEC: "60000000", WATCHDOG_PID: "8" }, 7), undefined);

@@ -5,7 +5,7 @@ import { GROUPS_MAX, parseGroupNames } from "../../../../conf/fleet/group-names.
 const namesOf = (text: string) => parseGroupNames(Buffer.from(text));
 
 suite("parseGroupNames()", () => {
-  test("reads names as people write them, in their order", () => {
+  test("accepts JSON, commas and line breaks, and keeps the order", () => {
     for (const text of [
       '["web","eu-1"]',
       ' [ "web", "eu-1" ]\n',
@@ -16,11 +16,11 @@ suite("parseGroupNames()", () => {
       assert.deepEqual(namesOf(text), ["web", "eu-1"], text);
   });
 
-  test("takes an empty value for no groups", () => {
+  test("reads an empty value as no groups", () => {
     for (const text of ["", "\n", "[]"]) assert.deepEqual(namesOf(text), []);
   });
 
-  test("refuses what is no name, and shows it", () => {
+  test("rejects an invalid name and quotes it", () => {
     for (const [text, message] of [
       ["web/eu", /one is "web\/eu", expected a name/],
       ["..", /one is "\.\."/],
@@ -32,7 +32,7 @@ suite("parseGroupNames()", () => {
       assert.throws(() => namesOf(text), { code: "EBADCONFIG", message });
   });
 
-  test("refuses more groups than one transaction reads", () => {
+  test("rejects more groups than one transaction can read", () => {
     const names = Array.from({ length: GROUPS_MAX }, (_, index) => `g${index}`);
     assert.deepEqual(namesOf(names.join()), names);
     assert.throws(() => namesOf(`${names},more`), /there are 33, expected at most 32/);

@@ -9,7 +9,7 @@ const WEB = groupListKey("/p", "web");
 const EU = groupListKey("/p", "eu");
 const ALL = groupListKey("/p", "all");
 
-/** The keys were put in this order, from revision 1 on. */
+/** The host's lists after the keys were put in this order, starting at revision 1. */
 function listsOf(keys: Readonly<Record<string, string>>, groups: readonly string[] = []): HostLists {
   const stored = Object.entries(keys).map(
     ([key, value], index) => [key, { value: Buffer.from(value), modRevision: index + 1 }] as const,
@@ -26,7 +26,7 @@ function staged(key: string, change: { from: string | null; to: string | null; r
 }
 
 suite("hostLists()", () => {
-  test("gives the own list, those of the file's groups, those of the key's groups, and that of all", () => {
+  test("orders the lists: the host's own, groups from the config file, groups from the key, then `all`", () => {
     const found = listsOf(
       { [ALL]: "all", [EU]: "eu", [WEB]: "web", [KEYS.list]: "own", [KEYS.groups]: "eu" },
       ["web"],
@@ -35,18 +35,18 @@ suite("hostLists()", () => {
     assert.equal(found.revision, 5);
   });
 
-  test("names a group once, also one without a list, and `all` last", () => {
+  test("lists each group once, even without a list, with `all` last", () => {
     const found = listsOf({ [KEYS.groups]: "eu,web,eu" }, ["all", "web"]);
     assert.deepEqual(found.groups, ["web", "eu", "all"]);
     assert.deepEqual(found.lists, []);
   });
 
-  test("knows nothing of other groups and hosts", () => {
+  test("ignores other groups and hosts", () => {
     assert.deepEqual(listsOf({ [WEB]: "web", [hostKeys("/p", "ab").list]: "ab" }), listsOf({}));
     assert.equal(listsOf({}).revision, 0);
   });
 
-  test("tells why names of groups cannot be used, with a digest for each bad value", () => {
+  test("reports invalid group names, with a distinct digest for each bad value", () => {
     const found = listsOf({ [KEYS.groups]: "e/u" }, ["web"]);
     assert.match(found.refusal ?? "", /^Cannot use the names of groups/);
     assert.deepEqual(found.groups, ["web", "all"]);
@@ -56,7 +56,7 @@ suite("hostLists()", () => {
     );
   });
 
-  test("has a digest that follows values and their order, and not revisions", () => {
+  test("has a digest that depends on the values and their order, not on revisions", () => {
     const { digest } = listsOf({ [WEB]: "1", [EU]: "2" }, ["web", "eu"]);
     assert.equal(listsOf({ [EU]: "2", [WEB]: "1", [KEYS.groups]: "web,eu" }).digest, digest);
     assert.notEqual(listsOf({ [WEB]: "1", [EU]: "2" }, ["eu", "web"]).digest, digest);
@@ -67,7 +67,7 @@ suite("hostLists()", () => {
 suite("hostLists() in a rollout", () => {
   const next = { [ALL]: "old", ...staged(ALL, { from: "old", to: "new" }) };
 
-  test("takes a staged value only when the switch is beyond the host's place", () => {
+  test("uses a staged value only once the switch has passed the host's percentile", () => {
     const place = rolloutPercentile({ ip: "a" }, { id: "r" });
     assert.deepEqual(valuesOf(listsOf(next)), ["old"]);
     assert.deepEqual(valuesOf(listsOf({ ...next, ...switchAt(place) })), ["old"]);
@@ -76,18 +76,18 @@ suite("hostLists() in a rollout", () => {
     ]);
   });
 
-  test("has the same digest before, while and after the staged value moves into the plain key", () => {
+  test("keeps the digest while the staged value is promoted to the plain key", () => {
     const { digest } = listsOf({ [ALL]: "new" });
     assert.equal(listsOf({ ...next, ...switchAt(100) }).digest, digest);
     assert.equal(listsOf({ ...next, [ALL]: "new", ...switchAt(100) }).digest, digest);
   });
 
-  test("lets a put or a deletion of the plain key count at once", () => {
+  test("applies a put or delete of the plain key immediately", () => {
     assert.deepEqual(valuesOf(listsOf({ ...next, [ALL]: "put", ...switchAt(100) })), ["put"]);
     assert.deepEqual(valuesOf(listsOf({ ...staged(ALL, { from: "old", to: "new" }), ...switchAt(100) })), []);
   });
 
-  test("ignores what another rollout has left, and what cannot be read", () => {
+  test("ignores values staged by another rollout, and unreadable ones", () => {
     for (const left of [staged(ALL, { from: "old", to: "new", rollout: "q" }), { [stagedKey(ALL)]: "{" }])
       assert.deepEqual(valuesOf(listsOf({ [ALL]: "old", ...left, ...switchAt(100) })), ["old"]);
     assert.deepEqual(valuesOf(listsOf({ ...next, [switchKey("/p")]: "100" })), ["old"]);

@@ -11,7 +11,7 @@ import {
   switchKey,
 } from "../../../../conf/fleet/keys.ts";
 
-suite("the keys of a fleet", () => {
+suite("fleet keys", () => {
   const settings: readonly (readonly [string, Setting])[] = [
     ["/p/groups/web/collect_config", { kind: "group list", group: "web" }],
     ["/p/groups/a.next/collect_config", { kind: "group list", group: "a.next" }],
@@ -27,14 +27,14 @@ suite("the keys of a fleet", () => {
     });
   }
 
-  test("settingOfKey() takes no other key for a setting", () => {
+  test("settingOfKey() returns undefined for every other key", () => {
     const { list, queries: questions } = hostKeys("/p", "a");
     const others = [switchKey("/p"), seenKey(list), stagedKey(stagedKey(list)), `${questions}collect_config`];
     others.push("/p/a/status", "/p2/a/groups", "/p//groups", "/p/groups", "/p/groups/a/b/collect_config");
     for (const key of others) assert.equal(settingOfKey("/p", key), undefined, key);
   });
 
-  test("prefixOfTemplate() finds a prefix only where the identity is a folder", () => {
+  test("prefixOfTemplate() finds a prefix only if the identity is a whole folder name", () => {
     assert.equal(prefixOfTemplate("/logagent/%s/collect_config"), "/logagent");
     assert.equal(prefixOfTemplate("/team/a/%s/logs/list"), "/team/a");
     assert.equal(prefixOfTemplate("/%s/list"), "");

@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { ENTRIES_MAX, parseCollectConfig, parseLists } from "../../../../conf/collect/parse-config.ts";
 import { mergeLists } from "../../../../conf/fleet/merge-lists.ts";
 
-/** By group, in the order in which they count. `own` is the host's list. */
+/** Lists by group, in order of precedence. `own` is the host's list. */
 type Lists = Readonly<Record<string, readonly unknown[]>>;
 
 const on = (path: string, topic = "t") => ({ path, topic });
@@ -20,7 +20,7 @@ const parsed = (lists: Lists) =>
   );
 
 suite("mergeLists()", () => {
-  test("takes each path whole from the first list that has it", () => {
+  test("takes the whole entry for each path from the first list that has it", () => {
     const lists = {
       own: [on("/a", "own")],
       web: [on("/b", "web"), { ...on("/a", "web"), from: "end" }],
@@ -46,19 +46,19 @@ suite("mergeLists()", () => {
     assert.deepEqual(running({ own: [{ ...on("/a"), off: false }] }), [on("/a")]);
   });
 
-  test("compares paths with the values of their variables, which are no patterns", () => {
+  test("compares paths after interpolation, treating variable values as literals", () => {
     const lists = { own: [off("/prod/a"), off("/*/b")], web: [on("/${env}/a"), on("/${star}/b")] };
     assert.deepEqual(running(lists, { env: "prod", star: "*" }), [on("/${star}/b")]);
   });
 
-  test("names both groups that disagree on a path, the one that counts first", () => {
+  test("names both groups that disagree on a path, the winner first", () => {
     assert.deepEqual(merged({ web: [on("/a", "1")], eu: [on("/a", "2")], us: [off("/a")] }).conflicts, [
       { path: "/a", groups: ["web", "eu"] },
       { path: "/a", groups: ["web", "us"] },
     ]);
   });
 
-  test("sees no conflict where groups agree, or somebody means to differ", () => {
+  test("reports no conflict if groups agree or the override is intentional", () => {
     for (const lists of [
       { web: [on("/a")], eu: [{ topic: "t", off: false, path: "/a" }] },
       { web: [off("/a")], all: [on("/a")] },
@@ -72,7 +72,7 @@ suite("parseLists()", () => {
   const refuses = (lists: Lists, message: RegExp) =>
     assert.throws(() => parsed(lists), { code: "EBADCONFIG", message });
 
-  test("gives of the own list alone what parseCollectConfig() gives", () => {
+  test("matches parseCollectConfig() if the host has only its own list", () => {
     const own = [on("/a"), { ...on("/b"), off: true }, on("/c")];
     const { entries } = parseCollectConfig(Buffer.from(JSON.stringify(own)));
     assert.deepEqual(
@@ -82,33 +82,33 @@ suite("parseLists()", () => {
     assert.deepEqual(parsed({ own }).entries, entries);
   });
 
-  test("names each mistake by its group, and by its number in that group's list", () => {
+  test("identifies each issue by its group and its entry number in that group's list", () => {
     refuses(
       { own: [{ path: "/a" }], web: [off("/x"), { ...on("/b"), form: "end" }] },
       /: entry 1 \("\/a"\): .*"topic".*; group web, entry 2 \("\/b"\): .*"form"/,
     );
   });
 
-  test("names the group whose value is no list", () => {
+  test("names the group whose value is not a list", () => {
     for (const value of ["", "[", "{}"])
       assert.throws(() => parseLists([{ group: "web", value: Buffer.from(value) }]), /config: group web: /);
   });
 
-  test("lets a host turn off an entry of a group that it would refuse", () => {
+  test("lets a host turn off a group entry that it would reject", () => {
     assert.deepEqual(parsed({ own: [off("/a")], web: [{ ...on("/a"), newField: 1 }] }).entries, []);
   });
 
-  test("refuses a path that stands twice in one list, also if one of the two is off", () => {
+  test("rejects a duplicate path in one list, even if one of the two is off", () => {
     refuses({ web: [on("/a"), on("/a")] }, /group web, entry 2 .*the same path is in entry 1/);
     refuses({ own: [off("/a"), on("/a")] }, /entry 2 .*the same path is in entry 1/);
   });
 
-  test("refuses an `off` that is not true or false, or has no path", () => {
+  test("rejects an `off` that is not a boolean or has no path", () => {
     for (const entry of [{ ...on("/a"), off: "true" }, { path: "/a", off: null }, { off: true }])
       refuses({ own: [entry] }, /field "off" has to be true or false, beside a "path"/);
   });
 
-  test("warns of an own `off` that turns nothing off", () => {
+  test("warns about a host's `off` that matches no entry", () => {
     const web = [on("/*.log")];
     assert.match(parsed({ own: [off("/a.log")], web }).warnings.join(), /^entry 1 .*turns nothing off/);
     for (const lists of [

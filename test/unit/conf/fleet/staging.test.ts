@@ -13,7 +13,7 @@ const reached = (id: string, percent: number) =>
   new Set(HOSTS.filter((host) => isReached(host, { id, percent })));
 
 suite("isReached()", () => {
-  test("reaches about the share that it is told, from nobody to all", () => {
+  test("reaches about the requested percentage of hosts, from none to all", () => {
     assert.equal(reached("r", 0).size, 0);
     assert.equal(reached("r", 100).size, HOSTS.length);
     for (const percent of [1, 10, 50]) {
@@ -26,12 +26,12 @@ suite("isReached()", () => {
     assert.ok(reached("r", 10).isSubsetOf(reached("r", 10.5)));
   });
 
-  test("puts other hosts in front in another rollout", () => {
+  test("picks different first hosts for each rollout", () => {
     assert.ok(reached("r1", 10).intersection(reached("r2", 10)).size < 40);
   });
 });
 
-test("placeOf() and digestOf() give what agents of other versions work out", () => {
+test("rolloutPercentile() and digestOf() are stable across agent versions", () => {
   assert.equal(rolloutPercentile({ ip: "10.0.0.1" }, { id: "r" }).toFixed(6), "27.021676");
   assert.equal(digestOf("abc"), "ba7816bf8f01cfea");
   assert.equal(digestOf(Buffer.from("abc")), digestOf("abc"));
@@ -44,7 +44,7 @@ suite("readSwitch() and readStaged()", () => {
     assert.deepEqual(readStaged(Buffer.from(JSON.stringify({ ...staged, new: 1 }))), staged);
   });
 
-  test("take what they cannot read for nothing", () => {
+  test("return undefined for unreadable values", () => {
     assert.equal(readSwitch(undefined), undefined);
     for (const text of ["", "{", "null", "[]", '{"id":"r","percent":101}', '{"rollout":"r","value":"[]"}']) {
       assert.equal(readSwitch(Buffer.from(text)), undefined, text);
