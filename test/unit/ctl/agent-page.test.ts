@@ -27,7 +27,7 @@ const behind = (more: Partial<StatusTask>): StatusTask => ({
   ...more,
 });
 
-/** The agent "a" of a store with these keys, and with `past` at the revision that runs. */
+/** Reads agent "a" from a store with these keys. `past` is the result of a get at the applied revision. */
 async function agentOf(kvs: readonly KeyValue[], past?: KeyValue | ClientError) {
   const client = {
     range: async () => found(kvs),
@@ -44,7 +44,7 @@ async function agentOf(kvs: readonly KeyValue[], past?: KeyValue | ClientError) 
 }
 
 suite("logctl agents AGENT", () => {
-  test("shows who it is, what to do, and every task with its entry and how far behind it is", async () => {
+  test("shows the agent's identity, advice, and every task with its entry and lag", async () => {
     const flags = ["checkpoints-not-written", "topic-one-replica:t"];
     const { page } = await agentOf([
       keyValue(CONFIG, list("/a.log", "/b.log"), 7),
@@ -79,7 +79,7 @@ suite("logctl agents AGENT", () => {
     );
   });
 
-  test("shows the list that runs, not the newer one that was refused", async () => {
+  test("shows the running list, not the newer one that was rejected", async () => {
     const config = { applied: 7, failed: { revision: 9, reason: "not JSON" } };
     const kvs = [keyValue(CONFIG, "[{", 9), keyValue("/logagent/a/status", statusOf({ config }), 10)];
     const { page, tasks } = await agentOf(kvs, keyValue(CONFIG, list("/old.log"), 7));
@@ -90,7 +90,7 @@ suite("logctl agents AGENT", () => {
     );
   });
 
-  test("says that the last good config runs where an agent refused the revision that it ran before", async () => {
+  test("reports that the last good config runs if the agent rejects the revision that it had applied", async () => {
     const config = { applied: 7, failed: { revision: 7, reason: "the path is not inside allow" } };
     const status = statusOf({ config, flags: ["config-from-disk"] });
     const { page } = await agentOf([
@@ -102,7 +102,7 @@ suite("logctl agents AGENT", () => {
     assert.doesNotMatch(page, /7 runs|not been able to read/);
   });
 
-  test("says so when the store has compacted the list that runs", async () => {
+  test("reports that the running list has been compacted", async () => {
     const config = { applied: 7, failed: { revision: 9, reason: "not JSON" } };
     const status = statusOf({ config, worst: [behind({})] });
     const compacted = new ClientError("Compacted", "compacted", { detail: "compacted", retryable: false });
@@ -114,7 +114,7 @@ suite("logctl agents AGENT", () => {
     assert.match(page, /^The store no longer has revision 7: tasks that are well are not shown\.$/m);
   });
 
-  test("reads the list as the agent does, whatever an editor left behind its end", async () => {
+  test("ignores trailing editor bytes in the list, as the agent does", async () => {
     const { page, tasks } = await agentOf([
       keyValue(CONFIG, `${JSON.stringify(list("/a.log"))}\r\n\u001a\0`, 7),
       keyValue("/logagent/a/status", statusOf({}), 8),
@@ -126,7 +126,7 @@ suite("logctl agents AGENT", () => {
     assert.doesNotMatch(page, /no longer has/);
   });
 
-  test("finds the entry of a path that has variables by its number, and of an older agent by its path", async () => {
+  test("matches a task to its entry by number, or by path for an older agent", async () => {
     const { entry: _, oldestUnackedAgeMs: __, ...older } = behind({ path: "/b.log" });
     const worst = [behind({ path: "/web-1/c.log", entry: 3 }), older];
     const { tasks } = await agentOf([
@@ -143,7 +143,7 @@ suite("logctl agents AGENT", () => {
     );
   });
 
-  test("calls no task well while there is no room for all that are not", async () => {
+  test("shows no task as healthy if the list of unhealthy tasks is truncated", async () => {
     const status = statusOf({ worst: [behind({})], flags: ["worst-truncated"] });
     const { page, tasks } = await agentOf([
       keyValue(CONFIG, list("/a.log", "/b.log"), 7),
@@ -153,7 +153,7 @@ suite("logctl agents AGENT", () => {
     assert.match(page, /^Tasks of which nothing is known: 1\. A status names the 20 worst\.$/m);
   });
 
-  test("shows the entries of an agent that nobody has started", async () => {
+  test("shows the entries of an agent that is not running", async () => {
     const { page } = await agentOf([keyValue(CONFIG, list("/a.log"), 7)]);
     assert.match(page, /^agent a: absent\nconfig: revision 7 \(\/logagent\/a\/collect_config\)\n/);
     assert.match(page, /^entries of revision 7, which nobody runs:$/m);

@@ -18,7 +18,7 @@ const check = (kvs: readonly KeyValue[]) => {
 };
 
 suite("logctl agents --check", () => {
-  test("says in one line that all is well, whatever else agents complain of", () => {
+  test("prints a single OK line, whatever other problems the agents report", () => {
     const flags = ["checkpoints-not-written", "topic-waiting:t"];
     const complaining = keyValue("/logagent/b/status", statusOf({ flags }), 9);
     const { failing, text } = check([...WELL, complaining]);
@@ -35,13 +35,13 @@ suite("logctl agents --check", () => {
     assert.deepEqual(rest, [""]);
   });
 
-  test("names an agent that refused its config, on one line", () => {
+  test("names an agent that rejected its config, on one line", () => {
     const failed = { revision: 9, reason: "not\nJSON" };
     const refused = keyValue("/logagent/a/status", statusOf({ config: { applied: 7, failed } }), 10);
     assert.match(check([refused]).text, /^a: revision 9 refused: not JSON \(correct the config .*\)\n$/);
   });
 
-  test("takes an agent for dead whose figures are older than they may be, under a lease or not", () => {
+  test("fails an agent whose stats are too old, with or without a lease", () => {
     const aged = (ageMs: number) =>
       check([keyValue("/logagent/a/status", statusOf({ asOf: new Date(NOW_MS - ageMs).toISOString() }), 10)]);
     assert.deepEqual(aged(STATUS_AGE_MAX_MS).failing, []);
@@ -51,7 +51,7 @@ suite("logctl agents --check", () => {
     );
   });
 
-  test("says on stdout that the store does not answer, for monitoring shows nothing else", async () => {
+  test("reports an unreachable store on stdout, which is all that monitoring systems show", async () => {
     const endpoint = `127.0.0.1:${await freePort()}`;
     const { code, stdout, stderr } = await logctl(["agents", "--check"], { endpoint });
     assert.deepEqual([code, stderr], [1, ""]);
@@ -61,7 +61,7 @@ suite("logctl agents --check", () => {
     assert.match(json.stderr, /^Error: /);
   });
 
-  test("does not pass what it cannot read", () => {
+  test("fails an agent whose status is unreadable", () => {
     assert.deepEqual(check([keyValue("/logagent/a/status", "{", 10)]).failing, ["a"]);
   });
 });

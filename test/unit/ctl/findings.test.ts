@@ -26,14 +26,14 @@ const loss = (more: Partial<StatusLoss>): StatusLoss => ({
 const said = (status: Partial<AgentStatus>) =>
   statusFindings(statusOf(status)).map(({ severity, problem }) => `${severity} ${problem}`);
 
-/** The last cell of the agent's row, as a pipe gets it. */
+/** The last cell of the agent's row when the output is not a terminal. */
 function problemsCell(status: AgentStatus): string | undefined {
   const agents = fleetReport("/logagent", [keyValue("/logagent/a/status", status, 20)], NOW_MS);
   return agentRows(agents, { isTerminal: false }).rows[0]?.at(-1);
 }
 
 suite("statusFindings()", () => {
-  test("names no byte of a loss of messages", () => {
+  test("reports a loss of messages without byte offsets", () => {
     const lost = loss({
       path: "journal:all",
       from: 0,
@@ -46,7 +46,7 @@ suite("statusFindings()", () => {
     );
   });
 
-  test("names a task once whose topics all have the same problem", () => {
+  test("reports a task once if all its topics have the same problem", () => {
     const worst = [task({ problems: ["Cannot log in", "Cannot log in"] })];
     assert.deepEqual(said({ worst }), ["error /a.log: Cannot log in"]);
   });
@@ -70,7 +70,7 @@ suite("statusFindings()", () => {
     ]);
   });
 
-  test("says once what many tasks say, and not again by a flag", () => {
+  test("merges a problem shared by many tasks, and omits the equivalent flag", () => {
     const waiting = ["/a", "/b", "/c", "/d"].map((name) =>
       task({ path: name, state: "waiting", problems: ["Cannot connect: ECONNREFUSED"] }),
     );
@@ -80,7 +80,7 @@ suite("statusFindings()", () => {
     assert.deepEqual(said({ flags: ["topic-waiting:t"] }), ["error topic-waiting:t"]);
   });
 
-  test("tells bytes that are gone for a day, before what a copytruncate may have taken along", () => {
+  test("reports a certain loss as an error for a day, ahead of a possible copytruncate loss", () => {
     const perhaps = loss({ to: "unknown", reason: "truncated below what was read" });
     const known = loss({ path: "/b.log" });
     const [worst = ""] = said({ losses: [perhaps, known] });
@@ -90,8 +90,8 @@ suite("statusFindings()", () => {
   });
 });
 
-suite("PROBLEMS of logctl agents", () => {
-  test("has what a person has to act on, and no note on replicas or copytruncate", () => {
+suite("the PROBLEMS column of logctl agents", () => {
+  test("shows only actionable findings, not notes on replicas or copytruncate", () => {
     const notes = {
       flags: ["topic-one-replica:t", "topic-min-insync-1:t", "memory-limits-reading"],
       losses: [loss({ to: "unknown", reason: "truncated below what was read" })],
@@ -105,7 +105,7 @@ suite("PROBLEMS of logctl agents", () => {
     );
   });
 
-  test("leaves out what would move a terminal's cursor", () => {
+  test("strips terminal escape characters", () => {
     const worst = [task({ path: "/\u001b[2J.log", problems: ["Cannot open"] })];
     assert.equal(problemsCell(statusOf({ worst })), "/ [2J.log: Cannot open");
   });

@@ -1,10 +1,10 @@
 import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 
-/** Five seconds after the figures of {@link statusOf}. */
+/** Five seconds after the `asOf` time of {@link statusOf}. */
 export const NOW_MS = Date.UTC(2026, 0, 2, 3, 5, 10);
 
-/** The status of an agent that runs revision 7 and is well, but for what the test says. */
+/** The status of a healthy agent that runs revision 7, with overrides. */
 export function statusOf(more: Partial<AgentStatus> = {}): AgentStatus {
   return {
     version: "1.2.3",
@@ -30,7 +30,7 @@ export function statusOf(more: Partial<AgentStatus> = {}): AgentStatus {
   };
 }
 
-/** A key as the store gives it; a value that is no text is written as JSON. */
+/** A key-value pair as the store returns it. A non-string value is encoded as JSON. */
 export function keyValue(key: string, value: unknown, modRevision: number): KeyValue {
   return {
     key: Buffer.from(key),

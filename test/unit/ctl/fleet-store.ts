@@ -9,7 +9,7 @@ import { statusOf } from "./fleet-keys.ts";
 
 let fleets = 0;
 
-/** A fleet under a prefix of its own, whose agents the test plays. */
+/** A fleet under its own prefix. The test writes the agents' statuses. */
 export function playedFleet(client: StoreClient, signal: AbortSignal) {
   const prefix = `/fleet-${++fleets}`;
   const put = async (key: string, value: unknown) => {
@@ -26,7 +26,7 @@ export function playedFleet(client: StoreClient, signal: AbortSignal) {
     );
   const told = new Map<string, Partial<AgentStatus>>();
 
-  /** Writes the status of an agent that runs what the keys say now. */
+  /** Writes the status of an agent that has applied the current lists. */
   const apply = async (ip: string, more: Partial<AgentStatus> = {}) => {
     const { groups = [] } = more;
     const lists = await listsNow(ip, groups);
@@ -41,7 +41,7 @@ export function playedFleet(client: StoreClient, signal: AbortSignal) {
     return await tell(ip, status);
   };
 
-  /** The same agent refuses what the keys say now. */
+  /** Writes a status in which the same agent rejects the current lists. */
   const refuse = async (ip: string, reason: string) => {
     const { config = { applied: 0 }, groups = [], ...rest } = told.get(ip) ?? {};
     const { revision, digest } = await listsNow(ip, groups);

@@ -57,7 +57,7 @@ suite("fleetReport()", () => {
     );
   });
 
-  test("tells what became of the newest config", () => {
+  test("reports the state of the newest config", () => {
     const state = (config: AgentStatus["config"], revision: number | undefined) => {
       const keys = [kv("/logagent/a/status", status(config), 20)];
       if (revision !== undefined) keys.push(kv("/logagent/a/collect_config", "[]", revision));
@@ -70,7 +70,7 @@ suite("fleetReport()", () => {
     assert.equal(state({ applied: 0 }, undefined), "none");
   });
 
-  test("problems are the refusal, the flags and what tasks complain of", () => {
+  test("lists the config rejection, the flags and the task problems", () => {
     const worst = [
       {
         path: "/var/log/a.log",
@@ -91,7 +91,7 @@ suite("fleetReport()", () => {
     ]);
   });
 
-  test("the newest loss stands before what tasks complain of", () => {
+  test("lists the newest loss before the task problems", () => {
     const task = { path: "/a.log", topic: "t", state: "running", bytesBehind: 0, problems: ["cannot open"] };
     const loss = {
       path: "/b.log",
@@ -113,7 +113,7 @@ suite("fleetReport()", () => {
     assert.deepEqual(problems([]), ["/a.log: cannot open"]);
   });
 
-  test("losses show in their column, also those of unknown extent", () => {
+  test("shows losses in their column, including those of unknown size", () => {
     const { totals } = status({ applied: 7 });
     const cell = (losses: Partial<AgentStatus["totals"]>) => {
       const value = status({ applied: 7 }, { totals: { ...totals, ...losses } });
@@ -125,7 +125,7 @@ suite("fleetReport()", () => {
     assert.equal(cell({ lossesUnknown: 3 }), "0 B + 3 unknown");
   });
 
-  test("a task without a file is named last", () => {
+  test("lists a task without a file last", () => {
     const task = { topic: "t", bytesBehind: 0, problems: [] };
     const worst = [
       { ...task, path: "/typo.log", state: "waiting for file" },
@@ -137,7 +137,7 @@ suite("fleetReport()", () => {
     ]);
   });
 
-  test("the age of the figures is told, and is never below zero", () => {
+  test("reports the age of the stats, never negative", () => {
     const age = (asOf: string) =>
       only([kv("/logagent/a/status", status({ applied: 7 }, { asOf }), 20)]).ageMs;
     assert.equal(age("2026-01-02T03:05:05.400Z"), 4_600);
@@ -146,7 +146,7 @@ suite("fleetReport()", () => {
     assert.equal(only([kv("/logagent/a/status", older, 20)]).ageMs, undefined);
   });
 
-  test("a second agent that may wait for its former self gets no advice to change its identity", () => {
+  test("does not advise a new identity for an agent that may be waiting for its own old lease", () => {
     const list = fleetReport(
       "/logagent",
       [
@@ -162,7 +162,7 @@ suite("fleetReport()", () => {
     assert.doesNotMatch(JSON.stringify(list), /set ip:/);
   });
 
-  test("a second agent with the same identity is a row, and a problem of the first", () => {
+  test("shows a duplicate identity as its own row, and as a problem of the first agent", () => {
     const instance = { id: "b2", host: "web-2", pid: 9 };
     const list = fleetReport(
       "/logagent",
@@ -189,7 +189,7 @@ suite("fleetReport()", () => {
     assert.match(other.problems[0] ?? "", /^Cannot read its status: ip: /);
   });
 
-  test("fields of a newer agent do no harm, and other keys are left out", () => {
+  test("ignores fields of a newer agent, and unrelated keys", () => {
     const newer = { ...status({ applied: 1 }), temperature: 21 };
     const list = fleetReport(
       "/logagent/",
@@ -213,7 +213,7 @@ suite("fleetReport()", () => {
   });
 });
 
-suite("the formats of agents", () => {
+suite("output formats of logctl agents", () => {
   const list = fleetReport(
     "/logagent",
     [
@@ -228,7 +228,7 @@ suite("the formats of agents", () => {
     NOW_MS,
   );
 
-  test("agentRows() fit on a screen", () => {
+  test("agentRows() fits on a screen", () => {
     assert.equal(
       drawTable(agentRows(list, { isTerminal: true })),
       [
@@ -243,7 +243,7 @@ suite("the formats of agents", () => {
     );
   });
 
-  test("agentRows() cut problems for a screen, and for nothing else", () => {
+  test("agentRows() truncates problems only on a terminal", () => {
     const long = `revision 9 refused: ${"x".repeat(300)}`;
     const [agent = assert.fail()] = list.map((one) => ({
       ...one,
@@ -254,7 +254,7 @@ suite("the formats of agents", () => {
     assert.equal(cell(false), long);
   });
 
-  test("agentJson() has all of it, and is JSON", () => {
+  test("agentJson() contains the whole report as valid JSON", () => {
     const [first, second] = list.map((agent) => JSON.parse(goJson(agentJson(agent))));
     assert.equal(first.status.totals.bytesBehind, 1_234_567);
     assert.deepEqual(first.problems, ["revision 9 refused: not\nJSON"]);
@@ -272,7 +272,7 @@ suite("the formats of agents", () => {
     );
   });
 
-  test("agentFields() name each figure", () => {
+  test("agentFields() has a named field for each stat", () => {
     const fields = Object.fromEntries(agentFields(list[0] ?? assert.fail()));
     assert.equal(fields.BytesBehind, 1_234_567);
     assert.equal(fields.ConfigState, "refused");

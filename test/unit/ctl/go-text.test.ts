@@ -13,9 +13,9 @@ import {
   splitWords,
 } from "../../../ctl/format/go-text.ts";
 
-suite("Go's texts", () => {
+suite("Go-compatible text formats", () => {
   test("goQuote() escapes as %q does", () => {
-    // Each right side is what Go 1.26's fmt.Sprintf("%q") gave for the left.
+    // The expected values are the output of Go 1.26's fmt.Sprintf("%q").
     const cases: readonly (readonly [string | Buffer, string])[] = [
       ["", '""'],
       ['a"b\\c', '"a\\"b\\\\c"'],
@@ -30,7 +30,7 @@ suite("Go's texts", () => {
     for (const [text, quoted] of cases) assert.equal(goQuote(Buffer.from(text)), quoted);
   });
 
-  test("goUnquote() reads what goQuote() wrote, for all bytes", () => {
+  test("goUnquote() inverts goQuote() for any bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         assert.deepEqual(goUnquote(goQuote(bytes)), Buffer.from(bytes));
@@ -38,7 +38,7 @@ suite("Go's texts", () => {
     );
   });
 
-  test("goUnquote() takes back quotes, and refuses bad escapes", () => {
+  test("goUnquote() accepts backquotes, and rejects invalid escapes", () => {
     assert.equal(goUnquote("`a\\n`")?.toString(), "a\\n");
     assert.equal(goUnquote('"\\101\\u00e9"')?.toString(), "Aé");
     for (const bad of ['"\\q"', '"\\x1"', '"\\U00110000"', '"\\777"', '"a"b"']) {
@@ -46,7 +46,7 @@ suite("Go's texts", () => {
     }
   });
 
-  test("parseInt64() and parseCount() keep to 64 bits, and to what a number holds", () => {
+  test("parseInt64() and parseCount() enforce the int64 and safe integer ranges", () => {
     assert.equal(parseInt64("7fffffffffffffff", 16), 2n ** 63n - 1n);
     assert.equal(parseInt64("-8000000000000000", 16), -(2n ** 63n));
     assert.equal(parseInt64("-1", 16), -1n);

@@ -7,7 +7,7 @@ export interface Flag {
   /** `-w` */
   readonly short: string | undefined;
   readonly takesValue: boolean;
-  /** Empty where it is false, empty or 0. */
+  /** Empty if the default is false, empty or 0. */
   readonly byDefault: string;
 }
 
@@ -15,13 +15,13 @@ export interface Verb {
   /** `["lease", "grant"]`; empty for etcdctl itself. */
   readonly path: readonly string[];
   readonly aliases: readonly string[];
-  /** Of etcdctl itself: those that every verb takes. */
+  /** For etcdctl itself, the global flags. */
   readonly flags: readonly Flag[];
-  /** The names of the verbs below it. */
+  /** The names of its subcommands. */
   readonly below: readonly string[];
 }
 
-/** Every verb that the help of the real etcdctl leads to. */
+/** Every verb reachable from the real etcdctl's help. */
 export async function helpTree(path: readonly string[] = []): Promise<Verb[]> {
   const help = await textOf([...path, "--help"]);
   const flags = flagsIn(path.length === 0 ? await textOf(["options"]) : help);

@@ -14,13 +14,13 @@ suite("help", () => {
     ["member", "nosuch", "--help"],
   ];
   for (const args of UNKNOWN) {
-    test(`of a verb that does not exist is wrong usage: ${args.join(" ")}`, async () => {
+    test(`for an unknown verb is a usage error: ${args.join(" ")}`, async () => {
       const { code, stdout, stderr } = await logctl(args);
       assert.deepEqual([code, stdout.toString(), stderr], [2, "", "Error: unknown command 'nosuch'\n"]);
     });
   }
 
-  test("of a mistyped verb names the one that was meant", async () => {
+  test("for a mistyped verb suggests the nearest", async () => {
     const { code, stderr } = await logctl(["help", "gte"]);
     assert.deepEqual([code, stderr], [2, "Error: unknown command 'gte'\n(Did you mean get?)\n"]);
   });
@@ -34,7 +34,7 @@ suite("help", () => {
     [["lease", "--help"], "logctl lease [options]"],
   ] as const;
   for (const [args, usage] of KNOWN) {
-    test(`of what there is: ${args.join(" ")}`, async () => {
+    test(`for a known verb prints its usage: ${args.join(" ")}`, async () => {
       const { code, stdout } = await logctl(args);
       assert.equal(code, 0);
       assert.ok(stdout.toString().startsWith(`Usage: ${usage}`), stdout.toString());

@@ -6,7 +6,7 @@ import { type LogctlResult, logctl } from "./run-logctl.ts";
 /** A command that runs until it is stopped. */
 export interface Background extends AsyncDisposable {
   output(): string;
-  /** As SIGTERM does. Resolves with the exit code. */
+  /** Stops it as SIGTERM would. Resolves with the exit code. */
   stop(): Promise<number | null>;
 }
 
@@ -28,7 +28,7 @@ export function startLogctl(
   return { ended, output: () => output, stop, [Symbol.asyncDispose]: async () => void (await stop()) };
 }
 
-/** Starts the real etcdctl. The log of its connection is left out of its output. */
+/** Starts the real etcdctl. Its client log lines are filtered from the output. */
 export async function startEtcdctl(args: readonly string[], endpoint: string): Promise<Background> {
   const running = await startProcess(await etcdProgram("etcdctl"), args, {
     env: { ETCDCTL_ENDPOINTS: endpoint },

@@ -9,7 +9,7 @@ import { ManualClock } from "../../support/fakes/manual-clock.ts";
 const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
 const STEP_MS = 100;
 
-/** A lease of 9 s, and a store whose answer to renewals the test chooses. */
+/** A 9 s lease, and a fake store whose response to renewals the test controls. */
 async function harness() {
   const clock = new ManualClock();
   const store = {
@@ -44,8 +44,8 @@ async function harness() {
   return { store, lease, passUntil };
 }
 
-suite("KeptLease", () => {
-  test("renews every third of its time, until it is released", async () => {
+suite("LeaseSession", () => {
+  test("renews every third of the TTL until it is released", async () => {
     const { store, lease, passUntil } = await harness();
     await passUntil(12_000);
     await lease.release();
@@ -57,7 +57,7 @@ suite("KeptLease", () => {
     );
   });
 
-  test("is lost as soon as the store says that it is gone", async () => {
+  test("is lost as soon as the store reports that the lease is gone", async () => {
     const { store, lease, passUntil } = await harness();
     store.answer = "gone";
     await passUntil(3000);
@@ -65,7 +65,7 @@ suite("KeptLease", () => {
   });
 
   for (const answer of ["error", "none"] as const) {
-    test(`is lost when its time has passed since the last renewal, with the answer: ${answer}`, async () => {
+    test(`is lost one TTL after the last renewal, with the response: ${answer}`, async () => {
       const { store, lease, passUntil } = await harness();
       await passUntil(3000);
       store.answer = answer;
@@ -76,7 +76,7 @@ suite("KeptLease", () => {
     });
   }
 
-  test("outlasts a store that is away for less than that", async () => {
+  test("survives a store outage shorter than the TTL", async () => {
     const { store, lease, passUntil } = await harness();
     store.answer = "error";
     await passUntil(8000);

@@ -15,7 +15,7 @@ function statusOf(ip: string, groups: readonly string[] | undefined): [string, u
   ];
 }
 
-test("fleetReport() gives no host the lists of its neighbour", () => {
+test("fleetReport() does not share cached lists between hosts with different settings", () => {
   const keys: [string, unknown][] = [
     [groupListKey(PREFIX, "all"), []],
     [groupListKey(PREFIX, "web"), []],

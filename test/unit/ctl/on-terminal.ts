@@ -2,12 +2,12 @@ import path from "node:path";
 import { type RunOptions, run } from "../../support/process.ts";
 
 export interface TerminalResult {
-  /** As a shell shows it: 128 and the signal's number where a signal ended it. */
+  /** As a shell reports it: 128 plus the signal number if a signal ended the process. */
   readonly code: number;
   readonly output: string;
 }
 
-/** Node has no pseudo-terminals, and Python has. Types the `keys` of each turn once its `ready` is on the screen. */
+/** Python, because Node has no pseudo-terminals. Types each step's `keys` once its `ready` text appears. */
 const PROGRAM = `
 import json, os, pty, sys
 turns, command = json.loads(sys.argv[1]), sys.argv[2:]
@@ -36,7 +36,7 @@ interface Turn {
   readonly keys: string;
 }
 
-/** Runs logctl on a terminal of its own, with a person at it who types `keys` (`"\x03"`: Ctrl-C) when they see `ready`. */
+/** Runs logctl on a pseudo-terminal, and types `keys` (`"\x03"` is Ctrl-C) whenever `ready` appears. */
 export function logctlOnTerminal(
   args: readonly string[],
   ...turns: readonly Turn[]
@@ -47,7 +47,7 @@ export function logctlOnTerminal(
   );
 }
 
-/** The same for any command. */
+/** Like {@link logctlOnTerminal}, for any command. */
 export async function onTerminal(
   command: readonly string[],
   turns: readonly Turn[],

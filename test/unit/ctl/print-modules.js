@@ -1,6 +1,6 @@
 import { registerHooks } from "node:module";
 
-/** Taken in by `--import`: names each module that the process loads. */
+/** Loaded with `--import`. Prints each module that the process loads. */
 registerHooks({
   load: (url, context, next) => {
     process.stdout.write(`module ${url}\n`);

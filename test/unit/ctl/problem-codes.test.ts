@@ -96,7 +96,7 @@ suite("problem codes", () => {
     assert.equal(flagFinding("moon-phase-unknown", {}).severity, "warning");
   });
 
-  test("a later agent's problem can close an input, and can have parameters of a new type", () => {
+  test("a newer agent's problem can mark an input as down, and can have parameters of a new type", () => {
     const problemDetails = [
       { code: "moon-closed", severity: "error", isInputDown: true, params: { phases: [1] } },
     ];

@@ -19,7 +19,7 @@ function read(status: unknown) {
   return readStatus({ key, value, createRevision: 1, modRevision: 1, version: 1, lease: 0n });
 }
 
-test("readStatus() says of the last host of a fleet what it says of the first", () => {
+test("readStatus() returns the same result on repeated calls as on the first", () => {
   const other = { ...STATUS, knownFields: ["path", "off"] };
   const good = [STATUS, { ...STATUS, ofLaterVersion: 1 }, other];
   const bad = [{ ...STATUS, config: { applied: -1 } }, { ...STATUS, knownFields: [1] }, null];

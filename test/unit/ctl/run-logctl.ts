@@ -10,16 +10,16 @@ export interface LogctlResult {
 export interface LogctlOptions {
   readonly endpoint?: string;
   readonly stdin?: string | Uint8Array;
-  /** In place of `stdin`: input that comes as it likes. */
+  /** A stream to use instead of `stdin`. */
   readonly input?: AsyncIterable<Uint8Array>;
   readonly isTerminal?: boolean;
   readonly env?: Readonly<Record<string, string | undefined>>;
   readonly signal?: AbortSignal;
-  /** Told of each piece of stdout as it is written. */
+  /** Called after each write to stdout, with all output so far. */
   readonly onOut?: (soFar: string) => void;
 }
 
-/** Runs logctl in this process, with input and output of the test's. */
+/** Runs logctl in this process, with the given input and captured output. */
 export async function logctl(args: readonly string[], options: LogctlOptions = {}): Promise<LogctlResult> {
   const out: Buffer[] = [];
   const err: string[] = [];

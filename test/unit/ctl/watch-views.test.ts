@@ -12,7 +12,7 @@ function show(view: View, statuses: readonly Partial<AgentStatus>[], storeAway?:
   view({ agents, nowMs: NOW_MS, storeError: storeAway }, agents);
 }
 
-test("changesView() is silent while only figures change, and tells once that the store is away", () => {
+test("changesView() is silent while only stats change, and reports a store outage once", () => {
   const [out, err]: [string[], string[]] = [[], []];
   const view = changesView(
     { out: (text) => out.push(String(text)), err: (text) => err.push(text) },
@@ -32,7 +32,7 @@ test("changesView() is silent while only figures change, and tells once that the
   ]);
 });
 
-test("screenView() fits the terminal, draws only what differs, and lets no text move the cursor", () => {
+test("screenView() fits the terminal, redraws only on a change, and strips escape sequences", () => {
   const out: string[] = [];
   const screenSize = () => ({ columns: 60, rows: 8 });
   const view = screenView({ out: (text) => out.push(String(text)), isTerminal: true, screenSize }, undefined);
@@ -45,7 +45,7 @@ test("screenView() fits the terminal, draws only what differs, and lets no text 
   assert.match(lines[6] ?? "", /^and 6 more\n/);
 });
 
-test("readLag() tells sizes from times", () => {
+test("readLag() distinguishes sizes from durations", () => {
   const read = (text: string) => Object.values(readLag(text) ?? {}).join(" ");
   assert.deepEqual(["5m", "5M", "5mb", "1.5 kB", "1KiB", "0", "-1", "soon"].map(read), [
     "ms 300000",

@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { History } from "../../compat/cluster/history.ts";
 import type { KeyAt } from "../../compat/cluster/revisions.ts";
 
-/** The checker itself: what a store may do passes, and each kind of wrong is seen. */
+/** Tests the history checker: it must accept every legal history and detect each kind of violation. */
 const KEY = "register/00";
 const OTHER = "register/01";
 
-test("History accepts acknowledged writes, reads of them, and lost answers either way", () => {
+test("History accepts acknowledged writes, reads of them, and either outcome of a write without a response", () => {
   const { history, tell } = setUp();
   const first = history.beginWrite("put", [KEY], "a");
   const lost = history.beginWrite("put", [KEY], "b");
@@ -29,7 +29,7 @@ test("History accepts acknowledged writes, reads of them, and lost answers eithe
   assert.equal(history.waiting, 0);
 });
 
-test("History sees an acknowledged write that is not in the history", () => {
+test("History detects an acknowledged write that is missing", () => {
   const { history, tell } = setUp();
   const kept = history.beginWrite("put", [KEY], "a");
   history.wrote(history.beginWrite("put", [OTHER], "b"), 2);
@@ -38,7 +38,7 @@ test("History sees an acknowledged write that is not in the history", () => {
   assert.deepEqual(invariants(history), ["acknowledged"]);
 });
 
-test("History sees an acknowledged deletion that is not in the history", () => {
+test("History detects an acknowledged delete that is missing", () => {
   const { history, tell } = setUp();
   history.lostSight(history.beginWrite("put", [OTHER], "b"), "timeout");
   history.wrote(history.beginWrite("delete", [KEY], undefined), 2);
@@ -46,7 +46,7 @@ test("History sees an acknowledged deletion that is not in the history", () => {
   assert.deepEqual(invariants(history), ["acknowledged"]);
 });
 
-test("History sees a write that is placed before what was known when it began", () => {
+test("History detects a write ordered before one that completed before it began", () => {
   const { history, tell } = setUp();
   history.wrote(history.beginWrite("put", [KEY], "a"), 3);
   history.lostSight(history.beginWrite("put", [OTHER], "b"), "timeout");
@@ -54,7 +54,7 @@ test("History sees a write that is placed before what was known when it began", 
   assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
-test("History sees a read of what was overwritten before it began", () => {
+test("History detects a stale read", () => {
   const { history, tell } = setUp();
   history.lostSight(history.beginWrite("put", [KEY], "a"), "timeout");
   tell(put(KEY, "a", 2));
@@ -64,7 +64,7 @@ test("History sees a read of what was overwritten before it began", () => {
   assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
-test("History sees a read whose answer is not what was there at its revision", () => {
+test("History detects a read that does not match the state at its revision", () => {
   const { history, tell } = setUp();
   history.lostSight(history.beginWrite("put", [KEY], "a"), "timeout");
   tell(put(KEY, "a", 2));
@@ -72,7 +72,7 @@ test("History sees a read whose answer is not what was there at its revision", (
   assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
-test("History sees a compare-and-swap that compared with something else", () => {
+test("History detects a compare-and-swap that should have failed", () => {
   const { history, tell } = setUp();
   history.lostSight(history.beginWrite("put", [KEY], "a"), "timeout");
   tell(put(KEY, "a", 2));
@@ -83,7 +83,7 @@ test("History sees a compare-and-swap that compared with something else", () => 
   assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
-test("History sees a write that was refused and happened, and one that happened twice", () => {
+test("History detects a rejected write that was applied, and a write applied twice", () => {
   const { history, tell } = setUp();
   history.notWritten(history.beginWrite("put", [KEY], "a"), "NoLeader");
   history.lostSight(history.beginWrite("put", [OTHER], "b"), "timeout");
@@ -93,7 +93,7 @@ test("History sees a write that was refused and happened, and one that happened 
   assert.deepEqual(invariants(history), ["honest errors", "once"]);
 });
 
-test("History sees half of a transaction, a value of nobody, and a deletion of nobody", () => {
+test("History detects a partial transaction, and a put and a delete that no client issued", () => {
   const { history, tell } = setUp();
   history.lostSight(history.beginWrite("put", [KEY, OTHER], "a"), "timeout");
   tell(put(KEY, "a", 2));
@@ -103,7 +103,7 @@ test("History sees half of a transaction, a value of nobody, and a deletion of n
   assert.deepEqual(invariants(history), ["atomic", "history", "history"]);
 });
 
-test("History explains a deletion by one of unknown outcome, once", () => {
+test("History lets a delete of unknown outcome explain only one deletion", () => {
   const { history, tell } = setUp();
   history.lostSight(history.beginWrite("delete", [KEY], undefined), "timeout");
   tell(gone(KEY, 2));
@@ -115,7 +115,7 @@ test("History explains a deletion by one of unknown outcome, once", () => {
   );
 });
 
-test("RevisionReader sees a revision that is missing, repeated, or not what another was told", () => {
+test("RevisionReader detects a revision that is missing, repeated, or differs between watchers", () => {
   const { history, tell } = setUp();
   for (const value of ["a", "b", "c"]) history.lostSight(history.beginWrite("put", [KEY], value), "timeout");
   tell(put(KEY, "a", 2));
@@ -131,7 +131,7 @@ test("RevisionReader sees a revision that is missing, repeated, or not what anot
   assert.deepEqual(invariants(history), ["watch complete", "watch ordered and unique", "one truth"]);
 });
 
-test("Revisions.forgetBefore() keeps what keys were at that revision", () => {
+test("Revisions.forgetBefore() keeps the state at that revision", () => {
   const { history, tell } = setUp();
   for (const value of ["a", "b"]) history.lostSight(history.beginWrite("put", [KEY], value), "timeout");
   tell(put(KEY, "a", 2));

@@ -50,7 +50,7 @@ suite("data-driven scripts", () => {
     );
   });
 
-  test("parseScript() lets an output between double fences have blank lines and single fences", () => {
+  test("parseScript() allows blank lines and single fences in output between double fences", () => {
     assert.deepEqual(
       parsed("one", "----", "----", "a", "", "----", "b", "----", "----", "", "two", "----", "c"),
       [
@@ -64,13 +64,13 @@ suite("data-driven scripts", () => {
     assert.deepEqual(parsed("one \\", "  a=1", "----", "x")[0]?.args, [{ key: "a", values: ["1"] }]);
   });
 
-  test("parseScript() says where a line cannot be parsed", () => {
+  test("parseScript() reports the line of a syntax error", () => {
     assert.throws(() => parsed("", "one a=(1"), /s:2: a parenthesis is not closed/);
     assert.throws(() => parsed("one =1"), /s:1: cannot parse "one =1" at "=1"/);
     assert.throws(() => parsed("subtest x"), /s:1: subtests/);
   });
 
-  test("argValues() gives the first of a key", () => {
+  test("argValues() returns the values of the first argument with that key", () => {
     const [directive] = parseScript("s", "one a=1 b a=2\n----\n");
     assert.ok(directive);
     assert.deepEqual(argValues(directive, "a"), ["1"]);
@@ -78,7 +78,7 @@ suite("data-driven scripts", () => {
     assert.equal(argValues(directive, "c"), undefined);
   });
 
-  test("runScript() passes over equal outputs and throws at the first other one, with its place", (t) => {
+  test("runScript() throws at the first output that differs, with its position", (t) => {
     const folder = mkdtempSync(path.join(os.tmpdir(), "script-"));
     t.after(() => rmSync(folder, { recursive: true }));
     const file = path.join(folder, "script.txt");

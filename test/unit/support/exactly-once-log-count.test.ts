@@ -20,7 +20,7 @@ for (const [read, flaws] of [
   });
 }
 
-test("recordsOf() makes two records of a line that a rotation has parted", () => {
+test("recordsOf() yields two records for a line that a rotation split", () => {
   const line = lineOf("app", 0);
   const file = { ino: "1", birthtimeNs: "1" };
   const contents = [

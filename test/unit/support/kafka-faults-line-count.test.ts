@@ -11,13 +11,13 @@ function flawsOfThree(...arrivals: [number: number, partition?: number, storedMs
 }
 
 suite("LineCount.flaws()", () => {
-  test("finds a gap, a repeat and a swap", () => {
+  test("detects a gap, a duplicate and a reordering", () => {
     assert.deepEqual(flawsOfThree([0], [2], [3]), { ...NONE, missing: 1 });
     assert.deepEqual(flawsOfThree([0], [1], [0], [2]), { ...NONE, twice: 1 });
     assert.deepEqual(flawsOfThree([0], [2], [1]), { ...NONE, outOfOrder: 1 });
   });
 
-  test("orders two partitions by when their lines were stored, whichever is read first", () => {
+  test("orders lines across partitions by append time, not by read order", () => {
     assert.deepEqual(flawsOfThree([2, 1, 30], [0, 0, 10], [1, 0, 20]), NONE);
     assert.deepEqual(flawsOfThree([2, 1, 15], [0, 0, 10], [1, 0, 20]), { ...NONE, outOfOrder: 1 });
     assert.deepEqual(flawsOfThree([0, 0, 10], [1, 0, 20], [2, 1, 15]), { ...NONE, outOfOrder: 1 });

@@ -12,24 +12,24 @@ const COPY = { ino: "2", birthtimeNs: "2" };
 const lines = Array.from({ length: 30 }, (_, number) => lineOf(LOG, number));
 const text = lines.join("");
 
-/** Within a line. */
+/** An offset inside line `number`. */
 function amid(number: number): number {
   return lines.slice(0, number).join("").length + LOG.length;
 }
 
-/** While it was copied five more lines were written, and the beginning of another one. */
+/** Five more lines and part of a sixth were written between the copy and the truncation. */
 const COPIED = amid(15);
 const TRUNCATED = amid(20);
 
 interface Shipped {
-  /** What the id of the first content stands for. */
+  /** The file that the first content's id refers to. */
   readonly file: typeof FILE;
-  /** Of it; undefined: all that is in the copy. */
+  /** How far the first content was shipped. Defaults to the end of the copy. */
   readonly to?: number;
   readonly without?: number;
 }
 
-/** What the account says of a log that was copied and truncated once, and of which nothing was said to be lost. */
+/** Checks the account of a log that was copied and truncated once, with no loss reported. */
 function settle({ file, to = COPIED, without }: Shipped) {
   const contents = [
     { ...FILE, from: 0, to: TRUNCATED },
@@ -75,21 +75,21 @@ function identityOf({ ino, birthtimeNs }: typeof FILE): string {
   return `${ino}:${birthtimeNs}`;
 }
 
-suite("LogAccount, of a log that was copied and truncated", () => {
-  test("asks for no more than the copy has, where no agent had seen the file before", () => {
+suite("LogAccount after a copytruncate", () => {
+  test("expects only the contents of the copy if no agent had seen the original", () => {
     assert.deepEqual(settle({ file: COPY }), { violations: [], lost: 6 });
   });
 
-  test("asks for all of it where the file itself was read", () => {
+  test("expects everything if the original was read", () => {
     const { violations } = settle({ file: FILE });
     assert.deepEqual(violations, ["first:", "lost and not said:"]);
   });
 
-  test("finds a line of the copy that did not arrive", () => {
+  test("detects a line of the copy that did not arrive", () => {
     assert.deepEqual(settle({ file: COPY, without: 7 }).violations, ["lost and not said:"]);
   });
 
-  test("finds a line that was cut before the copy ends", () => {
+  test("detects a partial line before the end of the copy", () => {
     assert.deepEqual(settle({ file: COPY, to: amid(12) }).violations, ["first:", "lost and not said:"]);
   });
 });

@@ -12,7 +12,7 @@ for (const [bakeMs, time] of [
   [3_600_000, "1 h"],
   [20_000, "20 s"],
 ] as const) {
-  test(`noteOf() words the engine's own note of a bake of ${time}`, () => {
+  test(`noteOf() rewords the engine's note for a bake time of ${time}`, () => {
     const now = { config: {}, tasks: [] };
     const hosts = [{ kind: "entries", outcome: "applied", now, waitedMs: 0 }] as unknown as RolloutHost[];
     const pace = { steps: [50, 100], bakeMs, gates: DEFAULT_GATES };
@@ -22,7 +22,7 @@ for (const [bakeMs, time] of [
   });
 }
 
-test("noteOf() tells why a change is rolled back, else the phase where nobody waits for a step", () => {
+test("noteOf() gives the rollback reason, or else describes the phase if no step is pending", () => {
   assert.equal(
     noteOf({ phase: "sweeping", reaches, why: "a: no word after 1m0s" }, "old"),
     "a: no word after 1 min",
@@ -32,6 +32,6 @@ test("noteOf() tells why a change is rolled back, else the phase where nobody wa
   assert.equal(noteOf({ phase: "stepping", reaches }, ""), "");
 });
 
-test("reformatDurations() leaves a person's text and paths alone", () => {
+test("reformatDurations() leaves user text and paths unchanged", () => {
   assert.equal(reformatDurations("/log/2m0s hung for 5m0s"), "/log/2m0s hung for 5m0s");
 });

@@ -47,18 +47,18 @@ for (const [what, text, line, words] of [
   });
 }
 
-test("checkDraft() takes a pasted list with a byte order mark and CRLF", () => {
+test("checkDraft() accepts a pasted list with a byte order mark and CRLF", () => {
   const { checked } = check(`\ufeff${A.replaceAll("\n", "\r\n")}`);
   assert.deepEqual([checked.mistakes, checked.difference], [[], []]);
 });
 
-test("checkDraft() tells the mistake of a list that the store has, before anybody types", () => {
+test("checkDraft() reports an error in the stored list before any edit", () => {
   const list = [entry("a", { from: "start" })];
   const { checked } = check(draftText(WEB, JSON.stringify(list)), WEB, { "groups/web/collect_config": list });
   assert.deepEqual([checked.difference, checked.mistakes.map(({ line }) => line)], [[], [3]]);
 });
 
-test("a list that is opened and not edited is no change, whatever its texts are", () => {
+test("opening a list without editing it yields no change, whatever strings it contains", () => {
   const texts = ["010", "yes", "a: b # c", "it's \\d+", "two\nlines", "\u202e", " x ", "null", "1e3", "😀"];
   const list = [
     entry("a", { topic: "2024", format: "json", exclude: ["it's \\d+"], fields: { ...texts } }),
@@ -69,7 +69,7 @@ test("a list that is opened and not edited is no change, whatever its texts are"
   assert.deepEqual([checked.difference, checked.mistakes], [[], []]);
 });
 
-test("a value that is no JSON is shown as it is, and can be replaced", () => {
+test("a value that is not JSON is shown verbatim, and can be replaced", () => {
   const broken = '[{"path": "/var/log/a.log", "topic": "a"';
   assert.equal(draftText(WEB, broken), broken);
   const { checked, valid } = check(A, WEB, { "groups/web/collect_config": broken });
@@ -77,14 +77,14 @@ test("a value that is no JSON is shown as it is, and can be replaced", () => {
   assert.equal(valid?.change.after, JSON.stringify([entry("a")]));
 });
 
-test("checkDraft() walks through no keys, so its cost does not grow with the fleet", () => {
+test("checkDraft() does not iterate over keys, so its cost is independent of the fleet size", () => {
   const fleet = fleetOf(KEYS);
   const keys = { get: (key: string) => fleet.keys.get(key) } as typeof fleet.keys;
   const { checked } = checkDraft({ target: WEB, text: `${A}  from: end\n` }, { ...fleet, keys });
   assert.deepEqual(checked.difference, ["~ /var/log/a.log", '    + from: "end"']);
 });
 
-test("reviewDraft() names the hosts that a list reaches, and the line that one would refuse", () => {
+test("reviewDraft() lists the affected hosts, and the line that a host would reject", () => {
   const { alive, away, mistakes } = review(`${A}- path: /etc/shadow\n  topic: b\n`);
   assert.deepEqual([alive.names, away.names], [["10.0.0.1"], ["10.0.0.2"]]);
   assert.deepEqual(
@@ -94,7 +94,7 @@ test("reviewDraft() names the hosts that a list reaches, and the line that one w
   assert.match(mistakes[0]?.text ?? "", /10\.0\.0\.1.* would refuse/);
 });
 
-test("a draft of a host's groups takes away and reorders, and touches no other key", () => {
+test("a draft of a host's groups can remove and reorder them, and changes no other key", () => {
   const target: Target = { kind: "groups", name: "10.0.0.1" };
   const written = (text: string) => check(text, target).valid?.change.after;
   assert.deepEqual(["db\nweb\n", "db", ""].map(written), ['["db","web"]', '["db"]', undefined]);

@@ -4,7 +4,7 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import { WAITING_MAX, WorkThrottle } from "../../../../console/server/change/work-throttle.ts";
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 
-test("WorkThrottle.run() pauses three times as long as it has worked, and drops work that nobody waits for", async () => {
+test("WorkThrottle.run() pauses three times as long as it worked, and skips aborted work", async () => {
   let nowMs = 0;
   const sleep = async (ms: number) => {
     nowMs += ms;
@@ -23,7 +23,7 @@ test("WorkThrottle.run() pauses three times as long as it has worked, and drops 
   assert.deepEqual(starts, [0, 400]);
 });
 
-test("WorkThrottle.run() keeps the order, refuses beyond its limit, and frees the place of who has gone", async () => {
+test("WorkThrottle.run() is FIFO, rejects work when the queue is full, and frees the slot of aborted work", async () => {
   const clock = new ManualClock();
   const throttle = new WorkThrottle();
   const done: number[] = [];

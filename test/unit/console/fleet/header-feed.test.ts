@@ -30,7 +30,7 @@ function twoPages(failure?: Error) {
   return { clock, world, [Symbol.asyncDispose]: close };
 }
 
-test("headerFeed() asks for no fresh stats while half of the store's quota is in use", async () => {
+test("headerFeed() requests no fresh stats while half of the store's quota is in use", async () => {
   await using pages = twoPages();
   const { clock, world } = pages;
   const asksAt = async (percentInUse: number) => {
@@ -43,7 +43,7 @@ test("headerFeed() asks for no fresh stats while half of the store's quota is in
   assert.deepEqual([await asksAt(49), await asksAt(50), await asksAt(10)], [true, false, true]);
 });
 
-test("headerFeed() logs an error that lasts once in a while, for all pages of a user together", async () => {
+test("headerFeed() rate-limits the log of a persistent error across all pages of a user", async () => {
   await using pages = twoPages(new Error("unforeseen"));
   const { clock, world } = pages;
   await clock.advance(WARN_AGAIN_MS / 2);

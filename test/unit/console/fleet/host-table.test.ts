@@ -19,7 +19,7 @@ function rowOf(totals: Partial<AgentStatus["totals"]>, task: Partial<StatusTask>
 }
 
 suite("hostRow()", () => {
-  test("says why a host is behind: its rate limit, the destination, or its reading", () => {
+  test("explains a host's lag: its rate limit, the destination, or slow reading", () => {
     const rows = [
       rowOf({ bytesBehind: 5e6 }, { isHeldByRate: true }),
       rowOf({ bytesBehind: 100, oldestUnackedAgeMs: 40_000 }),
@@ -35,16 +35,16 @@ suite("hostRow()", () => {
     );
   });
 
-  test("does not say that a destination keeps up which has taken nothing for seconds", () => {
+  test("blames the destination if it has acknowledged nothing for seconds", () => {
     assert.match(rowOf({ bytesBehind: 5e6, oldestUnackedAgeMs: 5_000 }).why ?? "", /^topic web is slow/);
   });
 
-  test("remarks at once on a host whose paths have found nothing", () => {
+  test("immediately flags a host whose paths match no files", () => {
     assert.match(rowOf({ tasks: 1, files: 0, linesAcked: 0, bytesBehind: 0 }).why ?? "", /found no file/);
     assert.equal(rowOf({ tasks: 1, files: 0, linesAcked: 1, bytesBehind: 0 }).why, undefined);
   });
 
-  test("words a death, a refusal and a loss for the page", () => {
+  test("describes an offline agent, a rejected config and a loss", () => {
     const failed = { revision: 7, reason: "Cannot use collect config: entry 1 is bad" };
     const loss = {
       path: "/a.log",
@@ -66,11 +66,11 @@ suite("hostRow()", () => {
     assert.doesNotMatch(rows.map(({ next }) => next).join(), /logctl put/);
   });
 
-  test("takes a busy host with a second of lines under way for healthy", () => {
+  test("treats a busy host with one second of lines in flight as healthy", () => {
     assert.equal(rowOf({ bytesBehind: 5e6 }, {}, 50_000).health, "healthy");
   });
 
-  test("puts an error before the lag that it causes, and the lag before a warning", () => {
+  test("ranks an error above the lag that it causes, and lag above a warning", () => {
     const failing = rowOf({ bytesBehind: 5e6 }, { problems: ["Cannot deliver: UNKNOWN_TOPIC_OR_PARTITION"] });
     assert.deepEqual([failing.health, failing.lags], ["failing", true]);
     assert.match(failing.next ?? "", /^create the topic/);
@@ -88,7 +88,7 @@ suite("HostTable", () => {
     );
   };
 
-  test("keeps a host whose only key was its status as down, until it is back or forgotten", () => {
+  test("shows a host whose only key was its status as down, until it returns or is forgotten", () => {
     const table = new HostTable();
     after(table, { "a/status": status });
     assert.deepEqual([after(table, {}), after(table, {})], [["a web-1 web true"], ["a web-1 web true"]]);
@@ -99,27 +99,27 @@ suite("HostTable", () => {
     assert.deepEqual(after(table, {}), []);
   });
 
-  test("keeps the name and the groups of a dead host that has a list, and lets it go with that list", () => {
+  test("keeps the name and groups of an offline host that has a list, until the list is deleted", () => {
     const table = new HostTable();
     after(table, { "a/status": status, "a/collect_config": [] });
     assert.deepEqual(after(table, { "a/collect_config": [] }), ["a web-1 web true"]);
     assert.deepEqual(after(table, {}), []);
   });
 
-  test("misses an agent whose status it could not read", () => {
+  test("shows an agent as down after its unreadable status disappears", () => {
     const table = new HostTable();
     after(table, { "a/status": "{" });
     assert.deepEqual(after(table, {}), ["a undefined  true"]);
   });
 
-  test("takes neither a new identity nor the end of a duplicate for a death", () => {
+  test("does not show a host as down after an identity change or when a duplicate stops", () => {
     const table = new HostTable();
     const rival = statusOf({ instance: { id: "b2", host: "clone", pid: 1 } });
     assert.equal(after(table, { "a/status": status, "a/status/b2": rival }).length, 2);
     assert.deepEqual(after(table, { "b/status": status }), ["b web-1 web false"]);
   });
 
-  test("keeps the object of a row that has not changed, so that no page is sent it again", () => {
+  test("reuses the object of an unchanged row, so it is not sent to pages again", () => {
     const table = new HostTable();
     after(table, { "a/status": status });
     const row = table.rows.get("a");

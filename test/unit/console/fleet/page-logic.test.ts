@@ -16,7 +16,7 @@ const message = (rows: HostRow[], removed: string[] = []) => ({
 });
 const ALL = { state: "", group: "", q: "", sort: "" };
 
-test("withMessage() keeps the worst first, and addresses in the order of their numbers", () => {
+test("withMessage() sorts the worst first, then by address in numeric order", () => {
   const first = withMessage(undefined, message(["h10", "h9", "h2", "h1"].map((id) => row(id))), 0);
   const { hosts } = withMessage(first, message([row("h9", { health: "down" })], ["h1"]), 0);
   assert.deepEqual(
@@ -25,7 +25,7 @@ test("withMessage() keeps the worst first, and addresses in the order of their n
   );
 });
 
-test("selectHosts() counts what passes the other filters, and takes a search as plain words", () => {
+test("selectHosts() counts the hosts that pass the other filters, and treats a search as literal words", () => {
   const rows = [
     row("h1", { health: "down", groups: ["web"], why: "Cannot read (a.log" }),
     row("h10", { health: "down" }),
@@ -41,14 +41,14 @@ test("selectHosts() counts what passes the other filters, and takes a search as 
   assert.equal(ids({ state: "constructor", sort: "constructor", group: "all" }).length, 3);
 });
 
-test("renderedRows() gives the rows in the viewport, and the one with the focus", () => {
+test("renderedRows() returns the rows in the viewport, plus the focused row", () => {
   const offsets = offsetsOf([3, 3, 2, 2, 2, 2], (height) => height);
   assert.deepEqual(renderedRows(offsets, { from: 6, to: 9, kept: 0 }), [0, 2, 3]);
   assert.deepEqual(renderedRows(offsets, { from: -9, to: 2, kept: 5 }), [0, 5]);
   assert.deepEqual(renderedRows(offsets, { from: 90, to: 99, kept: 5 }), [5]);
 });
 
-test("FrameReader.take() gives the same frames wherever the chunks end", () => {
+test("FrameReader.take() returns the same frames wherever the chunks are split", () => {
   const text = 'data: {"kind":"beat"}\n\ndata: {"kind":"hello","page":"a\\nb"}\n\n';
   for (let at = 0; at <= text.length; at += 1) {
     const reader = new FrameReader();
@@ -57,7 +57,7 @@ test("FrameReader.take() gives the same frames wherever the chunks end", () => {
   }
 });
 
-test("figures and advice read as people write them", () => {
+test("sizes, durations, rates and advice are formatted for display", () => {
   assert.deepEqual([0, 999, 1_200, 999_999].map(bytesText), ["0 B", "999 B", "1.2 kB", "1.0 MB"]);
   assert.deepEqual([-5, 90_000, 7_200_000].map(durationText), ["0 s", "90 s", "2 h"]);
   assert.deepEqual([0, 0.01, 1234.5, 2_345_678].map(rateText), ["0", "<0.1", "1,235", "2.35M"]);

@@ -27,7 +27,7 @@ function fixture({ mayWrite = true } = {}) {
       return { header, prevKv: undefined };
     },
   };
-  /** Two pages tick, and five seconds pass. */
+  /** Calls maintain() for two pages at once, then advances the clock by five seconds. */
   const tick = async (requester: StatsRequester, hosts: number) => {
     const context = { client, clock, signal: new AbortController().signal };
     const request = { fleet: { prefix: "/p", revision: 1, keys }, hosts };
@@ -44,7 +44,7 @@ suite("StatsRequester.maintain()", () => {
     assert.deepEqual(calls, ['{"everyMs":55000}', "renew", "renew", '{"everyMs":110000}']);
   });
 
-  test("leaves the key of another console alone, and takes over when that is gone", async () => {
+  test("leaves another console's key alone, and takes over once it is gone", async () => {
     const [{ keys, calls, tick }, requester] = [fixture(), new StatsRequester()];
     await tick(new StatsRequester(), 5);
     await tick(requester, 5);
@@ -54,7 +54,7 @@ suite("StatsRequester.maintain()", () => {
     assert.equal(calls.length, 2);
   });
 
-  test("tries once a minute for a login that may not write", async () => {
+  test("retries once a minute if the user lacks write permission", async () => {
     const [{ calls, tick }, requester] = [fixture({ mayWrite: false }), new StatsRequester()];
     for (let turn = 0; turn < 13; turn += 1) await tick(requester, 5);
     assert.equal(calls.length, 2);

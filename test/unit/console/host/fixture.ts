@@ -20,10 +20,10 @@ export async function serve(listener: RequestListener): Promise<{ readonly url: 
   return { url, [Symbol.dispose]: () => server.close().closeAllConnections() };
 }
 
-/** A feed that is pulled as a page's stream pulls it, without a server. */
+/** Consumes a feed as a page's stream does, without a server. */
 export class Viewer<Message> implements AsyncDisposable {
   readonly messages: Message[] = [];
-  /** What the feed has thrown. */
+  /** The error that the feed threw. */
   failure: unknown;
   readonly #closing = new AbortController();
   readonly #ended: Promise<void>;

@@ -19,7 +19,7 @@ async function harness() {
   return { ...server, admit, post, rows };
 }
 
-test("TailEndpoint accepts one upload, the one with the secret, also if that comes before its hash", async () => {
+test("TailEndpoint accepts only the upload with the right secret, even if it arrives before the hash", async () => {
   using endpoint = await harness();
   const [wrong, right] = [
     endpoint.post({ secret: "wrong" }),
@@ -31,7 +31,7 @@ test("TailEndpoint accepts one upload, the one with the secret, also if that com
   assert.deepEqual(await endpoint.rows(), [[{ skipped: 3 }], []]);
 });
 
-test("TailEndpoint ends an upload at a malformed row, and at a row without an end", async () => {
+test("TailEndpoint ends an upload at a malformed or oversized row", async () => {
   for (const bad of ['[{"skipped":-1}]\n', `${" ".repeat(2 * TAIL_ROW_BYTES_MAX)}[]\n`]) {
     using endpoint = await harness();
     endpoint.admit();

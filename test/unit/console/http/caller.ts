@@ -9,7 +9,7 @@ import { eventually } from "../../../support/process.ts";
 export const PATIENT = { timeoutMs: 90_000 };
 type Headers = Readonly<Record<string, string>>;
 
-/** Talks to a console as its page does, and keeps the cookie. Unlike `fetch`, it can set each header. */
+/** Calls the console's API as the page does, and keeps the cookie. Unlike `fetch`, it can set any header. */
 export class Caller {
   cookie = "";
   readonly #url: string;
@@ -47,7 +47,7 @@ export class Caller {
     };
   }
 
-  /** The problem that a stream is refused with; the code is "open" if it is not. */
+  /** The error that a stream request is rejected with, or the code "open" if it is accepted. */
   async refusal(headers: Headers = {}): Promise<{ readonly code: string; readonly message: string }> {
     const response = await this.send("api/stream/header", { headers });
     if (response.statusCode !== 200) return JSON.parse(await text(response));

@@ -12,7 +12,7 @@ function commandOf(flags: string): string {
   return [...nodeTlsFlags(settings.clientTls), ...consoleArguments(settings, bound)].join(" ");
 }
 
-test("consoleArguments() gives a console on all addresses the name that the store's clients know", () => {
+test("consoleArguments() advertises a console on a wildcard address under the store's client host name", () => {
   const clients =
     "--listen-client-urls=http://0.0.0.0:2379 --advertise-client-urls=http://127.0.0.1:2379,http://store1:2379";
   assert.match(
@@ -21,7 +21,7 @@ test("consoleArguments() gives a console on all addresses the name that the stor
   );
 });
 
-test("consoleArguments() goes by TLS where the store has it, and keeps the store's least version", () => {
+test("consoleArguments() prefers the store's TLS endpoint, and keeps its minimum TLS version", () => {
   const clients =
     "--listen-client-urls=http://127.0.0.1:1,https://[::]:2 --advertise-client-urls=https://store1:2";
   assert.match(
@@ -30,7 +30,7 @@ test("consoleArguments() goes by TLS where the store has it, and keeps the store
   );
 });
 
-test("logstore refuses flags for its console that make no sense, before it opens its data", () => {
+test("logstore rejects inconsistent console flags before it opens its data", () => {
   assert.throws(() => commandOf("--listen-console-urls=https://127.0.0.1:2382"), /expected --cert-file/);
   assert.throws(() => commandOf("--listen-console-urls=http://store1:2382"), /an IP address/);
   assert.throws(

@@ -12,7 +12,7 @@ import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 const ANN = { address: "10.0.0.1", name: "ann" };
 const [wrong, right] = [async () => undefined, async () => true];
 
-test("LoginBrake.try() doubles the wait after the free tries, also for those that come at once", async () => {
+test("LoginThrottle.try() doubles the delay after the free attempts, counting concurrent ones too", async () => {
   const clock = new ManualClock();
   const brake = new LoginThrottle(clock);
   const tries = await Promise.allSettled(Array.from({ length: 20 }, () => brake.try(ANN, wrong)));
@@ -27,7 +27,7 @@ test("LoginBrake.try() doubles the wait after the free tries, also for those tha
   assert.ok(await brake.try(ANN, right));
 });
 
-test("LoginBrake.try() slows an address that tries many names, although it knows one password", async () => {
+test("LoginThrottle.try() throttles an address that tries many names, even if it knows one password", async () => {
   const brake = new LoginThrottle(new ManualClock());
   for (let index = 0; index < FREE_ATTEMPTS.address; index++) {
     await brake.try(ANN, right);
@@ -36,7 +36,7 @@ test("LoginBrake.try() slows an address that tries many names, although it knows
   await assert.rejects(brake.try({ ...ANN, name: "next" }, wrong), { code: "busy" });
 });
 
-test("LoginBrake.try() does not count a try that the store has not answered", async () => {
+test("LoginThrottle.try() does not count an attempt that got no response from the store", async () => {
   const brake = new LoginThrottle(new ManualClock());
   for (let index = 0; index < 2 * FREE_ATTEMPTS.address; index++)
     await assert.rejects(
@@ -45,7 +45,7 @@ test("LoginBrake.try() does not count a try that the store has not answered", as
     );
 });
 
-test("LoginBrake.try() slows the guesses at a name from ever new addresses, and still lets the real person in", async () => {
+test("LoginThrottle.try() throttles guesses at one name from many addresses, but still admits the real user", async () => {
   const clock = new ManualClock();
   const brake = new LoginThrottle(clock);
   let addresses = 0;
@@ -62,7 +62,7 @@ test("LoginBrake.try() slows the guesses at a name from ever new addresses, and 
   assert.ok(await brake.try(fromNewAddress(), right));
 });
 
-test("LoginBrake.try() forgets no count for the tries that it refuses", async () => {
+test("LoginThrottle.try() does not let rejected attempts evict existing counts", async () => {
   const brake = new LoginThrottle(new ManualClock());
   for (let count = 0; count < FREE_ATTEMPTS.name; count++) await brake.try(ANN, wrong);
   for (let count = 0; count < FREE_ATTEMPTS.address + REMEMBERED_MAX; count++)
@@ -70,7 +70,7 @@ test("LoginBrake.try() forgets no count for the tries that it refuses", async ()
   await assert.rejects(brake.try(ANN, right), { code: "busy" });
 });
 
-test("LoginBrake.try() counts a try that was given up as wrong", async () => {
+test("LoginThrottle.try() counts an aborted attempt as a failure", async () => {
   const brake = new LoginThrottle(new ManualClock());
   const gone = () => Promise.reject(new Error("gone"));
   for (let count = 0; count < FREE_ATTEMPTS.name; count++)

@@ -6,7 +6,7 @@ const NEAR = { remoteAddress: "::ffff:127.0.0.1" };
 const httpVersion = "1.1";
 const FAR = { remoteAddress: "192.0.2.1" };
 
-test("requesterOf() tells who is on this machine, who is overheard, and who is sent by another site", () => {
+test("requesterOf() classifies a request as local, private, TLS or cross-origin", () => {
   const cases = [
     [NEAR, { host: "127.0.0.1:2382" }, "isLocal isPrivate"],
     [NEAR, { host: "[::1]:9000", origin: "http://[::1]:9000" }, "isLocal isPrivate"],
@@ -33,7 +33,7 @@ test("requesterOf() tells who is on this machine, who is overheard, and who is s
   }
 });
 
-test("requesterOf() takes every sign of a proxy for a remote request", () => {
+test("requesterOf() treats a request with any sign of a proxy as remote", () => {
   const host = "127.0.0.1:2382";
   const names = ["via", "forwarded", "x-real-ip", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-port"];
   for (const name of names) {
@@ -47,7 +47,7 @@ test("requesterOf() takes every sign of a proxy for a remote request", () => {
   assert.equal(requesterOf({ socket: NEAR, httpVersion: "1.0", headers: { host } }).isLocal, false);
 });
 
-test("requesterOf() believes only a proxy on this machine, and only the address that it has added", () => {
+test("requesterOf() trusts only a local proxy, and only the address that it appended", () => {
   const headers = { "x-forwarded-for": "10.0.0.1, 10.0.0.2" };
   assert.equal(requesterOf({ socket: NEAR, headers, httpVersion }).address, "10.0.0.2");
   assert.equal(requesterOf({ socket: FAR, headers, httpVersion }).address, "192.0.2.1");

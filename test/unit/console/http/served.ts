@@ -9,7 +9,7 @@ import { PATIENT } from "./caller.ts";
 
 const PAGE = { digest: "abc", sources: [], files: { "index.html": "<!doctype html>", "page.js": "1;" } };
 
-/** Shows who has come, and what the store lets that person see and do. */
+/** Reports the logged-in user, and reads and writes the store with that user's permissions. */
 const MODULE: ConsoleModule = {
   feeds: {
     async *keys({ fleet, user, signal }, { path, query }) {
@@ -25,7 +25,7 @@ const MODULE: ConsoleModule = {
   },
 };
 
-/** A console in this process, with a small page and a clock that the test moves. */
+/** Starts an in-process console with a minimal page and a manual clock. */
 export async function serve(
   endpoint: string,
   {
@@ -47,7 +47,7 @@ export async function serve(
     store: { endpoints: [endpoint], ...store },
     ...more,
   });
-  /** Lets the console's time pass until the assertion holds. */
+  /** Advances the console's clock until the assertion passes. */
   const inTime = (assertion: () => unknown) =>
     eventually(() => {
       clock.advance(1_000);

@@ -30,7 +30,7 @@ const evaluated = (facts: Partial<StoreFacts>) =>
   });
 const problems = (facts: Partial<StoreFacts>) => evaluated(facts).troubles.map(({ problem }) => problem);
 
-test("evaluateStore() tells the urgent first: an alarm and a silent member, then size and lag", () => {
+test("evaluateStore() sorts by urgency: an alarm and an unreachable member, then size and lag", () => {
   const members = [member(1n, { dbSize: 850 }), member(2n, { raftAppliedIndex: 10 }), member(3n, "silent")];
   assert.deepEqual(problems({ members, alarms: [{ memberId: 1n, type: "NOSPACE" }] }), [
     "Alarm NOSPACE on m1: the store is full, and takes no writes",
@@ -40,7 +40,7 @@ test("evaluateStore() tells the urgent first: an alarm and a silent member, then
   ]);
 });
 
-test("evaluateStore() says that there is no leader only if the members say so, and believes the newest term", () => {
+test("evaluateStore() reports no leader only if the members do, and trusts the highest term", () => {
   assert.match(problems({ members: [member(2n, { leader: 0n }), member(1n, "silent")] }).join(), /no leader/);
   assert.doesNotMatch(problems({ members: [member(2n), member(1n, "silent")] }).join(), /no leader/);
   const { members } = evaluated({ members: [member(1n), member(2n, { leader: 2n, raftTerm: 3 })] });
@@ -50,11 +50,11 @@ test("evaluateStore() says that there is no leader only if the members say so, a
   );
 });
 
-test("evaluateStore() finds nothing wrong with an etcd that tells no quota", () => {
+test("evaluateStore() accepts an etcd that reports no quota", () => {
   assert.deepEqual(problems({ members: [member(1n, { dbSizeQuota: 0 })] }), []);
 });
 
-test("evaluateStore() warns of a certificate in its last month, and not of a short one that is fresh", () => {
+test("evaluateStore() warns about a certificate in its last month, but not a fresh short-lived one", () => {
   const lasting = (name: string, from: number, to: number) => ({
     name,
     urls: [],

@@ -8,7 +8,7 @@ import { ClientError } from "../../../../store/client/client-error.ts";
 const ENDPOINT = "http://127.0.0.1:2379";
 const AWAY = new ClientError("Unreachable", "away", { detail: "", retryable: true });
 
-/** The client names the members, and reaches none of them. */
+/** Opens the store feed with a client that can call `memberList` but reaches no member's status. */
 function open(memberList: () => Promise<unknown>): () => Promise<StoreMessage> {
   const away = () => Promise.reject(AWAY);
   const context = {
@@ -23,7 +23,7 @@ function open(memberList: () => Promise<unknown>): () => Promise<StoreMessage> {
   return async () => (await messages?.next())?.value;
 }
 
-test("the view Store opens during an outage, and shows the members when the store names them", async () => {
+test("the Store view opens during an outage, and shows the members once the store lists them", async () => {
   let members: object[] | undefined;
   const next = open(async () => (members ? { members } : Promise.reject(AWAY)));
   const [trouble] = (await next()).troubles;
@@ -35,7 +35,7 @@ test("the view Store opens during an outage, and shows the members when the stor
   assert.equal((await next()).members[0]?.name, "m1");
 });
 
-test("the view Store does not take a missing right for an outage", async () => {
+test("the Store view does not mistake a missing permission for an outage", async () => {
   const denied = new ClientError("Rejected", "denied", {
     detail: "etcdserver: permission denied",
     retryable: false,

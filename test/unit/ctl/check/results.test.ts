@@ -13,7 +13,7 @@ function tallyOf(timesMs: readonly number[], errors: readonly string[] = []): Pu
 const judged = (tally: PutStats, writesPerSecond: number) =>
   perfVerdict(tally, { tookMs: 1000, writesPerSecond }).lines;
 
-test("perfVerdict() passes at etcdctl's bounds", () => {
+test("perfVerdict() passes at etcdctl's thresholds", () => {
   assert.deepEqual(judged(tallyOf([300, 500]), 2), [
     "PASS: Throughput is 3 writes/s",
     "PASS: Slowest request took 0.500000s",
@@ -22,7 +22,7 @@ test("perfVerdict() passes at etcdctl's bounds", () => {
   ]);
 });
 
-test("perfVerdict() fails for each of them alone, and for one error", () => {
+test("perfVerdict() fails on any single threshold, and on any error", () => {
   for (const [tally, writesPerSecond, failures] of [
     [tallyOf(Array(9).fill(1)), 10, ["FAIL: Throughput too low: 10 writes/s"]],
     [tallyOf([]), 10, ["FAIL: Throughput too low: 1 writes/s"]],
@@ -37,7 +37,7 @@ test("perfVerdict() fails for each of them alone, and for one error", () => {
   }
 });
 
-test("datascaleVerdict() gives megabytes of 1024 × 1024 bytes, and none after an error", () => {
+test("datascaleVerdict() reports MB as 1024 × 1024 bytes, and no size after an error", () => {
   assert.deepEqual(datascaleVerdict(tallyOf([1]), 1.5 * 2 ** 20).lines, [
     "PASS: Approximate system memory used : 1.50 MB.",
   ]);
@@ -47,7 +47,7 @@ test("datascaleVerdict() gives megabytes of 1024 × 1024 bytes, and none after a
   });
 });
 
-test("Tally.failed() keeps a limited number of texts, and counts all errors", () => {
+test("PutStats.failed() keeps a limited number of distinct messages, and counts all errors", () => {
   const { errors } = tallyOf(
     [],
     Array.from({ length: 500 }, (_, index) => `error ${index}`),
@@ -55,7 +55,7 @@ test("Tally.failed() keeps a limited number of texts, and counts all errors", ()
   assert.deepEqual([errors.size, errors.get("other errors")], [101, 400]);
 });
 
-test("Pace.take() keeps its rate, and makes up for no more than its backlog after a stall", () => {
+test("RateLimiter.take() holds its rate, and catches up by at most its backlog after a stall", () => {
   const pace = new RateLimiter({ startMs: 0, perSecond: 100, backlog: 2 });
   const due = [0, 0, 25, 1000, 1000, 1000, 1000].map((nowMs) => pace.take(nowMs));
   assert.deepEqual(due, [0, 10, 20, 980, 990, 1000, 1010]);

@@ -14,7 +14,7 @@ function assertNoChanges(keys: Keys, prune = true): void {
 }
 
 suite("exportFleet()", () => {
-  test("writes groups in the order that most of the hosts have, and a line for each member and entry", () => {
+  test("writes groups in the order that most hosts use, with one line per member and entry", () => {
     const keys = {
       "groups/web/collect_config": [entry("web", { exclude: ["^\\d+ it's"] })],
       "groups/all/collect_config": [],
@@ -51,7 +51,7 @@ hosts:
     assertNoChanges(keys);
   });
 
-  test("gives a file without changes for each order of groups, and for an empty fleet", () => {
+  test("exports a file that plans no changes, for any group order and for an empty fleet", () => {
     const names = ["10", "2", "007", "null"];
     const orders = names.flatMap((a) => names.flatMap((b) => names.map((c) => [a, b, c])));
     assertNoChanges(Object.fromEntries(orders.map((order, index) => [`${index}/groups`, order.join(" ")])));
@@ -65,7 +65,7 @@ hosts:
     assertNoChanges({});
   });
 
-  test("gives back every text as it was", () => {
+  test("round-trips every string", () => {
     const texts = [
       "",
       " a ",
@@ -91,7 +91,7 @@ hosts:
     assertNoChanges(keys);
   });
 
-  test("names each key that a file cannot say, and a plan leaves those alone", () => {
+  test("warns about each key that a file cannot express, and a plan leaves those unchanged", () => {
     const keys = {
       "groups/web/collect_config": [{ path: "/a" }],
       "groups/a b/collect_config": [],

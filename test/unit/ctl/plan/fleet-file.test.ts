@@ -8,7 +8,7 @@ const EXAMPLE = readFileSync(new URL("../../../../conf/examples/fleet.yaml", imp
 const parse = (text: string | Buffer) => parseFleetFile("fleet.yaml", Buffer.from(text));
 
 suite("parseFleetFile()", () => {
-  test("reads conf/examples/fleet.yaml, in which nothing is refused", () => {
+  test("accepts conf/examples/fleet.yaml", () => {
     const plan = planOf(EXAMPLE);
     assert.deepEqual(plan.refusals, []);
     assert.deepEqual(plan.warnings, [
@@ -27,7 +27,7 @@ suite("parseFleetFile()", () => {
     );
   });
 
-  test("reads the same from a file that Windows has saved", () => {
+  test("accepts a file saved on Windows", () => {
     const text = `\ufeff${EXAMPLE.replaceAll("\n", "\r\n")}`;
     for (const bytes of [Buffer.from(text), Buffer.from(text, "utf16le")]) {
       assert.deepEqual(parse(bytes).groups, parse(EXAMPLE).groups);
@@ -42,7 +42,7 @@ suite("parseFleetFile()", () => {
     assert.deepEqual(file.groups.get("007")?.members, names);
   });
 
-  test("gives the fields of an entry the types that they want", () => {
+  test("coerces the fields of an entry to their schema types", () => {
     const plan = planOf(
       "groups:\n  a:\n    collect:\n      - {path: /a, topic: 2024, headers: no, exclude: [404], fields: {v: 1.10, n: 1}}\n" +
         "      - {path: /b, off: yes}\n",
@@ -53,7 +53,7 @@ suite("parseFleetFile()", () => {
     ]);
   });
 
-  test("takes anchors of lists and of fields", () => {
+  test("supports anchors for lists and for fields", () => {
     const file = parse(
       "x-end: &end {from: end}\nx-base: &base [{path: /a, topic: a}]\n" +
         "groups:\n  a:\n    collect: [*base, {<<: *end, path: /b, topic: b}]\n",
@@ -99,10 +99,10 @@ suite("parseFleetFile()", () => {
     ["an escape sequence", 'groups:\n  a: {"\\e[2J": 1}\n', /unknown field "groups.a.\\u001b\[2J"/],
   ];
   for (const [what, text, message] of mistakes)
-    test(`names ${what}`, () => assert.throws(() => parse(text), { name: "CommandFailed", message }));
+    test(`reports ${what}`, () => assert.throws(() => parse(text), { name: "CommandFailed", message }));
 });
 
-test("parseFleetFile() takes a last --- with nothing behind it, and names the mark of a merge", () => {
+test("parseFleetFile() accepts a trailing ---, and reports a merge conflict marker", () => {
   const parse = (text: string) => parseFleetFile("fleet.yaml", Buffer.from(text));
   assert.deepEqual([...parse("---\r\ngroups: {web: {}}\r\n---\r\n\r\n").groups.keys()], ["web"]);
   assert.throws(

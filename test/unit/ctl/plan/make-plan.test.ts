@@ -21,7 +21,7 @@ suite("makePlan(): what changes", () => {
     "c/collect_config": [entry("own")],
   };
 
-  test("another spelling is no change", () => {
+  test("different formatting is not a change", () => {
     const spelled = {
       ...keys,
       "groups/web/collect_config": '\ufeff[ {"topic":"web",\n"path":"\\/var/log/web.log"} ]',
@@ -30,13 +30,13 @@ suite("makePlan(): what changes", () => {
     assert.deepEqual(plan(file, { ...spelled, "b/groups": "all web web" }).changes, []);
   });
 
-  test("a member that is taken out leaves, and what the file does not name stays", () => {
+  test("a removed member leaves the group, and keys that the file does not mention are kept", () => {
     const made = plan({ groups: { web: { members: ["d"], collect: [entry("web")] } } }, keys);
     assert.deepEqual(writesOf(made), { "d/groups": ["web"], "a/groups": ["db"], "b/groups": undefined });
     assert.deepEqual(made.unnamed, { groups: ["db"], hostLists: ["c"] });
   });
 
-  test("prune deletes what the file does not name", () => {
+  test("prune deletes what the file does not mention", () => {
     const made = plan({ groups: { web: { members: ["a", "b"], collect: [entry("web")] } } }, keys, true);
     assert.deepEqual(writesOf(made), {
       "groups/db/collect_config": undefined,
@@ -47,14 +47,14 @@ suite("makePlan(): what changes", () => {
     assert.deepEqual(made.changes[0]?.reach.away, ["a"]);
   });
 
-  test("the groups of another file keep their places", () => {
+  test("groups managed by another file keep their positions", () => {
     const file = { groups: { x: { members: ["a"] }, y: { members: ["a"] }, z: { members: ["a"] } } };
     assert.deepEqual(writesOf(plan(file, { "a/groups": "y other x" })), {
       "a/groups": ["x", "other", "y", "z"],
     });
   });
 
-  test("a rollout's values count when it has reached all hosts", () => {
+  test("staged values count once their rollout has reached all hosts", () => {
     const file = { groups: { all: { collect: [entry("new")] } } };
     const at = (percent: number) =>
       plan(file, {
@@ -70,13 +70,13 @@ suite("makePlan(): what changes", () => {
   });
 });
 
-suite("makePlan(): a file that is cut short", () => {
+suite("makePlan(): a truncated file", () => {
   const keys = {
     "groups/web/collect_config": [entry("web")],
     ...eachOf(ips(12), (ip) => ({ [`${ip}/groups`]: "web" })),
   };
 
-  test("empties no group by a field that is absent", () => {
+  test("does not empty a group because a field is missing", () => {
     const [list, members] = planOf("groups:\n  web:\n", keys).refusals;
     assert.match(
       list ?? "",
@@ -91,17 +91,17 @@ suite("makePlan(): a file that is cut short", () => {
     assert.match(plan({ groups: {} }, { "a/collect_config": [] }, true).refusals.join(), /would delete all/);
   });
 
-  test("is not taken for the move of own lists into a group", () => {
+  test("is not confused with moving host lists into a group", () => {
     const own = eachOf(ips(12), (ip) => ({ [`${ip}/collect_config`]: [entry("web")] }));
     const made = plan({ groups: { all: { collect: [entry("web")] } } }, own, true);
     assert.deepEqual([made.changes.length, made.refusals, made.warnings], [13, [], []]);
   });
 });
 
-suite("makePlan(): what would be refused", () => {
+suite("makePlan(): rejections", () => {
   const all = (...collect: object[]) => ({ groups: { all: { collect } } });
 
-  test("a mistake in an entry is told once, with its line", () => {
+  test("an error in an entry is reported once, with its line", () => {
     const text =
       "groups:\n  all:\n    collect:\n      - path: /var/log/a\n        topic: a\n        form: end\n";
     assert.deepEqual(planOf(text, alive("a")).refusals, [
@@ -109,7 +109,7 @@ suite("makePlan(): what would be refused", () => {
     ]);
   });
 
-  test("a path twice, a list that is too large, and too many groups", () => {
+  test("a duplicate path, an oversized list, and too many groups", () => {
     assert.match(
       plan(all(entry("a"), entry("a"))).refusals.join(),
       /group all, entry 2 .* the same path is in entry 1/,
@@ -120,7 +120,7 @@ suite("makePlan(): what would be refused", () => {
     assert.deepEqual(plan({ groups }).refusals, ["1 host (a) would have more than 32 groups"]);
   });
 
-  test("each host is judged by its own allow and variables", () => {
+  test("each host is validated against its own allow and variables", () => {
     const accepts = (dir: string | null) => ({ accepts: { allow: ["/var/log/**"], variables: { dir } } });
     const keys = {
       ...alive("a", accepts("var")),
@@ -137,7 +137,7 @@ suite("makePlan(): what would be refused", () => {
     assert.deepEqual(more, []);
   });
 
-  test("an entry that is off on a host is not held against it", () => {
+  test("an entry that a host turns off is not validated for that host", () => {
     const file = {
       ...all({ path: "/srv/a", topic: "a" }),
       hosts: { a: { collect: [{ path: "/srv/a", off: true }] } },
@@ -145,7 +145,7 @@ suite("makePlan(): what would be refused", () => {
     assert.deepEqual(plan(file, alive("a")).refusals, []);
   });
 
-  test("an older agent refuses fields that it does not know, in its own list alone", () => {
+  test("an older agent rejects unknown fields, but only in its own list", () => {
     assert.deepEqual(plan(all(entry("a", { from: "end" })), old("a")).refusals, []);
     assert.match(
       plan({ hosts: { a: { collect: [entry("a", { off: true })] } } }, old("a")).refusals.join(),
@@ -153,7 +153,7 @@ suite("makePlan(): what would be refused", () => {
     );
   });
 
-  test("what a host refuses today blocks no other change, also when the entry gets another number", () => {
+  test("an existing rejection blocks no other change, even if the entry is renumbered", () => {
     const outside = { path: "/srv/a", topic: "a" };
     const keys = { ...alive("a"), "groups/all/collect_config": [outside] };
     const made = plan(all(entry("new"), { ...outside, topic: "b" }), keys);
@@ -176,7 +176,7 @@ suite("makePlan(): what would be refused", () => {
     assert.match(made.refusals.join(), /^1 host \(a\) would refuse: group db, not JSON/);
   });
 
-  test("a conflict is told when it arises, and not again", () => {
+  test("a conflict is reported only by the change that introduces it", () => {
     const file = (more: object[]) => ({
       groups: {
         x: { members: ["a"], collect: [entry("a")] },
@@ -191,7 +191,7 @@ suite("makePlan(): what would be refused", () => {
   });
 });
 
-test("planText() shows entries and fields, and hosts that share a change once", () => {
+test("planText() shows entries and fields, and groups hosts that share a change", () => {
   const keys = {
     ...alive("a"),
     ...alive("own", { groups: ["web"] }),
@@ -233,7 +233,7 @@ Plan: 4 keys to add, 1 to change, 0 to delete, on 5 hosts: 2 alive, 2 away, 1 to
   );
 });
 
-suite("chooseQuestions()", () => {
+suite("chooseQueries()", () => {
   const keys = {
     ...eachOf(ips(20), (ip) => alive(ip)),
     ...old("old"),
@@ -243,7 +243,7 @@ suite("chooseQuestions()", () => {
   const affectedBy = (...added: object[]) =>
     plan({ groups: { all: { collect: [entry("same"), ...added] } } }, keys).affected;
 
-  test("asks a few living hosts, about the entries that are new to them", () => {
+  test("queries a few live hosts about the entries that are new to them", () => {
     const { entries: subjects, byHost } = chooseQueries(affectedBy(entry("a"), entry("b")), DEFAULT_SAMPLE);
     assert.deepEqual(
       subjects.map(({ entry, hosts, asked }) => [entry.path, hosts, asked.length]),
@@ -255,7 +255,7 @@ suite("chooseQuestions()", () => {
     assert.equal(byHost.size, 3);
   });
 
-  test("leaves to other hosts what does not fit into one question, up to a limit", () => {
+  test("spreads entries that do not fit in one query over more hosts, up to a limit", () => {
     const affected = affectedBy(...ips(120).map((name) => entry(name)));
     const { byHost } = chooseQueries(affected, { hostsPerEntry: 1, hostsMax: 100 });
     assert.deepEqual(
@@ -266,13 +266,13 @@ suite("chooseQuestions()", () => {
   });
 });
 
-suite("makePlan(): an entry that ships exactly once", () => {
+suite("makePlan(): an exactly-once entry", () => {
   const once = entry("web", { delivery: "exactly-once" });
   const keys = { "groups/web/collect_config": [once, entry("db")], "a/groups": ["web"], ...alive("a") };
   const warningsOf = (collect: readonly object[], hosts = {}) =>
     plan({ groups: { web: { members: ["a"], collect } }, hosts }, keys).warnings;
 
-  test("gets a warning when it loses that, also to an entry of the host's own list", () => {
+  test("warns when it loses exactly-once delivery, including through a host override", () => {
     const warning =
       '1 host (a) would no longer ship "/var/log/web.log" exactly once, so its lines may come twice. To prevent that, keep "delivery: exactly-once"';
     assert.deepEqual(warningsOf([entry("web")]), [warning]);
@@ -280,13 +280,13 @@ suite("makePlan(): an entry that ships exactly once", () => {
     assert.deepEqual(warningsOf([once], { a: { collect: [entry("web")] } }), [warning]);
   });
 
-  test("gets one from a put too", () => {
+  test("warns on a put too", () => {
     const value = Buffer.from(JSON.stringify([entry("web")]));
     const { warnings } = validatePut({ setting: { kind: "group list", group: "web" }, value }, fleetOf(keys));
     assert.match(warnings.join(), /"\/var\/log\/web.log" is no longer shipped exactly once/);
   });
 
-  test("gets none when it changes otherwise, moves to another list, or goes", () => {
+  test("does not warn when it changes otherwise, moves to another list, or is removed", () => {
     assert.deepEqual(warningsOf([{ ...once, topic: "other" }]), []);
     assert.deepEqual(warningsOf([entry("db")], { a: { collect: [once] } }), []);
     assert.deepEqual(warningsOf([entry("db")]), []);

@@ -20,15 +20,15 @@ const OLDER = {
   knownFields: LIST_FIELDS.filter((name) => !["journal", "syslog"].includes(name)),
 };
 
-suite("a plan with entries for the journal and for syslog", () => {
-  test("shows them by their paths, and a changed one as a change", () => {
+suite("a plan with journal and syslog entries", () => {
+  test("shows them by their derived paths, and an edited one as a change", () => {
     const keys = { "groups/all/collect_config": [NGINX], ...alive("10.0.0.1") };
     const text = planText(forAll([syslog("udp://0.0.0.0:514"), { ...NGINX, topic: "www" }], keys));
     assert.match(text, /\+ syslog:udp:\/\/0\.0\.0\.0:514\n/);
     assert.match(text, /~ journal:nginx\.service\n +~ topic: "web" → "www"\n/);
   });
 
-  test("asks no host which files match them", () => {
+  test("does not query hosts for files that match them", () => {
     const { affected } = forAll([NGINX, entry("a"), syslog("udp://0.0.0.0:514")], alive("10.0.0.1"));
     const { entries: subjects } = chooseQueries(affected, DEFAULT_SAMPLE);
     assert.deepEqual(
@@ -37,13 +37,13 @@ suite("a plan with entries for the journal and for syslog", () => {
     );
   });
 
-  test("names the line of a slip", () => {
+  test("reports the line of an invalid value", () => {
     const text =
       "groups:\n  all:\n    collect:\n      - topic: t\n        journal:\n          priority: warn\n";
     assert.match(planOf(text).refusals.join(), /line 6.*"journal.priority" is "warn".*write "warning"/);
   });
 
-  test("reads YAML's numbers and words as the fields want them", () => {
+  test("coerces YAML numbers and words to the field types", () => {
     const text =
       "groups:\n  all:\n    collect:\n      - {journal: {name: 2024}, topic: 7}\n      - {journal: {}, off: yes}\n";
     assert.deepEqual(writesOf(planOf(text))["groups/all/collect_config"], [
@@ -52,7 +52,7 @@ suite("a plan with entries for the journal and for syslog", () => {
     ]);
   });
 
-  test("names the hosts on which an own entry and a group's want one port", () => {
+  test("names the hosts where a host entry and a group entry use the same port", () => {
     const own = [syslog("tls://10.0.0.1:514")];
     const keys = {
       ...alive("10.0.0.1"),
@@ -68,7 +68,7 @@ suite("a plan with entries for the journal and for syslog", () => {
     assert.deepEqual(others, []);
   });
 
-  test("names the hosts whose identity is no address, or whose allow lacks the journal", () => {
+  test("names the hosts whose identity is not an address, or whose allow lacks the journal", () => {
     const narrow = alive("10.0.0.2", { accepts: { allow: ["/srv/**"], variables: { ip: "10.0.0.2" } } });
     const { refusals } = forAll([syslog("tcp://${ip}:514"), NGINX], {
       ...alive("10.0.0.1"),
@@ -82,12 +82,12 @@ suite("a plan with entries for the journal and for syslog", () => {
     );
   });
 
-  test("leaves a variable that the status hides to the agent", () => {
+  test("leaves validation to the agent if the status redacts a variable", () => {
     const keys = alive("10.0.0.1", { accepts: { allow: ["/var/log/**"], variables: { authport: null } } });
     assert.deepEqual(forAll([syslog("tcp://0.0.0.0:${authport}")], keys).refusals, []);
   });
 
-  test("an export of them plans no change", () => {
+  test("exports them to a file that plans no changes", () => {
     const collect = [
       NGINX,
       { journal: {}, topic: "all" },
@@ -102,24 +102,24 @@ suite("a plan with entries for the journal and for syslog", () => {
   });
 });
 
-suite("an agent that knows neither the journal nor syslog", () => {
+suite("an agent without journal and syslog support", () => {
   const older = alive("10.0.0.1", OLDER);
   const UNKNOWN = /10\.0\.0\.1\) would refuse.*version 0\.1\.0 does not know the field "journal"/;
 
-  test("gets no such entry in its own list", () => {
+  test("cannot be given such an entry in its own list", () => {
     assert.throws(() => checkKnownFields(json([NGINX]), { ip: "10.0.0.1", ...OLDER }), {
       message:
         'entry 1 has the field "journal", which agent 10.0.0.1 (version 0.1.0) does not know: update the agent first',
     });
   });
 
-  test("gets none by a group", () => {
+  test("cannot be given one through a group", () => {
     const put = { setting: { kind: "group list", group: "all" } as const, value: json([NGINX]) };
     assert.match(validatePut(put, fleetOf(older)).refusals.join(), UNKNOWN);
     assert.match(forAll([NGINX], older).refusals.join(), UNKNOWN);
   });
 
-  test("would refuse one that is off, too", () => {
+  test("would reject one even if it is off", () => {
     assert.match(forAll([{ ...NGINX, off: true }], older).refusals.join(), UNKNOWN);
     const own = { "10.0.0.1/collect_config": [{ path: "journal:nginx.service", off: true }] };
     assert.match(forAll([NGINX], { ...older, ...own }).refusals.join(), UNKNOWN);

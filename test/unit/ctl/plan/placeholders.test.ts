@@ -6,7 +6,7 @@ import { alive, fleetOf } from "./planned-fleet.ts";
 
 const HOSTNAME = `\${hostname}`;
 
-/** The hosts that would refuse the entry. Each is named by its place among the hostnames. */
+/** The indexes in `hostnames` of the hosts that would reject the entry. */
 function refusing(entry: object, { allow, hostnames }: Record<"allow" | "hostnames", string[]>): number[] {
   const hosts = hostnames.map((hostname, index) =>
     alive(`h${index}`, { accepts: { allow, variables: { hostname } } }),
@@ -20,14 +20,14 @@ function refusing(entry: object, { allow, hostnames }: Record<"allow" | "hostnam
   return hostnames.flatMap((_, index) => (new RegExp(`\\bh${index}\\b`).test(refusals.join()) ? index : []));
 }
 
-test("withStandIns() gives hosts whose names have one length the same rules", () => {
+test("withPlaceholders() gives the same rules to hosts whose names have the same length", () => {
   const rulesOf = (hostname: string) =>
     withPlaceholders({ allow: ["/var/log/**", "/srv/*/*.log"], variables: { hostname } });
   assert.ok(rulesOf("web-17"));
   assert.deepEqual(rulesOf("web-17"), rulesOf("db.eu1"));
 });
 
-test("judgePut() still tells hosts apart whose own names decide", () => {
+test("validatePut() still distinguishes hosts if the result depends on their names", () => {
   const inPath = { path: `/var/log/${HOSTNAME}/a.log`, topic: "a" };
   const hostnames = ["web1", "db-1", "db-2"];
   assert.deepEqual(refusing(inPath, { allow: ["/var/log/**"], hostnames }), []);

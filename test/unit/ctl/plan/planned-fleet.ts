@@ -5,7 +5,7 @@ import { parseFleetFile } from "../../../../ctl/fleet/plan/fleet-file.ts";
 import { makePlan, type Plan } from "../../../../ctl/fleet/plan/make-plan.ts";
 import { keyValue, statusOf } from "../fleet-keys.ts";
 
-/** Values by their keys, without the prefix. What is no text is written as JSON. */
+/** Values by key, without the prefix. A non-string value is encoded as JSON. */
 export type Keys = Readonly<Record<string, unknown>>;
 
 export function fleetOf(keys: Keys): FleetKeys {
@@ -17,7 +17,7 @@ export function planOf(text: string, keys: Keys = {}, prune = false): Plan {
   return makePlan(parseFleetFile("fleet.yaml", Buffer.from(text)), fleetOf(keys), { prune });
 }
 
-/** What a plan writes, by the keys without the prefix. */
+/** The values that a plan writes, by key without the prefix. */
 export function writesOf({ changes }: Plan): Keys {
   return Object.fromEntries(
     changes.map(({ key, after }) => [key.slice("/logagent/".length), after && JSON.parse(after)]),
@@ -36,7 +36,7 @@ export function alive(ip: string, more: Partial<AgentStatus> = {}): Keys {
   return { [`${ip}/status`]: statusOf({ ip, groups: [], knownFields: [...LIST_FIELDS], accepts, ...more }) };
 }
 
-/** That of an agent from before there were groups. */
+/** The status key of an agent that predates groups. */
 export function old(ip: string): Keys {
   return { [`${ip}/status`]: statusOf({ ip }) };
 }

@@ -29,7 +29,7 @@ export function paceOf(steps: number[], bakeMs = 0): Pace {
   return { steps, bakeMs, gates: DEFAULT_GATES };
 }
 
-/** A fleet of its own in a shared store. Keys are named without its prefix, and the test speaks for its agents. */
+/** A fleet under its own prefix in a shared store. Key names omit the prefix, and the test writes the statuses. */
 export class Fixture {
   readonly prefix = `/fleet-${++fleets}`;
   readonly client: StoreClient;
@@ -45,7 +45,7 @@ export class Fixture {
     return { client, prefix, user: "ann", clock: systemClock, random: systemRandom, report, signal, ...more };
   }
 
-  /** A client whose writes go through `around`, which gets their number from 1. */
+  /** A client whose write transactions go through `around`, numbered from 1. */
   intercepted(
     around: (send: () => Promise<TxnResult>, count: number, write: Transaction) => Promise<TxnResult>,
   ): RolloutClient {
@@ -91,13 +91,13 @@ export class Fixture {
     return Object.fromEntries(named.filter(([name]) => !name?.endsWith("/status")));
   }
 
-  /** The own lists that these hosts would run now. */
+  /** The own list that each of these hosts would run now. */
   async ownLists(ips: readonly string[]): Promise<readonly (string | undefined)[]> {
     const fleet = await readFleetKeys(this.ports());
     return ips.map((ip) => assignedLists(fleetHost(fleet, ip), fleet).lists[0]?.value.toString());
   }
 
-  /** The host says that it runs what the keys say. */
+  /** Writes a status in which the host has applied the current lists. */
   async answer(ip: string, more: Partial<AgentStatus> = {}): Promise<void> {
     const { revision, digest } = assignedLists({ ip, status: undefined }, await readFleetKeys(this.ports()));
     const status = statusOf({ ip, groups: [], config: { applied: revision, digest }, ...more });

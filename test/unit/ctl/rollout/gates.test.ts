@@ -28,7 +28,7 @@ function earlier(totals: Partial<AgentStatus["totals"]>): AgentStatus {
   return statusOf({ totals: { ...statusOf().totals, ...totals } });
 }
 
-/** Reached, and well. */
+/** A healthy host that the rollout has reached. */
 function host(more: Partial<RolloutHost> = {}): RolloutHost {
   const figures = { before: statusOf(), isBeforeKnown: true, now: later(), trend: undefined };
   return {
@@ -186,14 +186,14 @@ for (const [name, hosts, expected] of CASES) {
   });
 }
 
-test("failedGates() names the hosts, and takes limits in hosts", () => {
+test("failedGates() names the hosts, and accepts limits as host counts", () => {
   const hosts = [...many(7, host(GONE)), host()];
   const why = "7 of 8 reached hosts died or restarted: a0, a1, a2, a3, a4 and 2 more. a0: its status is gone";
   assert.deepEqual(failedGates(hosts, { ...DEFAULT_GATES, dead: { hosts: 6 } }), [{ gate: "dead", why }]);
   assert.deepEqual(failedGates(hosts, { ...DEFAULT_GATES, dead: { hosts: 7 } }), []);
 });
 
-test("toleratedTrouble() tells what passes, and why", () => {
+test("toleratedProblems() lists the tolerated problems with the reason", () => {
   assert.deepEqual(toleratedProblems([host(GONE), ...many(99, host())], DEFAULT_GATES), [
     "within the limit: 1 of 100 reached hosts died or restarted: a. a: its status is gone",
   ]);
@@ -207,7 +207,7 @@ test("toleratedTrouble() tells what passes, and why", () => {
 const BAKE_MS = 120_000;
 const atStep = (step: number, percent: number) => ({ reaches: [{ step, percent, revision: 1, at: "" }] });
 
-/** Looks at these moments in a row, in the first of three steps. Returns the last move. */
+/** Calls nextAction() for each sample in order, in the first of three steps. Returns the last action. */
 function moveAfter(
   looks: readonly (readonly [number, readonly RolloutHost[]])[],
   more: Partial<StepInput> = {},
@@ -222,7 +222,7 @@ function moveAfter(
   return move;
 }
 
-test("nextMove() raises a step to the first living host whose entries change", () => {
+test("nextAction() widens a step to include the first live host whose entries change", () => {
   const unfit = [
     other({ place: 2, ...GONE }),
     other({ place: 3, kind: "text" }),
@@ -239,7 +239,7 @@ test("nextMove() raises a step to the first living host whose entries change", (
   assert.equal(moveAfter([[0, unfit]], { state })?.kind, "wait");
 });
 
-test("nextMove() never lowers the percentage", () => {
+test("nextAction() never lowers the percentage", () => {
   const looks = [
     [0, [host()]],
     [BAKE_MS, [host()]],
@@ -247,7 +247,7 @@ test("nextMove() never lowers the percentage", () => {
   assert.deepEqual(moveAfter(looks, { state: atStep(0, 80) }), { kind: "step", step: 1, percent: 80 });
 });
 
-test("nextMove() begins the bake when the reached hosts have applied, and bakes the last step too", () => {
+test("nextAction() starts the bake time once the reached hosts have applied, and bakes the last step too", () => {
   const looks = [
     [0, [host(), host({ outcome: "waiting" })]],
     [50_000, [host(), host()]],
@@ -258,18 +258,18 @@ test("nextMove() begins the bake when the reached hosts have applied, and bakes 
   assert.deepEqual(moveAfter(whole, { state: atStep(2, 100) }), { kind: "finish" });
 });
 
-test("nextMove() takes another host when the only one cannot tell", () => {
+test("nextAction() adds another host if the only canary was already rejecting its config", () => {
   const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
   assert.partialDeepStrictEqual(moveAfter([[0, [stuck, other()]]]), { kind: "step", step: 0 });
 });
 
-test("nextMove() takes a rollout back that no host can try, because all refuse already", () => {
+test("nextAction() rolls back if no host can be a canary, because all reject their config already", () => {
   const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
   const why = "no host can try the change, because each refuses its config already. a: x";
   assert.deepEqual(moveAfter([[0, [stuck]]]), { kind: "roll back", why });
 });
 
-test("nextMove() takes a refusal back at once, also in a pause", () => {
+test("nextAction() rolls back immediately on a rejection, even while paused", () => {
   const state = { ...atStep(0, 1), paused: { user: "bob", at: "" } };
   assert.equal(
     moveAfter(
@@ -287,7 +287,7 @@ test("nextMove() takes a refusal back at once, also in a pause", () => {
   );
 });
 
-test("nextMove() gives the other hosts time to tell of the same trouble, and takes no step meanwhile", () => {
+test("nextAction() holds the step while other hosts have time to report the same problem", () => {
   const alone = [host({ now: WAITING }), other()];
   const looks = [
     [0, [host(), other()]],
@@ -301,7 +301,7 @@ test("nextMove() gives the other hosts time to tell of the same trouble, and tak
   );
 });
 
-test("nextMove() takes no fleet for dead while it may come back to a store that was away", () => {
+test("nextAction() gives hosts time to reconnect after a store outage", () => {
   const more = { timers: { outageAtMs: 0 } };
   const looks = [
     [0, [host(GONE)]],

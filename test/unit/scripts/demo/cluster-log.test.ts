@@ -9,7 +9,7 @@ import { temporaryFolder } from "../../../support/process.ts";
 
 const line = (time: string, msg: string) => `{"level":30,"time":"2024-05-06T${time}Z","msg":"${msg}"}`;
 
-suite("what npm run cluster shows of a member's log", () => {
+suite("member logs in npm run cluster", () => {
   test("readableLine() shows time of day, level, message and fields", () => {
     const record = {
       level: 40,
@@ -26,7 +26,7 @@ suite("what npm run cluster shows of a member's log", () => {
     );
   });
 
-  test("readableLine() puts a stack on lines of its own", () => {
+  test("readableLine() prints a stack trace on separate lines", () => {
     const record = {
       level: 60,
       time: "2024-05-06T07:08:09.010Z",
@@ -40,12 +40,12 @@ suite("what npm run cluster shows of a member's log", () => {
     );
   });
 
-  test("readableLine() leaves what is no log line as it is", () => {
+  test("readableLine() passes other text through unchanged", () => {
     for (const text of ["", "node:internal/errors:1", "{not json", '{"a":1}', "{}"])
       assert.equal(readableLine(text), text);
   });
 
-  test("LogFollower gives whole lines that were appended, in order of their time", () => {
+  test("LogFollower emits complete appended lines in timestamp order", () => {
     const folder = temporaryFolder("follow");
     const [one, two] = [path.join(folder, "one"), path.join(folder, "two")];
     appendFileSync(one, `${line("00:00:00", "of an earlier run")}\n`);

@@ -4,7 +4,7 @@ import { Tally } from "../../../../scripts/demo/tally.ts";
 
 const line = (name: string, number: number) => `2026-01-01T00:00:00.000Z ${name} #${number} GET /`;
 
-test("Tally.account() tells lost lines from duplicated and late ones", () => {
+test("Tally.account() distinguishes lost, duplicated and out-of-order lines", () => {
   const tally = new Tally();
   for (const number of [1, 2, 4, 3, 2, 6]) tally.add(line("app", number));
   tally.add(line("api", 1));
@@ -20,6 +20,6 @@ test("Tally.account() tells lost lines from duplicated and late ones", () => {
   assert.equal(tally.account("silent", 3).lost, 3);
 });
 
-test("Tally.add() refuses a line that no writer wrote", () => {
+test("Tally.add() rejects a line that no writer wrote", () => {
   assert.throws(() => new Tally().add("2026-01-01T00:00:00.000Z ap"), /nobody wrote/);
 });

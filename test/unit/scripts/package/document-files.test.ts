@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { root } from "../../../../scripts/build/dependency-cache.js";
 import { manualFiles } from "../../../../scripts/package/document-files.ts";
 
-test("manualFiles() has each file of docs/ byte for byte, the pictures too", () => {
+test("manualFiles() contains each file of docs/ byte for byte, including images", () => {
   const packed = new Map(manualFiles({ name: "logagent" }).map((file) => [file.path, file.content]));
   const files = globSync("docs/**/*.*", { cwd: root });
   assert.ok(files.includes("docs/console.png"));

@@ -8,7 +8,7 @@ const root = path.resolve(import.meta.dirname, "../../../..");
 const json = (file: string) => JSON.parse(readFileSync(path.join(root, file), "utf8"));
 const LMDB = path.join(root, `node_modules/@lmdb/lmdb-linux-${process.arch}/node.napi.glibc.node`);
 
-// docs/install.md names the oldest systems. It changes when these do.
+// docs/install.md lists the oldest supported systems. Update it when these versions change.
 test("the agent needs glibc 2.28, and the store, for its LMDB, glibc 2.34", () => {
   const node = elfRequirements([process.execPath]);
   assert.deepEqual(debDepends(node), ["libc6 (>= 2.28)", "libstdc++6 (>= 7)", "libgcc-s1 | libgcc1"]);
@@ -18,14 +18,14 @@ test("the agent needs glibc 2.28, and the store, for its LMDB, glibc 2.34", () =
   assert.ok(rpmRequires(both).includes("libstdc++.so.6(GLIBCXX_3.4.29)(64bit)"));
 });
 
-test("debDepends() refuses a libstdc++ that it does not know", () => {
+test("debDepends() rejects an unknown libstdc++ version", () => {
   assert.throws(
     () => debDepends(new Map([["libstdc++.so.6", new Set(["GLIBCXX_3.4.99"])]])),
     /GLIBCXX_3\.4\.99/,
   );
 });
 
-test("the packages have the Node that the tests run on", () => {
+test("the packages bundle the Node version that the tests run on", () => {
   const { version } = json("package-lock.json").packages["node_modules/node"];
   const pins: { version: string }[] = Object.values(json("scripts/package/node/pins.json"));
   assert.deepEqual(
