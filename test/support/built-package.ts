@@ -17,9 +17,9 @@ import { temporaryFolder } from "./process.ts";
 const root = path.resolve(import.meta.dirname, "../..");
 
 /**
- * Makes a folder with usr/bin and usr/lib of both packages, and downloads nothing: Node and the native parts are those of this clone,
- * which has the same versions. A test that starts Node itself finds a bin.js for each command, where a clone has it.
- * On a kind of machine that there are no packages for, this is the clone.
+ * Builds usr/bin and usr/lib of both packages in a temporary folder. Nothing is downloaded: Node and the native addons
+ * come from this clone, which has the same versions. Each command also gets a bin.js at the same path as in a clone.
+ * Returns the clone itself on a platform that has no packages.
  */
 export async function builtPackage(): Promise<string> {
   const arch = ARCHES.find((one) => one === process.arch);
@@ -39,7 +39,7 @@ export async function builtPackage(): Promise<string> {
     );
     symlinkSync(process.execPath, path.join(folder, node));
   }
-  // Whatever a package.json further up says, the bin.js are CommonJS, as the launcher is.
+  // The bin.js files are CommonJS like the launcher, regardless of any package.json in a parent folder.
   writeFiles([{ path: "package.json", content: '{ "type": "commonjs" }\n', mode: 0o644 }], folder);
   return folder;
 }

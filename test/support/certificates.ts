@@ -2,13 +2,13 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 
-/** PEM files of one holder. */
+/** Paths of a certificate and its key, in PEM format. */
 export interface KeyPair {
   readonly cert: string;
   readonly key: string;
 }
 
-/** An authority in `folder`, and what it signs; the holders are on 127.0.0.1. */
+/** A test CA in `folder`. By default, the certificates that it signs are valid for 127.0.0.1 and localhost. */
 export class Certificates {
   readonly #folder: string;
   readonly ca: KeyPair;
@@ -20,7 +20,7 @@ export class Certificates {
     this.openssl(["req", "-x509", ...newKey(key), "-out", cert, "-days", "2", "-subj", "/CN=test authority"]);
   }
 
-  /** `extensions` is in the syntax of OpenSSL's config. `args` are more options for `openssl x509`. */
+  /** `extensions` uses OpenSSL config syntax. `args` are extra options for `openssl x509`. */
   sign(
     name: string,
     {
@@ -52,7 +52,7 @@ export class Certificates {
     return pair;
   }
 
-  /** Runs in the folder. */
+  /** Runs openssl in the CA's folder. */
   openssl(args: readonly string[]): void {
     execFileSync("openssl", args, { cwd: this.#folder, stdio: ["ignore", "ignore", "pipe"] });
   }

@@ -11,14 +11,14 @@ import {
   temporaryFolder,
 } from "./process.ts";
 
-/** A store as a test handles it: ours or a real etcd. */
+/** A store under test: logstore or a real etcd. */
 export interface HarnessStore extends AsyncDisposable {
   readonly endpoint: string;
   kill(): Promise<unknown>;
   restart(): Promise<void>;
 }
 
-/** Our store, one member, as a process on a folder and ports of its own. */
+/** Starts a single-member logstore process with its own folder and ports. */
 export async function startLogstore(host = "127.0.0.1"): Promise<HarnessStore> {
   const endpoint = `http://${host}:${await freePort()}`;
   const args = ["--data-dir", path.join(temporaryFolder("store"), "data"), "--listen-client-urls", endpoint];
@@ -40,7 +40,7 @@ export async function startLogstore(host = "127.0.0.1"): Promise<HarnessStore> {
 
 export const STORES = { logstore: startLogstore, etcd: startEtcd } as const;
 
-/** An agent with identity `ip` in a folder of its own; logs to be shipped go to `logs`. */
+/** An agent process in its own folder. It may ship the files in `logs`. */
 export interface HarnessAgent extends AsyncDisposable {
   readonly logs: string;
   readonly http: string;
@@ -101,7 +101,7 @@ export function openClient(endpoint: string): StoreClient {
   return StoreClient.create({ endpoints: [endpoint] });
 }
 
-/** Puts a collect config and waits until the agent's tasks are those. */
+/** Puts a collect config and waits until the agent has a task for each entry. */
 export async function putConfig(
   client: StoreClient,
   agent: HarnessAgent,

@@ -7,7 +7,7 @@ import { temporaryFolder } from "./process.ts";
 
 export const JOURNAL_TOOLS = await ensureJournalTools();
 export const JOURNAL_ENV = { LD_LIBRARY_PATH: JOURNAL_TOOLS.libraries.join(":") };
-/** A command of the shell. */
+/** A shell command. */
 export const REAL_JOURNALCTL = `env LD_LIBRARY_PATH='${JOURNAL_ENV.LD_LIBRARY_PATH}' '${JOURNAL_TOOLS.journalctl}'`;
 
 export type Fields = Readonly<Record<string, string | Buffer | readonly string[]>>;
@@ -16,15 +16,15 @@ const bin = temporaryFolder("journalctl");
 process.env.PATH = `${bin}:${process.env.PATH}`;
 setJournalctl();
 
-/** From now on `journalctl` on this process's PATH runs this script. Without one it is the real program. */
+/** Replaces `journalctl` on this process's PATH with a shell script. By default, it runs the real program. */
 export function setJournalctl(script = `exec ${REAL_JOURNALCTL} "$@"`): void {
   writeFileSync(path.join(bin, "journalctl"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
 }
 
-/** A folder of real journal files, which systemd-journal-remote writes. */
+/** A folder of real journal files, written by systemd-journal-remote. */
 export class TestJournal {
   readonly folder: string;
-  /** Of the next entry. */
+  /** The timestamp of the next entry. */
   timeUs = 1_700_000_000_000_000;
   #monotonicUs = 1;
   #boots = 1;
@@ -38,13 +38,13 @@ export class TestJournal {
     return path.join(this.folder, "system.journal");
   }
 
-  /** The oldest first. */
+  /** Oldest first. */
   get archived(): string[] {
     const names = readdirSync(this.folder).filter((name) => name.includes("@"));
     return names.sort().map((name) => path.join(this.folder, name));
   }
 
-  /** A text is an entry with only this message. */
+  /** A string is shorthand for an entry with only a MESSAGE field. */
   write(entries: readonly (string | Fields)[], file = this.active): void {
     const input = Buffer.concat(
       entries.flatMap((one) => this.#exported(typeof one === "string" ? { MESSAGE: one } : one)),
@@ -56,7 +56,7 @@ export class TestJournal {
     assert.equal(status, 0, String(stderr));
   }
 
-  /** Writes one entry, after which the file is rotated: it has so many names of fields that their table is too full. */
+  /** Writes an entry with enough distinct field names to overfill the field hash table, which triggers a rotation. */
   writeLastOfFile(message: string): void {
     this.write([
       { MESSAGE: message, ...Object.fromEntries(numbered("F", 0, 260).map((name) => [name, "x"])) },
@@ -68,14 +68,14 @@ export class TestJournal {
     this.#monotonicUs = 1;
   }
 
-  /** The messages that journalctl shows. */
+  /** The messages that journalctl prints. */
   shown(...args: readonly string[]): string[] {
     const all = [`--directory=${this.folder}`, "--output=cat", "--quiet", ...args];
     const { stdout } = spawnSync(JOURNAL_TOOLS.journalctl, all, { env: JOURNAL_ENV, encoding: "utf8" });
     return stdout.split("\n").slice(0, -1);
   }
 
-  /** The ids of the journalctl processes that follow it. */
+  /** The PIDs of the journalctl processes that follow this journal. */
   followers(): number[] {
     const follows = (pid: string) => {
       try {

@@ -6,13 +6,13 @@ import { run } from "./process.ts";
 
 const INSIDE = "LOGAGENT_TEST_IN_NAMESPACE";
 const ONE_USER = ["--map-root-user"];
-/** Root has all users already. Who is not root gets those of /etc/subuid, by `newuidmap`. */
+/** Root can already use every UID. Other users get their /etc/subuid range through `newuidmap`. */
 const ALL_USERS = process.getuid?.() === 0 ? [] : [...ONE_USER, "--map-auto"];
 const TIMEOUT_MS = 280_000;
 
 /**
- * Runs the test file again in namespaces where it may mount and make networks, and calls `define` there. A machine without them
- * fails the test, and the message says what is missing. `hasUsers`: the test may also run programs as other users.
+ * Reruns the test file in new mount and network namespaces, and calls `define` there. Fails with an explanation if
+ * namespaces are unavailable. With `hasUsers`, the test can also run programs as other users.
  */
 export function inNamespace(file: string, define: () => void, { hasUsers = false } = {}): void {
   if (process.env[INSIDE] !== undefined) {
@@ -20,7 +20,7 @@ export function inNamespace(file: string, define: () => void, { hasUsers = false
     define();
     return;
   }
-  test(`${basename(file)}, in namespaces of its own`, async () => {
+  test(`${basename(file)}, in its own namespaces`, async () => {
     const unshare = [...(hasUsers ? ALL_USERS : ONE_USER), "--mount", "--net"];
     const probe = spawnSync("unshare", [...unshare, "true"], { encoding: "utf8" });
     assert.equal(

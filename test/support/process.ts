@@ -14,8 +14,8 @@ export type BinName = keyof typeof BINS;
 /** Set by test/run.ts for the test files of one run. */
 export const PROGRAMS_VARIABLE = "TEST_PROGRAMS";
 /**
- * The folder whose commands tests start. In a run of test/run.ts it has the programs of the packages, built for that run: a start from the
- * source costs more than twice as much, and tests start hundreds. Elsewhere it is this clone.
+ * The folder from which tests start our commands. test/run.ts builds the packaged programs for each run, because
+ * starting from source takes more than twice as long and tests start hundreds of processes. Otherwise it is this clone.
  */
 export const PROGRAMS = process.env[PROGRAMS_VARIABLE] || root;
 
@@ -30,16 +30,16 @@ export interface Exit {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** A process that a test started. It ends with the test at the latest. */
+/** A process started by a test. It is killed when the test process exits. */
 export interface RunningProcess extends AsyncDisposable {
   readonly pid: number;
-  /** Resolves when it has ended, by itself or by us. */
+  /** Resolves when the process exits for any reason. */
   readonly exited: Promise<Exit>;
-  /** All it printed so far, stdout and stderr as they came. */
+  /** Its stdout and stderr so far, interleaved. */
   output(): string;
-  /** Waits until a line of its output matches, and returns that line. Throws, with the end of the output, when it ends first. */
+  /** Waits for a matching output line and returns it. Throws with the tail of the output if the process exits first. */
   waitForLine(pattern: RegExp | string, options?: { readonly timeoutMs?: number }): Promise<string>;
-  /** SIGTERM, and SIGKILL after a limit. */
+  /** SIGTERM, then SIGKILL after a timeout. */
   stop(options?: { readonly timeoutMs?: number }): Promise<Exit>;
   /** SIGKILL. */
   kill(): Promise<Exit>;
@@ -47,24 +47,24 @@ export interface RunningProcess extends AsyncDisposable {
 
 export interface StartOptions {
   readonly cwd?: string;
-  /** Added to this process's environment; undefined takes a variable out. */
+  /** Merged into this process's environment. An undefined value unsets the variable. */
   readonly env?: Readonly<Record<string, string | undefined>>;
-  /** Waits for such a line before it returns. */
+  /** Wait for a matching output line before returning. */
   readonly readyLine?: RegExp | string;
   readonly readyTimeoutMs?: number;
   readonly stopTimeoutMs?: number;
-  /** Where its output goes; a file in a temporary folder if not given. It is written anew. */
+  /** The output file, which is overwritten. Defaults to a temporary file. */
   readonly logFile?: string;
-  /** Sends SIGKILL in another way than to the pid: a container's client is not its container. */
+  /** Replaces the SIGKILL to the PID. Killing the docker client would not kill its container. */
   readonly sendKill?: () => void;
-  /** Aborting kills it. */
+  /** Aborting kills the process. */
   readonly signal?: AbortSignal;
 }
 
-/** What Node has compiled of our programs: half of their start goes into that, and tests start hundreds. */
+/** Node's compile cache. Compiling is half of a program's start time, and tests start hundreds. */
 const COMPILED = path.join(root, ".cache", "compiled");
 
-/** Starts a program. Its output goes to a file, so that a busy test never holds it up. */
+/** Starts a program. Its output goes to a file, so that it never blocks on a pipe while the test is busy. */
 export async function startProcess(
   command: string,
   args: readonly string[],
@@ -92,11 +92,11 @@ export async function startProcess(
 }
 
 export interface BinOptions {
-  /** For a test that looks at the modules of a command, or counts on the memory that they take. */
+  /** Run the source instead of the bundle. For tests that depend on a command's modules or their memory use. */
   readonly fromSource?: boolean;
 }
 
-/** The file that Node runs for one of our own commands. */
+/** The entry script of one of our commands. */
 export function binOf(name: BinName, { fromSource = false }: BinOptions = {}): string {
   return path.join(fromSource ? root : PROGRAMS, BINS[name]);
 }
@@ -123,7 +123,7 @@ export interface RunResult {
   readonly stderr: string;
 }
 
-/** Runs a program to its end. A code other than 0 is a result, not an error; running past the time limit is an error. */
+/** Runs a program to completion. Throws on timeout, but not on a non-zero exit code. */
 export async function run(
   command: string,
   args: readonly string[],
@@ -166,7 +166,7 @@ export async function run(
   }
 }
 
-/** Runs one of our own commands to its end. */
+/** Runs one of our own commands to completion. */
 export function runBin(
   name: BinName,
   args: readonly string[],
@@ -175,7 +175,7 @@ export function runBin(
   return run(process.execPath, [binOf(name, options), ...args], options);
 }
 
-/** A new folder for temporary files, gone when the test process ends. */
+/** Creates a temporary folder that is deleted when the test process exits. */
 export function temporaryFolder(name = "test"): string {
   const folder = mkdtempSync(path.join(os.tmpdir(), `logagent-${name}-`));
   if (temporaryFolders.length === 0) {
@@ -189,9 +189,9 @@ export function temporaryFolder(name = "test"): string {
 const temporaryFolders: string[] = [];
 
 /**
- * Repeats an assertion until it passes. Use it instead of sleeping.
+ * Retries an assertion until it passes. Use it instead of sleeping.
  *
- * @throws what the assertion threw last, when the time is over
+ * @throws the assertion's last error, on timeout
  */
 export async function eventually<T>(
   assertion: () => T | Promise<T>,
@@ -226,7 +226,7 @@ class ChildHandle implements RunningProcess {
     this.#logFile = logFile;
     this.#options = options;
     killOnExit(this.pid);
-    // What a test forgot to stop must not keep its process from ending.
+    // A child that a test forgot to stop must not keep the test process alive.
     child.unref();
     const onAbort = () => this.#sendKill();
     options.signal?.addEventListener("abort", onAbort, { once: true });
@@ -251,7 +251,7 @@ class ChildHandle implements RunningProcess {
     const timeoutMs = options.timeoutMs ?? READY_TIMEOUT_MS;
     const deadline = performance.now() + timeoutMs;
     for (;;) {
-      // Asked before the output is read: what it printed last must not be missed.
+      // Read the flag before the output, so that the last lines of an exiting process are not missed.
       const ended = this.#ended;
       const output = this.output();
       const line = output

@@ -23,20 +23,20 @@ import { CheckpointStore } from "../../logagent/state/checkpoints/checkpoint-sto
 import { ManualClock } from "./fakes/manual-clock.ts";
 import { MemorySink } from "./fakes/memory-sink.ts";
 
-/** A log line of the agent, as it was written. */
+/** A parsed log line of the agent. */
 export interface Logged {
   readonly level: number;
   readonly msg: string;
   readonly [field: string]: unknown;
 }
 
-/** One running source, and what it counts. */
+/** A running source and its counters. */
 export interface Running {
   readonly source: TailSource;
   readonly context: SourceContext;
 }
 
-/** Real files in a folder of their own, the real source, checkpoints on disk; time and destination are the test's. */
+/** Runs the real file source on real files and checkpoints in a temporary folder, with a fake clock and sink. */
 export class SourceFixture implements AsyncDisposable {
   readonly folder: string;
   readonly clock = new ManualClock();
@@ -80,7 +80,7 @@ export class SourceFixture implements AsyncDisposable {
     return fixture;
   }
 
-  /** A path among the logs. */
+  /** A path in the logs folder. */
   path(name: string): string {
     return join(this.folder, "logs", name);
   }
@@ -112,14 +112,14 @@ export class SourceFixture implements AsyncDisposable {
     return { source: new TailSource(context), context };
   }
 
-  /** Lets time pass, then polls and waits until nothing ships. */
+  /** Advances the clock, polls, and waits until the source is idle. */
   async step(running: Running, ms = 0): Promise<void> {
     this.clock.advance(ms);
     await running.source.poll();
     await running.source.idle();
   }
 
-  /** As many steps as it takes for `ms`, one each 250 ms. */
+  /** Runs for `ms`, in steps of 250 ms. */
   async run(running: Running, ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 250) await this.step(running, 250);
   }
@@ -129,7 +129,7 @@ export class SourceFixture implements AsyncDisposable {
     running.source.close();
   }
 
-  /** Reads the checkpoints again, as a new process would. */
+  /** Reloads the checkpoints, as after a restart. */
   async openCheckpoints(): Promise<void> {
     this.leftFiles?.close();
     this.checkpoints = await CheckpointStore.open({
@@ -156,9 +156,9 @@ export interface FixtureOptions {
   readonly allow?: readonly string[];
   readonly chunkPoolBytes?: number;
   readonly heldDeletedBytesMax?: number;
-  /** The machine's own unless told. */
+  /** Defaults to the machine's mount table. */
   readonly mounts?: MountTable;
   readonly openFilesMax?: number;
-  /** Of the checkpoints. */
+  /** The disk for the checkpoints. */
   readonly disk?: Disk;
 }

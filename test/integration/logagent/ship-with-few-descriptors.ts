@@ -2,8 +2,8 @@ import { writeFileSync } from "node:fs";
 import { SourceFixture } from "../../support/source-fixture.ts";
 
 /**
- * For a process that may open fewer files than there are: ships them all, and prints what arrived, how many files are held
- * at the end, and what was complained of.
+ * Run with a file descriptor limit below the number of files. Ships them all, then prints the shipped lines, the number
+ * of files still open, and the logged problems.
  */
 const FILES = 100;
 const STEPS_MAX = 400;

@@ -1,4 +1,4 @@
-// The browser in which the console is tested.
+// The browser for the console tests.
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
@@ -15,7 +15,7 @@ import { librariesIn, unpackPackages } from "./debian-packages.js";
 const recipe = path.join(root, "test/support/deps/recipes/chromium");
 const OTHER_WAY = "To use a Chromium or Chrome of yours, set TEST_BROWSER to its path.";
 
-/** It sees only the fonts that were fetched with it. So a screenshot is the same on each machine. */
+/** Restricts Chromium to the fonts fetched with it, so that screenshots are the same on every machine. */
 const FONTS = `<?xml version="1.0"?>
 <fontconfig>
   <dir prefix="relative">usr/share/fonts</dir>
@@ -28,9 +28,9 @@ const FONTS = `<?xml version="1.0"?>
 `;
 
 /**
- * The Chromium that TEST_BROWSER names, or the one out of Debian's packages, with the libraries that this machine lacks.
+ * The browser named by TEST_BROWSER, or Chromium from Debian's packages with any libraries that this machine lacks.
  *
- * @returns {Promise<{ program: string, env: Record<string, string> }>} `env`: what it needs in its environment
+ * @returns {Promise<{ program: string, env: Record<string, string> }>} `env`: variables that the browser needs
  * @throws {DependencyError}
  */
 export async function ensureChromium() {
@@ -59,8 +59,7 @@ async function unpack(target) {
 }
 
 /**
- * Ubuntu has no such package.
- *
+ * Adds the TEST_BROWSER hint, because Ubuntu has no such package.
  * @param {unknown} error
  * @returns {never}
  */

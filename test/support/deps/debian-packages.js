@@ -1,4 +1,4 @@
-// Programs out of Debian's (or Ubuntu's) packages, which need not be installed for that, nor by root.
+// Unpacks programs from Debian or Ubuntu packages, without installing them and without root.
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rm } from "node:fs/promises";
@@ -7,12 +7,12 @@ import { promisify } from "node:util";
 import { CommandError, runWithProgress } from "../../../scripts/build/progress.js";
 
 /**
- * Fetches the packages that `packages.txt` of the recipe names, one a line, and unpacks them.
+ * Fetches and unpacks the packages listed in the recipe's `packages.txt`, one per line.
  *
- * @param {string} name of what they are for
+ * @param {string} name shown in progress messages
  * @param {string} recipe
  * @param {string} target
- * @param {{ withMissing?: boolean }} [options] `withMissing`: also those that they depend on and this machine lacks
+ * @param {{ withMissing?: boolean }} [options] `withMissing`: include dependencies that are not installed
  */
 export async function unpackPackages(name, recipe, target, { withMissing = false } = {}) {
   const packages = (await readFile(path.join(recipe, "packages.txt"), "utf8")).trim().split("\n");
@@ -25,7 +25,7 @@ export async function unpackPackages(name, recipe, target, { withMissing = false
     await download([]);
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    // The machine's own lists may be empty, as in an image, or too old; lists of our own need no root.
+    // The system's package lists may be stale, or empty as in an image. Private lists can be updated without root.
     const state = path.join(target, "apt");
     await mkdir(path.join(state, "lists", "partial"), { recursive: true });
     const own = ["-o", `Dir::State::lists=${path.join(state, "lists")}`, "-o", `Dir::Cache=${state}`];
@@ -41,10 +41,10 @@ export async function unpackPackages(name, recipe, target, { withMissing = false
 }
 
 /**
- * The packages that an install would add to this machine. apt only plays it through, which needs no root.
+ * The packages that an install would add to this machine. `--simulate` needs no root.
  *
  * @param {string[]} packages
- * @param {string[]} lists options that say where apt has its lists
+ * @param {string[]} lists apt options that locate the package lists
  * @returns {Promise<string[]>}
  */
 async function missingFor(packages, lists) {
@@ -56,8 +56,7 @@ async function missingFor(packages, lists) {
 }
 
 /**
- * Where unpacked packages have their libraries: folders for LD_LIBRARY_PATH.
- *
+ * The library folders of unpacked packages, for LD_LIBRARY_PATH.
  * @param {string} folder
  * @returns {Promise<string[]>}
  */

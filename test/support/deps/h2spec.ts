@@ -7,7 +7,7 @@ import {
 } from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
 
-/** The path of h2spec, the conformance suite of HTTP/2. Go builds it once. */
+/** The path of h2spec, the HTTP/2 conformance suite. It is built with Go and cached. */
 export async function ensureH2spec(): Promise<string> {
   const recipe = path.join(import.meta.dirname, "recipes/h2spec");
   const folder = await ensureDependency("h2spec", recipe, (target) => {

@@ -12,9 +12,9 @@ import { librariesIn, unpackPackages } from "./debian-packages.js";
 const recipe = path.join(root, "test/support/deps/recipes/journal");
 
 /**
- * Out of Debian's packages.
- *
- * @returns {Promise<{ journalctl: string, journald: string, remote: string, libraries: string[] }>} `libraries`: folders for LD_LIBRARY_PATH
+ * Unpacks the tools from Debian's packages.
+ * @returns {Promise<{ journalctl: string, journald: string, remote: string, libraries: string[] }>} `libraries`:
+ * folders for LD_LIBRARY_PATH
  * @throws {DependencyError}
  */
 export async function ensureJournalTools() {

@@ -1,5 +1,5 @@
-// What the programs of `node test/interop/logging-libraries/run.ts` and `node test/interop/consumers/run.ts` need: libraries by the package manager of their language, pinned by
-// a file beside the program, and kept in the cache of test parts. Each has a part of its own: nobody fetches what he does not run.
+// Fetches the libraries of third-party test programs with each language's package manager, pinned by a file in the
+// program's folder. Each program is cached separately, so a test fetches only what it runs.
 import { existsSync } from "node:fs";
 import { cp, readdir, rm } from "node:fs/promises";
 import path from "node:path";
@@ -14,8 +14,7 @@ import { runWithProgress } from "../../../scripts/build/progress.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 
 /**
- * The packages of `package-lock.json`.
- *
+ * Installs the packages of `package-lock.json`.
  * @param {string} recipe the program's folder
  * @returns {Promise<string>} the folder that holds node_modules
  */
@@ -30,8 +29,7 @@ export function ensureNodePackages(recipe) {
 }
 
 /**
- * The packages of `requirements.txt`, which has their hashes.
- *
+ * Installs the packages of `requirements.txt`, which must include hashes.
  * @param {string} recipe
  * @returns {Promise<string>} a folder for PYTHONPATH
  */
@@ -44,8 +42,7 @@ export function ensurePythonPackages(recipe) {
 }
 
 /**
- * The classes of the folder's Java files, and the jars of `pom.xml`. Either may be absent.
- *
+ * Compiles the folder's Java files and fetches the jars of `pom.xml`. Both are optional.
  * @param {string} recipe
  * @returns {Promise<string>} the class path
  */
@@ -68,8 +65,7 @@ export async function ensureJavaProgram(recipe) {
 }
 
 /**
- * The archives of `pom.xml`, unpacked.
- *
+ * Fetches and unpacks the archives of `pom.xml`.
  * @param {string} recipe
  * @returns {Promise<string>} the folder that holds their files
  */
@@ -80,8 +76,7 @@ export function ensureMavenArchives(recipe) {
 }
 
 /**
- * The program `write`, built by Go from the modules of `go.sum`.
- *
+ * Builds the folder's Go program, with the modules pinned by `go.sum`.
  * @param {string} recipe
  * @returns {Promise<string>} its path
  */
@@ -96,8 +91,7 @@ export async function ensureGoProgram(recipe) {
 }
 
 /**
- * The program `write`, built by Cargo from the crates of `Cargo.lock`.
- *
+ * Builds the Rust binary `write`, with the crates pinned by `Cargo.lock`.
  * @param {string} recipe
  * @returns {Promise<string>} its path
  */
@@ -114,10 +108,10 @@ export async function ensureRustProgram(recipe) {
 }
 
 /**
- * The programs of the Debian packages that `packages.txt` names.
+ * Unpacks the Debian packages listed in `packages.txt`.
  *
  * @param {string} recipe
- * @returns {Promise<{ PATH: string, LD_LIBRARY_PATH: string }>} variables with which they run
+ * @returns {Promise<{ PATH: string, LD_LIBRARY_PATH: string }>} the environment for running their programs
  */
 export async function ensureDebianPrograms(recipe) {
   const folder = await ensureWith(["apt-get"], recipe, (_title, target) =>
@@ -131,8 +125,7 @@ export async function ensureDebianPrograms(recipe) {
 }
 
 /**
- * The part of a writer or a reader, made by these programs unless it is there.
- *
+ * Returns the recipe's cached folder, or builds it with `make`, which needs `programs` on the PATH.
  * @param {string[]} programs
  * @param {string} recipe
  * @param {(title: string, target: string) => Promise<void>} make

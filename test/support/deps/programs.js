@@ -1,5 +1,5 @@
-// The real Kafka, etcd and logrotate that tests (and `npm start -- --kafka`) run against, and the scripts of etcd-io/raft's own
-// tests: fetched or built once, into a cache folder. Plain JavaScript, no dependencies: it also runs on the machine's own Node.
+// Fetches or builds, and caches, the real Kafka, etcd and logrotate that tests (and `npm start -- --kafka`) use, and
+// the test scripts of etcd-io/raft. Plain JavaScript without dependencies, so that it also runs on the system's Node.
 //   node test/support/deps/programs.js kafka oldest-kafka etcd raft logrotate chromium
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -23,13 +23,13 @@ import { librariesIn, unpackPackages } from "./debian-packages.js";
 export const KAFKA_VERSION = "4.1.0";
 export const OLDEST_KAFKA_VERSION = "2.1.1";
 export const ETCD_VERSION = "3.7.3";
-/** The release of go.etcd.io/raft/v3 that etcd of the version above is built with. */
+/** The version of go.etcd.io/raft/v3 that ETCD_VERSION is built with. */
 export const RAFT_VERSION = "3.7.0";
 export const KAFKA_IMAGE = `apache/kafka:${KAFKA_VERSION}`;
 const ETCD_IMAGE = `quay.io/coreos/etcd:v${ETCD_VERSION}`;
 const GO_IMAGE = "golang:1.26";
 const ETCD_PROGRAMS = { etcd: "server", etcdctl: "etcdctl", etcdutl: "etcdutl" };
-/** As it is called and as its folder in Go's module cache is. */
+/** Also the name of its folder in Go's module cache. */
 const RAFT_MODULE = `go.etcd.io/raft/v3@v${RAFT_VERSION}`;
 const RAFT_SCRIPTS = ["testdata", "quorum/testdata", "confchange/testdata"];
 
@@ -41,8 +41,7 @@ const recipes = path.join(root, "test/support/deps/recipes");
  */
 
 /**
- * The Kafka broker: its jars by Maven, or its image where there is Docker instead.
- *
+ * The Kafka broker: jars fetched with Maven, or else a Docker image.
  * @returns {Promise<KafkaDistribution>}
  * @throws {DependencyError}
  */
@@ -70,8 +69,7 @@ export async function ensureKafka() {
 }
 
 /**
- * The oldest broker that the agent ships to, with its ZooKeeper. Apache publishes no image of it.
- *
+ * The oldest supported broker, with its ZooKeeper. Apache publishes no image of it.
  * @returns {Promise<string>} the folder that holds the jars of both, for a Java 17
  * @throws {DependencyError}
  */
@@ -104,8 +102,7 @@ function ensureJars(version, recipe) {
 }
 
 /**
- * etcd, etcdctl and etcdutl: built by Go, or copied out of the image where there is Docker instead.
- *
+ * etcd, etcdctl and etcdutl: built with Go, or else copied from the Docker image.
  * @returns {Promise<string>} the folder that holds the three programs
  * @throws {DependencyError}
  */
@@ -127,7 +124,7 @@ export async function ensureEtcd() {
  * @param {string} target
  */
 async function buildEtcd(recipe, target) {
-  // Go writes next to go.mod; the recipe stays as it is committed.
+  // Build in a copy, because Go modifies go.mod and go.sum.
   const source = path.join(target, "source");
   await cp(recipe, source, { recursive: true });
   const env = { ...process.env, ...GO_BUILD.env, GOFLAGS: "-mod=mod" };
@@ -168,10 +165,10 @@ async function copyEtcdFromImage(target) {
 }
 
 /**
- * The data-driven scripts of etcd-io/raft's own tests: out of its module, which Go fetches into its module cache, where
- * it may be already; or which it fetches in a container where there is Docker instead.
- *
- * @returns {Promise<string>} a folder that holds the module's folders `testdata`, `quorum/testdata` and `confchange/testdata`
+ * The data-driven test scripts of etcd-io/raft, copied from its Go module. Without Go, the module is fetched in a
+ * Docker container.
+ * @returns {Promise<string>} a folder that holds the module's folders `testdata`, `quorum/testdata` and
+ * `confchange/testdata`
  * @throws {DependencyError}
  */
 export async function ensureRaftScripts() {
@@ -198,7 +195,7 @@ async function copyRaftScripts(recipe, target) {
     { cwd: recipe },
   );
   const cache = execFileSync("go", ["env", "GOMODCACHE"], { cwd: recipe, encoding: "utf8" }).trim();
-  // One by one: folders of the module cache are read-only, and a copy of them would be too.
+  // Copy file by file: the module cache's folders are read-only, and a recursive copy would be too.
   for (const folder of RAFT_SCRIPTS) {
     const from = path.join(cache, RAFT_MODULE, folder);
     await mkdir(path.join(target, folder), { recursive: true });
@@ -235,8 +232,7 @@ async function copyRaftScriptsFromImage(target) {
 }
 
 /**
- * logrotate: out of Debian's (or Ubuntu's) packages; elsewhere the one that is installed.
- *
+ * logrotate from Debian or Ubuntu packages. On other systems, the installed one.
  * @returns {Promise<{ program: string, libraries: string[] }>} `libraries`: folders for LD_LIBRARY_PATH
  * @throws {DependencyError}
  */

@@ -13,22 +13,22 @@ import {
 export interface EtcdServer extends AsyncDisposable {
   /** `http://127.0.0.1:PORT` */
   readonly endpoint: string;
-  /** SIGTERM, and SIGKILL after a limit. The data folder stays if it was given. */
+  /** SIGTERM, then SIGKILL after a timeout. Deletes the data folder unless the caller supplied it. */
   stop(): Promise<void>;
-  /** SIGKILL; the data stays, for restart(). */
+  /** SIGKILL. Keeps the data for restart(). */
   kill(): Promise<void>;
-  /** Starts it again on the same ports and data, after stopping it if it still runs. */
+  /** Restarts on the same ports and data, stopping it first if needed. */
   restart(): Promise<void>;
 }
 
 export interface EtcdOptions {
   readonly dataDir?: string;
-  /** More flags: `["--quota-backend-bytes=16777216"]`. */
+  /** Extra flags, such as `["--quota-backend-bytes=16777216"]`. */
   readonly args?: readonly string[];
   readonly signal?: AbortSignal;
 }
 
-/** Starts a real etcd of one member, and waits until it serves. */
+/** Starts a real single-member etcd, and waits until it is ready. */
 export async function startEtcd(options: EtcdOptions = {}): Promise<EtcdServer> {
   const programs = await ensureEtcd();
   const dataDir = options.dataDir ?? temporaryFolder("etcd");
@@ -52,7 +52,7 @@ export interface EtcdctlOptions {
   readonly timeoutMs?: number;
 }
 
-/** Runs the real Go etcdctl. A code other than 0 is a result, not an error. */
+/** Runs the real Go etcdctl. Does not throw on a non-zero exit code. */
 export async function etcdctl(args: readonly string[], options: EtcdctlOptions = {}): Promise<RunResult> {
   return runEtcdProgram("etcdctl", args, options);
 }
@@ -62,7 +62,7 @@ export async function etcdutl(args: readonly string[], options: EtcdctlOptions =
   return runEtcdProgram("etcdutl", args, options);
 }
 
-/** Where a program of etcd is, for a test that keeps one running (`etcdctl watch`) with startProcess(). */
+/** The path of an etcd binary, for long-running commands (`etcdctl watch`) started with startProcess(). */
 export async function etcdProgram(name: "etcd" | "etcdctl" | "etcdutl"): Promise<string> {
   return path.join(await ensureEtcd(), name);
 }

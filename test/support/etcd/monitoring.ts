@@ -1,4 +1,4 @@
-// What etcd's users monitor it with: its alert rules and dashboard ("mixin"), and promtool, which evaluates them.
+// etcd's monitoring mixin (its alert rules and dashboard), and promtool to evaluate them.
 import { copyFile, mkdir, readFile, rm } from "node:fs/promises";
 import path from "node:path";
 import {
@@ -15,15 +15,15 @@ const MIXIN_MODULE = "go.etcd.io/etcd/v3@v3.7.3";
 const RECIPES = path.join(import.meta.dirname, "../deps/recipes");
 
 export interface Mixin {
-  /** The alert rules, as Prometheus loads them. */
+  /** A Prometheus rules file. */
   readonly rulesFile: string;
   readonly alerts: readonly { readonly alert: string; readonly expr: string }[];
-  /** Of both editions of the dashboard. They have Grafana's variables. */
+  /** The queries of both dashboard variants. They contain Grafana variables. */
   readonly dashboardQueries: readonly string[];
 }
 
 /**
- * The rules and the dashboard of etcd 3.7.3, with their default settings. They are rendered once.
+ * The rules and dashboard of etcd 3.7.3 with default settings. They are rendered once and cached.
  *
  * @throws {DependencyError}
  */
@@ -43,7 +43,7 @@ export async function etcdMixin(): Promise<Mixin> {
 }
 
 /**
- * The path of promtool, out of Debian's package.
+ * The path of promtool, unpacked from its Debian package.
  *
  * @throws {DependencyError}
  */

@@ -1,4 +1,4 @@
-// etcd 3.4 out of Debian's packages. It judges what etcd 3.7 no longer has: the v2 API, and discovery by a URL.
+// etcd 3.4 from Debian's packages. It is the reference for what etcd 3.7 removed: the v2 API and URL discovery.
 import path from "node:path";
 import { DependencyError, ensureDependency, onPath } from "../../../scripts/build/dependency-cache.js";
 import { unpackPackages } from "../deps/debian-packages.js";
@@ -20,13 +20,13 @@ export interface OldEtcd extends AsyncDisposable {
 
 export interface OldEtcdOptions {
   readonly name?: string;
-  /** The URL of a discovery service. Without one, the member is a cluster by itself. */
+  /** The URL of a discovery service. Without it, the member forms a single-member cluster. */
   readonly discovery?: string;
-  /** More flags. */
+  /** Extra flags. */
   readonly args?: readonly string[];
 }
 
-/** Starts a member with `--enable-v2`, and waits until it serves. With discovery, that takes the other members too. */
+/** Starts a member with `--enable-v2`, and waits until it is ready. With discovery, that needs the other members. */
 export async function startOldEtcd({
   name = "one",
   discovery,
@@ -53,7 +53,7 @@ export async function startOldEtcd({
   return { endpoint, peerUrl, process, [Symbol.asyncDispose]: async () => void (await process.stop()) };
 }
 
-/** Runs the old etcdctl with its v2 commands. A code other than 0 is a result, not an error. */
+/** Runs etcdctl 3.4 with the v2 API. Does not throw on a non-zero exit code. */
 export async function oldEtcdctl(endpoint: string, args: readonly string[]): Promise<RunResult> {
   return run(await oldEtcdProgram("etcdctl"), [`--endpoints=${endpoint}`, ...args], {
     env: { ETCDCTL_API: "2" },
@@ -61,7 +61,7 @@ export async function oldEtcdctl(endpoint: string, args: readonly string[]): Pro
 }
 
 /**
- * Where a program of the old etcd is. Its packages are fetched and unpacked once.
+ * The path of an etcd 3.4 binary. The packages are fetched once and cached.
  *
  * @throws {DependencyError}
  */

@@ -1,5 +1,5 @@
-// A name server for tests, on a free UDP port of the loopback. It knows SRV records only (RFC 1035, RFC 2782).
-// Programs look the records' hosts up by the system's own means. So give hosts as addresses, or as `localhost`.
+// A DNS server for tests, on a free loopback UDP port. It serves only SRV records (RFC 1035, RFC 2782).
+// SRV targets are resolved by the system resolver, so use IP addresses or `localhost` as hosts.
 
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
@@ -14,11 +14,11 @@ export interface SrvRecord {
 export interface DnsServer extends AsyncDisposable {
   /** `127.0.0.1:PORT`, for `dns.setServers`. */
   readonly address: string;
-  /** With these variables, a Node program sends its SRV queries to this server and to no other. */
+  /** Makes a Node process send its SRV queries only to this server. */
   readonly env: { readonly NODE_OPTIONS: string };
-  /** By name, in lower case. A test may change them at any time. */
+  /** Keyed by lower-case name. A test may change them at any time. */
   readonly records: Map<string, readonly SrvRecord[]>;
-  /** The names that were asked for, in order. */
+  /** The queried names, in order. */
   readonly asked: readonly string[];
   close(): Promise<void>;
 }
@@ -26,7 +26,7 @@ export interface DnsServer extends AsyncDisposable {
 const HEADER_BYTES = 12;
 const TYPE_SRV = 33;
 const CLASS_INTERNET = 1;
-/** An answer, with authority, from a server that offers recursion. */
+/** QR, AA, RD and RA. */
 const FLAGS_ANSWER = 0x8580;
 const CODE_NO_SUCH_NAME = 3;
 const POINTER_TO_QUESTION = 0xc000 | HEADER_BYTES;
@@ -78,7 +78,7 @@ function encodeRecord({ host, port, priority = 0, weight = 0 }: SrvRecord): Buff
   ]);
 }
 
-/** Numbers of 16 bits, in the network's order. */
+/** Encodes big-endian 16-bit integers. */
 function words(...values: number[]): Buffer {
   return Buffer.from(values.flatMap((value) => [value >> 8, value & 0xff]));
 }

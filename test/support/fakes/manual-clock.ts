@@ -5,7 +5,7 @@ interface Sleeper {
   readonly wake: () => void;
 }
 
-/** Time that passes only when it is told to. Monotonic from 0; the wall clock can be set on its own. */
+/** A clock that moves only in advance(). Monotonic time starts at 0, and the wall clock can be set independently. */
 export class ManualClock implements Clock {
   wallOffsetMs: number;
   #nowMs = 0;
@@ -43,7 +43,7 @@ export class ManualClock implements Clock {
     });
   }
 
-  /** Lets time pass, waking who sleeps in the order of their times. What they do then happens after the current turn. */
+  /** Advances time and wakes due sleepers in order. Their continuations run after this call returns. */
   advance(ms: number): void {
     const untilMs = this.#nowMs + ms;
     for (;;) {

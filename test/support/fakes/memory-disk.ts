@@ -15,9 +15,9 @@ export type DiskOperation =
   | "syncFolder";
 
 /**
- * A disk in memory that knows what is synced. `crash()` is a power cut: of each change since the last sync, a write may
- * be kept, dropped, or torn at a sector of 512 bytes, and a change to a folder kept or dropped; folders themselves stay.
- * Files that were open are dead after it. Operations can be made to fail, or the power to go at the n-th one.
+ * An in-memory disk that tracks what is synced. `crash()` simulates a power failure: each unsynced write is kept,
+ * dropped, or torn at 512-byte sectors, and each unsynced directory change is kept or dropped. Folders always survive,
+ * and open handles become invalid. A test can also fail the nth operation, or cut the power at it.
  */
 export class MemoryDisk implements Disk {
   readonly #folders = new Map<string, MemoryFolder>();
@@ -26,15 +26,15 @@ export class MemoryDisk implements Disk {
   readonly #faults: { readonly operation: DiskOperation; nth: number; readonly code: string }[] = [];
   /** Operations so far, by kind. */
   readonly counts = new Map<DiskOperation, number>();
-  /** Awaited by each operation: a turn of the event loop, as a thread pool takes; a simulation puts its own time here. */
+  /** Awaited by each operation. One event loop turn by default, like a thread pool. Simulations use virtual time. */
   turn: (operation: DiskOperation) => Promise<void> = () => new Promise((resolve) => setImmediate(resolve));
 
-  /** The n-th operation of this kind from now (1: the next) fails with `code`, once. */
+  /** Fails the nth operation of this kind from now (1 is the next) with `code`. */
   failNth(operation: DiskOperation, nth: number, code: string): void {
     this.#faults.push({ operation, nth, code });
   }
 
-  /** After `operations` more operations the power goes: every later one rejects, until `crash()`. */
+  /** Cuts the power after `operations` more operations. All later ones reject until `crash()`. */
   powerOffAfter(operations: number): void {
     this.#operationsLeft = operations;
   }
@@ -43,7 +43,7 @@ export class MemoryDisk implements Disk {
     return this.#operationsLeft <= 0;
   }
 
-  /** The disk as one process sees it: dead for that process after the next `crash()`. */
+  /** One process's view of the disk. It fails permanently after the next `crash()`. */
   forProcess(): Disk {
     const generation = this.#generation;
     const alive = <Result>(operation: () => Promise<Result>): Promise<Result> => {
@@ -60,7 +60,7 @@ export class MemoryDisk implements Disk {
     };
   }
 
-  /** A power cut, decided by `random`, and power again. */
+  /** Simulates a power failure and restores power. `random` decides which unsynced changes survive. */
   crash(options: { readonly random: Random }): void {
     this.#generation += 1;
     this.#operationsLeft = Number.POSITIVE_INFINITY;
@@ -70,7 +70,7 @@ export class MemoryDisk implements Disk {
     }
   }
 
-  /** A file's bytes as a running process sees them, for a test to look at and to damage. */
+  /** A file's current bytes, including unsynced changes, for a test to inspect or corrupt. */
   bytes(path: string): Buffer {
     return this.#file(path).live;
   }
@@ -142,7 +142,7 @@ export class MemoryDisk implements Disk {
       },
       write: async (buffers, position) => {
         this.#requireAlive(generation);
-        // The power may go while it is under way: it is there, unsynced, from the moment of the call.
+        // Record the unsynced write at once, because the power may fail while it is in flight.
         if (!this.isPowerOff && !this.#isFaulty("write")) {
           file.change({ kind: "write", position, bytes: Buffer.concat(buffers) });
         }
@@ -168,7 +168,7 @@ export class MemoryDisk implements Disk {
       throw nodeError("EBADF", "bad file descriptor: the power was cut since");
   }
 
-  /** Takes its time, and lets the n-th operation fail. */
+  /** Applies the latency and any injected fault. */
   async #begin(operation: DiskOperation): Promise<void> {
     const generation = this.#generation;
     this.counts.set(operation, (this.counts.get(operation) ?? 0) + 1);
@@ -218,7 +218,7 @@ type FolderChange =
   | { readonly kind: "unlink"; readonly name: string }
   | { readonly kind: "rename"; readonly from: string; readonly to: string; readonly file: MemoryFile };
 
-/** A folder's names: as a running process sees them, and as they are on the platter. */
+/** A folder's live entries, as a process sees them, and its durable entries. */
 export class MemoryFolder {
   entries = new Map<string, MemoryFile>();
   #durable = new Map<string, MemoryFile>();
@@ -266,7 +266,7 @@ type FileChange =
   | { readonly kind: "write"; readonly position: number; readonly bytes: Buffer }
   | { readonly kind: "truncate"; readonly length: number };
 
-/** A file's bytes: as a running process sees them, and as they are on the platter. */
+/** A file's live content, as a process sees it, and its durable content. */
 export class MemoryFile {
   #live = new Content();
   #durable = new Content();
@@ -276,7 +276,7 @@ export class MemoryFile {
     return this.#live.bytes;
   }
 
-  /** Number of changes that a sync which begins now covers. */
+  /** The number of changes that a sync starting now would cover. */
   get unsynced(): number {
     return this.#changes.length;
   }
@@ -300,13 +300,13 @@ export class MemoryFile {
     for (const change of this.#changes) {
       for (const kept of survivors(change, random)) this.#durable.apply(kept);
     }
-    // What is equal needs no copy: most files have not changed.
+    // Skip the copy for unchanged files, which are the majority.
     if (this.#changes.length > 0) this.#live = new Content(this.#durable.bytes);
     this.#changes = [];
   }
 }
 
-/** What a power cut leaves of a change: all, nothing, or of a write some of its sectors. */
+/** What survives a power failure: the whole change, nothing, or some sectors of a write. */
 function survivors(change: FileChange, random: Random): readonly FileChange[] {
   const fate = random.next();
   if (fate < 1 / 3) return [change];
@@ -324,7 +324,7 @@ function survivors(change: FileChange, random: Random): readonly FileChange[] {
   return kept;
 }
 
-/** Bytes that grow, with room ahead so that appending is not quadratic. */
+/** A growable buffer. Its capacity doubles, so that appending is not quadratic. */
 class Content {
   #room: Buffer;
   #length: number;

@@ -3,19 +3,18 @@ import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../../logagent
 import type { PartMark } from "../../../logagent/pipeline/framing/types.ts";
 import { waitingTopic } from "./waiting-topic.ts";
 
-/** One line as it arrived. */
 export interface ArrivedLine {
   readonly topic: string;
   readonly fileId: string;
   readonly path: string;
-  /** Where in the file. */
+  /** The byte offset in the file. */
   readonly offset: number;
   readonly value: Buffer;
-  /** Of something longer. */
+  /** Set if this is one part of a record that was split. */
   readonly part: PartMark | undefined;
 }
 
-/** Lines of one delivery, next to each other. */
+/** Adjacent lines of one delivery. */
 interface Unacked {
   readonly file: ShippedFile;
   readonly from: number;
@@ -24,8 +23,8 @@ interface Unacked {
 }
 
 /**
- * A destination in memory that acknowledges when it is told to, in any order, whole or in parts, and can be made to take
- * nothing. A line has arrived when it was delivered; what is not acknowledged may be forgotten.
+ * An in-memory sink. The test controls acknowledgements (in any order, whole or partial), and can block topics. A line
+ * counts as arrived once delivered, but unacknowledged lines can be forgotten.
  */
 export class MemorySink implements Sink {
   arrived: ArrivedLine[] = [];
@@ -69,7 +68,7 @@ export class MemorySink implements Sink {
     if (this.autoAck) this.ackAll();
   }
 
-  /** Acknowledges one delivery, chosen by its place in the order of arrival; `keep` lines at its start stay without. */
+  /** Acknowledges the unacknowledged delivery at `index`, except for its first `keep` lines. */
   ack(index: number, keep = 0): void {
     const [one] = this.#unacked.splice(index, 1);
     if (one === undefined) return;
@@ -86,14 +85,14 @@ export class MemorySink implements Sink {
     while (this.#unacked.length > 0) this.ack(0);
   }
 
-  /** What is not acknowledged never will be; of that, deliveries for which `isLost` says so have never arrived. */
+  /** Drops all pending acknowledgements. Deliveries for which `isLost` returns true are also removed from `arrived`. */
   forget(isLost: () => boolean = () => false): void {
     const lost = new Set(this.#unacked.flatMap((one) => (isLost() ? one.lines : [])));
     this.arrived = this.arrived.filter((line) => !lost.has(line));
     this.#unacked = [];
   }
 
-  /** Deliveries to the topic wait from now on. */
+  /** Blocks deliveries to the topic until openTopic(). */
   closeTopic(topic: string): void {
     if (!this.#closedTopics.has(topic)) this.#closedTopics.set(topic, Promise.withResolvers());
   }

@@ -1,6 +1,6 @@
 import { type Logger, pino } from "pino";
 
-/** One line of the log, parsed. */
+/** A parsed log line. */
 export interface LogLine {
   readonly level: string;
   readonly msg: string;

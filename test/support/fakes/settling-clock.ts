@@ -6,8 +6,8 @@ interface Sleeper {
 }
 
 /**
- * Time that passes only when it is told to, for code that sleeps again and again: `advance` lets everything come to rest at
- * each moment at which somebody wakes.
+ * A manual clock for code that sleeps repeatedly. After waking each sleeper, `advance` lets pending promises settle
+ * before it moves on.
  */
 export class SettlingClock implements Clock {
   #nowMs = 0;
@@ -41,12 +41,12 @@ export class SettlingClock implements Clock {
     });
   }
 
-  /** Time passes in which nobody runs: who sleeps wakes late. */
+  /** Moves time without running anything, as in a pause. Sleepers wake late. */
   jump(ms: number): void {
     this.#nowMs += ms;
   }
 
-  /** Lets what is ready run, then wakes each sleeper that is due within `ms`, in order. */
+  /** Lets pending promises settle, then wakes each sleeper that is due within `ms`, in order. */
   async advance(ms: number): Promise<void> {
     const endMs = this.#nowMs + ms;
     await settle();
@@ -62,7 +62,7 @@ export class SettlingClock implements Clock {
   }
 }
 
-/** Turns of the event loop after which promises that wait for nothing else have run. */
+/** Enough event loop turns for promise chains that do no I/O to finish. */
 const TURNS = 5;
 
 async function settle(): Promise<void> {

@@ -1,13 +1,13 @@
 import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 
-/** The machine's disk as one process sees it: when the process dies, nothing that it still wanted to do happens. */
+/** The real disk, as seen by a process that can crash. After the crash, operations never run and never settle. */
 export class MortalDisk implements Disk {
   #pending = 0;
   readonly #open = new Set<DiskFile>();
   #operationsLeft = Number.POSITIVE_INFINITY;
 
-  /** Operations that have begun and not ended. */
+  /** Operations in flight. */
   get pending(): number {
     return this.#pending;
   }
@@ -16,7 +16,7 @@ export class MortalDisk implements Disk {
     return this.#operationsLeft <= 0;
   }
 
-  /** Dies after so many more operations. */
+  /** Crashes after this many more operations. */
   dieAfter(operations: number): void {
     this.#operationsLeft = operations;
   }
@@ -60,7 +60,7 @@ export class MortalDisk implements Disk {
   async #do<T>(operation: () => Promise<T>): Promise<T> {
     this.#operationsLeft -= 1;
     if (this.#operationsLeft < 0) {
-      // The kernel closes what a dead process held.
+      // The kernel closes the files of a dead process.
       await Promise.all([...this.#open].map((file) => this.#close(file)));
       return new Promise(() => undefined);
     }

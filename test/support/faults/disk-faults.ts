@@ -4,8 +4,8 @@ import path from "node:path";
 import { temporaryFolder } from "../process.ts";
 
 /**
- * Variables that make `logstore` obey a {@link DiskFaults} in its data folder, or another program in `folder`, which lies in the one
- * that the faults were made with. Needs a C compiler; throws with a sentence where there is none.
+ * Environment variables that subject a process to {@link DiskFaults}. The faults apply to the data folder of
+ * `logstore`, or to `folder`, which must be a child of the DiskFaults' `memberFolder`. Needs a C compiler.
  */
 export function diskFaultsEnv(folder?: string): Readonly<Record<string, string>> {
   library ??= build();
@@ -14,11 +14,11 @@ export function diskFaultsEnv(folder?: string): Readonly<Record<string, string>>
 
 let library: string | undefined;
 
-/** What the disk of one member suffers from, now; it may be changed at any time. */
+/** The faults injected into one member's disk. They can be changed while the member runs. */
 export class DiskFaults {
   readonly #file: string;
 
-  /** `memberFolder` holds the data folder; to be made before the member is started. */
+  /** `memberFolder` is the parent of the data folder. Construct this before starting the member. */
   constructor(memberFolder: string) {
     mkdirSync(memberFolder, { recursive: true });
     this.#file = path.join(memberFolder, "disk-faults");
@@ -26,12 +26,12 @@ export class DiskFaults {
     this.heal();
   }
 
-  /** Each sync takes so much longer. */
+  /** Adds `delayMs` to each sync. */
   slow(delayMs: number): void {
     this.#set(delayMs * 1_000, -1);
   }
 
-  /** Files can grow by so much, and then there is no space left. */
+  /** Writes fail with ENOSPC once files have grown by `freeBytes`. */
   full(freeBytes: number): void {
     this.#set(0, freeBytes);
   }
@@ -40,7 +40,7 @@ export class DiskFaults {
     this.#set(0, -1);
   }
 
-  /** In place: the member has the file mapped. */
+  /** Writes in place, because the member has the file memory-mapped. */
   #set(syncDelayUs: number, freeBytes: number): void {
     const numbers = Buffer.alloc(16);
     numbers.writeBigInt64LE(BigInt(syncDelayUs), 0);

@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { FrameDecoder } from "../../../store/peer/frame.ts";
 import { decodeHello, HANDSHAKE_BYTES_MAX } from "../../../store/peer/handshake.ts";
 
-/** From one member to another. */
+/** A one-way link between two members. */
 export interface Wire {
   readonly from: string;
   readonly to: string;
@@ -11,14 +11,14 @@ export interface Wire {
 
 interface Joined {
   readonly wire: Wire;
-  /** Both ends; one, where the wire was cut before the other was made. */
+  /** Both sockets, or only the dialler's if the link was already cut when it connected. */
   readonly sockets: readonly Socket[];
 }
 
 /**
- * The wires between members: a TCP proxy in front of each one's peer listener, which hears from the hello who dials. A
- * wire carries what its `from` has dialled, and so the messages in one direction. On a cut wire nothing moves, and nobody
- * is told: as packets are lost.
+ * The network between store members: a TCP proxy in front of each peer listener, which identifies the dialler by its
+ * hello frame. A link carries the connections that `from` dialled, and therefore the messages in one direction. A cut
+ * link stalls silently, as with packet loss.
  */
 export class PeerWires implements AsyncDisposable {
   readonly #servers = new Map<string, Server>();
@@ -27,7 +27,7 @@ export class PeerWires implements AsyncDisposable {
   readonly #strangers = new Set<Socket>();
   #cut: readonly Wire[] = [];
 
-  /** Makes a proxy for a member that listens at `target`; resolves with the URL to advertise instead. */
+  /** Starts a proxy for the member that listens at `target`. Returns the URL to advertise. */
   async add(name: string, target: string): Promise<string> {
     const server = createServer((socket) => this.#join(socket, name, target));
     server.listen(0, "127.0.0.1");
@@ -38,7 +38,7 @@ export class PeerWires implements AsyncDisposable {
     return url;
   }
 
-  /** From now on these are cut, and no others: what hung on them goes on where it stopped. */
+  /** Cuts exactly these links. Stalled connections on all other links resume. */
   cut(wires: readonly Wire[]): void {
     this.#cut = wires;
     for (const joined of this.#joined) {
@@ -51,7 +51,6 @@ export class PeerWires implements AsyncDisposable {
     }
   }
 
-  /** No wire is cut. */
   heal(): void {
     this.cut([]);
   }
@@ -113,7 +112,7 @@ export class PeerWires implements AsyncDisposable {
     for (const socket of joined.sockets) {
       socket.on("close", () => {
         this.#joined.delete(joined);
-        // A cut wire does not tell the other end either.
+        // A close does not cross a cut link either.
         if (this.#isCut(joined.wire)) return;
         for (const other of joined.sockets) other.destroy();
       });

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 
-/** A wire between a client and a server that a test can cut, let hang without a word, or make swallow answers. */
+/** A TCP proxy that can close connections, stall them silently, or drop responses. */
 export class TcpProxy implements AsyncDisposable {
-  /** Answers are swallowed: connections stay open and mute. */
+  /** Drops responses while connections stay open. */
   isMute = false;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -18,7 +18,7 @@ export class TcpProxy implements AsyncDisposable {
     this.#server = createServer((client) => this.#join(client));
   }
 
-  /** On a port of its own choice, unless one is named. `target` is a URL with host and port. */
+  /** Listens on a free port unless one is given. `target` is a URL with host and port. */
   static async start(target: string, options: { readonly port?: number } = {}): Promise<TcpProxy> {
     const proxy = new TcpProxy(target);
     proxy.#server.listen(options.port ?? 0, "127.0.0.1");
@@ -30,12 +30,12 @@ export class TcpProxy implements AsyncDisposable {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** Connections that clients made so far. */
+  /** The number of connections accepted so far. */
   get accepted(): number {
     return this.#accepted;
   }
 
-  /** Connections that clients have closed. */
+  /** The number of client connections that have closed. */
   get closedByClient(): number {
     return this.#closedByClient;
   }
@@ -45,19 +45,19 @@ export class TcpProxy implements AsyncDisposable {
     this.#target = endpoint;
   }
 
-  /** Breaks what stands. New connections are made as before, or broken at once too. */
+  /** Closes all connections. With `refuse`, new ones are also closed as soon as they are accepted. */
   cut(options: { readonly refuse?: boolean } = {}): void {
     this.#refusing = options.refuse ?? false;
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** From now on nothing goes through, and nobody is told. */
+  /** Silently stops forwarding. */
   hang(): void {
     this.#hanging = true;
     for (const socket of this.#sockets) socket.pause();
   }
 
-  /** New connections work again; those that hung go on. */
+  /** Accepts new connections again, and resumes stalled ones. */
   heal(): void {
     this.#hanging = false;
     this.#refusing = false;
@@ -65,7 +65,7 @@ export class TcpProxy implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // Also what the kernel has accepted, and this process has yet to hear of.
+    // `refuse` also closes connections that are still in the kernel's accept queue.
     this.cut({ refuse: true });
     this.#server.close();
     await once(this.#server, "close");

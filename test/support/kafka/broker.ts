@@ -10,32 +10,32 @@ const SHARED_BROKERS_VARIABLE = "TEST_KAFKA_BROKERS";
 export interface KafkaServer extends AsyncDisposable {
   readonly brokers: readonly string[];
   createTopic(name: string, options?: TopicOptions): Promise<void>;
-  /** SIGTERM, and SIGKILL after a limit. The data folder stays if it was given, and goes if it was made for this server. */
+  /** SIGTERM, then SIGKILL after a timeout. Deletes the data folder unless the caller supplied it. */
   stop(): Promise<void>;
-  /** SIGKILL; the data stays, for restart(). */
+  /** SIGKILL. Keeps the data for restart(). */
   kill(): Promise<void>;
-  /** Starts it again on the same port and data, after stopping it if it still runs. */
+  /** Restarts on the same port and data, stopping it first if needed. */
   restart(): Promise<void>;
 }
 
 export interface TopicOptions {
   readonly partitions?: number;
-  /** The ids of the brokers that hold each partition, its leader first. It takes the place of `partitions`. */
+  /** The replica assignment: the broker IDs of each partition, leader first. Overrides `partitions`. */
   readonly replicas?: readonly (readonly number[])[];
-  /** Settings of the topic, by Kafka's names: `max.message.bytes`. */
+  /** Topic configs, such as `max.message.bytes`. */
   readonly configs?: Readonly<Record<string, string>>;
 }
 
 export interface KafkaOptions extends NodeOptions {
   readonly dataDir?: string;
   readonly port?: number;
-  /** A broker of our own even where KAFKA_BROKERS names another: for a test that kills it. */
+  /** Start a broker even if KAFKA_BROKERS is set. For tests that kill it. */
   readonly own?: boolean;
-  /** More settings of the broker, by Kafka's names. */
+  /** Extra broker configs. */
   readonly settings?: Readonly<Record<string, string>>;
 }
 
-/** Starts a broker and waits until it serves. With KAFKA_BROKERS set, that one is used instead, unless `own` is asked for. */
+/** Starts a broker and waits until it is ready. Uses KAFKA_BROKERS instead if that is set and `own` is not. */
 export async function startKafka(options: KafkaOptions = {}): Promise<KafkaServer> {
   const given = process.env.KAFKA_BROKERS;
   if (given && options.own !== true) return new ForeignKafka(given, "KAFKA_BROKERS");
@@ -54,8 +54,8 @@ export async function startKafka(options: KafkaOptions = {}): Promise<KafkaServe
 }
 
 /**
- * Makes each later start of a broker take half of the time, by a file of Java's that holds the loaded classes. A broker is
- * started and stopped for it, once.
+ * Creates the JVM's class data sharing archive, which halves the start time of later brokers. This starts and stops a
+ * broker once.
  */
 export async function keepClasses(): Promise<void> {
   if (process.env.KAFKA_BROKERS) return;
@@ -64,13 +64,13 @@ export async function keepClasses(): Promise<void> {
   const making = `${classArchive(part.folder)}.making-${process.pid}`;
   const broker = await startKafka({ classesTo: making });
   await broker.stop();
-  // Another run may have been faster, or Java may be one that keeps no classes.
+  // Another run may have won the race, or this JVM may not support the archive.
   if (existsSync(making)) renameSync(making, classArchive(part.folder));
 }
 
 /**
- * The broker that all test files of one `npm test` use. A test file that runs alone gets one of its own, which ends with it.
- * Give topics names that no other file uses, and do not stop it.
+ * The broker shared by all test files of a run. A test file that runs alone gets its own, which stops when the file
+ * ends. Use unique topic names, and do not stop it.
  */
 export function sharedKafka(): Promise<KafkaServer> {
   shared ??= findShared();
@@ -78,7 +78,7 @@ export function sharedKafka(): Promise<KafkaServer> {
 }
 let shared: Promise<KafkaServer> | undefined;
 
-/** Tells the test files that will be started where the shared broker is. */
+/** Passes the shared broker's address to test files that start later. */
 export function publishSharedKafka(server: KafkaServer): void {
   process.env[SHARED_BROKERS_VARIABLE] = server.brokers.join(",");
 }
@@ -109,7 +109,7 @@ class ForeignKafka implements KafkaServer {
   }
 
   async stop(): Promise<void> {
-    // It runs on: others use it.
+    // Leave it running for its other users.
   }
 
   kill(): Promise<void> {
@@ -172,7 +172,7 @@ class OwnKafka implements KafkaServer {
   }
 }
 
-/** One KRaft broker that is its own controller, with what makes it wait in production set to nothing. */
+/** A combined KRaft broker and controller, with production delays minimized. */
 function properties({ port, controllerPort, options }: OwnParts): Record<string, string> {
   return {
     "process.roles": "broker,controller",
@@ -191,7 +191,7 @@ function properties({ port, controllerPort, options }: OwnParts): Record<string,
     "transaction.state.log.min.isr": "1",
     "transaction.state.log.num.partitions": "1",
     "log.cleaner.dedupe.buffer.size": "4194304",
-    // A broker that was killed may not come back before its old session is over.
+    // A killed broker cannot register again until its old session has expired.
     "broker.session.timeout.ms": "2500",
     "broker.heartbeat.interval.ms": "500",
     "num.network.threads": "2",
@@ -210,7 +210,7 @@ export async function createTopic(
   const partitions = replicas?.length ?? options.partitions ?? 1;
   await withAdmin(brokers, async (admin) => {
     const created = await admin.createTopics({
-      // Its own wait ends with an error when the broker has not heard of the topic yet.
+      // kafkajs's own wait fails if the broker does not know the topic yet.
       waitForLeaders: false,
       topics: [
         {
@@ -223,7 +223,7 @@ export async function createTopic(
       ],
     });
     if (!created) throw new Error(`Topic ${name} cannot be created: it exists already`);
-    // Metadata names a leader before it leads; offsets are told by one that does.
+    // Metadata names a leader before it has taken over. Only an active leader returns offsets.
     await eventually(async () => {
       const offsets = await admin.fetchTopicOffsets(name);
       if (offsets.length < partitions) throw new Error(`Topic ${name} has ${offsets.length} leaders`);
@@ -231,7 +231,7 @@ export async function createTopic(
   });
 }
 
-/** Runs something with kafkajs's admin client, and disconnects it. */
+/** Runs `work` with a kafkajs admin client, then disconnects. */
 export async function withAdmin<T>(
   brokers: readonly string[],
   work: (admin: Admin) => Promise<T>,

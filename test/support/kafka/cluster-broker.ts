@@ -10,7 +10,7 @@ import { CLUSTER_ID_DEFAULT, type Settings, startKafkaNode, writeProperties } fr
 
 const HEAP_MIB = 320;
 
-/** What the brokers of one cluster share. */
+/** State shared by the brokers of one cluster. */
 export interface ClusterParts {
   readonly part: KafkaDistribution;
   readonly wires: KafkaWires;
@@ -19,7 +19,7 @@ export interface ClusterParts {
 
 type Ports = Readonly<Record<"client" | "peer" | "peerDoor" | "direct", number>>;
 
-/** One broker of a cluster. It has three listeners: for the client under test, for its peers, and for the test itself. */
+/** One broker of a cluster. It has separate listeners for the client under test, its peers, and the test itself. */
 export class ClusterBroker implements AsyncDisposable {
   readonly id: number;
   readonly #cluster: ClusterParts;
@@ -45,7 +45,7 @@ export class ClusterBroker implements AsyncDisposable {
     this.#advertised = parts.advertised;
   }
 
-  /** Prepares its links and its disk. The process starts with restart(). */
+  /** Sets up the proxies and the data folder. Call restart() to start the process. */
   static async open(id: number, cluster: ClusterParts): Promise<ClusterBroker> {
     const { wires } = cluster;
     const ports = {
@@ -69,22 +69,22 @@ export class ClusterBroker implements AsyncDisposable {
     return broker;
   }
 
-  /** The broker advertises this address to the client under test. */
+  /** The address advertised to the client under test. */
   get address(): string {
     return new URL(this.#advertised.endpoint).host;
   }
 
-  /** This address leads to the advertised one even after replace(), as a name in the DNS would. */
+  /** Forwards to the advertised address even after replace(), like a DNS name. */
   get bootstrapAddress(): string {
     return new URL(this.#bootstrap.endpoint).host;
   }
 
-  /** The test's own clients use this address. It is never cut, and never changes. */
+  /** The address for the test's own clients. It is exempt from faults and never changes. */
   get directAddress(): string {
     return `127.0.0.1:${this.#ports.direct}`;
   }
 
-  /** Asks this broker and no other. kafkajs chooses a broker by chance, so all of its connections are led here. */
+  /** Runs admin requests against this broker only. kafkajs picks a random broker, so all its sockets are redirected. */
   async ask<T>(question: (admin: Admin) => Promise<T>): Promise<T> {
     const admin = new kafkajs.Kafka({
       brokers: [this.directAddress],
@@ -99,7 +99,7 @@ export class ClusterBroker implements AsyncDisposable {
     }
   }
 
-  /** Starts it, after a SIGTERM if it still runs. The settings hold for this start only. */
+  /** Starts the broker, after a SIGTERM if it is running. `settings` apply to this start only. */
   async restart(settings: Settings = {}): Promise<void> {
     await this.#process?.stop();
     const { client, peer, peerDoor } = this.#ports;
@@ -120,12 +120,12 @@ export class ClusterBroker implements AsyncDisposable {
     });
   }
 
-  /** SIGKILL; the data stays, for restart(). */
+  /** SIGKILL. Keeps the data for restart(). */
   async kill(): Promise<void> {
     await this.#process?.kill();
   }
 
-  /** Kills it, and starts a broker with the same id, an empty disk and a new address for clients. */
+  /** Kills the broker, and starts one with the same ID, an empty disk and a new client address. */
   async replace(): Promise<void> {
     await this.kill();
     await this.#advertised[Symbol.asyncDispose]();
@@ -136,21 +136,21 @@ export class ClusterBroker implements AsyncDisposable {
     await this.restart();
   }
 
-  /** `break` ends each connection at once. `hang` lets nothing through. `mute` lets requests through and swallows answers. */
+  /** `break` closes every connection. `hang` forwards nothing. `mute` forwards requests but drops responses. */
   cutFromClients(how: "break" | "hang" | "mute"): void {
     if (how === "break") this.#advertised.cut({ refuse: true });
     else if (how === "hang") this.#advertised.hang();
     else this.#advertised.isMute = true;
   }
 
-  /** Cuts its links to the controller and to its peers. It goes on answering clients with what it knew. */
+  /** Partitions the broker from the controller and its peers. It keeps serving stale metadata to clients. */
   cutFromCluster(): void {
     this.#cluster.wires.cutOff(this.id);
   }
 
-  /** Mends all of its links. */
+  /** Restores all of the broker's links. */
   heal(): void {
-    // TCP never goes on behind a gap.
+    // A TCP stream cannot continue after dropped bytes.
     if (this.#advertised.isMute) this.#advertised.cut();
     this.#advertised.isMute = false;
     this.#advertised.heal();
@@ -163,7 +163,7 @@ export class ClusterBroker implements AsyncDisposable {
     await this.#advertised[Symbol.asyncDispose]();
   }
 
-  /** A broker needs only this file of what Kafka's storage tool writes. That spares a start of Java. */
+  /** Writes meta.properties directly. A broker needs nothing else from Kafka's storage tool, and this saves a JVM start. */
   #emptyDisk(): void {
     const data = path.join(this.#dataDir, "data");
     rmSync(data, { recursive: true, force: true });

@@ -1,11 +1,11 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 
-/** A request begins with its size, API key, version and correlation id. The length of the client id follows. */
+/** A request starts with its size, API key, API version and correlation ID, followed by the client ID's length. */
 const CLIENT_ID_LENGTH_AT = 12;
 const CLIENT_ID_AT = 14;
 
-/** The node `nodeId` advertises `port`, and listens on `targetPort`. */
+/** Node `nodeId` advertises the proxy's `port`, and listens on `targetPort`. */
 export interface Door {
   readonly nodeId: number;
   readonly port: number;
@@ -13,12 +13,12 @@ export interface Door {
 }
 
 /**
- * The network between the nodes of one Kafka cluster. All nodes call from 127.0.0.1, so a caller is known by the client id of its
- * first request: `2`, `raft-client-2` or `broker-2-fetcher-0`.
+ * Proxies the traffic between the nodes of a Kafka cluster. All nodes connect from 127.0.0.1, so the caller is
+ * identified by the client ID of its first request: `2`, `raft-client-2` or `broker-2-fetcher-0`.
  */
 export class KafkaWires implements AsyncDisposable {
   readonly #servers: Server[] = [];
-  /** Each socket has the ids of the nodes at the two ends of its connection. */
+  /** Maps each socket to the node IDs at both ends of its connection. */
   readonly #sockets = new Map<Socket, readonly number[]>();
   readonly #cutOff = new Set<number>();
 
@@ -28,12 +28,12 @@ export class KafkaWires implements AsyncDisposable {
     await once(server.listen(door.port, "127.0.0.1"), "listening");
   }
 
-  /** Nothing goes to this node or comes from it, and nobody is told. */
+  /** Silently drops all traffic to and from this node. */
   cutOff(nodeId: number): void {
     this.#cutOff.add(nodeId);
   }
 
-  /** The node's connections have lost bytes, so they are broken. New ones work. */
+  /** Reconnects the node. Its existing connections are closed, because they have lost bytes. */
   heal(nodeId: number): void {
     if (!this.#cutOff.delete(nodeId)) return;
     for (const [socket, ends] of this.#sockets) if (ends.includes(nodeId)) socket.destroy();
@@ -83,7 +83,7 @@ export class KafkaWires implements AsyncDisposable {
   }
 }
 
-/** The result is undefined until enough of the request has come. */
+/** Returns undefined until enough of the request has arrived. */
 function clientIdOf(head: Buffer): string | undefined {
   if (head.length < CLIENT_ID_AT) return undefined;
   const end = CLIENT_ID_AT + head.readInt16BE(CLIENT_ID_LENGTH_AT);

@@ -9,7 +9,7 @@ import { READY_TIMEOUT_MS, type Settings, startKafkaNode } from "./node.ts";
 const CONTROLLER_ID = 100;
 const CONTROLLER_HEAP_MIB = 192;
 
-/** The cluster notices a fault within seconds, and its nodes take little memory. */
+/** Tuned to detect faults within seconds and to use little memory. */
 const SETTINGS: Settings = {
   "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,CLIENT:PLAINTEXT,PEER:PLAINTEXT,DIRECT:PLAINTEXT",
   "controller.listener.names": "CONTROLLER",
@@ -27,18 +27,18 @@ const SETTINGS: Settings = {
 };
 
 export interface KafkaCluster extends AsyncDisposable {
-  /** Their ids are 1, 2 and 3. */
+  /** Broker IDs 1, 2 and 3. */
   readonly brokers: readonly [ClusterBroker, ClusterBroker, ClusterBroker];
-  /** The test's own clients use these addresses. They are never cut. */
+  /** Addresses for the test's own clients, exempt from faults. */
   readonly direct: readonly string[];
   createTopic(name: string, options?: TopicOptions): Promise<void>;
-  /** Waits until all brokers are known, all replicas are in sync, and the first replica of each partition leads it. */
+  /** Waits until all brokers are registered, all replicas are in sync, and each partition has its preferred leader. */
   settled(): Promise<void>;
 }
 
 /**
- * Starts a controller and three brokers on the loopback, each in a process of its own. `settings` go to all four. Their links run
- * through this process, so a test must not block it for seconds.
+ * Starts a controller and three brokers as separate processes on loopback. `settings` apply to all four. Their traffic
+ * is proxied by this process, so a test must not block the event loop for seconds.
  */
 export async function startKafkaCluster(
   options: { readonly settings?: Settings } = {},
@@ -94,6 +94,6 @@ async function settled(brokers: readonly ClusterBroker[]): Promise<void> {
         }
       }
     });
-  // A broker that was cut off still tells of the time before, so each one is asked.
+  // A broker that was partitioned may still have stale metadata, so check each one.
   await eventually(() => Promise.all(brokers.map(ask)), { timeoutMs: READY_TIMEOUT_MS, intervalMs: 500 });
 }

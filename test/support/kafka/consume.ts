@@ -2,7 +2,6 @@ import kafkajs, { type KafkaMessage } from "kafkajs";
 import { withAdmin } from "./broker.ts";
 import "./kafkajs-zstd.ts";
 
-/** A record as it is in the topic. */
 export interface ConsumedRecord {
   readonly partition: number;
   readonly offset: number;
@@ -16,8 +15,8 @@ export interface ConsumeOptions {
   readonly brokers: readonly string[];
   readonly topic: string;
   /**
-   * Reads on until this holds. Without it, the records that are there when the call begins are read. It is asked after each
-   * batch, with all records so far.
+   * Stop condition, called after each batch with all records so far. By default, reading stops at the end offsets as of
+   * the start of the call.
    */
   readonly until?: (records: readonly ConsumedRecord[]) => boolean;
   readonly timeoutMs?: number;
@@ -28,10 +27,10 @@ const { Kafka, logLevel } = kafkajs;
 let groups = 0;
 
 /**
- * Reads a topic from its beginning with kafkajs, which shares no code with our sink. Records of one partition come in the
- * order of their offsets.
+ * Reads a topic from the beginning with kafkajs, which shares no code with our sink. Each partition's records are in
+ * offset order.
  *
- * @throws when the time is over, with what was read until then
+ * @throws on timeout, with the number of records read
  */
 export async function consumeAll(options: ConsumeOptions): Promise<ConsumedRecord[]> {
   const { brokers, topic, until, timeoutMs = 30_000 } = options;
@@ -83,7 +82,7 @@ export async function consumeAll(options: ConsumeOptions): Promise<ConsumedRecor
   }
 }
 
-/** Partition → the offset after its last record, of partitions that hold any. */
+/** The end offset of each non-empty partition. */
 async function partitionEnds(brokers: readonly string[], topic: string): Promise<Map<number, number>> {
   const offsets = await withAdmin(brokers, (admin) => admin.fetchTopicOffsets(topic));
   return new Map(

@@ -3,7 +3,7 @@ import kafkajs from "kafkajs";
 
 const { CompressionCodecs, CompressionTypes } = kafkajs;
 
-// kafkajs knows zstd by number only. Importing this file teaches it.
+// kafkajs has no zstd codec. Importing this file registers one.
 CompressionCodecs[CompressionTypes.ZSTD] = () => ({
   compress: async (encoder: { readonly buffer: Buffer }) => zstdCompressSync(encoder.buffer),
   decompress: async (buffer: Buffer) => zstdDecompressSync(buffer),

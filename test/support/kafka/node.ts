@@ -4,36 +4,36 @@ import path from "node:path";
 import type { KafkaDistribution } from "../deps/programs.js";
 import { type RunningProcess, run, startProcess } from "../process.ts";
 
-/** A broker needs seven seconds of a core, which on a busy machine take their time; one that fails ends. */
+/** Generous, because a start takes 7 s of CPU and the machine may be busy. A broken broker exits, so it is seen sooner. */
 export const READY_TIMEOUT_MS = 180_000;
 export const CLUSTER_ID_DEFAULT = "bG9nYWdlbnQtdGVzdHMtMQ";
-/** Java starts soonest with these flags. */
+/** JVM flags for the fastest start. */
 export const QUICK_JVM: readonly string[] = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"];
 const STOP_TIMEOUT_MS = 15_000;
 const SERVER_CLASS = "kafka.Kafka";
 
-/** Settings by Kafka's names. */
+/** Kafka configuration properties. */
 export type Settings = Readonly<Record<string, string>>;
 
 export interface NodeOptions {
-  /** 16 bytes in base64url. A data folder that is formatted already keeps its own id. */
+  /** 16 bytes in base64url. Ignored if the data folder is already formatted. */
   readonly clusterId?: string;
   readonly signal?: AbortSignal;
   readonly heapMiB?: number;
-  /** `quick` starts soonest; `full` is for measurements. */
+  /** `quick` starts fastest. Use `full` for benchmarks. */
   readonly jvm?: "quick" | "full";
-  /** Where Java keeps the classes that it has loaded, once the broker stops. */
+  /** Where the JVM writes its class data sharing (CDS) archive when the broker stops. */
   readonly classesTo?: string;
 }
 
 export interface KafkaNode extends NodeOptions {
   readonly part: KafkaDistribution;
-  /** It holds the settings, the log and the folder `data`. */
+  /** Holds server.properties, kafka.log and the `data` folder. */
   readonly dataDir: string;
   readonly settings: Settings;
 }
 
-/** Starts one process of Kafka, a broker or a controller, and waits until it serves. A new data folder is formatted first. */
+/** Starts a broker or controller process, and waits until it is ready. Formats the data folder if it is new. */
 export async function startKafkaNode(node: KafkaNode): Promise<RunningProcess> {
   const data = path.join(node.dataDir, "data");
   const file = path.join(node.dataDir, "server.properties");
@@ -59,7 +59,7 @@ export function writeProperties(file: string, settings: Settings): void {
   writeFileSync(file, lines.join(""));
 }
 
-/** Beside the broker's jars. Java looks at it only if jars and Java are those that it was made with. */
+/** The path of the CDS archive. The JVM ignores an archive that was made with other jars or another JVM. */
 export function classArchive(jars: string): string {
   return `${jars}.jsa`;
 }

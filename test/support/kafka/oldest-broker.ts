@@ -7,13 +7,13 @@ import { createTopic, type KafkaServer, withAdmin } from "./broker.ts";
 import { QUICK_JVM, READY_TIMEOUT_MS, type Settings, writeProperties } from "./node.ts";
 
 export interface OldestKafka extends Pick<KafkaServer, "brokers" | "createTopic">, AsyncDisposable {
-  /** The record batches of partition 0, as the broker has stored them. */
+  /** The first log segment of partition 0, as stored by the broker. */
   firstSegment(topic: string): Buffer;
 }
 
 const JVM = ["-Xmx256m", ...QUICK_JVM, "-Dzookeeper.jmx.log4j.disable=true"];
 
-/** Starts a broker of Kafka 2.1 and its ZooKeeper, and waits until it serves. */
+/** Starts a Kafka 2.1 broker and its ZooKeeper, and waits until it is ready. */
 export async function startOldestKafka(more: Settings = {}): Promise<OldestKafka> {
   const jars = path.join(await ensureOldestKafka(), "*");
   const folder = temporaryFolder("oldest-kafka");
@@ -51,7 +51,7 @@ export async function startOldestKafka(more: Settings = {}): Promise<OldestKafka
     "log.cleaner.dedupe.buffer.size": "4194304",
     ...more,
   });
-  // The broker says "started" before it has heard of its controller.
+  // The broker logs "started" before it knows its controller.
   const hasController = async () =>
     assert.equal((await withAdmin([address], (admin) => admin.describeCluster())).controller, 1);
   await eventually(hasController, { timeoutMs: READY_TIMEOUT_MS });

@@ -2,24 +2,24 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 
 /**
- * One step of a data-driven script (the format of github.com/cockroachdb/datadriven): the directive line, the input below
- * it up to `----`, and the expected output behind that.
+ * One step of a data-driven script (the format of github.com/cockroachdb/datadriven): the directive line, the input up
+ * to `----`, and the expected output.
  *
  *     # A comment.
  *     committed cfg=(1,2,3) cfgj=zero idx=(100,101,99)
  *     ----
  *     100
  *
- * The output ends at the first blank line, or, if it begins with a second `----`, at two lines `----`.
+ * The output ends at the first blank line. If it starts with a second `----`, it ends at two `----` lines instead.
  */
 export interface Directive {
   /** `FILE:LINE` of the directive line, for messages. */
   readonly position: string;
-  /** Its first word: `committed`. */
+  /** The first word, such as `committed`. */
   readonly command: string;
-  /** The other words, in order: `key`, `key=value` or `key=(value, …)`. A key may come more than once. */
+  /** The remaining words, in order: `key`, `key=value` or `key=(value, …)`. Keys may repeat. */
   readonly args: readonly DirectiveArg[];
-  /** Without white space around it; may have blank lines inside. */
+  /** Trimmed. May contain blank lines. */
   readonly input: string;
   /** Empty, or lines that each end in "\n". */
   readonly expected: string;
@@ -27,18 +27,18 @@ export interface Directive {
 
 export interface DirectiveArg {
   readonly key: string;
-  /** None for `key` alone; one, the empty string, for `key=`. */
+  /** Empty for a bare `key`, and `[""]` for `key=`. */
   readonly values: readonly string[];
 }
 
 export interface ScriptOptions {
-  /** What of an output counts, of the expected one as of the actual one. Default: all of it. */
+  /** Normalizes the expected and the actual output before they are compared. */
   readonly view?: (output: string) => string;
 }
 
 /**
- * Runs a script's directives in order, and throws an AssertionError with the position at the first whose output differs
- * from the expected one. A last newline may be left out of what `run` returns. What `run` throws comes with the position.
+ * Runs a script's directives in order, and throws an AssertionError at the first unexpected output. `run` may omit the
+ * final newline. Mismatches and errors thrown by `run` include the directive's position.
  */
 export function runScript(
   file: string,
@@ -55,7 +55,7 @@ export function runScript(
   }
 }
 
-/** The directives of a script; `name` is what their positions begin with. */
+/** `name` is the file name used in positions. */
 export function parseScript(name: string, text: string): Directive[] {
   const lines = text.split("\n");
   const directives: Directive[] = [];
@@ -78,7 +78,7 @@ export function parseScript(name: string, text: string): Directive[] {
   return directives;
 }
 
-/** The values of an argument; undefined when the directive has none of that key. The first, if it has several. */
+/** The values of the first argument named `key`, or undefined if there is none. */
 export function argValues(directive: Directive, key: string): readonly string[] | undefined {
   return directive.args.find((arg) => arg.key === key)?.values;
 }

@@ -3,7 +3,7 @@ import { decodeConfChange } from "../../../store/raft/conf-change.ts";
 import type { ConfState, Entry } from "../../../store/raft/types.ts";
 import type { ReplicaState } from "../../../store/replica/ready-loop.ts";
 
-/** What a {@link ListState} has made durable: a test keeps it over a crash. */
+/** The durable state of a {@link ListState}. A test keeps it across a simulated crash. */
 export interface ListImage {
   readonly index: number;
   readonly term: number;
@@ -22,8 +22,9 @@ const NOBODY: ConfState = {
 export const EMPTY_LIST: ListImage = { index: 0, term: 0, values: [], confState: NOBODY };
 
 /**
- * A state machine small enough to reason about: it keeps the values it was given, in order. An entry is a request id
- * (8 bytes) and a value, or changes the configuration, with a request id for its context; `flush()` takes a turn of the event loop and makes durable what was applied when it began.
+ * A minimal state machine that appends values to a list. A normal entry is an 8-byte request ID and a value. A
+ * configuration change has the request ID as its context. `flush()` takes one event loop turn, and persists what was
+ * applied when it was called.
  */
 export class ListState implements ReplicaState {
   #values: string[];
@@ -31,12 +32,12 @@ export class ListState implements ReplicaState {
   #term: number;
   #confState: ConfState;
   #image: ListImage;
-  /** Steps that compaction has left to do. */
+  /** Remaining compaction steps. */
   compactSteps = 0;
   flushError: Error | undefined;
-  /** In how many steps an entry is applied. */
+  /** How many steps it takes to apply an entry. */
   stepsOf: (entry: Entry) => number = () => 1;
-  /** Called in each of them. */
+  /** Called in each step. */
   onApply: (entry: Entry) => void = () => undefined;
 
   constructor(image: ListImage = EMPTY_LIST) {
@@ -67,7 +68,7 @@ export class ListState implements ReplicaState {
     return this.#values;
   }
 
-  /** What a power cut would leave. */
+  /** The state that would survive a power failure. */
   get image(): ListImage {
     return this.#image;
   }
@@ -104,7 +105,7 @@ export class ListState implements ReplicaState {
     return this.compactSteps > 0;
   }
 
-  /** Takes over another's image, durably. */
+  /** Durably installs another member's image. */
   install(image: ListImage): void {
     if (image.index <= this.#index) throw new Error(`installed ${image.index} over ${this.#index}`);
     this.#index = image.index;
@@ -123,7 +124,7 @@ export class ListState implements ReplicaState {
     };
     await new Promise((resolve) => setImmediate(resolve));
     if (this.flushError !== undefined) throw this.flushError;
-    // An image was installed meanwhile, or a later flush was quicker.
+    // Skipped if an image was installed meanwhile, or a later flush finished first.
     if (image.index > this.#image.index) this.#image = image;
   }
 }

@@ -13,26 +13,26 @@ import type {
   Write,
 } from "../../../store/raft/types.ts";
 
-/** What a member still has after a crash: its log, and the state that its backend holds. */
+/** What survives a crash: the member's log and its applied state. */
 export interface MemberDisk {
   hardState: HardState;
   compacted: EntryId;
   entries: Entry[];
   applied: number;
   confState: ConfState;
-  /** Data of the normal entries that were applied, empty ones left out. */
+  /** The data of the applied normal entries, excluding empty ones. */
   state: readonly string[];
 }
 
-/** What a member needs of the network that it is in. */
+/** A member's interface to the test network. */
 export interface MemberPort {
   send(message: Message): void;
   appliedEntry(member: RaftMember, entry: Entry): void;
-  /** Contents of the snapshots that were described in a message, by their index. */
+  /** The contents of the snapshots created so far, by index. */
   readonly snapshots: Map<number, readonly string[]>;
 }
 
-/** A core with a disk and a state machine, either of which may be made to wait. */
+/** A Raft core with a disk and a state machine, either of which can be stalled. */
 export class RaftMember {
   readonly id: bigint;
   readonly disk: MemberDisk;
@@ -42,7 +42,7 @@ export class RaftMember {
   isDiskSlow = false;
   /** Committed entries wait for {@link applyAll}. */
   isApplyingSlow = false;
-  /** A snapshot can be made of the state. */
+  /** Whether a snapshot is available when the core requests one. */
   hasSnapshot = true;
   readonly #port: MemberPort;
   readonly #options: RaftOptions;
@@ -57,7 +57,7 @@ export class RaftMember {
     this.core = this.#start();
   }
 
-  /** Takes what the core wants done, and does what need not wait. Returns false when there was nothing. */
+  /** Handles one Ready, as far as the disk and state machine are not stalled. Returns false if there was none. */
   work(): boolean {
     const ready = this.core.ready();
     if (ready === undefined) return false;
@@ -74,29 +74,29 @@ export class RaftMember {
     if (!this.isApplyingSlow) this.applyAll();
   }
 
-  /** Writes that wait for the disk, the oldest first. */
+  /** Pending writes, oldest first. */
   get writes(): readonly Write[] {
     return this.#writes;
   }
 
-  /** The oldest writes reach the disk. */
+  /** Persists the oldest `count` writes. */
   flush(count = this.#writes.length): void {
     for (const write of this.#writes.splice(0, count)) this.#persist(write);
   }
 
-  /** Everything that was handed out for applying is applied. */
+  /** Applies all committed entries. */
   applyAll(): void {
     for (const entry of this.#committed.splice(0)) this.#apply(entry);
   }
 
-  /** Entries and hard state that are not on disk, and whatever was only in memory, are gone. */
+  /** Simulates a crash and restart. Everything that was not persisted is lost. */
   restart(): void {
     this.#writes = [];
     this.#committed = [];
     this.core = this.#start();
   }
 
-  /** Cuts the log, which the state makes superfluous, whole up to `index`. */
+  /** Compacts the log up to `index`, retaining no older entries. */
   compact(index: number): void {
     this.core.compact(index, { entries: 0, bytes: 0 });
     const { disk } = this;

@@ -27,11 +27,11 @@ const POLICY: RaftPolicy = {
   validateConfChanges: true,
 };
 
-/** What a member has on disk when the test begins. */
+/** A member's initial persistent state. */
 export interface DiskStart {
-  /** Terms of its entries, from index 1 on. */
+  /** The terms of its entries, starting at index 1. */
   readonly terms?: readonly number[];
-  /** Default: that of the last entry. */
+  /** Defaults to the term of the last entry. */
   readonly term?: number;
   readonly vote?: bigint;
   readonly commit?: number;
@@ -45,24 +45,24 @@ export interface RaftNetworkOptions {
   readonly disks?: ReadonlyMap<bigint, DiskStart>;
 }
 
-/** "hold": until {@link RaftNetwork.release}. */
+/** "hold" delays the message until {@link RaftNetwork.release}. */
 export type Fate = "deliver" | "drop" | "hold";
 
-/** Rounds of a cluster that does not come to rest. */
+/** settle() fails after this many rounds. */
 const ROUNDS_MAX = 10_000;
 
 /**
- * Cores that talk to each other in memory, one message after the other, with no clock but the test's. Election timeouts
- * are all of the longest kind, so that nobody campaigns before the test says so. Wherever entries are applied, they are
- * compared with what others applied at the same index, and the leaders of a term are counted.
+ * Raft cores connected in memory, with deterministic delivery and ticks. Election timeouts are always the maximum, so
+ * the test decides who campaigns. It asserts Election Safety and State Machine Safety (Raft paper, Figure 3) as it
+ * runs.
  */
 export class RaftNetwork {
   readonly members = new Map<bigint, RaftMember>();
-  /** Every message that left, in order. */
+  /** Every message sent, in order. */
   readonly sent: Message[] = [];
   readonly limits: RaftLimits;
   readonly policy: RaftPolicy;
-  /** What happens to a message, beside the cuts. */
+  /** Decides what happens to each message on a link that is not cut. */
   fateOf: (message: Message) => Fate = () => "deliver";
   readonly #confState: ConfState;
   readonly #snapshots = new Map<number, readonly string[]>();
@@ -81,7 +81,7 @@ export class RaftNetwork {
     for (const id of [...voters, ...learners]) this.join(id, disks?.get(id));
   }
 
-  /** Starts one more member, which knows the configuration that the network began with. */
+  /** Starts another member, with the network's initial configuration. */
   join(id: bigint, start: DiskStart = {}): RaftMember {
     const { limits, policy } = this;
     const random = { next: () => 0.999, uint64: () => ++this.#ids };
@@ -96,7 +96,7 @@ export class RaftNetwork {
     return member;
   }
 
-  /** The leader of the highest term. */
+  /** The leader with the highest term. */
   get leader(): RaftMember {
     const leaders = [...this.members.values()].filter(({ core }) => core.status.role === "leader");
     const [leader] = leaders.sort((a, b) => b.core.status.term - a.core.status.term);
@@ -104,12 +104,12 @@ export class RaftNetwork {
     return leader;
   }
 
-  /** Work and messages, until nothing is left to do. */
+  /** Steps until the cluster is idle. */
   settle(): void {
     for (let round = 0; this.step(); round += 1) assert.ok(round < ROUNDS_MAX, "the network comes to rest");
   }
 
-  /** Everybody works once; then the messages that are on their way arrive. False when there was nothing to do. */
+  /** Handles each member's Readys, then delivers the queued messages. Returns false if there was nothing to do. */
   step(): boolean {
     let isBusy = false;
     for (const member of this.members.values()) {
@@ -122,7 +122,7 @@ export class RaftNetwork {
     return isBusy || queue.length > 0;
   }
 
-  /** Ticks of everybody's clock, or of some members', each followed by what it brings about. */
+  /** Ticks the given members (all by default), and settles after each tick. */
   tick(count = 1, ids: readonly bigint[] = [...this.members.keys()]): void {
     for (let i = 0; i < count; i += 1) {
       for (const id of ids) this.member(id).core.tick();
@@ -130,7 +130,7 @@ export class RaftNetwork {
     }
   }
 
-  /** Makes a member campaign when nobody feels bound to a leader any more. */
+  /** Ticks the non-leaders until their leader lease expires, then makes a member campaign. */
   elect(id: bigint): RaftMember {
     this.settle();
     for (const { core } of this.members.values()) {
@@ -145,7 +145,7 @@ export class RaftNetwork {
     return this.member(id).core.propose(Buffer.from(text));
   }
 
-  /** Nothing gets from one to the other, in either direction. */
+  /** Drops all messages between two members, in both directions. */
   cut(a: bigint, b: bigint): void {
     this.#cut.add(`${a} ${b}`).add(`${b} ${a}`);
   }
@@ -154,13 +154,13 @@ export class RaftNetwork {
     for (const other of this.members.keys()) if (other !== id) this.cut(id, other);
   }
 
-  /** All connections work again, and every message arrives. */
+  /** Restores all links and resets `actionFor`. */
   heal(): void {
     this.#cut.clear();
     this.fateOf = () => "deliver";
   }
 
-  /** What was held arrives with the next step. Returns it. */
+  /** Queues the held messages for the next step, and returns them. */
   release(): readonly Message[] {
     const held = this.#held;
     this.#held = [];
@@ -172,7 +172,7 @@ export class RaftNetwork {
     return this.#held;
   }
 
-  /** Messages of one kind that left since the last call of {@link forgetSent}. */
+  /** The messages of one kind sent since the last {@link forgetSent}. */
   sentOf<Kind extends Message["kind"]>(
     kind: Kind,
     ends: { readonly from?: bigint; readonly to?: bigint } = {},
@@ -214,7 +214,7 @@ export class RaftNetwork {
   }
 }
 
-/** Entries with these terms, from index 1 on; the data tells both. */
+/** Entries with these terms, starting at index 1. The data is `TERM:INDEX`. */
 export function entriesOf(terms: readonly number[]): Entry[] {
   return terms.map((term, i) => ({
     term,

@@ -3,7 +3,7 @@ import { encodeConfChange } from "../../../store/raft/conf-change.ts";
 import type { Entry } from "../../../store/raft/types.ts";
 import type { SnapshotStore } from "../../../store/replica/snapshot-exchange.ts";
 
-/** Of a member that is alone: nothing is ever sent. */
+/** The transport of a single-member cluster. Sending is an error. */
 export const NO_PEERS: PeerTransport = {
   send: (messages) => {
     if (messages.length > 0) throw new Error(`a lone member sends a message to ${messages[0]?.to}`);
@@ -14,7 +14,7 @@ export const NO_PEERS: PeerTransport = {
   close: () => Promise.resolve(),
 };
 
-/** Of a member that is alone: nobody needs one. */
+/** The snapshot store of a single-member cluster, which never transfers a snapshot. */
 export const NO_SNAPSHOTS: SnapshotStore = {
   create: () => Promise.reject(new Error("a lone member makes no snapshot")),
   receive: () => Promise.reject(new Error("a lone member receives no snapshot")),
@@ -22,7 +22,7 @@ export const NO_SNAPSHOTS: SnapshotStore = {
   install: () => Promise.reject(new Error("a lone member installs no snapshot")),
 };
 
-/** How the log of a cluster of these voters begins. */
+/** The bootstrap entries of a cluster with these voters. */
 export function firstEntries(voters: readonly bigint[]): Entry[] {
   return voters.map((id, position) => ({
     term: 1,

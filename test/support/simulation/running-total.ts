@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { errorCode } from "../../../base/errors.ts";
 
-/** What a script has run through so far, over all its runs; `nothing` when there was none, and for fields that are new. */
+/** Reads a script's totals over all its runs. `nothing` supplies the defaults for a missing file or new fields. */
 export function readTotal<Total extends object>(path: string, nothing: Total): Total {
   try {
     return { ...nothing, ...JSON.parse(readFileSync(path, "utf8")) };
@@ -12,7 +12,7 @@ export function readTotal<Total extends object>(path: string, nothing: Total): T
   }
 }
 
-/** Its folder is made when absent. */
+/** Creates the parent folder if needed. */
 export function writeTotal(path: string, total: object): void {
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, `${JSON.stringify(total, undefined, 2)}\n`);

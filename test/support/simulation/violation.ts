@@ -1,7 +1,7 @@
-/** A promise that was seen broken: what a simulation looks for. */
+/** A violated invariant, which is what simulations search for. */
 export class Violation extends Error {
   override readonly name = "Violation";
-  /** Which promise, in a word or two, the same for every case of it. */
+  /** The invariant's short name, the same for every violation of it. */
   readonly invariant: string;
 
   constructor(invariant: string, message: string) {
@@ -10,12 +10,12 @@ export class Violation extends Error {
   }
 }
 
-/** Throws a Violation of the invariant unless it holds. */
+/** Throws a Violation unless `holds` is true. */
 export function hold(invariant: string, holds: boolean, detail: () => string): asserts holds {
   if (!holds) throw new Violation(invariant, detail());
 }
 
-/** The invariant that does not hold; of anything else that went wrong, what it says. */
+/** The name of the violated invariant, or the text of any other error. */
 export function invariantOf(violation: unknown): string {
   return violation instanceof Violation ? violation.invariant : String(violation);
 }
