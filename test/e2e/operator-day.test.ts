@@ -131,7 +131,7 @@ suite("an operator's day, by etcd's guides", () => {
     m2.loseDisk();
     members = [m3, m4];
     assert.match(
-      await m2.startInVain(firstFlags(m2)),
+      await m2.startExpectingFailure(firstFlags(m2)),
       /has already been bootstrapped|member count is unequal/,
     );
     m2.loseDisk();

@@ -4,7 +4,7 @@ import { localAddresses } from "../../scripts/demo/cluster/local-addresses.ts";
 import { LocalCluster } from "../../scripts/demo/cluster/local-cluster.ts";
 import type { LocalMember } from "../../scripts/demo/cluster/local-member.ts";
 import { StoreClient } from "../../store/client/client.ts";
-import { AgentWitness } from "../compat/cluster/agent-witness.ts";
+import { AgentWorkload } from "../compat/cluster/agent-witness.ts";
 import { AGENT_IP } from "../support/harness.ts";
 import { eventually, runBin, temporaryFolder } from "../support/process.ts";
 
@@ -15,7 +15,7 @@ test("logagent run does not notice that the leader is killed, and that its membe
   await using cluster = await LocalCluster.start({ folder });
   const violations: string[] = [];
   const { endpoints } = cluster;
-  await using agent = await AgentWitness.start(endpoints, (invariant, text) =>
+  await using agent = await AgentWorkload.start(endpoints, (invariant, text) =>
     violations.push(`${invariant}: ${text}`),
   );
 

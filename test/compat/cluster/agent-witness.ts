@@ -22,7 +22,7 @@ const NO_JSON = { level: Number.POSITIVE_INFINITY };
  * A real agent on all endpoints, with tail tasks on files that grow all the time and a file sink. It is not to notice what
  * happens to the store: its tasks go on, changes of its config arrive, it logs no error, and no line is lost.
  */
-export class AgentWitness implements AsyncDisposable {
+export class AgentWorkload implements AsyncDisposable {
   readonly #agent: HarnessAgent;
   readonly #client: StoreClient;
   readonly #onViolation: OnViolation;
@@ -47,7 +47,7 @@ export class AgentWitness implements AsyncDisposable {
     this.#writing = this.#write();
   }
 
-  static async start(endpoints: readonly string[], onViolation: OnViolation): Promise<AgentWitness> {
+  static async start(endpoints: readonly string[], onViolation: OnViolation): Promise<AgentWorkload> {
     const out = path.join(temporaryFolder("sink"), "out");
     const agent = await startAgent({
       endpoint: endpoints[0] ?? "",
@@ -55,10 +55,10 @@ export class AgentWitness implements AsyncDisposable {
       more: { store: { endpoints } },
     });
     const client = StoreClient.create({ endpoints });
-    const witness = new AgentWitness({ agent, client, out, onViolation });
-    await witness.changeConfig();
-    witness.#statusKey = await eventually(() => witness.#readStatusKey());
-    return witness;
+    const workload = new AgentWorkload({ agent, client, out, onViolation });
+    await workload.changeConfig();
+    workload.#statusKey = await eventually(() => workload.#readStatusKey());
+    return workload;
   }
 
   /** Changes of its config that arrived. */

@@ -50,31 +50,31 @@ export class EtcdctlRegisterClient implements RegisterClient {
 
   async #run<Result>(
     args: readonly string[],
-    result: (answer: Answer) => Result,
+    result: (response: EtcdctlResponse) => Result,
     stdin?: string,
   ): Promise<Reply<Result>> {
     const { code, stdout, stderr } = await etcdctl(
       [...args, "-w=json", "--command-timeout=4s", "--dial-timeout=1s"],
       { endpoint: this.#endpoints, ...(stdin === undefined ? {} : { stdin }) },
     );
-    if (code === 0) return { kind: "done", ...result(parseAnswer<Answer>(stdout)) };
+    if (code === 0) return { kind: "done", ...result(parseResponse<EtcdctlResponse>(stdout)) };
     // It prints no code, and a message of its own behind the store's: what became of it stays open.
     return { kind: "unknown", code: stderr.trim() };
   }
 }
 
-interface Answer {
+interface EtcdctlResponse {
   readonly header: { readonly revision: number };
   readonly deleted?: number;
   readonly succeeded?: boolean;
-  readonly kvs?: readonly AnswerKey[];
+  readonly kvs?: readonly EtcdctlKey[];
   readonly responses?: readonly {
-    readonly Response?: { readonly response_range?: { readonly kvs?: readonly AnswerKey[] } };
+    readonly Response?: { readonly response_range?: { readonly kvs?: readonly EtcdctlKey[] } };
   }[];
 }
 
 /** A key as `etcdctl -w json` prints it; numbers that are 0 are left out. */
-export interface AnswerKey {
+export interface EtcdctlKey {
   readonly key: string;
   readonly value?: string;
   readonly create_revision?: number;
@@ -84,13 +84,13 @@ export interface AnswerKey {
 }
 
 /** Revisions stay below 2^53 here; a lease's id does not. */
-export function parseAnswer<Shape>(json: string): Shape {
+export function parseResponse<Shape>(json: string): Shape {
   const revive = (key: string, value: unknown, context?: { readonly source?: string }): unknown =>
     key === "lease" && context?.source !== undefined ? BigInt(context.source) : value;
   return JSON.parse(json, revive) as Shape;
 }
 
-export function seenKey(kv: AnswerKey): SeenKey {
+export function seenKey(kv: EtcdctlKey): SeenKey {
   return {
     key: Buffer.from(kv.key, "base64").toString(),
     value: Buffer.from(kv.value ?? "", "base64").toString(),

@@ -6,7 +6,7 @@ import type { Wire } from "../../support/faults/peer-network.ts";
 import type { ClusterFixture } from "./cluster-fixture.ts";
 
 /** Who suffers. */
-interface Harness {
+interface Targets {
   readonly fixture: ClusterFixture;
   readonly leader: LocalMember;
   readonly followers: readonly [LocalMember, LocalMember];
@@ -15,10 +15,10 @@ interface Harness {
 /** Something that goes wrong and is mended again. */
 export interface Fault {
   /** It is there when this resolves. */
-  begin(harness: Harness): Promise<void> | void;
+  begin(targets: Targets): Promise<void> | void;
   /** At least; it may last until the writes flow again. */
   readonly lastsMs: number;
-  end(harness: Harness): Promise<void> | void;
+  end(targets: Targets): Promise<void> | void;
 }
 
 /** Longer than an election timeout, and than the longest that a member may draw. */
@@ -65,27 +65,27 @@ export const DEPOSING: ReadonlySet<FaultName> = new Set<FaultName>([
   "leader's disk full",
 ]);
 
-type Choice = (harness: Harness) => LocalMember;
+type Choice = (targets: Targets) => LocalMember;
 
 function killed(choose: Choice): Fault {
   return {
-    begin: (harness) => choose(harness).kill(),
+    begin: (targets) => choose(targets).kill(),
     lastsMs: 0,
-    end: (harness) => choose(harness).start(),
+    end: (targets) => choose(targets).start(),
   };
 }
 
 function paused(choose: Choice): Fault {
   return {
-    begin: (harness) => choose(harness).pause(),
+    begin: (targets) => choose(targets).pause(),
     lastsMs: PAUSE_MS,
-    end: (harness) => choose(harness).resume(),
+    end: (targets) => choose(targets).resume(),
   };
 }
 
-function cut(choose: (harness: Harness) => readonly Wire[]): Fault {
+function cut(choose: (targets: Targets) => readonly Wire[]): Fault {
   return {
-    begin: (harness) => harness.fixture.wires.cut(choose(harness)),
+    begin: (targets) => targets.fixture.wires.cut(choose(targets)),
     lastsMs: CUT_MS,
     end: ({ fixture }) => fixture.wires.heal(),
   };
@@ -97,9 +97,9 @@ function cut(choose: (harness: Harness) => readonly Wire[]): Fault {
  */
 function diskFull(choose: Choice): Fault {
   return {
-    begin: async (harness) => {
-      const member = choose(harness);
-      using client = StoreClient.create({ endpoints: harness.fixture.endpoints, limits: FILLER_LIMITS });
+    begin: async (targets) => {
+      const member = choose(targets);
+      using client = StoreClient.create({ endpoints: targets.fixture.endpoints, limits: FILLER_LIMITS });
       const tooLate = AbortSignal.timeout(FULL_ENDS_MS);
       const { onUnexpectedEnd } = member;
       let hasEnded = false;
@@ -107,7 +107,7 @@ function diskFull(choose: Choice): Fault {
         hasEnded = true;
       });
       member.onUnexpectedEnd = undefined;
-      harness.fixture.disk(member).full(FULL_BYTES);
+      targets.fixture.disk(member).full(FULL_BYTES);
       while (!hasEnded) {
         if (tooLate.aborted) throw new Error(`Member ${member.name} goes on without room on its disk`);
         await Promise.race([ended, fill(client)]);
@@ -115,9 +115,9 @@ function diskFull(choose: Choice): Fault {
       member.onUnexpectedEnd = onUnexpectedEnd;
     },
     lastsMs: 0,
-    end: async (harness) => {
-      const member = choose(harness);
-      harness.fixture.disk(member).heal();
+    end: async (targets) => {
+      const member = choose(targets);
+      targets.fixture.disk(member).heal();
       await member.start();
     },
   };
@@ -135,9 +135,9 @@ async function fill(client: StoreClient): Promise<void> {
 
 function diskSlow(choose: Choice): Fault {
   return {
-    begin: (harness) => harness.fixture.disk(choose(harness)).slow(SYNC_DELAY_MS),
+    begin: (targets) => targets.fixture.disk(choose(targets)).slow(SYNC_DELAY_MS),
     lastsMs: SLOW_MS,
-    end: (harness) => harness.fixture.disk(choose(harness)).heal(),
+    end: (targets) => targets.fixture.disk(choose(targets)).heal(),
   };
 }
 

@@ -51,8 +51,8 @@ export class History {
   readonly #now: () => number;
   readonly #byValue = new Map<string, Write>();
   /** What can be judged once the history has got so far. */
-  readonly #later = new Map<number, (() => void)[]>();
-  readonly #lostDeletes: Write[] = [];
+  readonly #deferredChecks = new Map<number, (() => void)[]>();
+  readonly #unknownDeletes: Write[] = [];
   readonly #pendingDeletes = new Set<Write>();
   readonly #deletedAt: { readonly key: string; readonly revision: number; readonly atMs: number }[] = [];
   readonly #listeners: ((change: KeyAt, atMs: number) => void)[] = [];
@@ -125,11 +125,11 @@ export class History {
   }
 
   /** Nobody knows whether it has happened, or will. */
-  lostSight(write: Write, code: string): void {
+  outcomeUnknown(write: Write, code: string): void {
     write.outcome = "unknown";
     write.code = code;
     this.counts.unknown += 1;
-    if (this.#pendingDeletes.delete(write)) this.#lostDeletes.push(write);
+    if (this.#pendingDeletes.delete(write)) this.#unknownDeletes.push(write);
   }
 
   /** `read` saw these keys under `prefix` (or the one key) at this revision. `stale`: it did not ask for the newest. */
@@ -155,9 +155,9 @@ export class History {
           ? this.revisions.range(seen.prefix, revision)
           : [this.revisions.at(seen.key, revision)].filter((state) => state !== undefined);
       const found = textOf(kvs);
-      const told = textOf(expected);
-      if (found !== told) {
-        this.violate("linearizable", `${read.what} at ${revision} saw [${found}], expected [${told}]`);
+      const wanted = textOf(expected);
+      if (found !== wanted) {
+        this.violate("linearizable", `${read.what} at ${revision} saw [${found}], expected [${wanted}]`);
       }
     });
   }
@@ -188,7 +188,7 @@ export class History {
 
   /** Acknowledged operations that the history has not reached yet. */
   get waiting(): number {
-    return this.#later.size;
+    return this.#deferredChecks.size;
   }
 
   /**
@@ -198,22 +198,22 @@ export class History {
   assertDeletesExplained(): void {
     for (const { key, revision, atMs } of this.#deletedAt.splice(0)) {
       // What may stand for a revision may stand for every later one: the first that fits is as good as any.
-      const at = this.#lostDeletes.findIndex(
+      const at = this.#unknownDeletes.findIndex(
         (write) => write.keys[0] === key && write.floor < revision && write.invokedMs <= atMs,
       );
       if (at === -1) this.violate("history", `nobody deleted ${key}, which is gone at ${revision}`);
-      else this.#lostDeletes.splice(at, 1);
+      else this.#unknownDeletes.splice(at, 1);
     }
   }
 
-  #when(revision: number, judge: () => void): void {
+  #when(revision: number, check: () => void): void {
     if (revision <= this.revisions.last) {
-      judge();
+      check();
       return;
     }
-    const waiting = this.#later.get(revision);
-    if (waiting === undefined) this.#later.set(revision, [judge]);
-    else waiting.push(judge);
+    const waiting = this.#deferredChecks.get(revision);
+    if (waiting === undefined) this.#deferredChecks.set(revision, [check]);
+    else waiting.push(check);
   }
 
   #inHistory(revision: number, changes: readonly KeyAt[]): void {
@@ -232,8 +232,8 @@ export class History {
     }
     for (const write of writes) this.#place(write, revision, changes);
     this.observed(revision);
-    for (const judge of this.#later.get(revision) ?? []) judge();
-    this.#later.delete(revision);
+    for (const check of this.#deferredChecks.get(revision) ?? []) check();
+    this.#deferredChecks.delete(revision);
   }
 
   #place(write: Write, revision: number, changes: readonly KeyAt[]): void {

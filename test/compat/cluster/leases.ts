@@ -10,11 +10,11 @@ import { etcdProgram } from "../../support/etcd/etcd.ts";
 import type { History } from "./history.ts";
 
 const KEPT = "kept/";
-const MORTAL = "mortal/";
+const EXPIRING = "mortal/";
 /** Long enough for a client that waits for a member that hangs, and then asks another. */
 const KEPT_TTL_SECONDS = 15;
-const MORTAL_TTL_SECONDS = 4;
-const MORTAL_EVERY_MS = 2_000;
+const EXPIRING_TTL_SECONDS = 4;
+const EXPIRING_EVERY_MS = 2_000;
 /** A leader that is new gives each lease its whole time again: only when leaders stay is it known when leases end. */
 const SETTLE_TIMEOUT_MS = 15_000;
 const OUTPUT_CHARACTERS = 400;
@@ -31,7 +31,7 @@ export class Leases implements AsyncDisposable {
   readonly #stopping = new AbortController();
   readonly #closing: (() => Promise<unknown>)[] = [];
   /** By key: when its lease was asked for. */
-  readonly #mortal = new Map<string, number>();
+  readonly #expiring = new Map<string, number>();
   #running: Promise<void> = Promise.resolve();
   #isOver = false;
 
@@ -42,7 +42,7 @@ export class Leases implements AsyncDisposable {
     history.onChange(({ key, value, revision }, atMs) => {
       if (value !== undefined || this.#isOver) return;
       if (key.startsWith(KEPT)) history.violate("lease kept", `${key} is gone at ${revision}`);
-      if (key.startsWith(MORTAL)) this.#died(key, atMs);
+      if (key.startsWith(EXPIRING)) this.#expired(key, atMs);
     });
   }
 
@@ -50,7 +50,7 @@ export class Leases implements AsyncDisposable {
     const leases = new Leases(history, endpoints);
     await leases.#keepByStoreClient();
     await leases.#keepByEtcdctl();
-    leases.#running = leases.#grantMortal();
+    leases.#running = leases.#grantExpiring();
     return leases;
   }
 
@@ -59,8 +59,8 @@ export class Leases implements AsyncDisposable {
     this.#stopping.abort();
     await this.#running;
     const deadline = performance.now() + SETTLE_TIMEOUT_MS;
-    while (this.#mortal.size > 0 && performance.now() < deadline) await sleep(100);
-    for (const key of this.#mortal.keys()) this.#history.violate("lease ends", `${key} is still there`);
+    while (this.#expiring.size > 0 && performance.now() < deadline) await sleep(100);
+    for (const key of this.#expiring.keys()) this.#history.violate("lease ends", `${key} is still there`);
     await this[Symbol.asyncDispose]();
   }
 
@@ -118,33 +118,33 @@ export class Leases implements AsyncDisposable {
     });
   }
 
-  async #grantMortal(): Promise<void> {
+  async #grantExpiring(): Promise<void> {
     const { signal } = this.#stopping;
     for (let number = 1; !signal.aborted; number += 1) {
-      const key = `${MORTAL}${number}`;
-      const askedMs = performance.now();
+      const key = `${EXPIRING}${number}`;
+      const requestedMs = performance.now();
       try {
-        const { id: lease } = await this.#client.leaseGrant(MORTAL_TTL_SECONDS, { signal });
-        this.#mortal.set(key, askedMs);
+        const { id: lease } = await this.#client.leaseGrant(EXPIRING_TTL_SECONDS, { signal });
+        this.#expiring.set(key, requestedMs);
         await this.#client.put(key, "mortal", { lease, signal });
       } catch (error) {
         // Whether the key is there is not known: it is not waited for.
-        this.#mortal.delete(key);
+        this.#expiring.delete(key);
         if (!(error instanceof ClientError) && !signal.aborted) throw new Error(errorMessage(error));
       }
-      await sleep(MORTAL_EVERY_MS, undefined, { signal }).catch(() => undefined);
+      await sleep(EXPIRING_EVERY_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 
-  #died(key: string, atMs: number): void {
-    const askedMs = this.#mortal.get(key);
-    if (askedMs === undefined) return;
-    this.#mortal.delete(key);
-    const livedMs = Math.round(atMs - askedMs);
-    if (livedMs < MORTAL_TTL_SECONDS * 1_000) {
+  #expired(key: string, atMs: number): void {
+    const requestedMs = this.#expiring.get(key);
+    if (requestedMs === undefined) return;
+    this.#expiring.delete(key);
+    const livedMs = Math.round(atMs - requestedMs);
+    if (livedMs < EXPIRING_TTL_SECONDS * 1_000) {
       this.#history.violate(
         "lease not early",
-        `${key} lived ${livedMs} ms, its lease is ${MORTAL_TTL_SECONDS} s`,
+        `${key} lived ${livedMs} ms, its lease is ${EXPIRING_TTL_SECONDS} s`,
       );
     }
   }

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../base/random.ts";
-import { AgentWitness } from "./agent-witness.ts";
+import { AgentWorkload } from "./agent-witness.ts";
 import { ClusterFixture } from "./cluster-fixture.ts";
 import type { FaultName } from "./faults.ts";
-import { playRound } from "./round.ts";
-import { Witnesses } from "./witnesses.ts";
+import { runRound } from "./round.ts";
+import { Workload } from "./witnesses.ts";
 
 /** `rounds.ts` plays hundreds of each; here is one of each kind. */
 const ROUNDS: readonly FaultName[] = [
@@ -25,19 +25,19 @@ test("three members under load keep every promise while one after another is kil
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
   await using fixture = await ClusterFixture.start();
-  await using witnesses = await Witnesses.start(fixture.endpoints, random);
-  const { history } = witnesses;
-  await using agent = await AgentWitness.start(fixture.endpoints, (invariant, text) =>
+  await using workload = await Workload.start(fixture.endpoints, random);
+  const { history } = workload;
+  await using agent = await AgentWorkload.start(fixture.endpoints, (invariant, text) =>
     history.violate(invariant, text),
   );
   fixture.onUnexpectedEnd((text) => history.violate("alive", text));
   for (const fault of ROUNDS) {
-    const { recoveredMs } = await playRound({ fixture, witnesses, agent, fault, name: fault, random });
+    const { recoveredMs } = await runRound({ fixture, workload, agent, fault, name: fault, random });
     t.diagnostic(`${fault}: writes again after ${Math.round(recoveredMs)} ms`);
     assert.deepEqual(history.violations, []);
   }
   await agent.stop();
-  await witnesses.stop();
+  await workload.stop();
   const { writes, reads, unknown } = history.counts;
   t.diagnostic(`${writes} writes acknowledged, ${unknown} of unknown outcome, ${reads} reads`);
   assert.deepEqual(history.violations, []);

@@ -15,7 +15,13 @@ import {
 } from "../../../store/proto/gen/rpc.ts";
 import { RawClient } from "../etcd/raw-client.ts";
 import type { Reply } from "./history.ts";
-import { endOfPrefix, isRefusal, type RegisterClient, type Span, seenKeys } from "./register-client.ts";
+import {
+  endOfPrefix,
+  isDefiniteFailure,
+  type RegisterClient,
+  type Span,
+  seenKeys,
+} from "./register-client.ts";
 
 /** Calls of the API to one member, each sent once, with a short deadline: what that member itself answers. */
 export class RawRegisterClient implements RegisterClient {
@@ -107,9 +113,9 @@ export class RawRegisterClient implements RegisterClient {
       return { kind: "done", ...(await call()) };
     } catch (error) {
       const details = error instanceof Error && "details" in error ? String(error.details) : String(error);
-      const isHarmless =
-        isRefusal(storeErrorCode(details)) || details.startsWith("No connection established");
-      return { kind: isHarmless ? "failed" : "unknown", code: details };
+      const isNotApplied =
+        isDefiniteFailure(storeErrorCode(details)) || details.startsWith("No connection established");
+      return { kind: isNotApplied ? "failed" : "unknown", code: details };
     }
   }
 }

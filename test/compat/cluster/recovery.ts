@@ -18,7 +18,7 @@ export async function timeToRecover(options: {
 }): Promise<number> {
   const { history, clients, timeoutMs, name } = options;
   const startMs = performance.now();
-  const under = new Set<Promise<void>>();
+  const inFlight = new Set<Promise<void>>();
   let recoveredMs: number | undefined;
   const put = async (client: RegisterClient, value: string) => {
     const write = history.beginWrite(`${client.name}: put`, [KEY], value);
@@ -27,7 +27,7 @@ export async function timeToRecover(options: {
       recoveredMs ??= performance.now() - startMs;
       history.wrote(write, reply.revision);
     } else if (reply.kind === "failed") history.notWritten(write, reply.code);
-    else history.lostSight(write, reply.code);
+    else history.outcomeUnknown(write, reply.code);
   };
   for (let tries = 1; recoveredMs === undefined; tries += 1) {
     if (performance.now() - startMs > timeoutMs) {
@@ -35,11 +35,11 @@ export async function timeToRecover(options: {
       break;
     }
     for (const client of clients) {
-      const one = put(client, `${name}.${client.name}.${tries}`).finally(() => under.delete(one));
-      under.add(one);
+      const one = put(client, `${name}.${client.name}.${tries}`).finally(() => inFlight.delete(one));
+      inFlight.add(one);
     }
     await sleep(EVERY_MS);
   }
-  await Promise.all(under);
+  await Promise.all(inFlight);
   return recoveredMs ?? timeoutMs;
 }

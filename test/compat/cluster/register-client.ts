@@ -25,7 +25,7 @@ export interface RegisterClient extends Disposable {
 }
 
 /** What the store says of a write that it has not done, and will not do. */
-const REFUSALS = new Set([
+const DEFINITE_FAILURES = new Set([
   "NoLeader",
   "TooManyRequests",
   "NoSpace",
@@ -36,8 +36,8 @@ const REFUSALS = new Set([
 ]);
 
 /** Whether an answer with this code of the store's table says that nothing was written. */
-export function isRefusal(code: string | undefined): boolean {
-  return code !== undefined && REFUSALS.has(code);
+export function isDefiniteFailure(code: string | undefined): boolean {
+  return code !== undefined && DEFINITE_FAILURES.has(code);
 }
 
 export function seenKeys(kvs: readonly KeyValue[]): readonly SeenKey[] {

@@ -65,13 +65,13 @@ export class RegisterLoad {
       this.#history.wrote(write, reply.revision);
       for (const key of keys) this.#seen.set(key, reply.revision);
     } else if (reply.kind === "failed") this.#history.notWritten(write, reply.code);
-    else this.#history.lostSight(write, reply.code);
+    else this.#history.outcomeUnknown(write, reply.code);
   }
 
   async #delete(key: string): Promise<void> {
     const write = this.#history.beginWrite(`${this.#client.name}: delete`, [key], undefined);
     const reply = await this.#client.delete(key);
-    if (reply.kind === "unknown") this.#history.lostSight(write, reply.code);
+    if (reply.kind === "unknown") this.#history.outcomeUnknown(write, reply.code);
     else if (reply.kind === "failed") this.#history.notWritten(write, reply.code);
     else if (reply.deleted > 0) this.#history.wrote(write, reply.revision);
     else {
@@ -85,7 +85,7 @@ export class RegisterLoad {
     const expected = this.#seen.get(key) ?? 0;
     const write = this.#history.beginWrite(`${this.#client.name}: swap`, [key], value);
     const reply = await this.#client.swap(key, expected, value);
-    if (reply.kind === "unknown") return this.#history.lostSight(write, reply.code);
+    if (reply.kind === "unknown") return this.#history.outcomeUnknown(write, reply.code);
     if (reply.kind === "failed") return this.#history.notWritten(write, reply.code);
     const { revision, succeeded, kvs } = reply;
     this.#history.compared(write, { expected, revision, succeeded });

@@ -18,7 +18,7 @@ export type OnViolation = (invariant: string, text: string) => void;
 export class Revisions {
   readonly #onViolation: OnViolation;
   readonly #onRevision: (revision: number, changes: readonly KeyAt[]) => void;
-  readonly #chapters = new Map<number, { readonly changes: readonly KeyAt[]; readonly digest: string }>();
+  readonly #byRevision = new Map<number, { readonly changes: readonly KeyAt[]; readonly digest: string }>();
   readonly #keys = new Map<string, KeyAt[]>();
   #first: number;
   #last: number;
@@ -48,13 +48,13 @@ export class Revisions {
   /** Somebody who watches all keys, from the revision after `after` on. */
   reader(name: string, after: number): RevisionReader {
     return new RevisionReader(name, after, {
-      tell: (revision, changes) => this.#tell(name, revision, changes),
+      record: (revision, changes) => this.#record(name, revision, changes),
       onViolation: this.#onViolation,
     });
   }
 
   changes(revision: number): readonly KeyAt[] {
-    return this.#chapters.get(revision)?.changes ?? [];
+    return this.#byRevision.get(revision)?.changes ?? [];
   }
 
   /** The key as it was at a revision; undefined when it was not there. */
@@ -79,7 +79,7 @@ export class Revisions {
 
   /** Lets go of what is older; the states at `revision` stay. */
   forgetBefore(revision: number): void {
-    for (let old = this.#first; old < revision; old += 1) this.#chapters.delete(old);
+    for (let old = this.#first; old < revision; old += 1) this.#byRevision.delete(old);
     this.#first = Math.max(this.#first, revision);
     for (const [key, states] of this.#keys) {
       const newer = states.findIndex((state) => state.revision > revision);
@@ -89,17 +89,17 @@ export class Revisions {
     }
   }
 
-  #tell(name: string, revision: number, changes: readonly KeyAt[]): void {
+  #record(name: string, revision: number, changes: readonly KeyAt[]): void {
     if (revision < this.#first) return;
     const digest = digestOf(changes);
     if (revision <= this.#last) {
-      const known = this.#chapters.get(revision)?.digest;
+      const known = this.#byRevision.get(revision)?.digest;
       if (known !== undefined && known !== digest) {
         this.#onViolation("one truth", `${name} was told ${digest} of ${revision}, another ${known}`);
       }
       return;
     }
-    this.#chapters.set(revision, { changes, digest });
+    this.#byRevision.set(revision, { changes, digest });
     for (const change of changes) {
       const states = this.#keys.get(change.key);
       if (states === undefined) this.#keys.set(change.key, [change]);
@@ -113,7 +113,7 @@ export class Revisions {
 /** What one watcher was told, over however many streams and members: each revision once, in order, whole. */
 export class RevisionReader {
   readonly #name: string;
-  readonly #tell: (revision: number, changes: readonly KeyAt[]) => void;
+  readonly #record: (revision: number, changes: readonly KeyAt[]) => void;
   readonly #onViolation: OnViolation;
   #last: number;
 
@@ -121,13 +121,13 @@ export class RevisionReader {
     name: string,
     after: number,
     options: {
-      readonly tell: (revision: number, changes: readonly KeyAt[]) => void;
+      readonly record: (revision: number, changes: readonly KeyAt[]) => void;
       readonly onViolation: OnViolation;
     },
   ) {
     this.#name = name;
     this.#last = after;
-    this.#tell = options.tell;
+    this.#record = options.record;
     this.#onViolation = options.onViolation;
   }
 
@@ -141,17 +141,17 @@ export class RevisionReader {
   }
 
   /** Events as they came in one answer: of one revision, or of several. */
-  hear(events: readonly KeyAt[]): void {
+  receive(events: readonly KeyAt[]): void {
     for (let from = 0; from < events.length; ) {
       const revision = events[from]?.revision ?? 0;
       let to = from + 1;
       while (events[to]?.revision === revision) to += 1;
-      this.#hearRevision(revision, events.slice(from, to));
+      this.#receiveRevision(revision, events.slice(from, to));
       from = to;
     }
   }
 
-  #hearRevision(revision: number, changes: readonly KeyAt[]): void {
+  #receiveRevision(revision: number, changes: readonly KeyAt[]): void {
     // All keys are watched, and no revision is without a change.
     if (revision !== this.#last + 1) {
       const invariant = revision > this.#last ? "watch complete" : "watch ordered and unique";
@@ -159,7 +159,7 @@ export class RevisionReader {
       if (revision <= this.#last) return;
     }
     this.#last = revision;
-    this.#tell(revision, changes);
+    this.#record(revision, changes);
   }
 }
 

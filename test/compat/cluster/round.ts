@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Random } from "../../../base/random.ts";
-import type { AgentWitness } from "./agent-witness.ts";
+import type { AgentWorkload } from "./agent-witness.ts";
 import type { ClusterFixture } from "./cluster-fixture.ts";
 import { DEPOSING, FAULTS, type Fault, type FaultName } from "./faults.ts";
-import type { Witnesses } from "./witnesses.ts";
+import type { Workload } from "./witnesses.ts";
 
 const RECOVERY_TIMEOUT_MS = 15_000;
 const CALM_MS = { least: 150, most: 600 };
@@ -16,38 +16,38 @@ export interface RoundTimes {
 }
 
 /** One fault under load, mended, and everything judged. */
-export async function playRound(options: {
+export async function runRound(options: {
   readonly fixture: ClusterFixture;
-  readonly witnesses: Witnesses;
-  readonly agent: AgentWitness;
+  readonly workload: Workload;
+  readonly agent: AgentWorkload;
   readonly fault: FaultName;
   readonly name: string;
   readonly random: Random;
 }): Promise<RoundTimes> {
-  const { fixture, witnesses, agent, name, random } = options;
+  const { fixture, workload, agent, name, random } = options;
   const fault: Fault = FAULTS[options.fault];
   await sleep(CALM_MS.least + random.next() * (CALM_MS.most - CALM_MS.least));
-  if (random.next() < 0.5) witnesses.changeStream();
+  if (random.next() < 0.5) workload.changeStream();
   const leader = await fixture.cluster.waitForLeader();
   const termBefore = await termOf(fixture);
   const [a, b] = fixture.cluster.members.filter((member) => member !== leader);
   if (a === undefined || b === undefined) throw new Error("A round needs three members");
-  const harness = { fixture, leader, followers: random.next() < 0.5 ? ([a, b] as const) : ([b, a] as const) };
-  await fault.begin(harness);
+  const targets = { fixture, leader, followers: random.next() < 0.5 ? ([a, b] as const) : ([b, a] as const) };
+  await fault.begin(targets);
   // An agent at a member that hangs may learn of the change only once that goes on.
   const config = agent.changeConfig();
   const [recoveredMs] = await Promise.all([
-    witnesses.timeToRecover(name, RECOVERY_TIMEOUT_MS),
+    workload.timeToRecover(name, RECOVERY_TIMEOUT_MS),
     sleep(fault.lastsMs),
   ]);
-  await fault.end(harness);
+  await fault.end(targets);
   const configMs = await config;
   await fixture.cluster.waitForLeader();
   const term = await termOf(fixture);
   if (DEPOSING.has(options.fault) && term <= termBefore) {
     throw new Error(`There was no election during "${options.fault}": the term is ${term}, as before`);
   }
-  await witnesses.judge();
+  await workload.verify();
   return { recoveredMs, configMs };
 }
 

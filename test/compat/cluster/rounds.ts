@@ -1,11 +1,11 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { seededRandom } from "../../../base/random.ts";
-import { AgentWitness } from "./agent-witness.ts";
+import { AgentWorkload } from "./agent-witness.ts";
 import { ClusterFixture } from "./cluster-fixture.ts";
 import { FAULTS, type FaultName } from "./faults.ts";
-import { playRound } from "./round.ts";
-import { Witnesses } from "./witnesses.ts";
+import { runRound } from "./round.ts";
+import { Workload } from "./witnesses.ts";
 
 /**
  * Rounds of one fault (the leader's SIGKILL, if no other is named) against three processes under load:
@@ -42,22 +42,22 @@ const state = load(values.state, values.fault as FaultName);
 const random = seededRandom(Number(values.seed));
 console.log(`seed ${values.seed}`);
 while (state.rounds < Number(values.rounds))
-  await playBatch(Math.min(BATCH, Number(values.rounds) - state.rounds));
+  await runBatch(Math.min(BATCH, Number(values.rounds) - state.rounds));
 report();
 if (state.violations > 0) process.exitCode = 1;
 
-async function playBatch(rounds: number): Promise<void> {
+async function runBatch(rounds: number): Promise<void> {
   await using fixture = await ClusterFixture.start();
-  await using witnesses = await Witnesses.start(fixture.endpoints, random);
-  const { history } = witnesses;
-  await using agent = await AgentWitness.start(fixture.endpoints, (invariant, text) =>
+  await using workload = await Workload.start(fixture.endpoints, random);
+  const { history } = workload;
+  await using agent = await AgentWorkload.start(fixture.endpoints, (invariant, text) =>
     history.violate(invariant, text),
   );
   fixture.onUnexpectedEnd((text) => history.violate("alive", text));
   const before = { ...state };
   for (let round = 0; round < rounds; round += 1) {
     const name = `round${state.rounds + 1}`;
-    const times = await playRound({ fixture, witnesses, agent, fault: state.fault, name, random });
+    const times = await runRound({ fixture, workload, agent, fault: state.fault, name, random });
     state.recoveredMs.push(Math.round(times.recoveredMs));
     state.configMs.push(Math.round(times.configMs));
     state.rounds += 1;
@@ -65,7 +65,7 @@ async function playBatch(rounds: number): Promise<void> {
     report();
   }
   await agent.stop();
-  await witnesses.stop();
+  await workload.stop();
   add();
   save(values.state);
 
@@ -85,15 +85,15 @@ async function playBatch(rounds: number): Promise<void> {
 function report(): void {
   const { recoveredMs, configMs } = state;
   console.log(
-    `${state.rounds} rounds of "${state.fault}": writes again after ${part(recoveredMs, 0.5)} ms (median), ` +
-      `${part(recoveredMs, 0.95)} ms (95 %), ${part(recoveredMs, 1)} ms (most); an agent's config arrives after ` +
-      `${part(configMs, 0.5)} ms (median), ${part(configMs, 1)} ms (most); ${state.writes} writes acknowledged, ` +
+    `${state.rounds} rounds of "${state.fault}": writes again after ${percentile(recoveredMs, 0.5)} ms (median), ` +
+      `${percentile(recoveredMs, 0.95)} ms (95 %), ${percentile(recoveredMs, 1)} ms (most); an agent's config arrives after ` +
+      `${percentile(configMs, 0.5)} ms (median), ${percentile(configMs, 1)} ms (most); ${state.writes} writes acknowledged, ` +
       `${state.unknown} of unknown outcome, ${state.reads} reads, ${state.violations} violations`,
   );
   for (const example of state.examples) console.log(`  VIOLATION ${example}`);
 }
 
-function part(numbers: readonly number[], share: number): number {
+function percentile(numbers: readonly number[], share: number): number {
   return numbers.toSorted((a, b) => a - b)[Math.ceil(numbers.length * share) - 1] ?? 0;
 }
 

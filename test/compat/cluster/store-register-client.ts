@@ -3,7 +3,7 @@ import { ClientError } from "../../../store/client/client-error.ts";
 import type { ClientLimits } from "../../../store/client/limits.ts";
 import type { Operation } from "../../../store/client/types.ts";
 import type { Reply } from "./history.ts";
-import { isRefusal, type RegisterClient, type Span, seenKeys } from "./register-client.ts";
+import { isDefiniteFailure, type RegisterClient, type Span, seenKeys } from "./register-client.ts";
 
 /** Our own client, over all endpoints, with the retries and the failover that an agent has. */
 export class StoreRegisterClient implements RegisterClient {
@@ -73,8 +73,8 @@ async function reply<Result>(call: (signal: AbortSignal) => Promise<Result>): Pr
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     // What may be sent again was not carried out; or it is a read.
-    const isHarmless = error.retryable || isRefusal(error.code);
-    return { kind: isHarmless ? "failed" : "unknown", code: `${error.code}: ${error.detail}` };
+    const isNotApplied = error.retryable || isDefiniteFailure(error.code);
+    return { kind: isNotApplied ? "failed" : "unknown", code: `${error.code}: ${error.detail}` };
   }
 }
 

@@ -9,7 +9,7 @@ import type { KeyValue } from "../../../store/client/types.ts";
 import { Event_EventType } from "../../../store/proto/gen/kv.ts";
 import { WatchRequest, WatchResponse } from "../../../store/proto/gen/rpc.ts";
 import { etcdProgram } from "../../support/etcd/etcd.ts";
-import { type AnswerKey, parseAnswer, seenKey } from "./etcdctl-register-client.ts";
+import { type EtcdctlKey, parseResponse, seenKey } from "./etcdctl-register-client.ts";
 import type { KeyAt, RevisionReader } from "./revisions.ts";
 
 /** Somebody who follows all keys for as long as it runs. */
@@ -27,7 +27,7 @@ export function watchByStoreClient(reader: RevisionReader, endpoints: readonly s
     const options = { key: "", prefix: true, startRevision: reader.last + 1, signal };
     for await (const item of client.watch(options)) {
       if (item.kind === "events") {
-        reader.hear(item.events.map(({ type, kv }) => keyAt(type === "delete", kv)));
+        reader.receive(item.events.map(({ type, kv }) => keyAt(type === "delete", kv)));
       } else if (item.kind === "compacted") {
         throw new Error(`${reader.name}: history was lost at ${item.compactRevision}, nothing was compacted`);
       }
@@ -58,7 +58,7 @@ export function watchByStream(
       try {
         for await (const response of call.responses) {
           if (response.canceled) break;
-          reader.hear(
+          reader.receive(
             response.events.map(({ type, kv }) => keyAt(type === Event_EventType.DELETE, kv ?? NO_KEY)),
           );
         }
@@ -92,7 +92,7 @@ export async function readHistory(
   const timer = setTimeout(() => call.close(), options.timeoutMs);
   try {
     for await (const response of call.responses) {
-      reader.hear(
+      reader.receive(
         response.events.map(({ type, kv }) => keyAt(type === Event_EventType.DELETE, kv ?? NO_KEY)),
       );
       if (reader.last >= options.upTo) return;
@@ -119,8 +119,8 @@ export async function watchByEtcdctl(reader: RevisionReader, endpoints: readonly
   let isOver = false;
   const running = (async () => {
     for await (const line of createInterface({ input: child.stdout })) {
-      const answer = parseAnswer<WatchAnswer>(line);
-      reader.hear((answer.Events ?? []).map(({ type, kv }) => asKeyAt(type === 1, seenKey(kv))));
+      const response = parseResponse<EtcdctlWatchResponse>(line);
+      reader.receive((response.Events ?? []).map(({ type, kv }) => asKeyAt(type === 1, seenKey(kv))));
     }
     await exited;
     if (pid !== undefined) cancelKillOnExit(pid);
@@ -132,8 +132,8 @@ export async function watchByEtcdctl(reader: RevisionReader, endpoints: readonly
   });
 }
 
-interface WatchAnswer {
-  readonly Events?: readonly { readonly type?: number; readonly kv: AnswerKey }[];
+interface EtcdctlWatchResponse {
+  readonly Events?: readonly { readonly type?: number; readonly kv: EtcdctlKey }[];
 }
 
 function watcher(reader: RevisionReader, running: Promise<void>, end: () => Promise<void>): Watcher {

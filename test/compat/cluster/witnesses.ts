@@ -23,7 +23,7 @@ const LIMITS = { dialTimeoutMs: 500, tryTimeoutMs: 1_000, callTimeoutMs: 4_000, 
  * Everybody who uses the store during a test, and the history that they are held to: registers by our client, by plain
  * calls to single members and by the Go etcdctl; watchers of the same three kinds; leases.
  */
-export class Witnesses implements AsyncDisposable {
+export class Workload implements AsyncDisposable {
   readonly history: History;
   readonly #endpoints: readonly string[];
   readonly #client: StoreClient;
@@ -33,7 +33,7 @@ export class Witnesses implements AsyncDisposable {
   #changeStream: () => void = () => undefined;
   #leases: Leases | undefined;
   /** Everything up to here was compared on every member. */
-  #judged = FIRST_REVISION;
+  #verified = FIRST_REVISION;
   #isOver = false;
 
   private constructor(endpoints: readonly string[], random: Random) {
@@ -59,11 +59,11 @@ export class Witnesses implements AsyncDisposable {
   }
 
   /** Begins with the empty store: before anybody else has written. */
-  static async start(endpoints: readonly string[], random: Random): Promise<Witnesses> {
-    const witnesses = new Witnesses(endpoints, random);
-    await witnesses.#watch();
-    witnesses.#leases = await Leases.start(witnesses.history, endpoints);
-    return witnesses;
+  static async start(endpoints: readonly string[], random: Random): Promise<Workload> {
+    const workload = new Workload(endpoints, random);
+    await workload.#watch();
+    workload.#leases = await Leases.start(workload.history, endpoints);
+    return workload;
   }
 
   /** From now until a write that began after now is acknowledged by whichever member, in milliseconds. */
@@ -80,14 +80,14 @@ export class Witnesses implements AsyncDisposable {
    * Every watcher gets as far as the store is now, and every member tells the same history since the last time, by its
    * events and by the hash of all it holds. All members must be there.
    */
-  async judge(): Promise<void> {
+  async verify(): Promise<void> {
     const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
     const { header } = await this.#client.get("nothing", { signal });
     const upTo = header.revision;
     await this.#untilWatched(upTo);
     await Promise.all(
       this.#endpoints.map((endpoint) =>
-        readHistory(this.history.revisions.reader(`member ${endpoint}`, this.#judged), endpoint, {
+        readHistory(this.history.revisions.reader(`member ${endpoint}`, this.#verified), endpoint, {
           upTo,
           timeoutMs: WATCH_TIMEOUT_MS,
         }),
@@ -100,15 +100,15 @@ export class Witnesses implements AsyncDisposable {
       const text = hashes.map(({ hash }, i) => `${this.#endpoints[i]} ${hash.toString(16)}`).join(", ");
       this.history.violate("equal state", `hashes at ${upTo} differ: ${text}`);
     }
-    this.history.revisions.forgetBefore(this.#judged);
-    this.#judged = upTo;
+    this.history.revisions.forgetBefore(this.#verified);
+    this.#verified = upTo;
   }
 
   /** Ends everything, and judges what can only be judged then. All members must be there. */
   async stop(): Promise<void> {
     await Promise.all(this.#loads.map((load) => load.stop()));
     await this.#leases?.stop();
-    await this.judge();
+    await this.verify();
     if (this.history.waiting > 0) {
       this.history.violate(
         "acknowledged",

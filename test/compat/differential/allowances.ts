@@ -12,13 +12,13 @@ import type {
   StatusResponse,
   TxnRequest,
 } from "../../../store/proto/gen/rpc.ts";
-import type { Answer } from "./connection.ts";
+import type { CallResult } from "./connection.ts";
 import { pathOfDifference } from "./difference.ts";
 import type { Explained } from "./explained.ts";
 import type { Method } from "./methods.ts";
 import type { Both } from "./stores.ts";
 
-export interface Circumstances {
+export interface CallContext {
   readonly method: Method;
   /** Its fields. Undefined for bytes that are no message, and for several requests. */
   readonly request: object | undefined;
@@ -33,7 +33,7 @@ const TOO_LARGE = /^(?:grpc: r|R)eceived message larger than max \((\d+) vs\.? (
 /** What a new etcd says until it has written down its version. */
 const EARLY_STORAGE_VERSIONS: ReadonlySet<string> = new Set(["", "3.5.0", "3.6.0"]);
 const textsOf = (...errors: (readonly [number, string])[]) => new Set(errors.map(([, text]) => text));
-const LOGIN_ERRORS = textsOf(
+const CALLER_ERRORS = textsOf(
   AUTH_ERRORS.UserEmpty,
   AUTH_ERRORS.InvalidAuthToken,
   AUTH_ERRORS.PermissionDenied,
@@ -57,12 +57,12 @@ const EARLY_ERRORS = textsOf(
 );
 
 /** Gives the two answers without what explained.ts lets differ. */
-export function comparable(answers: Both<Answer>, circumstances: Circumstances): Both<Answer> {
-  const { method, note, skewSeconds } = circumstances;
-  const [etcd, ours] = [evened(answers[0], circumstances), evened(answers[1], circumstances)];
-  const refusal = etcd.text === ours.text ? undefined : ownRefusal([etcd, ours], circumstances);
-  if (refusal !== undefined) {
-    note(refusal);
+export function comparable(results: Both<CallResult>, context: CallContext): Both<CallResult> {
+  const { method, note, skewSeconds } = context;
+  const [etcd, ours] = [normalized(results[0], context), normalized(results[1], context)];
+  const explanation = etcd.text === ours.text ? undefined : explainRejection([etcd, ours], context);
+  if (explanation !== undefined) {
+    note(explanation);
     return [etcd, etcd];
   }
   if (method === "Status") {
@@ -74,15 +74,15 @@ export function comparable(answers: Both<Answer>, circumstances: Circumstances):
     const [theirs, mine] = [etcd.messages[0], ours.messages[0]] as (LeaseTimeToLiveResponse | undefined)[];
     if (theirs && mine && theirs.TTL > 0 && mine.TTL <= mine.grantedTTL) {
       const isNear = Math.abs(theirs.TTL - mine.TTL) <= skewSeconds;
-      if (isNear || (mine.TTL > theirs.TTL && circumstances.hasExtendedLeases())) mine.TTL = theirs.TTL;
+      if (isNear || (mine.TTL > theirs.TTL && context.hasExtendedLeases())) mine.TTL = theirs.TTL;
     }
   }
-  if (pathOfDifference(...answers) !== undefined && pathOfDifference(etcd, ours) === undefined)
-    note(etcd.code === GRPC_CODE.ok ? (EVENED[method] ?? "own numbers") : "words of a library");
+  if (pathOfDifference(...results) !== undefined && pathOfDifference(etcd, ours) === undefined)
+    note(etcd.code === GRPC_CODE.ok ? (NORMALIZED_AS[method] ?? "own numbers") : "words of a library");
   return [etcd, ours];
 }
 
-const EVENED: Partial<Record<Method, Explained>> = {
+const NORMALIZED_AS: Partial<Record<Method, Explained>> = {
   RangeStream: "pieces",
   Alarm: "no order",
   LeaseLeases: "no order",
@@ -91,7 +91,10 @@ const EVENED: Partial<Record<Method, Explained>> = {
 const KEY_METHODS: ReadonlySet<Method> = new Set(["Range", "RangeStream", "Put", "DeleteRange", "Txn"]);
 
 /** Why only our store has refused a call, or has refused it for another reason. Nothing was written in either. */
-function ownRefusal([etcd, ours]: Both<Answer>, { method, request }: Circumstances): Explained | undefined {
+function explainRejection(
+  [etcd, ours]: Both<CallResult>,
+  { method, request }: CallContext,
+): Explained | undefined {
   const txn = method === "Txn" ? (request as TxnRequest | undefined) : undefined;
   if (ours.text === STORE_ERRORS.Corrupt[1]) {
     const isRead = method === "Range" || method === "RangeStream" || (txn !== undefined && isReadOnly(txn));
@@ -101,11 +104,11 @@ function ownRefusal([etcd, ours]: Both<Answer>, { method, request }: Circumstanc
   const isAboutKeys = ours.text === AUTH_ERRORS.PermissionDenied[1] && KEY_METHODS.has(method);
   if (isAboutKeys && etcd.text === STORE_ERRORS.Corrupt[1] && txn !== undefined && isReadOnly(txn))
     return "nested read";
-  if (!LOGIN_ERRORS.has(ours.text) || isAboutKeys) return undefined;
+  if (!CALLER_ERRORS.has(ours.text) || isAboutKeys) return undefined;
   // etcd lets each caller ask for its own user, and the name of a stranger is empty.
-  const asksForNobody = method === "UserGet" && Reflect.get(request ?? {}, "name") === "";
-  const needsNoRight = asksForNobody || (txn !== undefined && namesNoKey(txn));
-  return EARLY_ERRORS.has(etcd.text) || needsNoRight ? "login first" : undefined;
+  const isEmptyUser = method === "UserGet" && Reflect.get(request ?? {}, "name") === "";
+  const needsNoPermission = isEmptyUser || (txn !== undefined && namesNoKey(txn));
+  return EARLY_ERRORS.has(etcd.text) || needsNoPermission ? "login first" : undefined;
 }
 
 function namesNoKey({ compare, success, failure }: TxnRequest): boolean {
@@ -114,14 +117,14 @@ function namesNoKey({ compare, success, failure }: TxnRequest): boolean {
 }
 
 /** Of the term, only its presence is compared. */
-export function evenTerm({ header }: { readonly header?: ResponseHeader | undefined }): void {
+export function normalizeTerm({ header }: { readonly header?: ResponseHeader | undefined }): void {
   if (header !== undefined) header.raftTerm = Math.sign(header.raftTerm);
 }
 
-function evened({ code, text, messages }: Answer, circumstances: Circumstances): Answer {
-  const isStream = circumstances.method === "RangeStream";
+function normalized({ code, text, messages }: CallResult, context: CallContext): CallResult {
+  const isStream = context.method === "RangeStream";
   for (const message of messages)
-    evenTerm(isStream ? ((message as RangeStreamResponse).rangeResponse ?? {}) : message);
+    normalizeTerm(isStream ? ((message as RangeStreamResponse).rangeResponse ?? {}) : message);
   return {
     code,
     text: text.startsWith(NO_MESSAGE)
@@ -129,11 +132,11 @@ function evened({ code, text, messages }: Answer, circumstances: Circumstances):
       : text.replace(TOO_LARGE, "message larger than max ($1 vs. $2)"),
     messages: isStream
       ? joined(messages as RangeStreamResponse[])
-      : messages.map((message) => evenedMessage(message, circumstances)),
+      : messages.map((message) => normalizedMessage(message, context)),
   };
 }
 
-function evenedMessage(message: object, { method, request }: Circumstances): object {
+function normalizedMessage(message: object, { method, request }: CallContext): object {
   switch (method) {
     case "Authenticate":
       return { ...message, token: (message as AuthenticateResponse).token !== "" };

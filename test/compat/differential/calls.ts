@@ -1,7 +1,7 @@
 import { GRPC_CODE } from "../../../store/proto/errors.ts";
 import type { AuthenticateResponse, ResponseHeader } from "../../../store/proto/gen/rpc.ts";
 import { comparable } from "./allowances.ts";
-import type { Answer } from "./connection.ts";
+import type { CallResult } from "./connection.ts";
 import { assertSame } from "./difference.ts";
 import type { Explained } from "./explained.ts";
 import { encodeRequest, type Method } from "./methods.ts";
@@ -13,7 +13,7 @@ export type Tokens = Both<string | undefined>;
 
 export const LARGE_VALUE_BYTES = 10_000;
 const NO_TOKENS: Tokens = [undefined, undefined];
-const NEVER_GIVEN: Tokens = ["unknown.1", "unknown.1"];
+const NEVER_ISSUED: Tokens = ["unknown.1", "unknown.1"];
 
 /** The fields of requests that tell what has become of logins and history. */
 interface KnownFields {
@@ -32,13 +32,13 @@ export class Calls implements Revisions {
   compactRevision = -1;
   /** Of the last put of a large value. */
   largeValueRevision = 0;
-  requiresLogins = false;
+  isAuthEnabled = false;
   /** Of the slowest operation so far. */
   slowestMs = 0;
   readonly #passwords = new Map<string, string>();
   readonly #withoutPassword = new Set<string>();
   readonly #tokens = new Map<string, Tokens>();
-  #staleTokens = NEVER_GIVEN;
+  #staleTokens = NEVER_ISSUED;
 
   constructor(stores: Stores, tally: Tally) {
     this.stores = stores;
@@ -48,10 +48,10 @@ export class Calls implements Revisions {
   readonly note = (name: Explained): void => count(this.tally.explained, name);
 
   /** Throws Difference. A refusal that both give is an answer. */
-  async call<Message>(as: Caller, method: Method, request: object): Promise<Both<Answer<Message>>> {
-    const answers = await this.send(as, method, [encodeRequest(method, request)], request);
-    if (answers[0].code === GRPC_CODE.ok) this.#learn(method, request, answers);
-    return answers as Both<Answer<Message>>;
+  async call<Message>(as: Caller, method: Method, request: object): Promise<Both<CallResult<Message>>> {
+    const results = await this.send(as, method, [encodeRequest(method, request)], request);
+    if (results[0].code === GRPC_CODE.ok) this.#learn(method, request, results);
+    return results as Both<CallResult<Message>>;
   }
 
   async send(
@@ -59,10 +59,10 @@ export class Calls implements Revisions {
     method: Method,
     requests: readonly Buffer[],
     request?: object,
-  ): Promise<Both<Answer>> {
-    const answers = await this.uncompared(as, method, [requests, requests]);
+  ): Promise<Both<CallResult>> {
+    const results = await this.uncompared(as, method, [requests, requests]);
     const skewSeconds = 2 + Math.ceil(this.slowestMs / 1000);
-    const both = comparable(answers, {
+    const both = comparable(results, {
       method,
       request,
       skewSeconds,
@@ -75,10 +75,10 @@ export class Calls implements Revisions {
     else count(this.tally.errors, text.replace(/\d+ vs\./, "N vs."));
     for (const { header } of messages as { header?: ResponseHeader }[])
       this.revision = Math.max(this.revision, header?.revision ?? 0);
-    return answers;
+    return results;
   }
 
-  async uncompared(as: Caller, method: Method, requests: Both<readonly Buffer[]>): Promise<Both<Answer>> {
+  async uncompared(as: Caller, method: Method, requests: Both<readonly Buffer[]>): Promise<Both<CallResult>> {
     const tokens = await this.tokensOf(as);
     const [etcd, ours] = this.stores.connections;
     return Promise.all([
@@ -91,7 +91,7 @@ export class Calls implements Revisions {
   async tokensOf(as: Caller): Promise<Tokens> {
     if (as === "stale") return this.#staleTokens;
     const password = this.#passwords.get(as);
-    if (this.requiresLogins && password !== undefined && !this.#tokens.has(as))
+    if (this.isAuthEnabled && password !== undefined && !this.#tokens.has(as))
       await this.call("nobody", "Authenticate", { name: as, password });
     return this.#tokens.get(as) ?? NO_TOKENS;
   }
@@ -99,10 +99,10 @@ export class Calls implements Revisions {
   /** Whether a token outlives a kill depends on how much of the log a store reads again. */
   forgetTokens(): void {
     this.#tokens.clear();
-    this.#staleTokens = NEVER_GIVEN;
+    this.#staleTokens = NEVER_ISSUED;
   }
 
-  #learn(method: Method, request: KnownFields, answers: Both<Answer>): void {
+  #learn(method: Method, request: KnownFields, results: Both<CallResult>): void {
     const { name = "", password = "" } = request;
     switch (method) {
       case "Put":
@@ -112,15 +112,15 @@ export class Calls implements Revisions {
         this.compactRevision = request.revision ?? 0;
         break;
       case "AuthEnable":
-        this.requiresLogins = true;
+        this.isAuthEnabled = true;
         break;
       case "AuthDisable":
-        if (this.requiresLogins) for (const user of this.#tokens.keys()) this.#signOut(user);
-        this.requiresLogins = false;
+        if (this.isAuthEnabled) for (const user of this.#tokens.keys()) this.#signOut(user);
+        this.isAuthEnabled = false;
         break;
       case "Authenticate": {
-        const tokenOf = ({ messages }: Answer) => (messages[0] as AuthenticateResponse).token;
-        if (!this.#tokens.has(name)) this.#tokens.set(name, [tokenOf(answers[0]), tokenOf(answers[1])]);
+        const tokenOf = ({ messages }: CallResult) => (messages[0] as AuthenticateResponse).token;
+        if (!this.#tokens.has(name)) this.#tokens.set(name, [tokenOf(results[0]), tokenOf(results[1])]);
         break;
       }
       case "UserAdd":

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { beginning, type Progress, playRounds } from "./campaign.ts";
+import { initialProgress, type Progress, runRounds } from "./campaign.ts";
 import { generate, ROUND_OPERATIONS } from "./generate.ts";
 import type { Operation } from "./operations.ts";
 import { shrink } from "./shrink.ts";
@@ -13,21 +13,23 @@ test("generate() gives the same operations for the same seed and round, and othe
 });
 
 test("playRounds() stops at a failure, and goes on from saved progress with the rounds that are missing", async () => {
-  const played: number[] = [];
-  const play = async (operations: readonly Operation[]) => {
-    played.push(operations.length);
+  const roundSizes: number[] = [];
+  const run = async (operations: readonly Operation[]) => {
+    roundSizes.push(operations.length);
     const tally = { ...emptyTally(), operations: { any: operations.length } };
-    return played.length === 2 ? { tally, failure: { index: 4, place: "here", message: "" } } : { tally };
+    return roundSizes.length === 2
+      ? { tally, failure: { index: 4, signature: "here", message: "" } }
+      : { tally };
   };
-  const first = beginning({ seed: 1, operations: ROUND_OPERATIONS + 30 });
-  const failed = await playRounds(first, { parallel: 1, play });
+  const first = initialProgress({ seed: 1, operations: ROUND_OPERATIONS + 30 });
+  const failed = await runRounds(first, { parallel: 1, run });
   assert.deepEqual(
     failed.map(({ round, operations }) => [round, operations.length]),
     [[1, 5]],
   );
   const saved: Progress = JSON.parse(JSON.stringify(first));
-  assert.deepEqual(await playRounds(saved, { parallel: 1, play }), []);
-  assert.deepEqual(played, [ROUND_OPERATIONS, 30, 30]);
+  assert.deepEqual(await runRounds(saved, { parallel: 1, run }), []);
+  assert.deepEqual(roundSizes, [ROUND_OPERATIONS, 30, 30]);
   assert.equal(operationsIn(saved.tally), ROUND_OPERATIONS + 30);
 });
 

@@ -3,7 +3,7 @@ import path from "node:path";
 import type { Fault } from "./connection.ts";
 import { generate, ROUND_OPERATIONS } from "./generate.ts";
 import type { Operation } from "./operations.ts";
-import { type Failure, playRound } from "./round.ts";
+import { type Failure, runRound } from "./round.ts";
 import { shrink } from "./shrink.ts";
 import { addTally, emptyTally, type Tally } from "./tally.ts";
 
@@ -27,7 +27,7 @@ export interface FailedRound {
   readonly failure: Failure;
 }
 
-export function beginning(options: Pick<Progress, "seed" | "operations">): Progress {
+export function initialProgress(options: Pick<Progress, "seed" | "operations">): Progress {
   return { ...options, finishedRounds: [], tally: emptyTally() };
 }
 
@@ -35,17 +35,17 @@ export function beginning(options: Pick<Progress, "seed" | "operations">): Progr
  * Plays the rounds that `progress` does not have yet, and enters each that passes. Several run at one time, because each waits
  * much. After a failure no further one begins.
  */
-export async function playRounds(
+export async function runRounds(
   progress: Progress,
   options: {
     readonly parallel: number;
     readonly onRound?: () => void;
     readonly onFailure?: (failed: FailedRound) => void;
-    readonly play?: typeof playRound;
+    readonly run?: typeof runRound;
   },
 ): Promise<FailedRound[]> {
   const { seed, finishedRounds } = progress;
-  const { play = playRound } = options;
+  const { run = runRound } = options;
   const all = Array.from({ length: Math.ceil(progress.operations / ROUND_OPERATIONS) }, (_, round) => round);
   const waiting = all.filter((round) => !finishedRounds.includes(round));
   const failed: FailedRound[] = [];
@@ -53,7 +53,7 @@ export async function playRounds(
     for (let round = waiting.shift(); round !== undefined && failed.length === 0; round = waiting.shift()) {
       const count = Math.min(ROUND_OPERATIONS, progress.operations - round * ROUND_OPERATIONS);
       const operations = generate({ seed, round, count });
-      const { tally, failure } = await play(operations);
+      const { tally, failure } = await run(operations);
       if (failure === undefined) {
         addTally(progress.tally, tally);
         finishedRounds.push(round);
@@ -84,9 +84,9 @@ export async function shrinkToFile(
 ): Promise<{ readonly file: string; readonly text: string }> {
   let { message } = failure;
   const fails = async (part: readonly Operation[]) => {
-    const again = (await playRound(part, options.fault)).failure;
-    if (again?.place === failure.place) message = again.message;
-    return again?.place === failure.place;
+    const again = (await runRound(part, options.fault)).failure;
+    if (again?.signature === failure.signature) message = again.message;
+    return again?.signature === failure.signature;
   };
   const lines = (await shrink(operations, fails, options.triesMax)).map((one) => JSON.stringify(one));
   const file = path.join(options.folder, `case-${seed}-${round}.json`);

@@ -8,7 +8,7 @@ const PREFIX_BYTES = 5;
 const NO_STATUS = { code: GRPC_CODE.unavailable, text: "the stream or the connection broke" };
 
 /** All that a call gives. */
-export interface Answer<Message = object> {
+export interface CallResult<Message = object> {
   code: number;
   text: string;
   messages: Message[];
@@ -16,7 +16,7 @@ export interface Answer<Message = object> {
 
 export interface OpenCall {
   /** Never rejects: a lost connection is an answer too. */
-  readonly ended: Promise<Pick<Answer, "code" | "text">>;
+  readonly ended: Promise<Pick<CallResult, "code" | "text">>;
   send(message: Buffer): void;
   /** Sends the last messages, one at least. */
   end(messages: readonly Buffer[]): void;
@@ -41,7 +41,7 @@ export class Connection {
     this.#fault = fault;
   }
 
-  async call(method: Method, requests: readonly Buffer[], token: string | undefined): Promise<Answer> {
+  async call(method: Method, requests: readonly Buffer[], token: string | undefined): Promise<CallResult> {
     const messages: object[] = [];
     const call = this.open(method, token, (message) => messages.push(message));
     call.end(requests);
@@ -50,7 +50,7 @@ export class Connection {
   }
 
   open(method: Method, token: string | undefined, onMessage: (message: object) => void): OpenCall {
-    const ended = Promise.withResolvers<Pick<Answer, "code" | "text">>();
+    const ended = Promise.withResolvers<Pick<CallResult, "code" | "text">>();
     let unread: Buffer = Buffer.alloc(0);
     const id = this.#client.open(this.#headersOf(method, token), {
       onData: (bytes) => {
@@ -85,7 +85,7 @@ export class Connection {
 
   #headersOf(method: Method, token: string | undefined): Buffer {
     const name = `${method} ${token}`;
-    const packed =
+    const encoded =
       this.#headers.get(name) ??
       encodeHeaders({
         ":method": "POST",
@@ -96,7 +96,7 @@ export class Connection {
         te: "trailers",
         ...(token !== undefined && { token }),
       });
-    this.#headers.set(name, packed);
-    return packed;
+    this.#headers.set(name, encoded);
+    return encoded;
   }
 }

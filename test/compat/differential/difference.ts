@@ -5,11 +5,11 @@ import type { Both } from "./stores.ts";
 export class Difference extends Error {
   override readonly name = "Difference";
   /** The call and the field, without positions in lists. Shrinking keeps it. */
-  readonly place: string;
+  readonly signature: string;
 
-  constructor(place: string, [etcd, ours]: Both<unknown>) {
-    super(`${place} differs.\n  etcd: ${shown(etcd)}\n  ours: ${shown(ours)}`);
-    this.place = place;
+  constructor(signature: string, [etcd, ours]: Both<unknown>) {
+    super(`${signature} differs.\n  etcd: ${shown(etcd)}\n  ours: ${shown(ours)}`);
+    this.signature = signature;
   }
 }
 

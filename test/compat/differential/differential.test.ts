@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { test } from "node:test";
-import { beginning, FOLDER, failureText, playRounds, shrinkToFile } from "./campaign.ts";
+import { FOLDER, failureText, initialProgress, runRounds, shrinkToFile } from "./campaign.ts";
 import { operationsIn, tallyText } from "./tally.ts";
 
 const OPERATIONS = 20_000;
@@ -46,8 +46,8 @@ const SEEN = [
 ];
 
 test(`our store and etcd give the same answers, events and hashes in ${OPERATIONS} operations`, async (t) => {
-  const progress = beginning({ seed: SEED, operations: OPERATIONS });
-  const [failed] = await playRounds(progress, { parallel: 1 });
+  const progress = initialProgress({ seed: SEED, operations: OPERATIONS });
+  const [failed] = await runRounds(progress, { parallel: 1 });
   if (failed !== undefined) {
     // Shrinking may take longer than a test is allowed to.
     console.error(failureText(failed));

@@ -6,7 +6,7 @@ import type { PutRequest, RangeRequest, TxnRequest } from "../../../store/proto/
  * etcd's check for keys that are written twice overlooks a delete without an end. A put of such a key crashes etcd
  * if it keeps value or lease. Otherwise a compaction at that revision loses its record, and the next read crashes.
  */
-export function mayEndEtcd(txn: Partial<TxnRequest>): boolean {
+export function mayCrashEtcd(txn: Partial<TxnRequest>): boolean {
   const parts = partsOf(txn) as { $case?: string; value?: unknown }[];
   const requests = (name: string) => parts.filter(({ $case }) => $case === name).map(({ value }) => value);
   const puts = requests("requestPut") as PutRequest[];
@@ -16,7 +16,7 @@ export function mayEndEtcd(txn: Partial<TxnRequest>): boolean {
 }
 
 /** A target without an order passes etcd's check, and is sorted all the same. */
-export function isSortedUnasked({ sortOrder = 0, sortTarget = 0 }: Partial<RangeRequest>): boolean {
+export function hasSortTargetWithoutOrder({ sortOrder = 0, sortTarget = 0 }: Partial<RangeRequest>): boolean {
   return sortOrder === 0 && sortTarget !== 0;
 }
 

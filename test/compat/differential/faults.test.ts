@@ -8,7 +8,7 @@ import type { Fault } from "./connection.ts";
 import { generate } from "./generate.ts";
 import type { Method } from "./methods.ts";
 import type { Operation } from "./operations.ts";
-import { playRound } from "./round.ts";
+import { runRound } from "./round.ts";
 
 const call = (method: Method, request: object): Operation => ({ kind: "call", as: "root", method, request });
 
@@ -20,8 +20,8 @@ test("playRound() finds a wrong value that no answer shows, by the hash", async 
         : bytes,
   };
   const operations = [call("Put", { key: "b:a", value: "b:1" }), call("DeleteRange", { key: "b:a" })];
-  const { failure } = await playRound(operations, fault);
-  assert.equal(failure?.place, "HashKV.messages.hash");
+  const { failure } = await runRound(operations, fault);
+  assert.equal(failure?.signature, "HashKV.messages.hash");
 });
 
 test("playRound() finds a watch that loses the last event of a revision", async () => {
@@ -31,8 +31,8 @@ test("playRound() finds a watch that loses the last event of a revision", async 
         (message as WatchResponse).events.pop();
     },
   };
-  const { failure } = await playRound(generate({ seed: 1, round: 0, count: 2_000 }), fault);
-  assert.equal(failure?.place, "Watch.events.length");
+  const { failure } = await runRound(generate({ seed: 1, round: 0, count: 2_000 }), fault);
+  assert.equal(failure?.signature, "Watch.events.length");
 });
 
 test("a wrong field is named with its seed, and shrinks into a file", async () => {
@@ -46,7 +46,7 @@ test("a wrong field is named with its seed, and shrinks into a file", async () =
     call("Put", { key: "b:a" }),
     call("Range", { key: "b:a" }),
   ];
-  const { failure } = await playRound(operations, fault);
+  const { failure } = await runRound(operations, fault);
   assert.ok(failure !== undefined);
   const failed = { seed: 7, round: 3, failure, operations };
   assert.match(failureText(failed), /^Seed 7, round 3, operation 4: .*\nRange.messages.kvs.version differs/);

@@ -52,7 +52,7 @@ const watch = (request: fc.Arbitrary<object>) =>
   fc.record({ kind: fc.constant("watch"), as: watcher, request });
 
 /** What an operator does to require logins. Single operations seldom get there, and the users would have no rights. */
-const REQUIRE_LOGINS: readonly Operation[] = [
+const ENABLE_AUTH: readonly Operation[] = [
   ...["root", "alice", "bob"].map((name) => asRoot("UserAdd", { name, password: "one" })),
   ...["left", "right"].map((name) => asRoot("RoleAdd", { name })),
   asRoot("RoleGrantPermission", { name: "left", perm: { permType: 2, key: "b:a", rangeEnd: "b:c" } }),
@@ -122,7 +122,7 @@ const STEPS: Steps = weighted<readonly Operation[]>(
   [15, call("MemberList", fc.record({ linearizable: fc.boolean() }))],
   [6, call("Defragment", undefined, admin)],
 
-  [12, REQUIRE_LOGINS],
+  [12, ENABLE_AUTH],
   [10, call("AuthEnable", undefined, admin)],
   [25, call("AuthDisable", undefined, admin)],
   [40, call("AuthStatus")],

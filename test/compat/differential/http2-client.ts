@@ -116,7 +116,7 @@ export class Http2Client {
     const payload = bytes.subarray(start, end);
     const stream = this.#streams.get(streamId);
     if (type === FRAME.data) stream?.listener.onData(payload);
-    else if (type === FRAME.headers && flags & FLAG.endStream) this.#end(streamId, unpacked(payload));
+    else if (type === FRAME.headers && flags & FLAG.endStream) this.#end(streamId, decodeHeaders(payload));
     else if (type === FRAME.reset) this.#end(streamId, new Map());
     else if (type === FRAME.settings && !(flags & FLAG.ack)) {
       for (let at = 0; at < payload.length; at += 6)
@@ -141,7 +141,7 @@ export class Http2Client {
 }
 
 /** HPACK without a dynamic table, which the settings have turned off (RFC 7541 §6). */
-function unpacked(block: Buffer): Map<string, string> {
+function decodeHeaders(block: Buffer): Map<string, string> {
   let at = 0;
   const integer = (bits: number) => {
     let value = block.readUInt8(at++) & (2 ** bits - 1);

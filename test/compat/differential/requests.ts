@@ -186,7 +186,7 @@ export const passwordChange = mostly<object>(
 );
 
 /** Ranges that touch, overlap and have the same start. Twelve valid ones at most, for the same reason as the keys. */
-const right = fc.constantFrom(
+const permissionRange = fc.constantFrom(
   ...[
     ["a", ""],
     ["a", "b"],
@@ -205,7 +205,7 @@ const right = fc.constantFrom(
 );
 
 const permission = fc
-  .tuple(right, mostly(fc.nat(2), 3, 30))
+  .tuple(permissionRange, mostly(fc.nat(2), 3, 30))
   .map(([keys, permType]) => ({ ...keys, permType }));
 export const grant = fc.record({ name: role, perm: mostly<object | undefined>(permission, undefined, 30) });
-export const revocation = fc.tuple(role, right).map(([role, keys]) => ({ role, ...keys }));
+export const revocation = fc.tuple(role, permissionRange).map(([role, keys]) => ({ role, ...keys }));

@@ -9,9 +9,9 @@ import type {
 } from "../../../store/proto/gen/rpc.ts";
 import { eventually } from "../../support/process.ts";
 import { Calls } from "./calls.ts";
-import type { Answer, Fault } from "./connection.ts";
+import type { CallResult, Fault } from "./connection.ts";
 import { Difference } from "./difference.ts";
-import { hasEmptyRange, isSortedUnasked, mayEndEtcd } from "./etcd-faults.ts";
+import { hasEmptyRange, hasSortTargetWithoutOrder, mayCrashEtcd } from "./etcd-faults.ts";
 import { encodeRequest, type Method } from "./methods.ts";
 import { type Caller, type Operation, resolve } from "./operations.ts";
 import { LASTING_TTL_SECONDS } from "./requests.ts";
@@ -24,9 +24,9 @@ const OPERATION_MS_MAX = 90_000;
 const WRITES_BETWEEN_COMPARISONS_MAX = 25;
 
 const WRITES: ReadonlySet<Method> = new Set(["Put", "DeleteRange", "Txn", "LeaseRevoke"]);
-const ENDS_TOKENS: ReadonlySet<Method> = new Set(["UserDelete", "UserChangePassword"]);
-const TAKES_RIGHTS: ReadonlySet<Method> = new Set([
-  ...ENDS_TOKENS,
+const INVALIDATES_TOKENS: ReadonlySet<Method> = new Set(["UserDelete", "UserChangePassword"]);
+const REVOKES_PERMISSIONS: ReadonlySet<Method> = new Set([
+  ...INVALIDATES_TOKENS,
   ...(["AuthEnable", "UserRevokeRole", "RoleDelete", "RoleGrantPermission", "RoleRevokePermission"] as const),
 ]);
 
@@ -34,7 +34,7 @@ export interface Failure {
   /** Of the operation at which it showed. */
   readonly index: number;
   /** The same for the same kind of failure. */
-  readonly place: string;
+  readonly signature: string;
   readonly message: string;
 }
 
@@ -44,7 +44,7 @@ export interface Outcome {
 }
 
 /** Plays operations on two new stores, up to the first difference. At the end it compares all keys and their history. */
-export async function playRound(operations: readonly Operation[], fault?: Fault): Promise<Outcome> {
+export async function runRound(operations: readonly Operation[], fault?: Fault): Promise<Outcome> {
   await using stores = await Stores.start({ fault });
   const tally = emptyTally();
   const calls = new Calls(stores, tally);
@@ -55,11 +55,11 @@ export async function playRound(operations: readonly Operation[], fault?: Fault)
     OPERATION_MS_MAX,
   );
   let index = 0;
-  const playAll = async () => {
+  const runAll = async () => {
     for (const [at, operation] of operations.entries()) {
       index = at;
       const startMs = performance.now();
-      await round.play(operation);
+      await round.run(operation);
       calls.slowestMs = Math.max(calls.slowestMs, performance.now() - startMs);
       count(tally.operations, operation.kind === "call" ? operation.method : operation.kind);
       timer.refresh();
@@ -67,12 +67,12 @@ export async function playRound(operations: readonly Operation[], fault?: Fault)
     await round.compareAll();
   };
   try {
-    await Promise.race([playAll(), late.promise]);
+    await Promise.race([runAll(), late.promise]);
     return { tally };
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    const place = error instanceof Difference ? error.place : error.message;
-    return { tally, failure: { index, place, message: error.message + stores.etcdCrash() } };
+    const signature = error instanceof Difference ? error.signature : error.message;
+    return { tally, failure: { index, signature, message: error.message + stores.etcdCrash() } };
   } finally {
     clearTimeout(timer);
   }
@@ -91,7 +91,7 @@ class Round {
     this.#watches = new Watches(calls);
   }
 
-  async play(operation: Operation): Promise<void> {
+  async run(operation: Operation): Promise<void> {
     const calls = this.#calls;
     switch (operation.kind) {
       case "call":
@@ -139,21 +139,21 @@ class Round {
     await this.#prepare(method);
     if (method === "RoleGrantPermission" && (await this.#etcdWouldKeepBoth(request)))
       return calls.note("second grant");
-    if (method === "Txn" && mayEndEtcd(request)) return calls.note("ends etcd");
-    if (method === "RangeStream" && isSortedUnasked(request)) return calls.note("sorted stream");
+    if (method === "Txn" && mayCrashEtcd(request)) return calls.note("ends etcd");
+    if (method === "RangeStream" && hasSortTargetWithoutOrder(request)) return calls.note("sorted stream");
     const as = this.#callerFor(caller, request);
-    const answers = await calls.call<object>(as, method, request);
-    if (answers[0].code !== GRPC_CODE.ok) return;
-    if (calls.requiresLogins && as !== "root")
+    const results = await calls.call<object>(as, method, request);
+    if (results[0].code !== GRPC_CODE.ok) return;
+    if (calls.isAuthEnabled && as !== "root")
       count(calls.tally.seen, "call that needs no root, with logins on");
     if (method === "Compact") this.#compaction = Reflect.get(request, "physical") ? "physical" : "running";
-    if (TAKES_RIGHTS.has(method))
-      await this.#watches.followLostRights({ endsTokens: ENDS_TOKENS.has(method) });
-    if (method === "LeaseGrant") await this.#revokeIfPassing(request, answers);
+    if (REVOKES_PERMISSIONS.has(method))
+      await this.#watches.syncRevokedWatches({ invalidatesTokens: INVALIDATES_TOKENS.has(method) });
+    if (method === "LeaseGrant") await this.#revokeIfTransient(request, results);
   }
 
   #callerFor(caller: Caller, request: object): Caller {
-    const isUser = this.#calls.requiresLogins && (caller === "alice" || caller === "bob");
+    const isUser = this.#calls.isAuthEnabled && (caller === "alice" || caller === "bob");
     if (!isUser || !hasEmptyRange(request)) return caller;
     this.#calls.note("empty range");
     return "root";
@@ -165,7 +165,11 @@ class Round {
       this.#writes += 1;
     }
     // etcd looks up the value before an event when it sends the event. A compaction may have taken it by then.
-    if (method === "Compact" || TAKES_RIGHTS.has(method) || this.#writes >= WRITES_BETWEEN_COMPARISONS_MAX) {
+    if (
+      method === "Compact" ||
+      REVOKES_PERMISSIONS.has(method) ||
+      this.#writes >= WRITES_BETWEEN_COMPARISONS_MAX
+    ) {
       await this.#watches.compareAll();
       this.#writes = 0;
     }
@@ -177,21 +181,21 @@ class Round {
     if (this.#compaction !== "running") return;
     const revision = this.#calls.compactRevision;
     const request = [encodeRequest("HashKV", { revision })];
-    const isFinished = ({ messages }: Answer) =>
+    const isFinished = ({ messages }: CallResult) =>
       ((messages[0] as HashKVResponse | undefined)?.compactRevision ?? revision) < revision;
     const check = async () => {
-      const answers = await this.#calls.uncompared("root", "HashKV", [request, request]);
-      if (!answers.every(isFinished)) throw new Difference("The end of a compaction", answers);
+      const results = await this.#calls.uncompared("root", "HashKV", [request, request]);
+      if (!results.every(isFinished)) throw new Difference("The end of a compaction", results);
     };
     await eventually(check, { intervalMs: 2, timeoutMs: OPERATION_MS_MAX / 2 });
     this.#compaction = "finished";
   }
 
   /** A lease that would run out in the round, or that has another id in each store, goes at once. It has no keys yet. */
-  async #revokeIfPassing(request: object, [etcd, ours]: readonly [Answer, Answer]): Promise<void> {
-    const leaseOf = ({ messages }: Answer) => messages[0] as LeaseGrantResponse;
+  async #revokeIfTransient(request: object, [etcd, ours]: readonly [CallResult, CallResult]): Promise<void> {
+    const leaseOf = ({ messages }: CallResult) => messages[0] as LeaseGrantResponse;
     if (Reflect.get(request, "ID") !== 0n && leaseOf(etcd).TTL >= LASTING_TTL_SECONDS) return;
-    const revocation = (answer: Answer) => [encodeRequest("LeaseRevoke", { ID: leaseOf(answer).ID })];
+    const revocation = (result: CallResult) => [encodeRequest("LeaseRevoke", { ID: leaseOf(result).ID })];
     await this.#calls.uncompared("root", "LeaseRevoke", [revocation(etcd), revocation(ours)]);
   }
 

@@ -3,17 +3,17 @@ import path from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
 import {
-  beginning,
   type FailedRound,
   FOLDER,
   failureText,
+  initialProgress,
   type Progress,
-  playRounds,
+  runRounds,
   shrinkToFile,
 } from "./campaign.ts";
 import { generate, ROUND_OPERATIONS } from "./generate.ts";
 import type { Operation } from "./operations.ts";
-import { playRound } from "./round.ts";
+import { runRound } from "./round.ts";
 import { operationsIn, tallyText } from "./tally.ts";
 
 // `npm run soak -- differential`. README.md has the flags.
@@ -33,27 +33,27 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.e
 
 const seed = numberOf("seed");
 if (values.replay !== undefined) await replay(values.replay);
-else if (values.round !== undefined) await playOne(numberOf("round"));
-else await playAll(numberOf("operations"));
+else if (values.round !== undefined) await runOne(numberOf("round"));
+else await runAll(numberOf("operations"));
 
-async function playAll(operations: number): Promise<void> {
+async function runAll(operations: number): Promise<void> {
   const file = path.join(FOLDER, `progress-${seed}-${operations}.json`);
   const progress: Progress = existsSync(file)
     ? JSON.parse(readFileSync(file, "utf8"))
-    : beginning({ seed, operations });
-  const tell = () =>
+    : initialProgress({ seed, operations });
+  const logProgress = () =>
     console.log(
       `Seed ${seed}: ${operationsIn(progress.tally)} of ${operations} operations, ${Math.round(process.uptime())} s`,
     );
   const onRound = () => {
     writeFileSync(`${file}.new`, JSON.stringify(progress));
     renameSync(`${file}.new`, file);
-    tell();
+    logProgress();
   };
   const onFailure = (one: FailedRound) => console.log(failureText(one));
   mkdirSync(FOLDER, { recursive: true });
-  tell();
-  const failed = await playRounds(progress, {
+  logProgress();
+  const failed = await runRounds(progress, {
     parallel: Math.max(1, numberOf("parallel")),
     onRound,
     onFailure,
@@ -64,9 +64,9 @@ async function playAll(operations: number): Promise<void> {
   rmSync(file, { force: true });
 }
 
-async function playOne(round: number): Promise<void> {
+async function runOne(round: number): Promise<void> {
   const operations = generate({ seed, round, count: ROUND_OPERATIONS });
-  const { tally, failure } = await playRound(operations);
+  const { tally, failure } = await runRound(operations);
   if (failure === undefined) console.log(`${tallyText(tally)}\nThe round left no difference unexplained.`);
   else {
     const failed = { seed, round, failure, operations: operations.slice(0, failure.index + 1) };
@@ -77,7 +77,7 @@ async function playOne(round: number): Promise<void> {
 
 async function replay(file: string): Promise<void> {
   const operations: Operation[] = JSON.parse(readFileSync(file, "utf8"));
-  const { failure } = await playRound(operations);
+  const { failure } = await runRound(operations);
   if (failure === undefined) return console.log("The case left no difference unexplained.");
   console.log(`Operation ${failure.index}: ${JSON.stringify(operations[failure.index])}\n${failure.message}`);
   process.exitCode = 1;

@@ -1,5 +1,5 @@
 import type { WatchResponse } from "../../../store/proto/gen/rpc.ts";
-import { evenTerm } from "./allowances.ts";
+import { normalizeTerm } from "./allowances.ts";
 import type { Connection, OpenCall } from "./connection.ts";
 import { encodeRequest } from "./methods.ts";
 
@@ -39,7 +39,7 @@ export class WatchStream {
   }
 
   /** Sends a request that should get no answer, and gives what came all the same. A refused watch marks the end of the wait. */
-  async unanswered($case: string, value: object): Promise<(WatchResponse | undefined)[]> {
+  async expectNoResponse($case: string, value: object): Promise<(WatchResponse | undefined)[]> {
     await this.create({ startRevision: -1 });
     this.#progress = undefined;
     this.#call.send(watchRequest($case, value));
@@ -48,10 +48,10 @@ export class WatchStream {
 
   /** Asks for progress until the store has reached `revision`. All events up to there have then arrived. */
   async progress(revision: number, options: { readonly againAfterMs: number }): Promise<WatchResponse> {
-    const ask = () => this.#call.send(watchRequest("progressRequest", {}));
+    const requestProgress = () => this.#call.send(watchRequest("progressRequest", {}));
     this.#progress = undefined;
-    ask();
-    const timer = setInterval(ask, options.againAfterMs);
+    requestProgress();
+    const timer = setInterval(requestProgress, options.againAfterMs);
     try {
       return await this.until(() =>
         (this.#progress?.header?.revision ?? 0) >= revision ? this.#progress : undefined,
@@ -79,7 +79,7 @@ export class WatchStream {
 
   #take(response: WatchResponse): void {
     const { watchId, created, canceled, compactRevision, cancelReason } = response;
-    evenTerm(response);
+    normalizeTerm(response);
     if (created || (canceled && compactRevision === 0 && cancelReason === "")) this.#replies.push(response);
     else if (cancelReason !== "") this.ended.push(response);
     else if (watchId === WHOLE_STREAM) this.#progress = response;

@@ -71,7 +71,7 @@ export class Watches {
     const watchId = [...streams.watches.keys()][nth];
     if (watchId === undefined) {
       await this.#same("Watch cancel", streams, (side) =>
-        side.unanswered("cancelRequest", { watchId: UNKNOWN_ID }),
+        side.expectNoResponse("cancelRequest", { watchId: UNKNOWN_ID }),
       );
       return;
     }
@@ -83,8 +83,8 @@ export class Watches {
   async progress(as: Caller): Promise<void> {
     const streams = await this.#streamsOf(as);
     await this.catchUp();
-    if (streams.watches.size === 0 || this.#hindering(streams).length > 0) {
-      await this.#same("Watch progress", streams, (side) => side.unanswered("progressRequest", {}));
+    if (streams.watches.size === 0 || this.#blockingProgress(streams).length > 0) {
+      await this.#same("Watch progress", streams, (side) => side.expectNoResponse("progressRequest", {}));
       count(this.#calls.tally.seen, "request for progress without an answer");
     }
     await this.#compare(streams);
@@ -127,7 +127,7 @@ export class Watches {
    * To be called after a change of rights. A watch that our store has ended is cancelled in etcd too. etcd must agree that its
    * user may not read there, unless the change has ended the user's token.
    */
-  async followLostRights(options: { readonly endsTokens: boolean }): Promise<void> {
+  async syncRevokedWatches(options: { readonly invalidatesTokens: boolean }): Promise<void> {
     for (const { sides, tokens, watches } of this.#streams.values()) {
       if (watches.size === 0) continue;
       const [etcd, ours] = sides;
@@ -137,7 +137,7 @@ export class Watches {
         const read = encodeRequest("Range", { key: key?.length ? key : Buffer.from([0]), rangeEnd });
         const { code } = await this.#calls.stores.connections[0].call("Range", [read], tokens[0]);
         const isSignedOut =
-          options.endsTokens && ended.cancelReason.endsWith(AUTH_ERRORS.InvalidAuthToken[1]);
+          options.invalidatesTokens && ended.cancelReason.endsWith(AUTH_ERRORS.InvalidAuthToken[1]);
         if (code === GRPC_CODE.ok && !isSignedOut)
           throw new Difference("The end of a watch", [undefined, ended]);
         await etcd.cancel(ended.watchId);
@@ -151,7 +151,7 @@ export class Watches {
     const { sides, watches } = streams;
     const { revision, tally } = this.#calls;
     await this.catchUp();
-    for (const [watchId, { isCompacted }] of this.#hindering(streams)) {
+    for (const [watchId, { isCompacted }] of this.#blockingProgress(streams)) {
       if (isCompacted) await Promise.all(sides.map((side) => side.until(() => side.deliveries.get(watchId))));
       await this.#cancel(streams, watchId);
     }
@@ -193,7 +193,7 @@ export class Watches {
   }
 
   /** Watches that are compacted or begin later. They have no events, and no request for progress is answered beside them. */
-  #hindering({ watches }: Streams): [number, Watch][] {
+  #blockingProgress({ watches }: Streams): [number, Watch][] {
     const { revision } = this.#calls;
     return [...watches].filter(
       ([, { request, isCompacted }]) => isCompacted || (request.startRevision ?? 0) > revision,

@@ -35,8 +35,8 @@ test("a token counts at each member, a member that was away gets the users, and 
   const folder = temporaryFolder("cluster");
   await using cluster = await LocalCluster.start({ folder, args: [CHEAP, "--snapshot-count=1"] });
   const [first = "", second = ""] = cluster.endpoints;
-  const away = cluster.member("m3");
-  await away.kill();
+  const offline = cluster.member("m3");
+  await offline.kill();
   await cluster.waitForLeader();
   using client = new TokenClient(first);
   await eventually(() => client.call("Range", keys("a")), PATIENT);
@@ -44,11 +44,11 @@ test("a token counts at each member, a member that was away gets the users, and 
   const token = await client.logIn("root", "secret");
   await callOnce(second, "Range", { ...keys("a"), serializable: true }, token);
   // It gets them by the log, or by a snapshot if the log has been cut by then.
-  await away.start();
-  await assert.rejects(callOnce(away.clientUrl, "Range", keys("a")), {
+  await offline.start();
+  await assert.rejects(callOnce(offline.clientUrl, "Range", keys("a")), {
     details: "etcdserver: user name is empty",
   });
-  await asRoot(away.clientUrl, "Put", keys("a"));
+  await asRoot(offline.clientUrl, "Put", keys("a"));
   const member = path.join(cluster.member("m1").dataFolder, "member");
   for (const file of readdirSync(member, { recursive: true, withFileTypes: true }).filter((one) =>
     one.isFile(),

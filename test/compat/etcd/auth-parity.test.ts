@@ -157,17 +157,17 @@ function randomCalls(seed: number) {
   ];
   return (): { readonly caller: string; readonly call: Call; readonly logsIn: boolean } => {
     const logsIn = random.next() < 0.4;
-    const chance = random.next();
-    if (chance < 0.25) return { caller: pick("root", "root", "root", "root", "ann"), call: change(), logsIn };
+    const roll = random.next();
+    if (roll < 0.25) return { caller: pick("root", "root", "root", "root", "ann"), call: change(), logsIn };
     const caller = pick("ann", "ann", "ann", "bob", "bob", "nobody", "stranger");
-    return chance < 0.3
+    return roll < 0.3
       ? { caller, call: refused(), logsIn }
       : { caller: pick(caller, caller, caller, "root"), call: use(), logsIn };
   };
 }
 
 /** The answer as text, without the term, the seconds that a lease has left, and orders that etcd leaves open. */
-async function outcome(answer: Promise<Message>): Promise<string> {
+async function outcome(response: Promise<Message>): Promise<string> {
   const same = (name: string, value: unknown) => {
     if (name === "raftTerm") return undefined;
     if (name === "TTL") return Math.sign(Number(value));
@@ -175,7 +175,7 @@ async function outcome(answer: Promise<Message>): Promise<string> {
     if (name === "keys" && Array.isArray(value)) return value.map(String).sort();
     return typeof value === "bigint" ? String(value) : value;
   };
-  return answer.then(
+  return response.then(
     (message) => JSON.stringify(message, same),
     ({ code, details }: ServiceError) => `${code} ${details}`,
   );

@@ -9,7 +9,7 @@ import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { freePort, startProcess, temporaryFolder } from "../../support/process.ts";
 
 /** What came of the same flags. */
-type Beginning = { readonly member: string; readonly cluster: string } | { readonly error: string };
+type BootstrapResult = { readonly member: string; readonly cluster: string } | { readonly error: string };
 
 const PORTS = {
   own: await freePort(),
@@ -22,7 +22,7 @@ const OWN = url(PORTS.own);
 const OTHER = url(PORTS.other);
 const MORE = url(PORTS.more);
 
-const beginnings: readonly [what: string, args: readonly string[]][] = [
+const cases: readonly [what: string, args: readonly string[]][] = [
   ["one member", ["--name=a", `--initial-cluster=a=${OWN}`]],
   [
     "three members and a token",
@@ -62,14 +62,14 @@ const beginnings: readonly [what: string, args: readonly string[]][] = [
   ],
 ];
 
-for (const [what, args] of beginnings) {
+for (const [what, args] of cases) {
   test(`bootstrapPlan() says of ${what} what etcd says`, async () => {
     const flags = [`--listen-peer-urls=${OWN}`, `--initial-advertise-peer-urls=${OWN}`, ...args];
     assert.deepEqual(await ours(flags), await theirs(flags));
   });
 }
 
-async function ours(args: readonly string[]): Promise<Beginning> {
+async function ours(args: readonly string[]): Promise<BootstrapResult> {
   try {
     const command = loadStoreConfig(args, {});
     assert.ok(command.kind === "run");
@@ -86,7 +86,7 @@ async function ours(args: readonly string[]): Promise<Beginning> {
 }
 
 /** From etcd's own log of its start. */
-async function theirs(args: readonly string[]): Promise<Beginning> {
+async function theirs(args: readonly string[]): Promise<BootstrapResult> {
   const etcd = await startProcess(await etcdProgram("etcd"), [
     `--data-dir=${temporaryFolder("etcd")}/data`,
     `--listen-client-urls=${url(PORTS.client)}`,

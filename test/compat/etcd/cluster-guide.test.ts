@@ -168,8 +168,8 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
     assert.match(early.stderr, /etcdserver: can only promote a learner member which is in sync with leader/);
     await infra4.start(joinFlags(infra4), printedVariables(output));
     await eventually(async () => assert.equal((await memberList(first)).get(infra4.name)?.isLearner, true));
-    const asked = await tryCtl([infra4], "get", "a", "--command-timeout=2s");
-    assert.match(asked.stderr, /rpc not supported for learner/);
+    const result = await tryCtl([infra4], "get", "a", "--command-timeout=2s");
+    assert.match(result.stderr, /rpc not supported for learner/);
     const promoted = await eventually(() => ctl(first, "member", "promote", id), { intervalMs: 100 });
     assert.match(promoted, new RegExp(`^Member +${id} promoted in cluster +[0-9a-f]+\n$`));
     await healthy([...first, infra3, infra4]);
@@ -216,7 +216,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
   test("disaster: a member that lost its disk is refused as it was, and replaced", async () => {
     await infra1.crash();
     infra1.loseDisk();
-    const refusal = await infra1.startInVain(staticFlags(infra1));
+    const refusal = await infra1.startExpectingFailure(staticFlags(infra1));
     const id = (await memberList([infra0])).get("infra1")?.id ?? "";
     assert.ok(refusal.includes(`member ${id} has already been bootstrapped`), refusal);
     await changeMembers([infra0, infra2], "remove", id);

@@ -18,7 +18,7 @@ const same = (message: Buffer) => message;
 
 /** Calls one store, and notes what it answers. */
 class Harness implements Disposable {
-  readonly notes: unknown[] = [];
+  readonly transcript: unknown[] = [];
   readonly #client: Client;
   token: string | undefined;
 
@@ -31,31 +31,31 @@ class Harness implements Disposable {
     const { path, encode, decode } = method(name);
     const metadata = new Metadata();
     if (this.token !== undefined) metadata.set("token", this.token);
-    const answers: Message[] = [];
+    const responses: Message[] = [];
     const call = this.#client.makeServerStreamRequest(path, same, same, encode(request), metadata);
-    call.on("data", (message: Buffer) => answers.push(decode(message)));
+    call.on("data", (message: Buffer) => responses.push(decode(message)));
     const outcome = new Promise<Message>((resolve) => {
       call.on("error", ({ code, details }: ServiceError) => resolve({ code, details }));
-      call.on("end", () => resolve(answers[0] ?? {}));
+      call.on("end", () => resolve(responses[0] ?? {}));
     });
-    return { answers, outcome, cancel: () => call.cancel() };
+    return { responses, outcome, cancel: () => call.cancel() };
   }
 
-  async ask(name: string, request: object = {}): Promise<Message> {
-    const answer = await this.start(name, request).outcome;
-    this.notes.push(name, answer);
-    return answer;
+  async call(name: string, request: object = {}): Promise<Message> {
+    const response = await this.start(name, request).outcome;
+    this.transcript.push(name, response);
+    return response;
   }
 
   /** Waits until the queue has so many keys, and gives them in its order. */
   untilQueued(name: string, count: number): Promise<string[]> {
     const order = { sortTarget: RangeRequest_SortTarget.CREATE, sortOrder: RangeRequest_SortOrder.ASCEND };
-    const look = async () => {
+    const poll = async () => {
       const { kvs } = await this.start("Range", { ...keys(`${name}/`, `${name}0`), ...order }).outcome;
       assert.equal((kvs as KeyValue[]).length, count);
       return (kvs as KeyValue[]).map(({ key }) => key.toString());
     };
-    return eventually(look, { timeoutMs: 60_000 });
+    return eventually(poll, { timeoutMs: 60_000 });
   }
 
   [Symbol.dispose](): void {
@@ -63,12 +63,12 @@ class Harness implements Disposable {
   }
 }
 
-async function compare(play: (harness: Harness) => Promise<void>): Promise<void> {
+async function compare(scenario: (harness: Harness) => Promise<void>): Promise<void> {
   const [expected, actual] = await Promise.all(
     stores.endpoints.map(async (endpoint) => {
       using harness = new Harness(endpoint);
-      await play(harness);
-      const text = JSON.stringify(harness.notes, (key, value) => {
+      await scenario(harness);
+      const text = JSON.stringify(harness.transcript, (key, value) => {
         if (key === "raftTerm") return undefined;
         if (value?.type === "Buffer") return Buffer.from(value.data).toString("latin1");
         return typeof value === "bigint" ? String(value) : value;
@@ -82,13 +82,13 @@ async function compare(play: (harness: Harness) => Promise<void>): Promise<void>
 test("Lock and Unlock answer as etcd's", () =>
   compare(async (harness) => {
     const name = bytes("lock");
-    for (const ID of [0xan, 0xbn, 0xcn, -0xffn]) await harness.ask("LeaseGrant", { ID, TTL: 600 });
-    const { key } = await harness.ask("Lock", { name, lease: 0xan });
+    for (const ID of [0xan, 0xbn, 0xcn, -0xffn]) await harness.call("LeaseGrant", { ID, TTL: 600 });
+    const { key } = await harness.call("Lock", { name, lease: 0xan });
     assert.deepEqual(key, bytes("lock/a"));
-    await harness.ask("Lock", { name, lease: 0xan });
-    await harness.ask("Lock", { name, lease: 404n });
-    await harness.ask("Lock", { lease: -0xffn });
-    await harness.ask("Lock", { name: Buffer.from([0xff, 0]), lease: 0xan });
+    await harness.call("Lock", { name, lease: 0xan });
+    await harness.call("Lock", { name, lease: 404n });
+    await harness.call("Lock", { lease: -0xffn });
+    await harness.call("Lock", { name: Buffer.from([0xff, 0]), lease: 0xan });
     const cancelled = harness.start("Lock", { name, lease: 0xbn });
     await harness.untilQueued("lock", 2);
     cancelled.cancel();
@@ -97,12 +97,12 @@ test("Lock and Unlock answer as etcd's", () =>
     await harness.untilQueued("lock", 2);
     const waiting = harness.start("Lock", { name, lease: 0xcn });
     await harness.untilQueued("lock", 3);
-    await harness.ask("LeaseRevoke", { ID: 0xbn });
-    await harness.ask("Unlock", { key });
-    harness.notes.push(await expiring.outcome, await waiting.outcome);
-    await harness.ask("Unlock", { key });
-    await harness.ask("Unlock");
-    await harness.ask("Range", keys("\0", "\0"));
+    await harness.call("LeaseRevoke", { ID: 0xbn });
+    await harness.call("Unlock", { key });
+    harness.transcript.push(await expiring.outcome, await waiting.outcome);
+    await harness.call("Unlock", { key });
+    await harness.call("Unlock");
+    await harness.call("Range", keys("\0", "\0"));
   }));
 
 // shubhamranjan/dotnet-etcd pull request 321.
@@ -110,61 +110,61 @@ test("Lock without a lease gets one, as at etcd", () =>
   compare(async (harness) => {
     const { key } = await harness.start("Lock", { name: bytes("bare") }).outcome;
     const ID = BigInt(`0x${String(key).slice("bare/".length)}`);
-    harness.notes.push((await harness.start("LeaseTimeToLive", { ID }).outcome).grantedTTL);
-    await harness.ask("LeaseRevoke", { ID });
+    harness.transcript.push((await harness.start("LeaseTimeToLive", { ID }).outcome).grantedTTL);
+    await harness.call("LeaseRevoke", { ID });
     await harness.untilQueued("bare", 0);
   }));
 
 test("the methods of Election answer as etcd's", () =>
   compare(async (harness) => {
     const name = bytes("vote");
-    for (const ID of [1n, 2n, 3n]) await harness.ask("LeaseGrant", { ID, TTL: 600 });
-    await harness.ask("Leader", { name });
-    const { leader } = await harness.ask("Campaign", { name, lease: 1n, value: bytes("one") });
+    for (const ID of [1n, 2n, 3n]) await harness.call("LeaseGrant", { ID, TTL: 600 });
+    await harness.call("Leader", { name });
+    const { leader } = await harness.call("Campaign", { name, lease: 1n, value: bytes("one") });
     const observer = harness.start("Observe", { name });
-    const untilSeen = (count: number) => eventually(() => assert.equal(observer.answers.length, count));
+    const untilSeen = (count: number) => eventually(() => assert.equal(observer.responses.length, count));
     await untilSeen(1);
-    await harness.ask("Campaign", { name, lease: 1n, value: bytes("one") });
-    await harness.ask("Campaign", { name, lease: 1n, value: bytes("again") });
+    await harness.call("Campaign", { name, lease: 1n, value: bytes("one") });
+    await harness.call("Campaign", { name, lease: 1n, value: bytes("again") });
     await untilSeen(2);
-    await harness.ask("Proclaim", { leader, value: bytes("news") });
+    await harness.call("Proclaim", { leader, value: bytes("news") });
     await untilSeen(3);
-    await harness.ask("Campaign", { name, lease: 404n });
+    await harness.call("Campaign", { name, lease: 404n });
     const cancelled = harness.start("Campaign", { name, lease: 3n });
     await harness.untilQueued("vote", 2);
     cancelled.cancel();
     await harness.untilQueued("vote", 1);
     const second = harness.start("Campaign", { name, lease: 2n, value: bytes("two") });
     await harness.untilQueued("vote", 2);
-    await harness.ask("Leader", { name });
+    await harness.call("Leader", { name });
     for (const verb of ["Proclaim", "Resign"]) {
-      await harness.ask(verb);
-      await harness.ask(verb, { leader: { lease: 1n } });
-      await harness.ask(verb, { leader: { ...(leader as LeaderKey), rev: 1 } });
+      await harness.call(verb);
+      await harness.call(verb, { leader: { lease: 1n } });
+      await harness.call(verb, { leader: { ...(leader as LeaderKey), rev: 1 } });
     }
-    await harness.ask("Resign", { leader });
+    await harness.call("Resign", { leader });
     const won = await second.outcome;
     await untilSeen(4);
-    await harness.ask("Proclaim", { leader, value: bytes("late") });
-    await harness.ask("Resign", { leader: won.leader });
-    await harness.ask("Leader", { name });
-    await harness.ask("Campaign", { name, lease: 3n, value: bytes("three") });
+    await harness.call("Proclaim", { leader, value: bytes("late") });
+    await harness.call("Resign", { leader: won.leader });
+    await harness.call("Leader", { name });
+    await harness.call("Campaign", { name, lease: 3n, value: bytes("three") });
     await untilSeen(5);
     observer.cancel();
-    harness.notes.push(won, observer.answers);
+    harness.transcript.push(won, observer.responses);
   }));
 
 test("calls act with the caller's rights, as at etcd", () =>
   compare(async (harness) => {
     for (const user of ["root", "ann"]) {
-      await harness.ask("UserAdd", { name: user, password: "secret" });
-      await harness.ask("RoleAdd", { name: user });
-      await harness.ask("UserGrantRole", { user, role: user });
+      await harness.call("UserAdd", { name: user, password: "secret" });
+      await harness.call("RoleAdd", { name: user });
+      await harness.call("UserGrantRole", { user, role: user });
     }
     const perm = { ...keys("mine/", "mine0"), permType: Permission_Type.READWRITE };
-    await harness.ask("RoleGrantPermission", { name: "ann", perm });
-    await harness.ask("LeaseGrant", { ID: 7n, TTL: 600 });
-    await harness.ask("AuthEnable");
+    await harness.call("RoleGrantPermission", { name: "ann", perm });
+    await harness.call("LeaseGrant", { ID: 7n, TTL: 600 });
+    await harness.call("AuthEnable");
     const logIn = async (name: string) =>
       String((await harness.start("Authenticate", { name, password: "secret" }).outcome).token);
     const [ann, root] = [await logIn("ann"), await logIn("root")];
@@ -174,11 +174,11 @@ test("calls act with the caller's rights, as at etcd", () =>
         const key = bytes(`${name}/7`);
         const request = { name: bytes(name), key, lease: 7n, leader: { key, rev: 1, lease: 7n } };
         for (const verb of ["Lock", "Unlock", "Campaign", "Leader", "Proclaim", "Resign"])
-          await harness.ask(verb, request);
+          await harness.call(verb, request);
       }
     }
     harness.token = root;
-    await harness.ask("AuthDisable");
+    await harness.call("AuthDisable");
   }));
 
 test("the services, etcdctl and logctl take their turns in one queue", async () => {
@@ -186,7 +186,7 @@ test("the services, etcdctl and logctl take their turns in one queue", async () 
   using harness = new Harness(endpoint);
   const name = bytes("all");
   const [etcdctl, at] = [await etcdProgram("etcdctl"), `--endpoints=${endpoint}`];
-  const { key } = await harness.ask("Lock", { name });
+  const { key } = await harness.call("Lock", { name });
   await using second = await startProcess(etcdctl, [at, "lock", "all"]);
   await harness.untilQueued("all", 2);
   const third = harness.start("Campaign", { name, value: bytes("third") });
@@ -198,13 +198,13 @@ test("the services, etcdctl and logctl take their turns in one queue", async () 
   const sixth = harness.start("Lock", { name });
   const queue = await harness.untilQueued("all", 6);
   const turnsHad = () =>
-    [second.output(), third.answers, fourth.output(), fifth.output(), sixth.answers].filter(
+    [second.output(), third.responses, fourth.output(), fifth.output(), sixth.responses].filter(
       ({ length }) => length > 0,
     ).length;
   const releases = [
-    () => harness.ask("Unlock", { key }),
+    () => harness.call("Unlock", { key }),
     () => second.stop(),
-    () => harness.ask("Resign", { leader: third.answers[0]?.leader }),
+    () => harness.call("Resign", { leader: third.responses[0]?.leader }),
     () => fourth.stop(),
     () => fifth.stop(),
   ];

@@ -8,14 +8,14 @@ import type { BootstrapPlan } from "../../../store/membership/bootstrap.ts";
 import { memberPlan } from "../../../store/server/bootstrap/bootstrap-config.ts";
 import { fetchMembers } from "../../../store/server/peers/peer-calls.ts";
 import { eventually } from "../../support/process.ts";
-import type { Seat } from "./seats.ts";
+import type { MemberSlot } from "./seats.ts";
 
 export const WAITING = "waiting for the other members to register";
 export const NOT_REACHED = "discovery service not reached, trying again";
 
 /** How a logstore without data would begin. It runs in this process, which costs much less than a program. */
 export function planOf(
-  { name, peerUrl }: Pick<Seat, "name" | "peerUrl">,
+  { name, peerUrl }: Pick<MemberSlot, "name" | "peerUrl">,
   args: readonly string[],
   { logger = pino({ level: "silent" }), signal = AbortSignal.timeout(60_000) } = {},
 ): Promise<BootstrapPlan> {
@@ -37,11 +37,11 @@ export function planOf(
 
 /** Waits until each member lists exactly these, by their own names. Returns the ids. */
 export async function oneCluster(
-  seats: readonly Seat[],
+  slots: readonly MemberSlot[],
 ): Promise<{ clusterId: bigint; memberIds: bigint[] }> {
-  const expected = seats.map(({ name, peerUrl }) => `${name}=${peerUrl}`).sort();
+  const expected = slots.map(({ name, peerUrl }) => `${name}=${peerUrl}`).sort();
   const lists = await Promise.all(
-    seats.map(async ({ endpoint }) => {
+    slots.map(async ({ endpoint }) => {
       using client = StoreClient.create({ endpoints: [endpoint] });
       return await eventually(
         async () => {

@@ -5,19 +5,19 @@ import { StoreClient } from "../../../store/client/client.ts";
 import { startDnsServer } from "../../support/fakes/dns-server.ts";
 import { eventually } from "../../support/process.ts";
 import { idsOf, NOT_REACHED, oneCluster, planOf } from "./discovery-fixture.ts";
-import { initialClusterFlag, launch, launchAll, newSeat, READY, type Seat } from "./seats.ts";
+import { initialClusterFlag, launch, launchAll, type MemberSlot, newSlot, READY } from "./seats.ts";
 
 const NAME = "_etcd-server-blue._tcp.example.test";
 const FLAGS = ["--discovery-srv=example.test", "--discovery-srv-name=blue", "--initial-cluster-token=blue"];
 
-function recordsOf(seats: readonly Seat[]) {
-  return seats.map(({ peerUrl }) => ({ host: "127.0.0.1", port: Number(new URL(peerUrl).port) }));
+function recordsOf(slots: readonly MemberSlot[]) {
+  return slots.map(({ peerUrl }) => ({ host: "127.0.0.1", port: Number(new URL(peerUrl).port) }));
 }
 
 test("members begin a cluster by SRV records, a later one joins by them, and a restart asks nobody", async () => {
   await using stack = new AsyncDisposableStack();
   // etcd gives the other members the names "0" and "1" for a while, which must not clash with real names.
-  const [a, b, c] = await Promise.all([newSeat("0"), newSeat("1"), newSeat("c")] as const);
+  const [a, b, c] = await Promise.all([newSlot("0"), newSlot("1"), newSlot("c")] as const);
   await using dns = await startDnsServer({ [NAME]: recordsOf([a, b]) });
   const { env } = dns;
   const listed = idsOf(await planOf(a, [initialClusterFlag([a, b]), "--initial-cluster-token=blue"]));
@@ -45,15 +45,15 @@ test("members begin a cluster by SRV records, a later one joins by them, and a r
   await oneCluster([a, b, c]);
 
   await first?.stop();
-  const askedBefore = dns.asked.length;
+  const queriesBefore = dns.asked.length;
   stack.use(await launch("logstore", a, FLAGS, { env, readyLine: READY }));
-  assert.equal(dns.asked.length, askedBefore);
+  assert.equal(dns.asked.length, queriesBefore);
 });
 
 test("a member waits for a name server that is down, until it is told to stop", async () => {
   const dns = await startDnsServer();
   await dns.close();
-  const member = await launch("logstore", await newSeat("a"), FLAGS, {
+  const member = await launch("logstore", await newSlot("a"), FLAGS, {
     env: dns.env,
     readyLine: NOT_REACHED,
   });

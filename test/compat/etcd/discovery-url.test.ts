@@ -5,7 +5,7 @@ import { StoreClient } from "../../../store/client/client.ts";
 import { type OldEtcd, startOldEtcd } from "../../support/etcd/old-etcd.ts";
 import { eventually } from "../../support/process.ts";
 import { idsOf, oneCluster, planOf, WAITING } from "./discovery-fixture.ts";
-import { launch, launchAll, newSeat, READY } from "./seats.ts";
+import { launch, launchAll, newSlot, READY } from "./seats.ts";
 
 const { signal } = new AbortController();
 let service: OldEtcd;
@@ -43,7 +43,7 @@ function untilRegistered(url: string, count: number): Promise<void> {
 test("members meet at a URL, also one that was stopped while it waited and came back late", async () => {
   await using stack = new AsyncDisposableStack();
   const args = [`--discovery=${await newUrl("life", "2")}`];
-  const [a, b] = await Promise.all([newSeat("a"), newSeat("b")] as const);
+  const [a, b] = await Promise.all([newSlot("a"), newSlot("b")] as const);
   const stopped = await launch("logstore", a, args, { readyLine: WAITING });
   assert.deepEqual(await stopped.stop(), { code: 0, signal: null });
   const second = stack.use(await launch("logstore", b, args));
@@ -61,7 +61,7 @@ test("members meet at a URL, also one that was stopped while it waited and came 
 
 test("a logstore and etcd 3.4 read each other's registration, and compute the same ids", async () => {
   const url = await newUrl("ids", "3");
-  const own = planOf(await newSeat("a"), [`--discovery=${url}`]);
+  const own = planOf(await newSlot("a"), [`--discovery=${url}`]);
   await untilRegistered(url, 1);
   await using stack = new AsyncDisposableStack();
   const [old] = await Promise.all(
@@ -73,7 +73,7 @@ test("a logstore and etcd 3.4 read each other's registration, and compute the sa
 });
 
 test("a member that cannot be among the first is refused", async () => {
-  const [a, b, c] = await Promise.all([newSeat("a"), newSeat("b"), newSeat("c")] as const);
+  const [a, b, c] = await Promise.all([newSlot("a"), newSlot("b"), newSlot("c")] as const);
   const flags = (url: string) => [`--discovery=${url}`];
   await assert.rejects(planOf(a, flags(await newUrl("none", undefined))), /discovery: size key not found/);
   await assert.rejects(planOf(a, flags(await newUrl("bad", "many"))), /discovery: size key is bad/);
@@ -93,7 +93,7 @@ test("a member that cannot be among the first is refused", async () => {
 
 test("members meet at a logstore with --enable-v2", async () => {
   await using stack = new AsyncDisposableStack();
-  const [own, a, b] = await Promise.all([newSeat("service"), newSeat("a"), newSeat("b")] as const);
+  const [own, a, b] = await Promise.all([newSlot("service"), newSlot("a"), newSlot("b")] as const);
   await launchAll("logstore", [own], { stack, args: ["--enable-v2"] });
   const url = await newUrl("own", "2", own);
   const first = planOf(a, [`--discovery=${url}`]);

@@ -9,7 +9,7 @@ import { type EtcdServer, startEtcd } from "../../support/etcd/etcd.ts";
 import { recordedLog } from "../../support/fakes/recorded-log.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { idsOf, NOT_REACHED, oneCluster, planOf, WAITING } from "./discovery-fixture.ts";
-import { initialClusterFlag, launch, launchAll, newSeat, READY } from "./seats.ts";
+import { initialClusterFlag, launch, launchAll, newSlot, READY } from "./seats.ts";
 
 const { signal } = new AbortController();
 let service: EtcdServer;
@@ -39,8 +39,8 @@ async function registered(token: string): Promise<string[]> {
 test("members meet at the real etcd through a stop and an outage, and need it no more once they have data", async () => {
   await using stack = new AsyncDisposableStack();
   const args = await newToken("life", "3");
-  const seats = await Promise.all([newSeat("a"), newSeat("b"), newSeat("c")] as const);
-  const [a, b, c] = seats;
+  const slots = await Promise.all([newSlot("a"), newSlot("b"), newSlot("c")] as const);
+  const [a, b, c] = slots;
 
   const stopped = await launch("logstore", a, args, { readyLine: WAITING });
   assert.deepEqual(await stopped.stop(), { code: 0, signal: null });
@@ -53,10 +53,10 @@ test("members meet at the real etcd through a stop and an outage, and need it no
   await service.restart();
   const last = stack.use(await launch("logstore", c, args));
   await Promise.all([waiting, late, last].map((member) => member.waitForLine(READY, { timeoutMs: 60_000 })));
-  const ids = await oneCluster(seats);
+  const ids = await oneCluster(slots);
   assert.deepEqual(
     await registered("life"),
-    seats.map(({ name, peerUrl }) => `${name}=${peerUrl}`),
+    slots.map(({ name, peerUrl }) => `${name}=${peerUrl}`),
   );
 
   // A member that has lost its data has forgotten its votes.
@@ -68,11 +68,11 @@ test("members meet at the real etcd through a stop and an outage, and need it no
   await service.kill();
   stack.use(await launch("logstore", c, args, { readyLine: READY }));
   await service.restart();
-  assert.deepEqual(await oneCluster(seats), ids);
+  assert.deepEqual(await oneCluster(slots), ids);
 });
 
 test("a member that cannot be among the first is refused, and leaves the token as it was", async () => {
-  const [a, b, c] = await Promise.all([newSeat("a"), newSeat("b"), newSeat("c")] as const);
+  const [a, b, c] = await Promise.all([newSlot("a"), newSlot("b"), newSlot("c")] as const);
   const refusal = (message: RegExp) => ({ code: "EDISCOVERY", message });
   await assert.rejects(
     planOf(a, await newToken("none", undefined)),
@@ -98,8 +98,8 @@ test("a member that cannot be among the first is refused, and leaves the token a
 
 test("of five members that come at once for three places, three agree and two are refused", async () => {
   const args = await newToken("race", "3");
-  const seats = await Promise.all(["a", "b", "c", "d", "e"].map(newSeat));
-  const results = await Promise.allSettled(seats.map((seat) => planOf(seat, args)));
+  const slots = await Promise.all(["a", "b", "c", "d", "e"].map(newSlot));
+  const results = await Promise.allSettled(slots.map((slot) => planOf(slot, args)));
   const plans = results.flatMap((result) => (result.status === "fulfilled" ? [idsOf(result.value)] : []));
   assert.deepEqual(plans, [plans[0], plans[0], plans[0]]);
   for (const result of results)
@@ -108,13 +108,13 @@ test("of five members that come at once for three places, three agree and two ar
 
 test("the real etcd meets at a logstore, and gets the ids that logstores get", async () => {
   await using stack = new AsyncDisposableStack();
-  const own = await newSeat("service");
+  const own = await newSlot("service");
   await launchAll("logstore", [own], { stack, args: [initialClusterFlag([own])] });
-  const seats = await Promise.all(["a", "b"].map(newSeat));
+  const slots = await Promise.all(["a", "b"].map(newSlot));
   const args = await newToken("ids", "2");
-  const plans = await Promise.all(seats.map((seat) => planOf(seat, args)));
-  await launchAll("etcd", seats, { stack, args: await newToken("ids", "2", own) });
-  const ids = await oneCluster(seats);
+  const plans = await Promise.all(slots.map((slot) => planOf(slot, args)));
+  await launchAll("etcd", slots, { stack, args: await newToken("ids", "2", own) });
+  const ids = await oneCluster(slots);
   assert.deepEqual(plans.map(idsOf), [ids, ids]);
 });
 
@@ -123,12 +123,12 @@ test("a member reaches a service that wants a certificate and a login", async ()
   const certificates = new Certificates(temporaryFolder("certificates"));
   const { cert, key } = certificates.sign("both");
   const ca = certificates.ca.cert;
-  const plain = await newSeat("service");
-  const seat = { ...plain, endpoint: plain.endpoint.replace("http:", "https:") };
+  const plain = await newSlot("service");
+  const slot = { ...plain, endpoint: plain.endpoint.replace("http:", "https:") };
   const serving = [`--cert-file=${cert}`, `--key-file=${key}`, `--trusted-ca-file=${ca}`, "--bcrypt-cost=4"];
-  await launchAll("etcd", [seat], { stack, args: [initialClusterFlag([seat]), ...serving] });
+  await launchAll("etcd", [slot], { stack, args: [initialClusterFlag([slot]), ...serving] });
   using client = StoreClient.create({
-    endpoints: [seat.endpoint],
+    endpoints: [slot.endpoint],
     tls: await readTlsFiles({ ca, cert, key }, () => new Error("the files were just made")),
   });
   const { auth } = client;
@@ -143,8 +143,8 @@ test("a member reaches a service that wants a certificate and a login", async ()
   }
   await auth.enable({ signal });
 
-  const member = await newSeat("a");
-  const place = ["--discovery-token=safe", `--discovery-endpoints=${new URL(seat.endpoint).host}`];
+  const member = await newSlot("a");
+  const place = ["--discovery-token=safe", `--discovery-endpoints=${new URL(slot.endpoint).host}`];
   const own = [...place, `--discovery-cert=${cert}`, `--discovery-key=${key}`];
   const trusting = [...own, `--discovery-cacert=${ca}`];
   const login = ["--discovery-user=meet", "--discovery-password=secret"];

@@ -7,7 +7,7 @@ import { StoreClient } from "../../../store/client/client.ts";
 import { etcdMixin, type Mixin, promtoolProgram } from "../../support/etcd/monitoring.ts";
 import { eventually, type RunningProcess, run, temporaryFolder } from "../../support/process.ts";
 import { Scrape } from "./scrape.ts";
-import { initialClusterFlag, launchAll, newSeat, type Program, type Seat } from "./seats.ts";
+import { initialClusterFlag, launchAll, type MemberSlot, newSlot, type Program } from "./seats.ts";
 
 /** Longer than each rule waits. */
 const MINUTES = 25;
@@ -41,7 +41,7 @@ const SLOWNESS = [
 ];
 
 interface Cluster {
-  readonly seats: readonly Seat[];
+  readonly slots: readonly MemberSlot[];
   readonly members: readonly RunningProcess[];
 }
 
@@ -87,7 +87,7 @@ test("three members at work fire no alert, and answer each selector of the rules
 });
 
 test("each metric with a name of etcd has etcd's type, labels and buckets", async () => {
-  await work(theirs.seats);
+  await work(theirs.slots);
   const [own, real] = await eventually(async () => {
     const both = await Promise.all([firstScrape(ours), firstScrape(theirs)]);
     for (const scrape of both) scrape.sum("etcd_network_peer_round_trip_time_seconds_count");
@@ -119,21 +119,21 @@ test("each metric with a name of etcd has etcd's type, labels and buckets", asyn
 });
 
 test("the dashboard's count of streams follows them, and a watch that its client ends is no failure", async () => {
-  const [seat = assert.fail()] = ours.seats;
+  const [slot = assert.fail()] = ours.slots;
   const watches = { grpc_service: "etcdserverpb.Watch", grpc_type: "bidi_stream" };
   const open = async () => {
-    const scrape = await Scrape.of(seat);
+    const scrape = await Scrape.of(slot);
     return (
       scrape.sum("grpc_server_started_total", watches) - scrape.sum("grpc_server_handled_total", watches)
     );
   };
-  using client = StoreClient.create({ endpoints: [seat.endpoint] });
+  using client = StoreClient.create({ endpoints: [slot.endpoint] });
   for await (const _ of client.watch({ key: "k", signal })) {
     await eventually(async () => assert.equal(await open(), 1));
     break;
   }
   await eventually(async () => assert.equal(await open(), 0));
-  const scrape = await Scrape.of(seat);
+  const scrape = await Scrape.of(slot);
   const ended = scrape.select("grpc_server_handled_total", watches).filter(({ value }) => value > 0);
   // Unavailable: the member has lost its leader on a busy machine.
   assert.deepEqual(
@@ -144,14 +144,14 @@ test("the dashboard's count of streams follows them, and a watch that its client
 
 test("the scrapes of the others tell that a member is down, and those of the last one that it has no leader", async () => {
   const firing = (alert: string) => `count(ALERTS{alertname="${alert}",alertstate="firing"})`;
-  const [a = assert.fail(), b = assert.fail()] = ours.seats;
+  const [a = assert.fail(), b = assert.fail()] = ours.slots;
   await ours.members[2]?.kill();
   const failures = ({ first, last }: NonNullable<Interval>) =>
     last.sum("etcd_network_peer_sent_failures_total") - first.sum("etcd_network_peer_sent_failures_total");
   const firsts = await Promise.all([a, b].map(Scrape.of));
   const twoLeft = await eventually(async () => {
     const intervals = await Promise.all(
-      [a, b].map(async (seat, at) => ({ first: firsts[at] ?? assert.fail(), last: await Scrape.of(seat) })),
+      [a, b].map(async (slot, at) => ({ first: firsts[at] ?? assert.fail(), last: await Scrape.of(slot) })),
     );
     assert.ok(intervals.some((interval) => failures(interval) > 1));
     assert.ok(intervals.every(({ last }) => last.sum("etcd_server_has_leader") === 1));
@@ -181,19 +181,19 @@ test("the scrapes of the others tell that a member is down, and those of the las
 });
 
 async function startCluster(program: Program, names: readonly string[]): Promise<Cluster> {
-  const seats = await Promise.all(names.map(newSeat));
+  const slots = await Promise.all(names.map(newSlot));
   // One rule needs the durations of calls, which etcd too has only with this flag.
-  const args = [initialClusterFlag(seats), "--metrics=extensive"];
-  return { seats, members: await launchAll(program, seats, { stack, args }) };
+  const args = [initialClusterFlag(slots), "--metrics=extensive"];
+  return { slots, members: await launchAll(program, slots, { stack, args }) };
 }
 
-function firstScrape({ seats: [seat = assert.fail()] }: Cluster): Promise<Scrape> {
-  return Scrape.of(seat);
+function firstScrape({ slots: [slot = assert.fail()] }: Cluster): Promise<Scrape> {
+  return Scrape.of(slot);
 }
 
 /** Each member serves writes, reads, a watch and a lease. */
-async function work(seats: readonly Seat[]): Promise<void> {
-  for (const { name, endpoint } of seats) {
+async function work(slots: readonly MemberSlot[]): Promise<void> {
+  for (const { name, endpoint } of slots) {
     using client = StoreClient.create({ endpoints: [endpoint] });
     await eventually(async () => {
       const { id } = await client.leaseGrant(60, { signal });
@@ -208,18 +208,18 @@ async function work(seats: readonly Seat[]): Promise<void> {
 }
 
 /** A time in which the members work, and in which a busy machine has caused no election and no failure. */
-function workingIntervals({ seats }: Cluster): Promise<NonNullable<Interval>[]> {
+function workingIntervals({ slots }: Cluster): Promise<NonNullable<Interval>[]> {
   return eventually(async () => {
-    const firsts = await Promise.all(seats.map(Scrape.of));
-    await work(seats);
+    const firsts = await Promise.all(slots.map(Scrape.of));
+    await work(slots);
     return Promise.all(
-      seats.map(async (seat, at) => {
+      slots.map(async (slot, at) => {
         const first = firsts[at] ?? assert.fail();
         const grown = (last: Scrape, name: string, labels = {}) =>
           last.sum(name, labels) - first.sum(name, labels);
         const last = await eventually(
           async () => {
-            const scrape = await Scrape.of(seat);
+            const scrape = await Scrape.of(slot);
             assert.ok(grown(scrape, "etcd_disk_backend_commit_duration_seconds_count") > 0);
             assert.ok(grown(scrape, "etcd_network_peer_round_trip_time_seconds_count") > 0);
             return scrape;

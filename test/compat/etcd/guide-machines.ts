@@ -60,7 +60,7 @@ export class GuideMachine {
   }
 
   /** Starts it where it is to refuse; resolves with what it printed, when it has ended with exit code 1. */
-  async startInVain(args: readonly string[]): Promise<string> {
+  async startExpectingFailure(args: readonly string[]): Promise<string> {
     const member = await spawnBin("logstore", args, { cwd: this.#folder });
     this.#process = member;
     const { code } = await member.exited;

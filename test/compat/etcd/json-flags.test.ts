@@ -28,7 +28,7 @@ test("--cors, --host-whitelist and --enable-grpc-gateway=false work as etcd's", 
       "127.0.0.1:1",
     ]) {
       for (const origin of ["", "https://b.example:8443", "https://b.example"]) {
-        const ask = async (endpoint: string) => {
+        const call = async (endpoint: string) => {
           const { status, headers } = await send(endpoint + path, "", { method, headers: { host, origin } });
           seen.add(status);
           return [
@@ -38,11 +38,11 @@ test("--cors, --host-whitelist and --enable-grpc-gateway=false work as etcd's", 
               .sort(),
           ];
         };
-        const [expected, actual] = await Promise.all(stores.endpoints.map(ask));
-        const isStrangePage = method === "POST" && origin === "https://b.example" && expected?.[0] !== 421;
+        const [expected, actual] = await Promise.all(stores.endpoints.map(call));
+        const isForeignOrigin = method === "POST" && origin === "https://b.example" && expected?.[0] !== 421;
         assert.deepEqual(
           actual,
-          isStrangePage ? [403, []] : expected,
+          isForeignOrigin ? [403, []] : expected,
           `${method} ${path} at ${host} from ${origin}`,
         );
       }
@@ -88,19 +88,19 @@ test("over TLS any host is served, and a certificate with a name is refused once
     folder: temporaryFolder("logstore"),
     args: flagsFor(urls[1]),
   });
-  const play = async (url: string) => {
-    const ask = (path: string, request: object) =>
+  const scenario = async (url: string) => {
+    const call = (path: string, request: object) =>
       send(`${url}/${path}`, JSON.stringify(request), authority.contents("root"));
-    const answers = [
-      await ask("v3/auth/user/add", { name: "root", options: { no_password: true } }),
-      await ask("v3/auth/user/grant", { user: "root", role: "root" }),
-      await ask("v3/auth/enable", {}),
-      await ask("v3/kv/put", { key: base64("k") }),
-      await ask("v3beta/kv/put", { key: base64("k") }),
+    const responses = [
+      await call("v3/auth/user/add", { name: "root", options: { no_password: true } }),
+      await call("v3/auth/user/grant", { user: "root", role: "root" }),
+      await call("v3/auth/enable", {}),
+      await call("v3/kv/put", { key: base64("k") }),
+      await call("v3beta/kv/put", { key: base64("k") }),
     ];
-    return answers.map(({ status, body }) => (status === 200 ? status : `${status} ${body}`));
+    return responses.map(({ status, body }) => (status === 200 ? status : `${status} ${body}`));
   };
-  const [expected, actual] = await Promise.all(urls.map(play));
+  const [expected, actual] = await Promise.all(urls.map(scenario));
   assert.deepEqual(actual, expected);
   assert.match(String(actual), /^200,200,200,400 CommonName/);
 });

@@ -13,20 +13,20 @@ const stores = await BothStores.start(["--bcrypt-cost=4"]);
 after(() => stores[Symbol.asyncDispose]());
 
 /** Their values depend on the program, its files or the time. Only their types are compared. */
-const OWN_VALUES =
+const VOLATILE_FIELDS =
   /^(?:raft_term|raft(?:Term|Index|AppliedIndex)|dbSize(?:InUse)?|token|hash|remaining_bytes|blob)$/;
 const HEADERS = /^(?:content-type|www-authenticate|access-control-.*)$/;
 const k = base64("k");
 /** Above 2^53, where a number of JavaScript would be rounded. */
 const LEASE = "7587823380406781187";
 
-interface Asking extends RequestOptions {
+interface CompareOptions extends RequestOptions {
   /** What of the body is left out of the comparison. */
   readonly without?: RegExp;
 }
 
 function parsed(line: string): unknown {
-  return JSON.parse(line, (key, value) => (OWN_VALUES.test(key) ? typeof value : value));
+  return JSON.parse(line, (key, value) => (VOLATILE_FIELDS.test(key) ? typeof value : value));
 }
 
 function comparable({ status, headers, body }: Answer, without = /^$/) {
@@ -46,19 +46,19 @@ function comparable({ status, headers, body }: Answer, without = /^$/) {
 async function same(
   path: string,
   body: string | Buffer | object = "",
-  asking: Asking | readonly Asking[] = {},
+  options: CompareOptions | readonly CompareOptions[] = {},
 ) {
   const text = typeof body === "string" || Buffer.isBuffer(body) ? body : JSON.stringify(body);
-  const each: readonly Asking[] = Array.isArray(asking) ? asking : [asking, asking];
+  const each: readonly CompareOptions[] = Array.isArray(options) ? options : [options, options];
   const url = path.startsWith("/") ? path : `/v3/${path}`;
-  const answers = await Promise.all(stores.endpoints.map((at, index) => send(at + url, text, each[index])));
-  const [expected, actual] = answers.map((answer) => comparable(answer, each[0]?.without));
+  const responses = await Promise.all(stores.endpoints.map((at, index) => send(at + url, text, each[index])));
+  const [expected, actual] = responses.map((response) => comparable(response, each[0]?.without));
   assert.deepEqual(
     actual,
     expected,
-    `${path} ${text.slice(0, 200)}\n${answers.map((answer) => `${answer.status} ${answer.body.slice(0, 1000)}`).join("\n")}`,
+    `${path} ${text.slice(0, 200)}\n${responses.map((response) => `${response.status} ${response.body.slice(0, 1000)}`).join("\n")}`,
   );
-  return answers;
+  return responses;
 }
 
 /** Follows a stream on both. `untilLines` waits for so many lines, and compares them. */
@@ -77,7 +77,7 @@ function follow(path: string, body: string) {
 }
 
 /** Go's protobuf varies these words on purpose, so that no client relies on them. */
-const WORDS = { without: /(?<="code":3,\s?"message":").*(?="\})/ };
+const IGNORE_ERROR_TEXT = { without: /(?<="code":3,\s?"message":").*(?="\})/ };
 
 test("the gateway has each route that the real etcd has, and no other", async () => {
   // The program holds its .proto files. There a route is the field `post` (4) of an HttpRule: tag, length, path.
@@ -164,7 +164,8 @@ test("numbers, enums, names and base64 in all their spellings", async () => {
     ],
     ...['"keys_only":true,"keysOnly":true', '"limit":1,"limit":2', '"limit":1,'],
   );
-  for (const field of fields) await same("kv/range", `{"key":"AA==","range_end":"AA==",${field}}`, WORDS);
+  for (const field of fields)
+    await same("kv/range", `{"key":"AA==","range_end":"AA==",${field}}`, IGNORE_ERROR_TEXT);
   const texts = [
     "+/+/",
     "-_-_",
@@ -192,13 +193,13 @@ test("numbers, enums, names and base64 in all their spellings", async () => {
     [],
     null,
   ]) {
-    await same("kv/put", { key: k, value }, WORDS);
+    await same("kv/put", { key: k, value }, IGNORE_ERROR_TEXT);
     await same("kv/range", { key: k });
   }
-  await same("kv/txn", { success: [{ request_put: { key: k, value: "my text" } }] }, WORDS);
-  await same("kv/txn", { compare: [{ key: k, version: 1, mod_revision: 1 }] }, WORDS);
-  await same("auth/role/add", '{"name":12345678901234567890}', WORDS);
-  await same("cluster/member/remove", '{"ID":-1}', WORDS);
+  await same("kv/txn", { success: [{ request_put: { key: k, value: "my text" } }] }, IGNORE_ERROR_TEXT);
+  await same("kv/txn", { compare: [{ key: k, version: 1, mod_revision: 1 }] }, IGNORE_ERROR_TEXT);
+  await same("auth/role/add", '{"name":12345678901234567890}', IGNORE_ERROR_TEXT);
+  await same("cluster/member/remove", '{"ID":-1}', IGNORE_ERROR_TEXT);
   await same("cluster/member/remove", '{"ID":18446744073709551615}');
 });
 
@@ -217,9 +218,9 @@ test("bodies that are no request, or more than one, or too large", async () => {
     `${good}${good}`,
     `${good} and more`,
   ];
-  for (const body of bodies) await same("kv/range", body, WORDS);
-  await same("auth/role/add", Buffer.from('{"name":"\xff"}', "latin1"), WORDS);
-  await same("auth/role/add", '{"name":"\\ud800"}', WORDS);
+  for (const body of bodies) await same("kv/range", body, IGNORE_ERROR_TEXT);
+  await same("auth/role/add", Buffer.from('{"name":"\xff"}', "latin1"), IGNORE_ERROR_TEXT);
+  await same("auth/role/add", '{"name":"\\ud800"}', IGNORE_ERROR_TEXT);
   for (const bytes of [1_500_000, 1_600_000, 2_200_000])
     await same("kv/put", { key: base64("large"), value: Buffer.alloc(bytes, 7).toString("base64") });
   await same("kv/deleterange", { key: base64("large"), prev_kv: true });

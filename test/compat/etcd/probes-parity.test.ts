@@ -13,7 +13,7 @@ import {
 import { eventually, type RunningProcess } from "../../support/process.ts";
 import { RawClient } from "./raw-client.ts";
 import { Scrape } from "./scrape.ts";
-import { initialClusterFlag, launchAll, newSeat, type Program, type Seat } from "./seats.ts";
+import { initialClusterFlag, launchAll, type MemberSlot, newSlot, type Program } from "./seats.ts";
 
 const PROGRAMS = ["etcd", "logstore"] as const;
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 200 };
@@ -28,7 +28,7 @@ const ALWAYS_SAME = [
   "/version",
 ];
 
-type Pair = Readonly<Record<Program, Seat>>;
+type Pair = Readonly<Record<Program, MemberSlot>>;
 
 const stack = new AsyncDisposableStack();
 const { signal } = new AbortController();
@@ -37,8 +37,8 @@ let second: Pair;
 let secondMembers: RunningProcess[];
 
 before(async () => {
-  first = { etcd: await newSeat("one"), logstore: await newSeat("one") };
-  second = { etcd: await newSeat("two"), logstore: await newSeat("two") };
+  first = { etcd: await newSlot("one"), logstore: await newSlot("one") };
+  second = { etcd: await newSlot("two"), logstore: await newSlot("two") };
   await onBoth((program) =>
     launchAll(program, [first[program]], { stack, args: [initialClusterFlag([first[program]])] }),
   );
@@ -77,18 +77,18 @@ test("a healthy member answers each path and query as etcd does, and counts its 
 
 test("the same calls count as the same number of bytes from the client", async () => {
   const [real, own] = await onBoth(async (program) => {
-    const seat = first[program];
-    const before = await Scrape.of(seat);
-    using client = new RawClient(seat.endpoint);
-    const answer = await client.call("KV/Put", [PutRequest, PutResponse], {
+    const slot = first[program];
+    const before = await Scrape.of(slot);
+    using client = new RawClient(slot.endpoint);
+    const response = await client.call("KV/Put", [PutRequest, PutResponse], {
       key: Buffer.from("k"),
       value: Buffer.alloc(5_000),
     });
-    const now = await Scrape.of(seat);
+    const now = await Scrape.of(slot);
     const grown = (name: string) => now.sum(name) - before.sum(name);
     assert.equal(
       grown("etcd_network_client_grpc_sent_bytes_total"),
-      PutResponse.encode(answer).finish().length,
+      PutResponse.encode(response).finish().length,
     );
     return grown("etcd_network_client_grpc_received_bytes_total");
   });
@@ -108,18 +108,18 @@ test("without space it answers as etcd does, but /readyz fails as in release 0.1
     "/health?exclude=CORRUPT",
     "/readyz?verbose&exclude=NOSPACE",
   ]);
-  assert.equal((await ask(first.etcd, "/readyz")).status, 200);
-  const { status, lines } = await ask(first.logstore, "/readyz");
+  assert.equal((await probe(first.etcd, "/readyz")).status, 200);
+  const { status, lines } = await probe(first.logstore, "/readyz");
   assert.deepEqual([status, lines.filter(isFailure)], [503, ["[-]NOSPACE failed: ALARM NOSPACE"]]);
 });
 
 test("a corrupt member is alive and not ready, as in etcd, and says that it answers no reads", async () => {
   await using _ = await withAlarm(AlarmType.CORRUPT);
   await same(first, [...ALWAYS_SAME, "/readyz?exclude=serializable_read&exclude=linearizable_read"]);
-  const statuses = await onBoth(async (program) => (await ask(first[program], "/readyz")).status);
+  const statuses = await onBoth(async (program) => (await probe(first[program], "/readyz")).status);
   assert.deepEqual(statuses, [503, 503]);
   assert.match(
-    (await ask(first.logstore, "/readyz/serializable_read")).lines.join(),
+    (await probe(first.logstore, "/readyz/serializable_read")).lines.join(),
     /failed: etcdserver: corrupt cluster/,
   );
 });
@@ -137,7 +137,7 @@ test("a learner answers as etcd does, but /readyz passes as in release 0.1", asy
     })
   ).flat();
   await eventually(() => same(second, [...ALWAYS_SAME, "/readyz?verbose&exclude=non_learner"]), PATIENCE);
-  const statuses = (path: string) => onBoth(async (program) => (await ask(second[program], path)).status);
+  const statuses = (path: string) => onBoth(async (program) => (await probe(second[program], path)).status);
   assert.deepEqual(await statuses("/readyz/non_learner"), [503, 503]);
   await eventually(async () => assert.deepEqual(await statuses("/readyz"), [503, 200]), PATIENCE);
 });
@@ -159,14 +159,14 @@ test("a member without a leader is alive and not ready, as in etcd", async () =>
   );
   await same(first, [...ALWAYS_SAME, "/readyz?verbose&exclude=linearizable_read"]);
   // etcd waits until the read times out, and says that. This store answers at once.
-  const [real, own] = await onBoth((program) => ask(first[program], "/readyz"));
-  const withoutReason = (answer = own) => [
-    answer?.status,
-    answer?.lines.map((line) => line.replace(/failed: .*/, "failed")),
+  const [real, own] = await onBoth((program) => probe(first[program], "/readyz"));
+  const withoutReason = (response = own) => [
+    response?.status,
+    response?.lines.map((line) => line.replace(/failed: .*/, "failed")),
   ];
   assert.deepEqual(withoutReason(own), withoutReason(real));
   assert.deepEqual(own?.lines.filter(isFailure), ["[-]linearizable_read failed: RAFT NO LEADER"]);
-  assert.equal((await ask(first.logstore, "/readyz?serializable=true")).status, 200);
+  assert.equal((await probe(first.logstore, "/readyz?serializable=true")).status, 200);
 });
 
 function onBoth<Result>(act: (program: Program) => Promise<Result>): Promise<Result[]> {
@@ -175,13 +175,13 @@ function onBoth<Result>(act: (program: Program) => Promise<Result>): Promise<Res
 
 async function same(pair: Pair, paths: readonly string[], method = "GET"): Promise<void> {
   for (const path of paths) {
-    const [real, own] = await onBoth((program) => ask(pair[program], path, method));
+    const [real, own] = await onBoth((program) => probe(pair[program], path, method));
     assert.deepEqual({ path, ...own }, { path, ...real });
   }
 }
 
 /** The lines are sorted, because etcd runs its checks in any order. */
-async function ask({ endpoint }: Seat, path: string, method = "GET") {
+async function probe({ endpoint }: MemberSlot, path: string, method = "GET") {
   const response = await fetch(endpoint + path, { method });
   const { status, headers } = response;
   const type = path.startsWith("/health") ? "differs" : headers.get("content-type");

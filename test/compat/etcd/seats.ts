@@ -15,14 +15,14 @@ export const READY = "ready to serve client requests";
 export type Program = "etcd" | "logstore";
 
 /** The name, addresses and folder of one member. Either program can run there, one after another. */
-export interface Seat {
+export interface MemberSlot {
   readonly name: string;
   readonly endpoint: string;
   readonly peerUrl: string;
   readonly dataFolder: string;
 }
 
-export async function newSeat(name: string): Promise<Seat> {
+export async function newSlot(name: string): Promise<MemberSlot> {
   const url = async () => `http://127.0.0.1:${await freePort()}`;
   return {
     name,
@@ -32,14 +32,14 @@ export async function newSeat(name: string): Promise<Seat> {
   };
 }
 
-export function initialClusterFlag(seats: readonly Seat[]): string {
-  return `--initial-cluster=${seats.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()}`;
+export function initialClusterFlag(slots: readonly MemberSlot[]): string {
+  return `--initial-cluster=${slots.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()}`;
 }
 
 /** Starts a member. It does not wait, because most members serve only when others have started too. */
 export async function launch(
   program: Program,
-  { name, endpoint, peerUrl, dataFolder }: Seat,
+  { name, endpoint, peerUrl, dataFolder }: MemberSlot,
   args: readonly string[],
   options: StartOptions = {},
 ): Promise<RunningProcess> {
@@ -60,14 +60,14 @@ export async function launch(
 /** Starts a member on each seat, and waits until all serve. They end with `stack`. */
 export async function launchAll(
   program: Program,
-  seats: readonly Seat[],
+  slots: readonly MemberSlot[],
   {
     stack,
     args,
     ...options
   }: StartOptions & { readonly stack: AsyncDisposableStack; readonly args: readonly string[] },
 ): Promise<RunningProcess[]> {
-  const members = await Promise.all(seats.map((seat) => launch(program, seat, args, options)));
+  const members = await Promise.all(slots.map((slot) => launch(program, slot, args, options)));
   // A leader of etcd that stops by itself would first try to hand over.
   for (const member of members) stack.defer(async () => void (await member.kill()));
   await Promise.all(members.map((member) => member.waitForLine(READY)));

@@ -38,7 +38,7 @@ suite("beside a cluster that runs", () => {
   for (const state of ["new", "existing"]) {
     test(`a member under the name and URLs of one of them is refused, --initial-cluster-state ${state}`, async () => {
       const elsewhere = `http://${machineAddress(23)}`;
-      const output = await stranger.startInVain([
+      const output = await stranger.startExpectingFailure([
         ...flags(two, cluster, state),
         `--data-dir=${state}`,
         `--listen-peer-urls=${elsewhere}:2380`,
@@ -51,26 +51,31 @@ suite("beside a cluster that runs", () => {
   }
 
   test("a member that is told of other members than the cluster has is refused", async () => {
-    const output = await stranger.startInVain(flags(stranger, `${clusterOf([one, stranger])}`, "existing"));
+    const output = await stranger.startExpectingFailure(
+      flags(stranger, `${clusterOf([one, stranger])}`, "existing"),
+    );
     assert.match(
       output,
       /error validating peerURLs \{ClusterID:[0-9a-f]+ Members:\[&\{ID:.*\]\}: member count is unequal/,
     );
     const same = flags(stranger, clusterOf([one, two, stranger]), "existing");
     assert.match(
-      await stranger.startInVain(same),
+      await stranger.startExpectingFailure(same),
       /PeerURLs: no match found for existing member \([0-9a-f]+,/,
     );
   });
 
   test("the folder of a member is refused under the name of another, and to a second process", async () => {
-    const running = await stranger.startInVain([...flags(stranger, cluster), `--data-dir=${two.dataFolder}`]);
+    const running = await stranger.startExpectingFailure([
+      ...flags(stranger, cluster),
+      `--data-dir=${two.dataFolder}`,
+    ]);
     assert.match(running, /Cannot use data folder \S+: process \d+ is using it/);
     const members = await memberList(machines);
     await two.stop();
     cpSync(two.dataFolder, stranger.dataFolder, { recursive: true });
     const copy = [...flags(three, cluster), `--data-dir=${stranger.dataFolder}`];
-    const output = await stranger.startInVain(copy);
+    const output = await stranger.startExpectingFailure(copy);
     const [owner, named] = [members.get(two.name)?.id, members.get(three.name)?.id];
     const reason = `it is of member ${owner}, \\"${two.name}\\", and --name is \\"${three.name}\\", which is member ${named}`;
     assert.ok(output.includes(reason), output);

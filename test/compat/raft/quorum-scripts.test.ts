@@ -17,28 +17,28 @@ suite("etcd-io/raft's scripts of quorum", async () => {
 
   for (const script of SCRIPTS) {
     test(`committedIndex() and voteResult() answer as in ${script}`, () => {
-      runScript(path.join(folder, script), answer);
+      runScript(path.join(folder, script), evaluate);
     });
   }
 });
 
 /** Which halves a directive names; `cfgj=zero` is an empty outgoing half that is there. */
-interface Question {
+interface QuorumInput {
   readonly voters: JointVoters;
   readonly isJoint: boolean;
   /** Every voter once, in the order in which its value is given. */
   readonly ids: readonly bigint[];
 }
 
-function answer(directive: Directive): string {
+function evaluate(directive: Directive): string {
   for (const { key } of directive.args) assert.ok(["cfg", "cfgj", "idx", "votes"].includes(key), key);
-  const question = questionOf(directive);
-  if (directive.command === "committed") return committed(question, valuesOf(directive, "idx", question));
+  const input = inputOf(directive);
+  if (directive.command === "committed") return committed(input, valuesOf(directive, "idx", input));
   assert.equal(directive.command, "vote");
-  return vote(question, valuesOf(directive, "votes", question));
+  return vote(input, valuesOf(directive, "votes", input));
 }
 
-function questionOf(directive: Directive): Question {
+function inputOf(directive: Directive): QuorumInput {
   const incoming = (argValues(directive, "cfg") ?? []).filter((value) => value !== "").map(BigInt);
   const second = argValues(directive, "cfgj");
   const outgoing = (second ?? []).filter((value) => value !== "zero").map(BigInt);
@@ -50,14 +50,14 @@ function questionOf(directive: Directive): Question {
 }
 
 /** What is given for each voter; not in it: `_`. */
-function valuesOf(directive: Directive, key: string, { ids }: Question): ReadonlyMap<bigint, string> {
+function valuesOf(directive: Directive, key: string, { ids }: QuorumInput): ReadonlyMap<bigint, string> {
   const values = (argValues(directive, key) ?? []).filter((value) => value !== "");
   assert.equal(values.length, ids.length, `a value a voter in ${key}`);
   const given = ids.map((id, i): [bigint, string] => [id, values[i] ?? ""]);
   return new Map(given.filter(([, value]) => value !== "_"));
 }
 
-function committed({ voters, isJoint }: Question, values: ReadonlyMap<bigint, string>): string {
+function committed({ voters, isJoint }: QuorumInput, values: ReadonlyMap<bigint, string>): string {
   const acked = new Map(Array.from(values, ([id, value]) => [id, Number(value)]));
   const ackedOf = (id: bigint) => acked.get(id);
   const { incoming, outgoing } = voters;
@@ -107,7 +107,7 @@ function countedIndex(voters: ReadonlySet<bigint>, ackedOf: (id: bigint) => numb
   );
 }
 
-function vote({ voters }: Question, values: ReadonlyMap<bigint, string>): string {
+function vote({ voters }: QuorumInput, values: ReadonlyMap<bigint, string>): string {
   for (const value of values.values()) assert.match(value, /^[yn]$/);
   const voteOf = (id: bigint) => (values.has(id) ? values.get(id) === "y" : undefined);
   const result = voteResult(voters, voteOf);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { seededRandom } from "../../../base/random.ts";
 import type { ModeName } from "./modes.ts";
 import { RotationFixture } from "./rotation-fixture.ts";
-import { playRound } from "./round.ts";
+import { runRound } from "./round.ts";
 
 /** `rounds.ts` plays hundreds, in every mode; here is one of each that differs most. */
 const ROUNDS: readonly ModeName[] = ["create", "create, compress", "copytruncate"];
@@ -15,7 +15,7 @@ test("what logrotate rotates arrives once and in order, or is said to be lost, w
   const random = seededRandom(seed);
   await using fixture = await RotationFixture.start();
   for (const mode of ROUNDS) {
-    const { violations, ...figures } = await playRound({
+    const { violations, ...figures } = await runRound({
       fixture,
       mode,
       random,

@@ -57,7 +57,7 @@ export interface RoundResult extends LogFigures {
  * One round: a program writes, logrotate rotates, the agent is killed every two seconds, the broker is stopped and started; then
  * all is left alone, and each line that was written has to arrive, or to be in a loss record where the mode takes it away.
  */
-export async function playRound(options: RoundOptions): Promise<RoundResult> {
+export async function runRound(options: RoundOptions): Promise<RoundResult> {
   const { fixture, mode: name, random, bytesPerSecond, keepIn } = options;
   const startedMs = performance.now();
   const mode: Mode = MODES[name];

@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 import { seededRandom } from "../../../base/random.ts";
 import { MODE_NAMES, type ModeName } from "./modes.ts";
 import { RotationFixture } from "./rotation-fixture.ts";
-import { playRound, type RoundResult } from "./round.ts";
+import { type RoundResult, runRound } from "./round.ts";
 
 /**
  * Rounds of rotation, in one mode after another (or the one that is named), with the seeds that follow:
@@ -48,18 +48,18 @@ if (values.seed !== undefined) state.nextSeed = Number(values.seed);
 if (values.megabytes !== undefined) state.megabytesPerSecond = Number(values.megabytes);
 const endMs = performance.now() + Number(values.minutes) * 60_000;
 const isMore = () => state.rounds < Number(values.rounds) && performance.now() < endMs;
-while (isMore()) await playBatch();
+while (isMore()) await runBatch();
 report();
 if (state.failed.length > 0) process.exitCode = 1;
 
-async function playBatch(): Promise<void> {
+async function runBatch(): Promise<void> {
   await using fixture = await RotationFixture.start();
   for (let round = 0; round < BATCH && isMore(); round += 1) {
     const seed = state.nextSeed;
     const mode = (values.mode ?? MODE_NAMES[seed % MODE_NAMES.length]) as ModeName;
     const bytesPerSecond = state.megabytesPerSecond * 1e6;
     const keepIn = values.state === undefined ? {} : { keepIn: `${values.state}.seed-${seed}` };
-    const result = await playRound({ fixture, mode, random: seededRandom(seed), bytesPerSecond, ...keepIn });
+    const result = await runRound({ fixture, mode, random: seededRandom(seed), bytesPerSecond, ...keepIn });
     add(seed, mode, result);
     if (values.state !== undefined) writeFileSync(values.state, `${JSON.stringify(state, undefined, 1)}\n`);
     const { violations, ...figures } = result;

@@ -14,8 +14,8 @@ test("History accepts acknowledged writes, reads of them, and either outcome of 
   const never = history.beginWrite("put", [KEY], "c");
   const stale = history.beginRead("serializable read");
   history.wrote(first, 2);
-  history.lostSight(lost, "timeout");
-  history.lostSight(never, "timeout");
+  history.outcomeUnknown(lost, "timeout");
+  history.outcomeUnknown(never, "timeout");
   tell(put(KEY, "a", 2));
   tell(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
   const read = history.beginRead("read");
@@ -33,14 +33,14 @@ test("History detects an acknowledged write that is missing", () => {
   const { history, tell } = setUp();
   const kept = history.beginWrite("put", [KEY], "a");
   history.wrote(history.beginWrite("put", [OTHER], "b"), 2);
-  history.lostSight(kept, "timeout");
+  history.outcomeUnknown(kept, "timeout");
   tell(put(KEY, "a", 2));
   assert.deepEqual(invariants(history), ["acknowledged"]);
 });
 
 test("History detects an acknowledged delete that is missing", () => {
   const { history, tell } = setUp();
-  history.lostSight(history.beginWrite("put", [OTHER], "b"), "timeout");
+  history.outcomeUnknown(history.beginWrite("put", [OTHER], "b"), "timeout");
   history.wrote(history.beginWrite("delete", [KEY], undefined), 2);
   tell(put(OTHER, "b", 2));
   assert.deepEqual(invariants(history), ["acknowledged"]);
@@ -49,16 +49,16 @@ test("History detects an acknowledged delete that is missing", () => {
 test("History detects a write ordered before one that completed before it began", () => {
   const { history, tell } = setUp();
   history.wrote(history.beginWrite("put", [KEY], "a"), 3);
-  history.lostSight(history.beginWrite("put", [OTHER], "b"), "timeout");
+  history.outcomeUnknown(history.beginWrite("put", [OTHER], "b"), "timeout");
   tell(put(OTHER, "b", 2));
   assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
 test("History detects a stale read", () => {
   const { history, tell } = setUp();
-  history.lostSight(history.beginWrite("put", [KEY], "a"), "timeout");
+  history.outcomeUnknown(history.beginWrite("put", [KEY], "a"), "timeout");
   tell(put(KEY, "a", 2));
-  history.lostSight(history.beginWrite("put", [KEY], "b"), "timeout");
+  history.outcomeUnknown(history.beginWrite("put", [KEY], "b"), "timeout");
   tell(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
   history.saw(history.beginRead("read"), seen([put(KEY, "a", 2)], 2));
   assert.deepEqual(invariants(history), ["linearizable"]);
@@ -66,7 +66,7 @@ test("History detects a stale read", () => {
 
 test("History detects a read that does not match the state at its revision", () => {
   const { history, tell } = setUp();
-  history.lostSight(history.beginWrite("put", [KEY], "a"), "timeout");
+  history.outcomeUnknown(history.beginWrite("put", [KEY], "a"), "timeout");
   tell(put(KEY, "a", 2));
   history.saw(history.beginRead("read"), seen([], 2));
   assert.deepEqual(invariants(history), ["linearizable"]);
@@ -74,7 +74,7 @@ test("History detects a read that does not match the state at its revision", () 
 
 test("History detects a compare-and-swap that should have failed", () => {
   const { history, tell } = setUp();
-  history.lostSight(history.beginWrite("put", [KEY], "a"), "timeout");
+  history.outcomeUnknown(history.beginWrite("put", [KEY], "a"), "timeout");
   tell(put(KEY, "a", 2));
   const swap = history.beginWrite("swap", [KEY], "b");
   history.compared(swap, { expected: 0, revision: 3, succeeded: true });
@@ -86,7 +86,7 @@ test("History detects a compare-and-swap that should have failed", () => {
 test("History detects a rejected write that was applied, and a write applied twice", () => {
   const { history, tell } = setUp();
   history.notWritten(history.beginWrite("put", [KEY], "a"), "NoLeader");
-  history.lostSight(history.beginWrite("put", [OTHER], "b"), "timeout");
+  history.outcomeUnknown(history.beginWrite("put", [OTHER], "b"), "timeout");
   tell(put(KEY, "a", 2));
   tell(put(OTHER, "b", 3));
   tell(put(OTHER, "b", 4, { createRevision: 3, version: 2 }));
@@ -95,7 +95,7 @@ test("History detects a rejected write that was applied, and a write applied twi
 
 test("History detects a partial transaction, and a put and a delete that no client issued", () => {
   const { history, tell } = setUp();
-  history.lostSight(history.beginWrite("put", [KEY, OTHER], "a"), "timeout");
+  history.outcomeUnknown(history.beginWrite("put", [KEY, OTHER], "a"), "timeout");
   tell(put(KEY, "a", 2));
   tell(put(KEY, "z", 3, { createRevision: 2, version: 2 }));
   tell(gone(KEY, 4));
@@ -105,7 +105,7 @@ test("History detects a partial transaction, and a put and a delete that no clie
 
 test("History lets a delete of unknown outcome explain only one deletion", () => {
   const { history, tell } = setUp();
-  history.lostSight(history.beginWrite("delete", [KEY], undefined), "timeout");
+  history.outcomeUnknown(history.beginWrite("delete", [KEY], undefined), "timeout");
   tell(gone(KEY, 2));
   tell(gone(KEY, 3));
   history.assertDeletesExplained();
@@ -117,23 +117,24 @@ test("History lets a delete of unknown outcome explain only one deletion", () =>
 
 test("RevisionReader detects a revision that is missing, repeated, or differs between watchers", () => {
   const { history, tell } = setUp();
-  for (const value of ["a", "b", "c"]) history.lostSight(history.beginWrite("put", [KEY], value), "timeout");
+  for (const value of ["a", "b", "c"])
+    history.outcomeUnknown(history.beginWrite("put", [KEY], value), "timeout");
   tell(put(KEY, "a", 2));
   tell(put(KEY, "b", 3));
   tell(put(KEY, "c", 4));
   const missing = history.revisions.reader("missing", 1);
-  missing.hear([put(KEY, "a", 2)]);
-  missing.hear([put(KEY, "c", 4)]);
+  missing.receive([put(KEY, "a", 2)]);
+  missing.receive([put(KEY, "c", 4)]);
   const repeated = history.revisions.reader("repeated", 1);
-  repeated.hear([put(KEY, "a", 2), put(KEY, "b", 3)]);
-  repeated.hear([put(KEY, "b", 3)]);
-  history.revisions.reader("other", 1).hear([put(KEY, "b", 2)]);
+  repeated.receive([put(KEY, "a", 2), put(KEY, "b", 3)]);
+  repeated.receive([put(KEY, "b", 3)]);
+  history.revisions.reader("other", 1).receive([put(KEY, "b", 2)]);
   assert.deepEqual(invariants(history), ["watch complete", "watch ordered and unique", "one truth"]);
 });
 
 test("Revisions.forgetBefore() keeps the state at that revision", () => {
   const { history, tell } = setUp();
-  for (const value of ["a", "b"]) history.lostSight(history.beginWrite("put", [KEY], value), "timeout");
+  for (const value of ["a", "b"]) history.outcomeUnknown(history.beginWrite("put", [KEY], value), "timeout");
   tell(put(KEY, "a", 2));
   tell(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
   history.revisions.forgetBefore(3);
@@ -148,7 +149,7 @@ test("Revisions.forgetBefore() keeps the state at that revision", () => {
 function setUp(): { readonly history: History; readonly tell: (change: KeyAt) => void } {
   const history = new History({ start: 1, now: () => 0 });
   const reader = history.revisions.reader("watcher", 1);
-  return { history, tell: (change) => reader.hear([change]) };
+  return { history, tell: (change) => reader.receive([change]) };
 }
 
 function invariants(history: History): readonly string[] {

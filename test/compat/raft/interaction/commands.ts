@@ -9,7 +9,7 @@ import { deliverMessages, processAppend, processApply, processReady, stabilize }
 import type { Environment } from "./environment.ts";
 import { setLogLevel } from "./log-level.ts";
 import type { Member } from "./member.ts";
-import { parcelOf } from "./parcel.ts";
+import { envelopeOf } from "./parcel.ts";
 
 /** Carries out a directive. What it returns is an error that the reference prints. */
 // biome-ignore lint/suspicious/noConfusingVoidType: most commands cannot be refused, and return nothing.
@@ -57,7 +57,7 @@ function logLevel(environment: Environment, directive: Directive): string | unde
 function propose(environment: Environment, directive: Directive): string | undefined {
   const args = argumentsOf(directive);
   invariant(args.plain.length === 2, `${directive.position} proposes one word`);
-  return refusalOf(memberOf(environment, args).core.propose(Buffer.from(args.plain[1] ?? "")));
+  return errorOf(memberOf(environment, args).core.propose(Buffer.from(args.plain[1] ?? "")));
 }
 
 /** propose-conf-change <id> [v1=true] [transition=auto|implicit|explicit], and the changes in the next line. */
@@ -67,10 +67,10 @@ function proposeConfChange(environment: Environment, directive: Directive): stri
     version: args.flag("v1") ? "v1" : "v2",
     transition: parseTransition(args.value("transition") ?? "auto"),
   });
-  return refusalOf(memberOf(environment, args).core.proposeConfChange(change));
+  return errorOf(memberOf(environment, args).core.proposeConfChange(change));
 }
 
-function refusalOf(outcome: ProposeOutcome): string | undefined {
+function errorOf(outcome: ProposeOutcome): string | undefined {
   return outcome === "accepted" ? undefined : "raft proposal dropped";
 }
 
@@ -107,9 +107,9 @@ function sendSnapshot(environment: Environment, directive: Directive): void {
   const [from, to] = membersOf(environment, argumentsOf(directive));
   invariant(from !== undefined && to !== undefined, `${directive.position} names two members`);
   const { term } = from.core.status;
-  const parcel = parcelOf({ kind: "snapshot", from: from.id, to: to.id, term, snapshot: from.snapshot });
-  environment.send([parcel]);
-  environment.output.write(describeMessage(parcel.shown));
+  const envelope = envelopeOf({ kind: "snapshot", from: from.id, to: to.id, term, snapshot: from.snapshot });
+  environment.send([envelope]);
+  environment.output.write(describeMessage(envelope.shown));
 }
 
 /** set-randomized-election-timeout <id> timeout=<ticks> */

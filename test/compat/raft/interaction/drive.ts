@@ -17,7 +17,7 @@ export function processReady(environment: Environment, directive: Directive): vo
   eachOf(environment, directive, "handling Ready", (_, member) => {
     const round = member.takeRound();
     if (round === undefined) environment.output.write(describeReady(NO_WORK));
-    else carryOut(environment, member, round);
+    else handleRound(environment, member, round);
   });
 }
 
@@ -52,8 +52,8 @@ export function stabilize(environment: Environment, directive: Directive): strin
   const { output } = environment;
   const wasQuiet = output.isQuiet;
   const level = args.value("log-level");
-  const refusal = level === undefined ? undefined : setLogLevel(output, level);
-  if (refusal !== undefined) return refusal;
+  const error = level === undefined ? undefined : setLogLevel(output, level);
+  if (error !== undefined) return error;
   const members = named.length > 0 ? named : environment.members;
   for (let round = 0; stabilizeOnce(environment, members); round += 1) {
     invariant(round < ROUNDS_MAX, `the cluster comes to rest within ${ROUNDS_MAX} rounds`);
@@ -72,7 +72,7 @@ function stabilizeOnce(environment: Environment, members: readonly Member[]): bo
   };
   for (const member of members) {
     const round = member.takeRound();
-    if (round !== undefined) titled(member, "handling Ready", () => carryOut(environment, member, round));
+    if (round !== undefined) titled(member, "handling Ready", () => handleRound(environment, member, round));
   }
   for (const member of members) {
     const to = member.id;
@@ -94,13 +94,13 @@ function stabilizeOnce(environment: Environment, members: readonly Member[]): bo
   return didWork;
 }
 
-function carryOut(environment: Environment, member: Member, round: Round): void {
+function handleRound(environment: Environment, member: Member, round: Round): void {
   environment.output.write(describeReady(round.ready));
   if (member.storage === "sync") {
     if (round.write !== undefined) member.append(round.write);
     member.apply(round.committed);
   }
-  environment.send(round.parcels);
+  environment.send(round.envelopes);
   if (member.storage === "sync") member.advance(round);
 }
 
@@ -116,11 +116,11 @@ function applyOnce(environment: Environment, member: Member): void {
   else finish(environment, work, () => member.apply(work.job));
 }
 
-function finish(environment: Environment, work: Work<unknown>, carryOutJob: () => void): void {
+function finish(environment: Environment, work: Work<unknown>, runJob: () => void): void {
   const { output } = environment;
   output.line("Processing:");
   output.line(describeMessage(work.shown));
-  carryOutJob();
+  runJob();
   output.line("Responses:");
   for (const { shown } of work.responses) output.line(describeMessage(shown));
   environment.send(work.responses);
@@ -132,19 +132,19 @@ function deliver(
   { to, type, isLost }: { readonly to: bigint; readonly type: string | undefined; readonly isLost: boolean },
 ): number {
   const { output } = environment;
-  const parcels = environment.take(
-    (parcel) =>
-      parcel.shown.to === to &&
-      !(isLost && isLocal(parcel)) &&
-      (type === undefined || parcel.shown.type === type),
+  const envelopes = environment.take(
+    (envelope) =>
+      envelope.shown.to === to &&
+      !(isLost && isLocal(envelope)) &&
+      (type === undefined || envelope.shown.type === type),
   );
-  for (const parcel of parcels) {
-    output.line(`${isLost ? "dropped: " : ""}${describeMessage(parcel.shown)}`);
+  for (const envelope of envelopes) {
+    output.line(`${isLost ? "dropped: " : ""}${describeMessage(envelope.shown)}`);
     // A lost message may be for a member that is not there yet.
-    const refusal = isLost ? undefined : parcel.arrive(environment.member(to));
-    if (refusal !== undefined) output.line(refusal);
+    const error = isLost ? undefined : envelope.arrive(environment.member(to));
+    if (error !== undefined) output.line(error);
   }
-  return parcels.length;
+  return envelopes.length;
 }
 
 /** With a title above each when there are several. */

@@ -8,7 +8,7 @@ import type { Random } from "../../../../base/random.ts";
 export class ElectionTimeouts {
   readonly #electionTicks: number;
   /** Foreseen timeouts in ticks, by member and number of the draw. */
-  readonly #foreseen = new Map<string, number>();
+  readonly #planned = new Map<string, number>();
   readonly #draws = new Map<bigint, number>();
   #isUpToDate = true;
 
@@ -34,7 +34,7 @@ export class ElectionTimeouts {
         const draw = (this.#draws.get(id) ?? 0) + 1;
         this.#draws.set(id, draw);
         // The longest there is, unless a script says so: no election but the ones it asks for.
-        const ticks = this.#foreseen.get(`${id}/${draw}`) ?? 2 * this.#electionTicks - 1;
+        const ticks = this.#planned.get(`${id}/${draw}`) ?? 2 * this.#electionTicks - 1;
         return (ticks - this.#electionTicks + 0.5) / this.#electionTicks;
       },
       uint64: () => {
@@ -47,8 +47,8 @@ export class ElectionTimeouts {
   /** The present wait of the member takes `ticks`. */
   set(id: bigint, ticks: number): void {
     const key = `${id}/${this.#draws.get(id) ?? 0}`;
-    if (this.#foreseen.get(key) === ticks) return;
-    this.#foreseen.set(key, ticks);
+    if (this.#planned.get(key) === ticks) return;
+    this.#planned.set(key, ticks);
     this.#isUpToDate = false;
   }
 }

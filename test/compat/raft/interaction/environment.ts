@@ -4,14 +4,14 @@ import { commands } from "./commands.ts";
 import type { ElectionTimeouts } from "./election-timeouts.ts";
 import type { Member } from "./member.ts";
 import { Output } from "./output.ts";
-import type { Parcel } from "./parcel.ts";
+import type { Envelope } from "./parcel.ts";
 
 /** The cluster that a script speaks to: members with ids from 1, and what is on its way between them. */
 export class Environment {
   readonly members: Member[] = [];
   readonly output = new Output();
   readonly timeouts: ElectionTimeouts;
-  #parcels: readonly Parcel[] = [];
+  #envelopes: readonly Envelope[] = [];
 
   constructor(timeouts: ElectionTimeouts) {
     this.timeouts = timeouts;
@@ -21,10 +21,10 @@ export class Environment {
   handle(directive: Directive): string {
     const command = commands.get(directive.command);
     invariant(command !== undefined, `the command "${directive.command}" is known`);
-    const refusal = command(this, directive);
+    const error = command(this, directive);
     const text = this.output.take();
     // A refusal is printed at every log level.
-    return text + (refusal ?? "") || "ok";
+    return text + (error ?? "") || "ok";
   }
 
   member(id: bigint): Member {
@@ -33,19 +33,19 @@ export class Environment {
     return member;
   }
 
-  send(parcels: readonly Parcel[]): void {
-    this.#parcels = [...this.#parcels, ...parcels];
+  send(envelopes: readonly Envelope[]): void {
+    this.#envelopes = [...this.#envelopes, ...envelopes];
   }
 
   /** What is on its way to a member. */
-  pending(to: bigint): readonly Parcel[] {
-    return this.#parcels.filter((parcel) => parcel.shown.to === to);
+  pending(to: bigint): readonly Envelope[] {
+    return this.#envelopes.filter((envelope) => envelope.shown.to === to);
   }
 
   /** Takes parcels out of the network, in the order in which they were sent. */
-  take(which: (parcel: Parcel) => boolean): readonly Parcel[] {
-    const taken = this.#parcels.filter(which);
-    this.#parcels = this.#parcels.filter((parcel) => !which(parcel));
+  take(which: (envelope: Envelope) => boolean): readonly Envelope[] {
+    const taken = this.#envelopes.filter(which);
+    this.#envelopes = this.#envelopes.filter((envelope) => !which(envelope));
     return taken;
   }
 }

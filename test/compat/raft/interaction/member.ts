@@ -18,9 +18,9 @@ import { MirrorLog } from "./mirror-log.ts";
 import {
   appendWork,
   applyWork,
+  type Envelope,
+  envelopeOf,
   isReported,
-  type Parcel,
-  parcelOf,
   type Work,
   withResponses,
 } from "./parcel.ts";
@@ -40,7 +40,7 @@ export interface Round {
   readonly write: Write | undefined;
   readonly committed: readonly Entry[];
   /** For other members, to leave now. */
-  readonly parcels: readonly Parcel[];
+  readonly envelopes: readonly Envelope[];
 }
 
 /** A member of the replayed cluster: our core, the disk and the state machine that a script sees, and their work. */
@@ -134,9 +134,9 @@ export class Member {
 
   #asyncRound(ready: Ready): Round {
     const { write, committed } = ready;
-    const { messages, responses } = leaving(ready);
-    const parcels = messages.map(parcelOf);
-    const shown = parcels.map((parcel) => parcel.shown);
+    const { messages, responses } = outgoingMessages(ready);
+    const envelopes = messages.map(envelopeOf);
+    const shown = envelopes.map((envelope) => envelope.shown);
     if (write !== undefined) {
       const work = appendWork(this.id, write, responses);
       this.appendWork.push(work);
@@ -147,7 +147,7 @@ export class Member {
       this.applyWork.push(work);
       shown.push(withResponses(work));
     }
-    return { ready: this.#toReference(ready, shown), write, committed, parcels };
+    return { ready: this.#toReference(ready, shown), write, committed, envelopes };
   }
 
   /**
@@ -171,11 +171,11 @@ export class Member {
       );
       committed = [...committed, ...(rest?.committed ?? [])];
     }
-    const { messages, responses } = leaving(ready);
+    const { messages, responses } = outgoingMessages(ready);
     const others = responses.filter((response) => response.to !== this.id);
-    const parcels = [...messages, ...others].map(parcelOf);
-    const shown = parcels.map((parcel) => parcel.shown);
-    return { ready: this.#toReference({ ...ready, committed }, shown), write, committed, parcels };
+    const envelopes = [...messages, ...others].map(envelopeOf);
+    const shown = envelopes.map((envelope) => envelope.shown);
+    return { ready: this.#toReference({ ...ready, committed }, shown), write, committed, envelopes };
   }
 
   #toReference(ready: Ready, messages: ReferenceReady["messages"]): ReferenceReady {
@@ -220,7 +220,7 @@ export class Member {
  * What leaves at once and what leaves after the write. The reference asks for votes at once, our core when its term and
  * log are on disk: what is shown and delivered here is what the reference does.
  */
-function leaving({ messages, write }: Ready): Record<"messages" | "responses", readonly Message[]> {
+function outgoingMessages({ messages, write }: Ready): Record<"messages" | "responses", readonly Message[]> {
   const responses = write?.responses ?? [];
   const isRequest = ({ kind }: Message) => kind === "vote";
   return {

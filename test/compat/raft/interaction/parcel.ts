@@ -10,26 +10,26 @@ import {
 } from "./reference-message.ts";
 
 /** Something on its way: how the scripts print it, and what it does where it arrives. */
-export interface Parcel {
+export interface Envelope {
   readonly shown: ReferenceMessage;
   /** Returns the refusal that the reference prints, if there is one. */
   readonly arrive: (member: Member) => string | undefined;
 }
 
-export function parcelOf(message: Message): Parcel {
+export function envelopeOf(message: Message): Envelope {
   return {
     shown: toReference(message),
     arrive: (member) => {
       // The reference says so where it turns the message away, our core turns it away without a word.
-      const isStranger = isResponse(message) && !member.knows(message.from);
+      const isUnknownPeer = isResponse(message) && !member.knows(message.from);
       member.core.step(message);
-      return isStranger ? "raft: cannot step as peer not found" : undefined;
+      return isUnknownPeer ? "raft: cannot step as peer not found" : undefined;
     },
   };
 }
 
 /** From a member to itself, or from its disk or state machine: never lost. */
-export function isLocal({ shown: { from, to } }: Parcel): boolean {
+export function isLocal({ shown: { from, to } }: Envelope): boolean {
   return from === to || from === APPEND_THREAD || from === APPLY_THREAD;
 }
 
@@ -37,13 +37,13 @@ export function isLocal({ shown: { from, to } }: Parcel): boolean {
 export interface Work<Job> {
   readonly shown: ReferenceMessage;
   readonly job: Job;
-  readonly responses: readonly Parcel[];
+  readonly responses: readonly Envelope[];
 }
 
 /** A write as the message in which the reference sends it to the disk, and the messages that wait for it. */
 export function appendWork(id: bigint, write: Write, waiting: readonly Message[]): Work<Write> {
   const { hardState, entries, snapshot, upTo } = write;
-  const responses = waiting.map(parcelOf);
+  const responses = waiting.map(envelopeOf);
   if (isReported(write)) {
     const report = referenceMessage(
       { type: "MsgStorageAppendResp", from: APPEND_THREAD, to: id },
@@ -75,7 +75,7 @@ export function withResponses({ shown, responses }: Work<unknown>): ReferenceMes
   return { ...shown, responses: responses.map((response) => response.shown) };
 }
 
-function local(shown: ReferenceMessage, arrive: (member: Member) => void): Parcel {
+function local(shown: ReferenceMessage, arrive: (member: Member) => void): Envelope {
   return {
     shown,
     arrive: (member) => {

@@ -12,25 +12,25 @@ const LOG_LINE = /^ *(DEBUG|INFO|WARN|ERROR|FATAL) /;
  * something else than it is to. The reference's log lines are dropped, which have no counterpart, and nothing else is.
  */
 export function replay(file: string): void {
-  const timeouts = foreseenTimeouts(file);
+  const timeouts = plannedTimeouts(file);
   timeouts.restart();
   const environment = new Environment(timeouts);
   runScript(file, (directive) => environment.handle(directive), { view: withoutLogLines });
 }
 
 /** The election timeouts that the script sets, each known from the beginning of the wait that it is for. */
-function foreseenTimeouts(file: string): ElectionTimeouts {
+function plannedTimeouts(file: string): ElectionTimeouts {
   const timeouts = new ElectionTimeouts(ELECTION_TICKS);
   const directives = parseScript(file, readFileSync(file, "utf8"));
   const last = directives.findLastIndex(({ command }) => command === "set-randomized-election-timeout");
   for (let count = 0; count < REPLAYS_MAX; count += 1) {
     timeouts.restart();
     const environment = new Environment(timeouts);
-    const isForeseen = directives.slice(0, last + 1).every((directive) => {
+    const isPlanned = directives.slice(0, last + 1).every((directive) => {
       environment.handle(directive);
       return timeouts.isUpToDate;
     });
-    if (isForeseen) return timeouts;
+    if (isPlanned) return timeouts;
   }
   throw new Error(`Cannot replay ${file}: its timeouts are not known after ${REPLAYS_MAX} replays`);
 }

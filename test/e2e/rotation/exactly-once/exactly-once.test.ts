@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startFixture } from "./fixture.ts";
 import type { Plan } from "./plan.ts";
-import { playRound } from "./round.ts";
+import { runRound } from "./round.ts";
 
 const BYTES_PER_SECOND = 100_000;
 const moment = { afterMs: 300, isEarly: false };
@@ -37,7 +37,7 @@ test("a read_committed consumer sees each line once and in order, through kills,
   await using fixture = await startFixture({ wires: PLANS.length, transactionVersion: 2 });
   const options = { fixture, delivery: "exactly-once", bytesPerSecond: BYTES_PER_SECOND } as const;
   const rounds = await Promise.all(
-    PLANS.map((plan, index) => playRound({ ...options, plan, wire: fixture.wires[index] ?? assert.fail() })),
+    PLANS.map((plan, index) => runRound({ ...options, plan, wire: fixture.wires[index] ?? assert.fail() })),
   );
   for (const { figures } of rounds) t.diagnostic(JSON.stringify(figures));
   assert.deepEqual(

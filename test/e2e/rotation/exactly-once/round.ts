@@ -42,7 +42,7 @@ export interface RoundResult {
 }
 
 /** A program writes, logrotate rotates, and the plan's faults happen. Then each line must be in the topic once and in order. */
-export async function playRound(options: RoundOptions): Promise<RoundResult> {
+export async function runRound(options: RoundOptions): Promise<RoundResult> {
   const { fixture, plan, keepIn } = options;
   // It is the identity, the topic and the transactional id.
   const name = uniqueTopic(`round-${plan.seed}`);

@@ -2,7 +2,7 @@ import { parseArgs } from "node:util";
 import { readTotal, writeTotal } from "../../../support/simulation/running-total.ts";
 import { startFixture } from "./fixture.ts";
 import { type Plan, planOf } from "./plan.ts";
-import { playRound, type RoundResult } from "./round.ts";
+import { type RoundResult, runRound } from "./round.ts";
 
 /** Plays rounds until the state file has as many as are asked for. README.md tells the options. Ends with 1 when a round broke a promise. */
 interface State {
@@ -61,7 +61,7 @@ async function playOnOneBroker(transactionVersion: 1 | 2): Promise<void> {
         const plan = planOf(state.nextSeed);
         state.nextSeed += 1;
         begun += 1;
-        const result = await playRound({ ...options, fixture, wire, plan });
+        const result = await runRound({ ...options, fixture, wire, plan });
         const brokerKills = fixture.broker.kills - killsCounted;
         killsCounted += brokerKills;
         add(plan, result, { brokerKills, [`roundsWithTransactionVersion${transactionVersion}`]: 1 });
