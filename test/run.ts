@@ -121,6 +121,11 @@ async function runTestFiles(suites: readonly Selection[]): Promise<boolean> {
   results.on("test:fail", () => {
     hasPassed = false;
   });
+  results.on("test:pass", ({ name, skip, todo }) => {
+    if (!skip && !todo) return;
+    console.error(`"${name}" did not run. Tests are never skipped: a test that lacks a tool fails.`);
+    hasPassed = false;
+  });
   await pipeline(results.compose(spec), process.stdout, { end: false });
   return hasPassed;
 }

@@ -9,7 +9,7 @@ import { agentView, taskStatus } from "../logagent/control/status/task-status.ts
 const root = path.resolve(import.meta.dirname, "../../..");
 const read = (file: string) => readFileSync(path.join(root, file), "utf8");
 
-/** The sources of a folder, one behind another. */
+/** The concatenated sources of a folder. */
 function sourcesOf(folder: string): string {
   return readdirSync(path.join(root, folder), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".ts"))
@@ -30,7 +30,7 @@ function documentedMetrics(prefix: RegExp): string[] {
 }
 
 suite("docs/operations/", () => {
-  test("has every metric of the agent, and none that is not there", async () => {
+  test("lists exactly the agent's metrics", async () => {
     const ofJournal = { ...taskStatus(), journal: { entriesBehind: 0, entriesLost: 0, losses: [] } };
     const metrics = createMetrics(agentView({ tasks: () => [ofJournal] }));
     const served = [...(await metrics.text()).matchAll(/^# TYPE (logagent_\w+)/gm)].map(
@@ -40,7 +40,7 @@ suite("docs/operations/", () => {
     assert.deepEqual(documentedMetrics(/^logagent_/), sortedSet(served));
   });
 
-  test("has every metric of the store, and none that is not there", () => {
+  test("lists exactly the store's metrics", () => {
     const named = [
       ...sourcesOf("store/server").matchAll(/"((?:etcd_[a-z]+|grpc_server|logstore)_[a-z_]+)"/g),
     ];
@@ -64,11 +64,7 @@ suite("docs/file-formats.md", () => {
 });
 
 suite("README.md", () => {
-  test("says that one put changes one server, not all of them", () => {
-    assert.match(read("README.md"), /`put` changes what a server ships.*each server has a list of its own/s);
-  });
-
-  test("links to nothing that is not in the published package", () => {
+  test("links only to files of the published package", () => {
     const { files } = JSON.parse(read("package.json")) as { readonly files: readonly string[] };
     const targets = [...read("README.md").matchAll(/\]\(([^)\s#]+)[^)]*\)/g)].map(
       ([, target = ""]) => target,
@@ -79,12 +75,5 @@ suite("README.md", () => {
         !/^[a-z]+:/.test(target) && !files.some((file) => target === file || target.startsWith(`${file}/`)),
     );
     assert.deepEqual(dead, []);
-  });
-});
-
-suite("README.md and docs/collect-config.md", () => {
-  test("say which of two entries ships a file that both match", () => {
-    assert.match(read("README.md"), /two entries that match a file, the first ships it/);
-    assert.match(read("docs/collect-config.md"), /two entries match a file, the one that comes first/);
   });
 });

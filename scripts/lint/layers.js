@@ -1,0 +1,122 @@
+// A dependency-cruiser config: the import rules of docs/architecture.md. Type-only imports count too.
+
+/** @typedef {import("dependency-cruiser").IForbiddenRuleType} Rule */
+
+const SOURCE_FOLDERS = "base|conf|store|logagent|ctl|console";
+const ALL_FOLDERS = `${SOURCE_FOLDERS}|scripts|test|bench|examples`;
+const SOURCE = `^(${SOURCE_FOLDERS})/`;
+
+/** @type {import("dependency-cruiser").IConfiguration} */
+export default {
+  forbidden: [
+    { name: "no-cycles", severity: "error", from: { path: SOURCE }, to: { circular: true } },
+
+    mayImport("base/", []),
+    mayImport("conf/", ["base/"]),
+    mayImport("store/", ["base/", "conf/"]),
+    mayImport("store/client/", ["base/", "conf/", "store/proto/"]),
+    mayImport("logagent/", ["base/", "conf/", "store/client/"]),
+    mayImport("ctl/", ["base/", "conf/", "store/(client|proto|backup)/", "console/server/command.ts"]),
+    mayImport("console/server/", ["base/", "conf/", "store/client/", "ctl/", "console/protocol/"]),
+    mayImport("console/protocol/", ["base/", "conf/"]),
+    mayImport("console/web/", ["base/", "console/protocol/"]),
+
+    ...layers("store/", [
+      "proto http2 tls",
+      "raft",
+      "wal snap backend",
+      "mvcc lease auth membership",
+      "watch",
+      "apply",
+      "peer backup discovery",
+      "replica",
+      "server",
+      "proxy",
+    ]),
+    forbid("store-core-takes-options", "^store/(?!client|discovery|server|proxy)[^/]+/", "^conf/"),
+    forbid("store-does-not-use-its-client", "^store/(?!client|discovery|proxy)", "^store/client/"),
+
+    ...layers("logagent/", [
+      "pipeline",
+      "state/checkpoints state/losses",
+      "outputs",
+      "inputs state/positions runtime control/status control/queries",
+      "control/config",
+      "control/identity",
+      "cli",
+    ]),
+    ...layers("logagent/pipeline/", ["encode", "framing", "container", "rules"]),
+    ...layers("logagent/inputs/file/", [
+      "disk",
+      "shared",
+      "context",
+      "compressed",
+      "lanes",
+      "identity",
+      "held",
+      "reading",
+      "losses",
+      "following",
+      "copies",
+      "matching",
+      "finding",
+      "scanning",
+    ]),
+
+    ...layers("ctl/", ["format", "cli", "concurrency maintenance", "fleet", "commands"]),
+    ...layers("ctl/fleet/", ["lists", "agents", "explain", "guards", "plan", "rollout"]),
+    ...layers("ctl/fleet/rollout/", ["storage", "history", "gates", "cli"]),
+    ...layers("console/server/", ["http", "fleet host change store"]),
+
+    usedOnlyBy("logagent/outputs/", "kafkajs|@platformatic/kafka"),
+    usedOnlyBy("store/(server|client)/", "@grpc/grpc-js"),
+    usedOnlyBy("store/tls/", "@peculiar/x509|reflect-metadata"),
+    usedOnlyBy("store/backend/", "lmdb"),
+    usedOnlyBy("console/web/", "preact|uplot"),
+    forbid("tail-is-for-demos-and-tests", SOURCE, "^node_modules/tail/"),
+    forbid("web-runs-in-a-browser", "^console/web/", "^node_modules/(?!preact/|uplot/)"),
+  ],
+  options: {
+    doNotFollow: { path: "node_modules" },
+    tsPreCompilationDeps: true,
+    enhancedResolveOptions: {
+      exportsFields: ["exports"],
+      conditionNames: ["import", "require", "node", "default"],
+    },
+  },
+};
+
+/**
+ * Outside itself, `folder` may import only `others` from this repository.
+ *
+ * @type {(folder: string, others: string[]) => Rule}
+ */
+function mayImport(folder, others) {
+  return forbid(
+    `imports-of-${folder}`,
+    `^${folder}`,
+    `^(?!${[folder, ...others].join("|")})(${ALL_FOLDERS})/`,
+  );
+}
+
+/**
+ * The subfolders of `parent`, lowest layer first. A layer may import itself and lower layers.
+ *
+ * @type {(parent: string, rows: string[]) => Rule[]}
+ */
+function layers(parent, rows) {
+  const pattern = (/** @type {string[]} */ some) => `^${parent}(${some.join(" ").replaceAll(" ", "|")})/`;
+  return rows
+    .slice(0, -1)
+    .map((row, index) => forbid(`layers-of-${parent}`, pattern([row]), pattern(rows.slice(index + 1))));
+}
+
+/** @type {(folder: string, packages: string) => Rule} */
+function usedOnlyBy(folder, packages) {
+  return forbid(`library-of-${folder}`, `^(?!${folder})(${SOURCE_FOLDERS})/`, `^node_modules/(${packages})/`);
+}
+
+/** @type {(name: string, from: string, to: string) => Rule} */
+function forbid(name, from, to) {
+  return { name, severity: "error", from: { path: from }, to: { path: to } };
+}

@@ -1,0 +1,35 @@
+// A dependency-cruiser config: pure modules must not reach I/O, even through other modules. biome.jsonc lists the pure
+// modules, and bans clocks, timers and randomness in them. Unlike layers.js, this ignores type-only imports.
+import { existsSync, readFileSync } from "node:fs";
+
+const biome = JSON.parse(readFileSync("biome.jsonc", "utf8").replace(/^\s*\/\/.*$/gm, ""));
+/** @type {string[]} */
+const paths = biome.overrides[0].includes.map((/** @type {string} */ glob) => glob.replace("**", ""));
+const missing = paths.filter((name) => !existsSync(name));
+if (missing.length > 0)
+  throw new Error(`biome.jsonc lists pure modules that do not exist: ${missing.join(", ")}`);
+const PURE = paths.map((name) => `^${name}`);
+
+/** In the graph, Node's own modules are the names without a file extension. */
+const NODE_BUILTINS = "^(?!buffer$|assert|crypto$|util$|module$)[a-z0-9_/]+$";
+const IO_LIBRARIES = "^node_modules/(pino|lmdb|@grpc|kafkajs|@platformatic/kafka|p-queue|tail)/";
+
+/** @type {import("dependency-cruiser").IConfiguration} */
+export default {
+  forbidden: [
+    {
+      name: "pure-module-reaches-io",
+      severity: "error",
+      from: { path: PURE },
+      to: { path: [NODE_BUILTINS, IO_LIBRARIES, "^base/random\\.ts$"], reachable: true },
+    },
+    {
+      name: "pure-module-imports-node",
+      comment: "The exceptions use only a hash function or a deep comparison.",
+      severity: "error",
+      from: { path: PURE, pathNot: "^(store/membership/member-id|conf/fleet/(staging|merge-lists))\\.ts$" },
+      to: { path: "^(crypto|util|module)$" },
+    },
+  ],
+  options: { doNotFollow: { path: "node_modules" } },
+};
