@@ -54,7 +54,7 @@ const LARGE: Readonly<Record<string, Request>> = {
   },
 };
 
-/** A state with many keys, all of them of one lease. */
+/** A state with many keys, all attached to one lease. */
 function filled(): StateFixture {
   const fixture = new StateFixture();
   fixture.grant(LEASE, 60);
@@ -68,7 +68,7 @@ function entryOf(fixture: StateFixture, request: Request): Entry {
   return { term: 1, index: fixture.log.length + 1, kind: "normal", data };
 }
 
-/** Applies the entry step by step, with something done between each two; gives what came of it and the number of steps. */
+/** Applies the entry step by step, calling `between` after each yield. Returns the result and the step count. */
 function step(
   fixture: StateFixture,
   entry: Entry,
@@ -91,7 +91,7 @@ function watch(fixture: StateFixture, startRevision = 0): Received {
 
 for (const [name, request] of Object.entries(LARGE)) {
   suite(`StateMachine.apply() of ${name}`, () => {
-    test("is the same in steps as at once, and is not seen before its end", () => {
+    test("gives the same result stepwise as at once, and is invisible until it completes", () => {
       const atOnce = filled();
       const entry = entryOf(atOnce, request);
       const expected = runAtOnce(atOnce.state.apply(entry, atOnce.configure));
@@ -100,7 +100,7 @@ for (const [name, request] of Object.entries(LARGE)) {
       const before = { range: fixture.range("\0", "\0"), hash: fixture.hash() };
       const { applied, steps } = step(fixture, entry, (done) => {
         assert.equal(fixture.state.appliedIndex, entry.index - 1);
-        // After a write is complete, while watchers are told, it may be read.
+        // A completed write is already readable while watchers are being notified.
         if (fixture.state.revision !== before.range.revision || done % 5 !== 0) return;
         assert.deepEqual(fixture.range("\0", "\0"), before.range);
         assert.deepEqual(fixture.hash(), before.hash);
@@ -113,7 +113,7 @@ for (const [name, request] of Object.entries(LARGE)) {
       assert.equal(fixture.state.appliedIndex, entry.index);
     });
 
-    test("is told to watchers once and whole, whenever they came", () => {
+    test("reaches each watcher exactly once and in full, at whichever step it subscribed", () => {
       const fixture = filled();
       const revision = fixture.state.revision + 1;
       const first = watch(fixture);
@@ -138,7 +138,7 @@ for (const [name, request] of Object.entries(LARGE)) {
       }
     });
 
-    test("is flushed when it has ended, whenever that was asked for; a crash before leaves nothing of it", async () => {
+    test("defers a flush until it completes, so an earlier crash leaves no partial write", async () => {
       const fixture = filled();
       await fixture.state.flush();
       const before = fixture.state.appliedIndex;
@@ -162,7 +162,7 @@ for (const [name, request] of Object.entries(LARGE)) {
       assert.equal(fixture.state.flushedIndex, entry.index);
     });
 
-    test("goes on beside a compaction, which changes nothing of it", () => {
+    test("is unaffected by a concurrent compaction", () => {
       const fixture = filled();
       const other = filled();
       for (const one of [fixture, other]) {
@@ -180,7 +180,7 @@ for (const [name, request] of Object.entries(LARGE)) {
   });
 }
 
-test("StateMachine.apply() that is given up leaves a state that is never flushed", async () => {
+test("an abandoned StateMachine.apply() leaves a state that is never flushed", async () => {
   const fixture = filled();
   await fixture.state.flush();
   const before = fixture.range("\0", "\0");

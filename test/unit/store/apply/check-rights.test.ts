@@ -18,7 +18,7 @@ const METHOD_OF: Partial<Record<RaftRequestKind, string>> = {
 const HASH = Buffer.from("hash").toString("base64");
 const value = Buffer.from("v");
 
-/** Applies a request as the next entry, and gives the code of its refusal, or "done". */
+/** Applies a request as the next entry. Returns its error code, or "done". */
 function apply({ state }: MemberFixture, caller: Caller, kind: RaftRequestKind, fields: object = {}): string {
   const name = METHOD_OF[kind] ?? kind.replace(/^auth/, "").replace(/^./, (first) => first.toUpperCase());
   const data = encodeRaftRequestOf(caller, { kind, requestId: 1n, request: method(name).encode(fields) });
@@ -31,7 +31,7 @@ function now({ state }: MemberFixture, username: string): Caller {
   return { username, authRevision: state.auth.revision };
 }
 
-/** Logins are required, and ann may read and write from "a" to "b". */
+/** Enables auth. User ann may read and write the range from "a" to "b". */
 function withUsers(fixture = new MemberFixture()): MemberFixture {
   const perm = { ...keys("a", "b"), permType: Permission_Type.READWRITE };
   const outcomes = [
@@ -47,7 +47,7 @@ function withUsers(fixture = new MemberFixture()): MemberFixture {
   return fixture;
 }
 
-test("apply refuses a write that was proposed under older rights", () => {
+test("apply rejects a write that was proposed at an older auth revision", () => {
   const fixture = withUsers();
   const before = now(fixture, "ann");
   assert.equal(apply(fixture, before, "put", { ...keys("a"), value }), "done");
@@ -57,7 +57,7 @@ test("apply refuses a write that was proposed under older rights", () => {
   assert.equal(fixture.state.revision, 2);
 });
 
-test("apply refuses what was proposed without a name before logins were required", () => {
+test("apply rejects anonymous requests that were proposed before auth was enabled", () => {
   const fixture = withUsers();
   const put = { ...keys("a"), value };
   assert.equal(apply(fixture, ANONYMOUS, "put", put), "UserEmpty");
@@ -77,7 +77,7 @@ test("apply refuses what was proposed without a name before logins were required
     assert.equal(apply(fixture, ANONYMOUS, kind), "UserEmpty", kind);
 });
 
-test("apply refuses a change of users by one who has lost the role root meanwhile", () => {
+test("apply rejects a user change if the caller has lost the root role since proposing it", () => {
   const fixture = withUsers();
   apply(fixture, now(fixture, "root"), "authUserGrantRole", { user: "ann", role: "root" });
   const before = now(fixture, "ann");
@@ -88,7 +88,7 @@ test("apply refuses a change of users by one who has lost the role root meanwhil
   );
 });
 
-test("the member itself may end a lease and compact, and may not write keys", () => {
+test("the internal caller may revoke a lease and compact, but not write keys", () => {
   const fixture = withUsers();
   apply(fixture, now(fixture, "ann"), "leaseGrant", { ID: 7n, TTL: 60 });
   apply(fixture, now(fixture, "ann"), "put", { ...keys("a"), lease: 7n });
@@ -108,7 +108,7 @@ test("users can be changed under an alarm", () => {
   assert.equal(apply(fixture, now(fixture, "root"), "authUserDelete", { name: "ann" }), "done");
 });
 
-test("a name that the backend could not take as a key is refused", () => {
+test("a name that is too long for a backend key is rejected", () => {
   const fixture = new MemberFixture();
   for (const kind of ["authUserAdd", "authRoleAdd"] as const) {
     assert.equal(apply(fixture, ANONYMOUS, kind, { name: "é".repeat(513) }), "NameTooLong");
@@ -116,7 +116,7 @@ test("a name that the backend could not take as a key is refused", () => {
   }
 });
 
-test("a second grant for a range replaces the first, beside another range with the same start", () => {
+test("a second grant for a range replaces the first, even if another range has the same start", () => {
   const fixture = withUsers();
   const grant = (permType: Permission_Type) =>
     apply(fixture, now(fixture, "root"), "authRoleGrantPermission", {
@@ -138,7 +138,7 @@ test("the buckets hold etcd's keys and encodings", () => {
   assert.equal(held("authRoles", "r"), "\x0a\x01r\x12\x08\x08\x02\x12\x01a\x1a\x01b");
 });
 
-test("users and rights are the same after a restart", async () => {
+test("users and permissions survive a restart", async () => {
   const fixture = withUsers();
   const before = now(fixture, "ann");
   await fixture.state.flush();
@@ -147,7 +147,7 @@ test("users and rights are the same after a restart", async () => {
   assert.equal(apply(fixture, before, "put", keys("b")), "PermissionDenied");
 });
 
-test("a snapshot brings its users and rights, and tells who was signed out in it", async () => {
+test("installing a snapshot replaces users and permissions, and reports who was signed out", async () => {
   const behind = withUsers();
   const ahead = withUsers(new MemberFixture(behind.disk));
   for (const fixture of [behind, ahead])

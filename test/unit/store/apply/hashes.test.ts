@@ -4,7 +4,7 @@ import { runAtOnce } from "../../../../base/async/steps.ts";
 import { AlarmRequest } from "../../../../store/proto/gen/rpc.ts";
 import { hashOf, StateFixture } from "./state-fixture.ts";
 
-/** Puts enough that a walk over the records takes several steps. */
+/** Puts enough records that hashing them takes several steps. */
 function fill(fixture: StateFixture, puts = 1_500): void {
   for (let i = 0; i < puts; i += 1) fixture.put(`k${i % 10}`, `${i}`);
 }
@@ -16,7 +16,7 @@ function compactAll(fixture: StateFixture, revision: number): void {
 
 const wholeHash = (fixture: StateFixture) => runAtOnce(fixture.state.hash());
 
-test("StateMachine.compactionHashes are what hashKv() gave before each compaction, in steps, whatever is written meanwhile", () => {
+test("StateMachine.compactionHashes match hashKv() from before each compaction, despite concurrent writes", () => {
   const fixture = new StateFixture();
   fill(fixture);
   assert.deepEqual(fixture.state.compactionHashes, []);
@@ -39,7 +39,7 @@ test("StateMachine.compactionHashes are what hashKv() gave before each compactio
   );
 });
 
-test("StateMachine.compactionHashes are the newest ten", () => {
+test("StateMachine.compactionHashes keeps the newest ten", () => {
   const fixture = new StateFixture();
   fill(fixture, 20);
   for (let revision = 2; revision < 20; revision += 1) compactAll(fixture, revision);
@@ -49,7 +49,7 @@ test("StateMachine.compactionHashes are the newest ten", () => {
   );
 });
 
-test("StateMachine.compactionHashes lack a compaction that a restart interrupted, and have the next one", async () => {
+test("StateMachine.compactionHashes omits a compaction that a restart interrupted, and includes the next", async () => {
   const fixture = new StateFixture();
   fill(fixture);
   fixture.compact(1_000);
@@ -64,7 +64,7 @@ test("StateMachine.compactionHashes lack a compaction that a restart interrupted
   assert.deepEqual(fixture.state.compactionHashes, [expected]);
 });
 
-test("StateMachine.compactionHashes of a compaction that waited for another name the one that was carried out before", () => {
+test("StateMachine.compactionHashes gives a queued compaction the compactRevision of the last one that ran", () => {
   const fixture = new StateFixture();
   fill(fixture);
   const hashes = new Map([400, 900].map((revision) => [revision, hashOf(fixture.opened, revision).hash]));
@@ -83,7 +83,7 @@ test("StateMachine.compactionHashes of a compaction that waited for another name
   assert.deepEqual(other.state.compactionHashes[1], second);
 });
 
-test("StateMachine.hash() is the same however far the file and a compaction are", async () => {
+test("StateMachine.hash() does not depend on the progress of flushes and compactions", async () => {
   const [one, other] = [new StateFixture(), new StateFixture()];
   for (const fixture of [one, other]) {
     fixture.grant(7n, 60);
@@ -98,7 +98,7 @@ test("StateMachine.hash() is the same however far the file and a compaction are"
   assert.equal(wholeHash(one), wholeHash(other));
 });
 
-test("StateMachine.hash() tells a key, a lease, an alarm and a compaction apart", () => {
+test("StateMachine.hash() changes with each key, lease, alarm and compaction", () => {
   const fixture = new StateFixture();
   fill(fixture, 5);
   const seen = new Set([wholeHash(fixture)]);
@@ -117,7 +117,7 @@ test("StateMachine.hash() tells a key, a lease, an alarm and a compaction apart"
   }
 });
 
-test("StateMachine.hash() comes in steps over many leases", () => {
+test("StateMachine.hash() yields while it hashes many leases", () => {
   const fixture = new StateFixture();
   for (let id = 1n; id <= 2_000n; id += 1n) fixture.grant(id, 60);
   const steps = fixture.state.hash();

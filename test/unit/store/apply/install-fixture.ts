@@ -52,7 +52,7 @@ export class Log {
     return this.add({ $case: "leaseRevoke", value: { ID: id } });
   }
 
-  /** NOSPACE. */
+  /** Raises or clears NOSPACE. */
   alarm(memberID: bigint, what: "raise" | "clear"): Entry {
     const { ACTIVATE, DEACTIVATE } = AlarmRequest_AlarmAction;
     const action = what === "raise" ? ACTIVATE : DEACTIVATE;
@@ -73,7 +73,7 @@ export class Log {
   }
 }
 
-/** A member's state over memory, with copies on a disk. */
+/** An in-memory state machine that writes its backend copies to `disk`. */
 export class MemberFixture {
   readonly disk: MemoryDisk;
   readonly file = new MemFile();
@@ -105,14 +105,14 @@ export class MemberFixture {
     this.opened = this.#open();
   }
 
-  /** Flushes, and copies to the disk that the other member has too. */
+  /** Flushes, then copies the backend to the shared disk. */
   async copyTo(path: string): Promise<void> {
     await this.disk.makeFolder("/copies");
     await this.state.flush();
     await this.backend.copy(path);
   }
 
-  /** All that must be equal on two members, as text: the hash at every kept revision, leases with keys, alarms, members. */
+  /** What must match across members, as text: the hash at each retained revision, leases, alarms and members. */
   describe(): string {
     const { state, lessor } = this.opened;
     const lines = [`applied ${state.appliedIndex} of term ${state.appliedTerm}, revision ${state.revision}`];
@@ -142,7 +142,7 @@ export class MemberFixture {
   }
 }
 
-/** A step a turn of the event loop, counted. */
+/** Runs one step per event loop iteration, and counts the steps. */
 export function countedSteps(): { readonly run: RunSteps; steps: number } {
   const counted = {
     steps: 0,
@@ -158,7 +158,7 @@ export function countedSteps(): { readonly run: RunSteps; steps: number } {
   return counted;
 }
 
-/** Adds a random request to the log, as of the state that `member` has. */
+/** Appends a random request that suits the current state of `member`. */
 export function addRandom(log: Log, random: Random, member: MemberFixture): void {
   const below = (limit: number) => Math.floor(random.next() * limit);
   const key = () => `k${below(12)}`;

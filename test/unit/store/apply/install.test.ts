@@ -19,7 +19,7 @@ const COPY = "/copies/db";
 const ALL = RangeRequest.create({ key: bytes("\0"), rangeEnd: bytes("\0") });
 const installing = { code: "InstallingSnapshot", grpcCode: 14 };
 
-/** A leader's state of `count` puts, its copy on a disk, and a member on that disk which has applied `behind` entries. */
+/** A leader that has applied `count` puts, its copy on disk, and a member that has applied `behind` of them. */
 async function twoMembers(count: number, behind: number) {
   const log = new Log();
   const leader = new MemberFixture();
@@ -32,7 +32,7 @@ async function twoMembers(count: number, behind: number) {
 }
 
 suite("StateMachine.install()", () => {
-  test("install() of a copy makes equal: hashes at every kept revision, leases, alarms, members", async () => {
+  test("install() reproduces the leader's hashes at every retained revision, leases, alarms and members", async () => {
     const seen = { compacted: 0, leases: 0, alarms: 0, members: 0 };
     for (let seed = 1; seed <= 40; seed += 1) {
       const random = seededRandom(seed);
@@ -41,7 +41,7 @@ suite("StateMachine.install()", () => {
       for (let i = 0; i < 150; i += 1) {
         addRandom(log, random, leader);
         leader.applyUpTo(log);
-        // Sometimes a compaction is decided and not carried out when the copy is made.
+        // Sometimes a compaction is still pending when the copy is made.
         if (random.next() < 0.05) while (leader.state.compactStep());
       }
       if (seed % 2 === 0) log.alarm(BigInt(seed), "raise");
@@ -53,7 +53,7 @@ suite("StateMachine.install()", () => {
       assert.equal(member.describe(), leader.describe(), `seed ${seed}`);
       assert.equal(member.state.flushedIndex, member.state.appliedIndex);
       if (/^alarm/m.test(member.describe())) seen.alarms += 1;
-      // Both go on alike.
+      // Both apply the same further entries.
       log.alarm(BigInt(seed), "clear");
       for (let i = 0; i < 40; i += 1) {
         addRandom(log, random, leader);
@@ -76,7 +76,7 @@ suite("StateMachine.install()", () => {
     );
   });
 
-  test("install() binds keys to leases, and gives no lease a deadline", async () => {
+  test("install() attaches keys to leases, and sets no lease deadlines", async () => {
     const log = new Log();
     const leader = new MemberFixture();
     log.grant(7n, 60);
@@ -100,7 +100,7 @@ suite("StateMachine.install()", () => {
     assert.equal(runAtOnce(member.state.range(ALL)).count, 1);
   });
 
-  test("install() forgets which lease a key had", async () => {
+  test("install() discards stale key-to-lease attachments", async () => {
     const log = new Log();
     log.grant(7n, 60);
     log.put("a", "1", 7n);
@@ -126,7 +126,7 @@ suite("StateMachine.install()", () => {
     assert.equal(readLogId(member.backend), 2n);
   });
 
-  test("install() ends reads that are under way, refuses those that come meanwhile, and serves those after", async () => {
+  test("install() aborts reads in progress, rejects new ones, and serves reads once it is done", async () => {
     const { log, leader, member } = await twoMembers(12_000, 11_000);
     const txn = TxnRequest.create({
       success: [{ request: { $case: "requestRange", value: ALL } }],
@@ -149,7 +149,7 @@ suite("StateMachine.install()", () => {
     assert.deepEqual(hashOf(member.opened), hashOf(leader.opened));
   });
 
-  test("install() works in bounded steps, and lets the event loop go in between", async () => {
+  test("install() works in bounded steps and yields to the event loop", async () => {
     const { member } = await twoMembers(20_000, 10);
     const counted = countedSteps();
     await member.state.install(COPY, counted.run);
@@ -165,7 +165,7 @@ suite("StateMachine.install()", () => {
     assert.ok(countedLarge.steps >= 9, `${countedLarge.steps} steps for 20 MB`);
   });
 
-  test("install() comes after the flushes before it, and before those after", async () => {
+  test("install() is ordered after earlier flushes and before later ones", async () => {
     const { log, member } = await twoMembers(300, 200);
     const flushes = [member.state.flush(), member.state.flush()];
     const done = member.state.install(COPY, countedSteps().run);
@@ -181,7 +181,7 @@ suite("StateMachine.install()", () => {
     assert.equal(member.state.flushedIndex, 301);
   });
 
-  test("install() of a state that is behind trips, and nothing is served from it", async () => {
+  test("install() of a stale snapshot trips an invariant, and later reads fail", async () => {
     const { log, member } = await twoMembers(10, 0);
     for (let i = 0; i < 5; i += 1) log.put("later", "1");
     member.applyUpTo(log);
@@ -193,7 +193,7 @@ suite("StateMachine.install()", () => {
     await assert.rejects(member.state.flush());
   });
 
-  test("install() that fails for the disk is told to flushes and reads too", async () => {
+  test("install() that hits a disk error makes flushes and reads fail too", async () => {
     const { member } = await twoMembers(10, 5);
     member.disk.failNth("read", 1, "EIO");
     await assert.rejects(member.state.install(COPY, countedSteps().run), /EIO/);
@@ -202,8 +202,8 @@ suite("StateMachine.install()", () => {
   });
 });
 
-suite("watchers over StateMachine.install()", () => {
-  test("install() lets every watcher catch up from where it was: nothing missed, nothing twice", async () => {
+suite("watchers during StateMachine.install()", () => {
+  test("install() lets every watcher catch up with no missed or duplicate events", async () => {
     const seen = { slow: 0, compacted: 0, meanwhile: 0, future: 0, events: 0 };
     for (let seed = 1; seed <= 60; seed += 1) await watchersOver(seed, seen);
     assert.ok(
@@ -212,7 +212,7 @@ suite("watchers over StateMachine.install()", () => {
     );
   });
 
-  test("install() tells who drives the hub that watchers are behind, and none before it is done", async () => {
+  test("install() calls onUnsynced() once, after it completes", async () => {
     const { log, member } = await twoMembers(50, 20);
     const { watchHub } = member.opened;
     let told = 0;
@@ -237,19 +237,19 @@ suite("watchers over StateMachine.install()", () => {
     assert.equal(received.texts.at(-1), "52 put k30=again (32..52 v2)");
   });
 
-  test("install() tells nobody when nobody watches", async () => {
+  test("install() does not call onUnsynced() if there are no watchers", async () => {
     const { member } = await twoMembers(5, 2);
     member.opened.watchHub.onUnsynced(() => assert.fail("nobody is behind"));
     await member.state.install(COPY, countedSteps().run);
   });
 });
 
-/** A watcher on the member that lags, and what one that never lags is told. */
+/** A watcher on the lagging member, and a reference watcher that never lags. */
 interface Pair {
   readonly spec: SpecText;
   readonly own: Received;
   readonly ideal: Received;
-  /** Its first revision. */
+  /** The start revision. */
   readonly from: number;
 }
 
@@ -274,13 +274,13 @@ async function watchersOver(
   for (let i = 0; i < 6; i += 1) watch(i < 3 ? 0 : 1 + Math.floor(random.next() * member.state.revision));
   watch(member.state.revision + 5 + Math.floor(random.next() * 30));
   seen.future += 1;
-  // Some have a client that is slow.
+  // Some clients are slow.
   for (const { own } of pairs) if (random.next() < 0.3) own.room = Math.floor(random.next() * 2);
   for (let i = 0; i < 10; i += 1) grow(1);
   member.applyUpTo(log);
   for (let i = 0; i < 3; i += 1) member.opened.watchHub.catchUpStep();
   seen.slow += member.opened.watchHub.counts.slow;
-  // The leader goes on while the member is away.
+  // The leader advances while the member is offline.
   grow(40 + Math.floor(random.next() * 60));
   await leader.copyTo(COPY);
   const done = member.state.install(COPY, countedSteps().run);
@@ -310,7 +310,7 @@ async function watchersOver(
     const end = found.at(-1) ?? "";
     if (end.startsWith("compacted")) {
       seen.compacted += 1;
-      // What it was told before is a part of all there was, in order, from the beginning.
+      // The events before the cancellation are a prefix of the expected events.
       assert.deepEqual(found.slice(0, -1), expected.slice(0, found.length - 1), name);
       continue;
     }
@@ -318,7 +318,7 @@ async function watchersOver(
   }
 }
 
-/** The ideal one is on the leader and reads from memory: it is told of each revision as it comes. */
+/** The reference watcher is on the leader and stays synced, so it gets each revision as it is applied. */
 function pairOf(parts: {
   readonly random: Random;
   readonly leader: MemberFixture;
@@ -344,7 +344,7 @@ function pairOf(parts: {
   return { spec, own, ideal, from };
 }
 
-test("StateMachine.install() over LMDB: the file is replaced under a state that serves", async () => {
+test("StateMachine.install() replaces the LMDB file of a state machine that is in use", async () => {
   const root = await mkdtemp(join(tmpdir(), "install-"));
   try {
     const log = new Log();
@@ -368,7 +368,7 @@ test("StateMachine.install() over LMDB: the file is replaced under a state that 
     begun.next();
     const received = new Received();
     member.opened.watchHub.watch(specOf({ key: "k0", startRevision: 1 }), received);
-    // A flush is under way when it begins, and others are asked for all the time.
+    // A flush is in progress when the install starts, and reads keep arriving.
     const entry = log.entries[1500];
     if (entry !== undefined)
       runAtOnce(member.opened.state.apply(entry, () => assert.fail("no change of members")));

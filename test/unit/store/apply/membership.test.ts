@@ -30,7 +30,7 @@ function change(fixture: StateFixture, wanted: MemberChange, requestId = 5n) {
   return runAtOnce(fixture.state.apply(entry, fixture.configure));
 }
 
-test("bootstrapEntries() are the same for every first member, one each, and name all of them", () => {
+test("bootstrapEntries() returns one entry per initial member, whatever the order of the members", () => {
   const entries = bootstrapEntries(first);
   assert.deepEqual(entries, bootstrapEntries([...first].reverse()));
   assert.deepEqual(
@@ -51,7 +51,7 @@ test("bootstrapEntries() are the same for every first member, one each, and name
   assert.equal(state.revision, 1);
 });
 
-test("StateMachine.apply() answers a change of the members with etcd's response, and counts no revision", () => {
+test("StateMachine.apply() returns etcd's response for a membership change, and does not advance the revision", () => {
   const fixture = begun();
   const { requestId, outcome } = change(fixture, { kind: "add", member: newcomer, learnersMax: 1 }, 77n);
   assert.equal(requestId, 77n);
@@ -73,7 +73,7 @@ test("StateMachine.apply() answers a change of the members with etcd's response,
   assert.deepEqual(fixture.state.confState.voters, [20n, 30n, 40n]);
 });
 
-test("StateMachine.apply() does not let a refused change reach the core", () => {
+test("StateMachine.apply() does not pass a rejected change to the Raft core", () => {
   const fixture = begun();
   const { configure, calls } = configurer(fixture.state.confState);
   fixture.configure = configure;
@@ -84,7 +84,7 @@ test("StateMachine.apply() does not let a refused change reach the core", () => 
   assert.equal(calls(), 0);
 });
 
-test("StateMachine.apply() refuses a change that comes a second time", () => {
+test("StateMachine.apply() rejects a duplicate change", () => {
   const fixture = begun();
   const twice: MemberChange = { kind: "add", member: newcomer, learnersMax: 1 };
   assert.equal(refusal(change(fixture, twice).outcome), undefined);
@@ -93,7 +93,7 @@ test("StateMachine.apply() refuses a change that comes a second time", () => {
   assert.deepEqual([fixture.state.members, fixture.state.confState], [members, confState]);
 });
 
-test("StateMachine.apply() keeps a joint configuration, and its end, which say nothing of members", () => {
+test("StateMachine.apply() stores the configuration of a joint change that carries no member change", () => {
   const fixture = begun();
   const joint = { ...fixture.state.confState, votersOutgoing: [10n], autoLeave: true };
   fixture.configure = () => joint;
@@ -102,7 +102,7 @@ test("StateMachine.apply() keeps a joint configuration, and its end, which say n
   assert.equal(fixture.state.members.length, 3);
 });
 
-test("StateMachine keeps members and configuration with the applied index, whenever it crashes", async () => {
+test("StateMachine keeps members and configuration consistent with the applied index across crashes", async () => {
   const fixture = begun();
   await fixture.state.flush();
   change(fixture, { kind: "add", member: newcomer, learnersMax: 1 });
@@ -117,7 +117,7 @@ test("StateMachine keeps members and configuration with the applied index, whene
   assert.deepEqual([...fixture.state.removedMembers], [40n]);
 });
 
-test("StateMachine.apply() notes what a started member tells of itself, also under the alarm CORRUPT", () => {
+test("StateMachine.apply() stores a member's published attributes, even under a CORRUPT alarm", () => {
   const fixture = begun();
   fixture.apply({
     $case: "alarm",
@@ -131,7 +131,7 @@ test("StateMachine.apply() notes what a started member tells of itself, also und
   });
 });
 
-test("StateMachine.migrateSingleMember() names the member of a former release, and nobody in any other backend", () => {
+test("StateMachine.migrateSingleMember() adds the member to a legacy backend once, and ignores other backends", () => {
   const former = new StateFixture();
   former.backend.put("meta", Buffer.from("formatVersion"), Buffer.from([0, 0, 0, 1]));
   const lone = { ...unstartedMember(10n, ["http://a:2380"]), name: "a" };

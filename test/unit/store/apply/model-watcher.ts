@@ -7,22 +7,22 @@ import { bytes } from "./state-fixture.ts";
 
 export interface ModelWatchSpec {
   readonly key: string;
-  /** etcd's convention. */
+  /** As in etcd: "" is a single key, and "\0" is an open end. */
   readonly rangeEnd: string;
   readonly prevKv: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
 }
 
-/** A client that watches: takes what it is given while it has room, and watches again where it was after a crash. */
+/** A watch client with a bounded buffer. After a crash it resumes from the next unseen revision. */
 export class ModelWatcher {
   readonly #spec: ModelWatchSpec;
   readonly #model: ModelStore;
-  /** Everything below has been seen, or was compacted before it could be. */
+  /** Every earlier revision was either received or compacted. */
   #next: number;
   #watcher: Watcher | undefined;
   #startedAt = 0;
-  /** How many more outputs its buffer takes. */
+  /** The number of outputs that its buffer can still accept. */
   room = 0;
   told = 0;
 
@@ -58,7 +58,7 @@ export class ModelWatcher {
     this.#watcher?.resume();
   }
 
-  /** Everything that it should have seen by now, it has. */
+  /** Asserts that every expected event has been received. */
   assertCaughtUp(): void {
     const isAhead = this.#startedAt > this.#model.revision;
     assert.equal(this.#watcher?.synced, !isAhead, "the watcher is synced, unless its start is still to come");
@@ -84,7 +84,7 @@ export class ModelWatcher {
     return true;
   }
 
-  /** The batch must be the whole of the next revision that has an event for it, but for what compaction may have dropped. */
+  /** A batch must hold the whole next revision with matching events, except those that compaction may have dropped. */
   #take(revision: number, events: readonly Uint8Array[]): void {
     const all = this.#expected(this.#next);
     const missed = all.filter((event) => revisionOf(event) < revision && !this.#mayBeGone(event));
@@ -106,7 +106,7 @@ export class ModelWatcher {
     assert.deepEqual(left, [], message);
   }
 
-  /** A compaction keeps, of a key's changes in one revision, the last. */
+  /** Of a key's changes within one revision, compaction keeps only the last. */
   #mayBeGone(event: ModelEvent): boolean {
     const revision = revisionOf(event);
     if (revision > this.#model.compactRevision) return false;

@@ -12,7 +12,7 @@ function putOf(fields: Partial<PutRequest>): Buffer {
   ).finish();
 }
 
-/** Returns true if the entry was taken for a plain put. */
+/** Returns true if the entry took the plain put fast path. */
 function assertDecodedAlike(entry: Buffer): boolean {
   let expected: InternalRaftRequest;
   try {
@@ -34,7 +34,7 @@ function assertDecodedAlike(entry: Buffer): boolean {
   return true;
 }
 
-test("decodeEntry() finds key and value at each border of their lengths", () => {
+test("decodeEntry() finds key and value at each varint length boundary", () => {
   const lengths = [0, 1, 127, 128, 8000, 16_383, 16_384];
   for (const key of lengths)
     for (const value of lengths) {
@@ -46,7 +46,7 @@ test("decodeEntry() finds key and value at each border of their lengths", () => 
     }
 });
 
-test("decodeEntry() agrees with the generated decoder when any byte is changed, or the end is missing", () => {
+test("decodeEntry() agrees with the generated decoder on corrupted and truncated entries", () => {
   const entry = encodeRaftRequest("put", 300n, putOf({}));
   for (let at = 0; at < entry.length; at += 1) {
     assertDecodedAlike(entry.subarray(0, at));
@@ -54,7 +54,7 @@ test("decodeEntry() agrees with the generated decoder when any byte is changed, 
   }
 });
 
-test("findPlainPut() leaves a put with any further field to the decoder", () => {
+test("findPlainPut() leaves a put with any other field to the generated decoder", () => {
   for (const more of [{ lease: 1n }, { prevKv: true }, { ignoreValue: true }, { ignoreLease: true }])
     assert.equal(findPlainPut(putOf(more)), undefined);
   assert.equal(findPlainPut(Buffer.concat([putOf({}), putOf({})])), undefined);

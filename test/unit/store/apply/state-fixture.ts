@@ -24,14 +24,14 @@ export interface StateFixtureOptions {
   readonly quotaBytes?: number;
 }
 
-/** A state machine over memory, with the log that it was fed: it can crash and be brought back by replay. */
+/** An in-memory state machine and its log, which is replayed after a simulated crash. */
 export class StateFixture {
   readonly log: Entry[] = [];
   readonly #options: StateFixtureOptions;
   file = new MemFile();
   backend: MemBackend;
   opened: OpenedStateMachine;
-  /** Stands for the core's applyConfChange. */
+  /** Stands in for the Raft core's applyConfChange(). */
   configure: Configure = configurer().configure;
 
   constructor(options: StateFixtureOptions = {}) {
@@ -58,14 +58,14 @@ export class StateFixture {
     return runAtOnce(this.state.apply(entry, this.configure)).outcome;
   }
 
-  /** The process dies now and starts again: what was not flushed comes back from the log. */
+  /** Simulates a crash and a restart. Unflushed entries are replayed from the log. */
   crashAndReplay(): void {
     this.backend.crash();
     this.backend = new MemBackend({ file: this.file });
     this.opened = this.#open();
     assert.equal(this.state.flushedIndex, this.state.appliedIndex);
     this.configure = configurer(this.state.confState).configure;
-    // Whole log: entries that were applied before are to be passed over.
+    // Replay the whole log: entries that are already applied must be skipped.
     for (const entry of this.log) runAtOnce(this.state.apply(entry, this.configure));
   }
 
@@ -96,7 +96,7 @@ export class StateFixture {
     return this.apply({ $case: "leaseRevoke", value: { ID: id } });
   }
 
-  /** A range in the model's terms. */
+  /** Reads a range and converts it to the model's types. */
   range(key: string, rangeEnd = "", more: Partial<RangeRequest> = {}): Ranged {
     const request = RangeRequest.create({ ...more, key: bytes(key), rangeEnd: bytes(rangeEnd) });
     const { kvs, more: isMore, count, revision } = runAtOnce(this.state.range(request));
@@ -124,7 +124,7 @@ export function hashOf({ state }: OpenedStateMachine, revision = 0) {
   return runAtOnce(state.hashKv(revision));
 }
 
-/** The response of a request that was done; fails the test for one that was refused. */
+/** Returns the response, or throws the error of a rejected request. */
 export function responseOf(outcome: ApplyOutcome): Uint8Array {
   if (outcome.kind === "refused") throw outcome.error;
   return outcome.response;

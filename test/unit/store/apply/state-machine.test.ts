@@ -52,14 +52,14 @@ it("StateMachine starts at revision 1, and the first put makes 2", () => {
   });
 });
 
-it("StateMachine.apply() gives the id of the call that waits, and the revision after the entry", () => {
+it("StateMachine.apply() returns the request id and the revision after the entry", () => {
   const { state } = new StateFixture();
   const { requestId, outcome } = runAtOnce(state.apply(putEntry(1, "a", 77n), noConfigure));
   assert.equal(requestId, 77n);
   assert.deepEqual(outcome, { kind: "done", revision: 2, response: Buffer.alloc(0) });
 });
 
-it("StateMachine.apply() passes over what was applied, and refuses a gap", () => {
+it("StateMachine.apply() skips an entry that is already applied, and rejects a gap", () => {
   const { state } = new StateFixture();
   runAtOnce(state.apply(putEntry(1, "a"), noConfigure));
   runAtOnce(state.apply(putEntry(1, "a"), noConfigure));
@@ -67,7 +67,7 @@ it("StateMachine.apply() passes over what was applied, and refuses a gap", () =>
   assert.throws(() => runAtOnce(state.apply(putEntry(3, "a"), noConfigure)), /entry 3 follows 1/);
 });
 
-it("StateMachine.apply() counts entries that carry no request", async () => {
+it("StateMachine.apply() advances the applied index for empty entries", async () => {
   const fixture = new StateFixture();
   runAtOnce(fixture.state.apply({ term: 4, index: 1, kind: "normal", data: Buffer.alloc(0) }, noConfigure));
   runAtOnce(fixture.state.apply({ term: 4, index: 2, kind: "normal", data: Buffer.alloc(0) }, noConfigure));
@@ -84,7 +84,7 @@ it("StateMachine.apply() counts entries that carry no request", async () => {
   assert.deepEqual([reopened.state.appliedIndex, reopened.state.appliedTerm], [2, 4]);
 });
 
-it("StateMachine.apply() stops at a request that only a newer version knows", () => {
+it("StateMachine.apply() fails on a request from a newer version", () => {
   const { state } = new StateFixture();
   const data = InternalRaftRequest.encode({
     header: { ID: 1n, username: "", authRevision: 0 },
@@ -97,7 +97,7 @@ it("StateMachine.apply() stops at a request that only a newer version knows", ()
   assert.equal(state.appliedIndex, 0);
 });
 
-it("StateMachine.flush() moves flushedIndex to what was applied when it began, and calls meanwhile share the next", async () => {
+it("StateMachine.flush() advances flushedIndex to the index at its start, and concurrent calls share the next flush", async () => {
   let release: () => void = () => undefined;
   let commits = 0;
   const backend = new MemBackend({
@@ -126,7 +126,7 @@ it("StateMachine.flush() moves flushedIndex to what was applied when it began, a
   assert.deepEqual([commits, state.flushedIndex], [2, 2]);
 });
 
-it("StateMachine refuses leases that are not there, and deletes the keys of a revoked one in order at one revision", () => {
+it("StateMachine rejects unknown leases, and deletes a revoked lease's keys in one revision", () => {
   const fixture = new StateFixture();
   const value = PutRequest.create({ key: bytes("a"), lease: 9n });
   assert.equal(refusal(fixture.apply({ $case: "put", value })), "LeaseNotFound");
@@ -163,7 +163,7 @@ it("StateMachine refuses leases that are not there, and deletes the keys of a re
   assert.equal(refusal(fixture.revoke(9n)), "LeaseNotFound");
 });
 
-it("StateMachine keeps alarms over a restart, and NOSPACE refuses what could add a byte", async () => {
+it("StateMachine keeps alarms across a restart, and NOSPACE rejects requests that could add data", async () => {
   const fixture = new StateFixture();
   fixture.put("a", "1");
   const alarm = (action: number, memberID: bigint, type: number) =>
@@ -195,7 +195,7 @@ it("StateMachine keeps alarms over a restart, and NOSPACE refuses what could add
   fixture.put("b", "1");
 });
 
-it("StateMachine refuses everything but alarms while a member is known to be corrupt", () => {
+it("StateMachine rejects everything but alarm requests under a CORRUPT alarm", () => {
   const fixture = new StateFixture();
   fixture.put("a");
   const alarm = (action: 1 | 2) =>
@@ -214,7 +214,7 @@ it("StateMachine refuses everything but alarms while a member is known to be cor
   fixture.put("a");
 });
 
-it("StateMachine.fitsQuota() holds what a request may add against the quota and what is in use", async () => {
+it("StateMachine.fitsQuota() checks a request's cost plus the bytes in use against the quota", async () => {
   const put = (valueBytes: number) => ({
     $case: "put" as const,
     value: PutRequest.create({ key: bytes("k"), value: Buffer.alloc(valueBytes) }),
@@ -240,7 +240,7 @@ it("StateMachine.fitsQuota() holds what a request may add against the quota and 
   assert.equal(byDefault.state.size().quotaBytes, 2 * 1024 ** 3);
 });
 
-it("StateMachine refuses a compaction twice and of the future", () => {
+it("StateMachine rejects a compaction at a compacted or future revision", () => {
   const fixture = new StateFixture();
   for (let i = 0; i < 5; i++) fixture.put("a");
   assert.equal(refusal(fixture.compact(7)), "FutureRev");
@@ -258,7 +258,7 @@ it("StateMachine refuses a compaction twice and of the future", () => {
   assert.equal(fixture.range("a", "", { revision: 4 }).kvs[0]?.version, 3);
 });
 
-it("StateMachine.range() of many keys comes in steps, all at one revision, and compaction waits for it", () => {
+it("StateMachine.range() reads many keys in steps at one revision, and compaction waits for it", () => {
   const fixture = new StateFixture();
   const keys = Array.from({ length: 6000 }, (_, i) => `k${String(i).padStart(5, "0")}`);
   for (const key of keys) fixture.put(key, "first");
@@ -283,7 +283,7 @@ it("StateMachine.range() of many keys comes in steps, all at one revision, and c
   assert.equal(fixture.range("\0", "\0").count, 4000);
 });
 
-it("StateMachine.compactStep() goes on when a read that it waited for is given up", () => {
+it("StateMachine.compactStep() resumes when the read that blocked it is abandoned", () => {
   const fixture = new StateFixture();
   for (let i = 0; i < 6000; i++) fixture.put(`k${i}`);
   const reading = fixture.state.range(EVERYTHING);
@@ -297,7 +297,7 @@ it("StateMachine.compactStep() goes on when a read that it waited for is given u
   assert.ok(steps < 1000, `${steps} steps`);
 });
 
-it("StateMachine.readTxn() reads every range at its revision, though that is compacted between two of them", () => {
+it("StateMachine.readTxn() reads every range at one revision, despite a compaction in between", () => {
   const fixture = new StateFixture();
   for (let i = 0; i < 6000; i++) fixture.put(`k${i}`);
   const { revision } = fixture.state;
@@ -318,7 +318,7 @@ it("StateMachine.readTxn() reads every range at its revision, though that is com
   while (fixture.state.compactStep());
 });
 
-it("StateMachine keeps a key that one revision deletes and puts again, over a compaction there and a restart", async () => {
+it("StateMachine keeps a key that one revision deletes and recreates, across a compaction at that revision and a restart", async () => {
   const fixture = new StateFixture();
   const key = bytes("a");
   fixture.put("a", "old");
@@ -341,7 +341,7 @@ it("StateMachine keeps a key that one revision deletes and puts again, over a co
   );
 });
 
-it("StateMachine.hashKv() below revision 0 hashes no record, also after a compaction", () => {
+it("StateMachine.hashKv() of a negative revision hashes no records, even after a compaction", () => {
   const fixture = new StateFixture();
   const { hash } = fixture.hash();
   fixture.put("a", "1");
@@ -354,7 +354,7 @@ it("StateMachine.hashKv() below revision 0 hashes no record, also after a compac
     });
 });
 
-it("StateMachine.hashKv() comes in steps, and compaction waits for it", () => {
+it("StateMachine.hashKv() runs in steps, and compaction waits for it", () => {
   const fixture = new StateFixture();
   for (let i = 0; i < 1500; i++) fixture.put(`k${i % 10}`, `${i}`);
   const expected = fixture.hash();
@@ -366,7 +366,7 @@ it("StateMachine.hashKv() comes in steps, and compaction waits for it", () => {
   while (fixture.state.compactStep());
 });
 
-it("StateMachine.compactStep() deletes the records that no read can see, and finishes after a restart", async () => {
+it("StateMachine.compactStep() deletes superseded records, and resumes after a restart", async () => {
   const fixture = new StateFixture();
   for (let i = 0; i < 3000; i++) fixture.put(`k${i % 10}`, `${i}`);
   fixture.compact(fixture.state.revision);
@@ -381,7 +381,7 @@ it("StateMachine.compactStep() deletes the records that no read can see, and fin
   assert.equal(fixture.state.compactStep(), false);
 });
 
-it("StateMachine keeps its revision when a compaction leaves nothing but a deletion and the process dies", async () => {
+it("StateMachine keeps its revision across a crash when compaction leaves only a tombstone", async () => {
   const fixture = new StateFixture();
   fixture.put("a");
   fixture.delete("a");
@@ -396,7 +396,7 @@ it("StateMachine keeps its revision when a compaction leaves nothing but a delet
   assert.equal(fixture.state.revision, 6);
 });
 
-it("StateMachine comes back from an LMDB file with keys, leases, alarms and its place in the log", async () => {
+it("StateMachine restores keys, leases and the applied index from an LMDB file", async () => {
   const folder = await mkdtemp(join(tmpdir(), "state-"));
   try {
     const path = join(folder, "db");

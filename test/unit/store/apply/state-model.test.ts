@@ -93,7 +93,7 @@ type Put = typeof put extends fc.Arbitrary<infer T> ? T : never;
 type Remove = typeof remove extends fc.Arbitrary<infer T> ? T : never;
 type RangeStep = typeof range extends fc.Arbitrary<infer T> ? T : never;
 
-/** A fixture and its model, driven by the same steps; the model first, for watchers are told at once. */
+/** Runs the same steps on a fixture and its model. The model goes first because watchers are notified synchronously. */
 class Twins {
   readonly fixture = new StateFixture();
   readonly model = new ModelStore();
@@ -142,7 +142,7 @@ class Twins {
     }
   }
 
-  /** Compares what is there now, at every readable revision, and lets every watcher have all it should. */
+  /** Compares the content at every readable revision, then drains every watcher. */
   settle(): void {
     assert.equal(this.fixture.state.revision, this.model.revision);
     for (let at = Math.max(1, this.model.compactRevision); at <= this.model.revision; at++) {
@@ -325,7 +325,7 @@ function requestOp(one: Put | Remove): RequestOp {
       };
 }
 
-/** Two puts, or a put and a delete, meet on a key; a delete up to the last key does not count, as in etcd. */
+/** True if two puts, or a put and a delete, share a key. As in etcd, an open-ended delete does not count. */
 function overlaps(ops: readonly (Put | Remove)[]): boolean {
   const puts = ops.filter((op) => op.kind === "put").map((op) => op.key);
   const deletes = ops.filter((op) => op.kind === "delete").map(modelRange);
@@ -340,7 +340,7 @@ function modelRange({ key, rangeEnd }: { key: string; rangeEnd: string }): [stri
   return [key, rangeEnd === "\0" ? undefined : rangeEnd];
 }
 
-/** etcd's order of doing things: limit first when nothing else can leave a key out, then filter, sort, cut. */
+/** etcd's order: apply the limit early if there is no filter or sort, then filter, sort and truncate. */
 function expectedRange(all: ModelKv[], one: RangeStep): { kvs: ModelKv[]; more: boolean } {
   if (one.countOnly) return { kvs: [], more: false };
   const filters = (one.bounds ?? []).some((bound) => bound !== 0);
@@ -381,7 +381,7 @@ function compareBy(target: number, a: ModelKv, b: ModelKv): number {
   }
 }
 
-it("StateMachine behaves as the whole history in an array does, through crashes, compactions and slow watchers", async () => {
+it("StateMachine matches a full-history model under crashes, compactions and slow watchers", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 250, size: "max" }), async (steps) => {
       const twins = new Twins();

@@ -30,7 +30,7 @@ const remove = (key: string, rangeEnd = "", prevKv = false): Op => ({
 });
 const nested = (request: object): Op => ({ request: { $case: "requestTxn", value: request } });
 
-/** What a transaction answered, in few words: "2:a=1" is a range at revision 2, "put@3", "deleted 1@3", nested "[…]". */
+/** Summarizes a response: "2:a=1" is a range at revision 2. Others are "put@3", "deleted 1@3" and nested "[…]". */
 function summary({ succeeded, responses }: TxnResponse): string {
   const parts = responses.map(({ response }) => {
     switch (response?.$case) {
@@ -54,7 +54,7 @@ function summary({ succeeded, responses }: TxnResponse): string {
   return `${succeeded ? "then" : "else"} ${parts.join(" ")}`;
 }
 
-it("a transaction's ranges see what came before them in it, and its changes share one revision", () => {
+it("a transaction's ranges see its earlier writes, and its writes share one revision", () => {
   const fixture = new StateFixture();
   fixture.put("a", "old");
   const response = fixture.txn({
@@ -68,14 +68,14 @@ it("a transaction's ranges see what came before them in it, and its changes shar
   );
 });
 
-it("a transaction that changes nothing makes no revision", () => {
+it("a transaction that changes nothing creates no revision", () => {
   const fixture = new StateFixture();
   fixture.put("a", "1");
   assert.equal(summary(fixture.txn({ success: [remove("z"), get("a")] })), "then deleted 0@2 2:a=1");
   assert.equal(fixture.state.revision, 2);
 });
 
-it("a nested transaction is decided before anything is written", () => {
+it("a nested transaction's comparisons are evaluated before any write", () => {
   const fixture = new StateFixture();
   fixture.put("a", "1");
   const isNew = { compare: [{ key: bytes("b"), target: TARGET.VERSION, result: RESULT.EQUAL }] };
@@ -93,7 +93,7 @@ it("a nested transaction is decided before anything is written", () => {
   assert.equal(summary(response), "then put@3 [then put@3 [then 3:b=2 3:c=3]] 3:c=3");
 });
 
-it("a refused operation leaves nothing half done, wherever it stands", () => {
+it("a rejected operation leaves no partial writes, even if it is nested", () => {
   const fixture = new StateFixture();
   fixture.put("a", "1");
   fixture.put("a", "2");
@@ -148,11 +148,11 @@ const facts = [
 ] as const;
 
 for (const [target, union, name] of facts) {
-  it(`a comparison of ${name} knows equal, not equal, greater and less`, () => {
+  it(`a comparison of ${name} supports equal, not equal, greater and less`, () => {
     const fixture = fixtureWithKey();
     const holds = (result: Compare["result"], at: number, key = "k") =>
       fixture.txn({ compare: [{ key: bytes(key), target, result, targetUnion: union(at) }] }).succeeded;
-    // What is stored is below, at, above what is asked for: at = 1, 0, -1.
+    // With at = 1, 0 and -1, the stored value is less than, equal to and greater than the operand.
     assert.deepEqual(
       [1, 0, -1].map((at) => holds(RESULT.EQUAL, at)),
       [false, true, false],
@@ -169,7 +169,7 @@ for (const [target, union, name] of facts) {
       [1, 0, -1].map((at) => holds(RESULT.LESS, at)),
       [true, false, false],
     );
-    // A missing key compares as zero; its value as nothing that could be compared.
+    // A missing key compares as zero, except that every VALUE comparison fails.
     assert.equal(holds(RESULT.LESS, 0, "absent"), target !== TARGET.VALUE);
     assert.equal(holds(RESULT.NOT_EQUAL, 0, "absent"), target !== TARGET.VALUE);
   });
@@ -184,7 +184,7 @@ it("a comparison without a value compares with zero", () => {
   }
 });
 
-it("a comparison over a range holds when it does for each key, and for an empty range as for a missing key", () => {
+it("a range comparison must hold for every key, and treats an empty range as a missing key", () => {
   const fixture = new StateFixture();
   for (const key of ["a", "b", "b", "c"]) fixture.put(key);
   const holds = (from: string, to: string, version: number) =>
@@ -206,7 +206,7 @@ it("a comparison over a range holds when it does for each key, and for an empty 
   assert.equal(holds("x", "\0", 1), false);
 });
 
-it("all comparisons must hold, and none at all holds", () => {
+it("all comparisons must hold, and an empty list succeeds", () => {
   const fixture = fixtureWithKey();
   const version = (value: number) => ({
     key: bytes("k"),
@@ -219,7 +219,7 @@ it("all comparisons must hold, and none at all holds", () => {
   assert.equal(fixture.txn({}).succeeded, true);
 });
 
-it("StateMachine.readTxn() answers a transaction that only reads, as apply would", () => {
+it("StateMachine.readTxn() returns the same response as apply() for a read-only transaction", () => {
   const fixture = fixtureWithKey();
   const request = {
     compare: [{ key: bytes("k"), target: TARGET.VERSION, result: RESULT.GREATER }],

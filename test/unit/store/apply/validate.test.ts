@@ -38,7 +38,7 @@ const nested = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => (
 const check = (success: RequestOp[], failure: RequestOp[] = []) =>
   checkTxn(TxnRequest.create({ success, failure }), OPS_MAX);
 
-it("checkRange() wants a key and a known sort option", () => {
+it("checkRange() requires a key and a valid sort option", () => {
   assert.throws(() => checkRange(RangeRequest.create()), {
     code: "EmptyKey",
     message: "etcdserver: key is not provided",
@@ -55,7 +55,7 @@ it("checkRange() wants a key and a known sort option", () => {
   checkRange(RangeRequest.create({ key, sortOrder: 2, sortTarget: 4 }));
 });
 
-it("checkPut() wants a key, and no value or lease where the stored one is kept", () => {
+it("checkPut() requires a key, and rejects a value with ignoreValue or a lease with ignoreLease", () => {
   assert.throws(() => checkPut(PutRequest.create()), { code: "EmptyKey" });
   assert.throws(() => checkPut(PutRequest.create({ key, ignoreValue: true, value: bytes("v") })), {
     code: "ValueProvided",
@@ -68,7 +68,7 @@ it("checkPut() wants a key, and no value or lease where the stored one is kept",
   checkPut(PutRequest.create({ key, ignoreValue: true, ignoreLease: true }));
 });
 
-it("checkDeleteRange() wants a key", () => {
+it("checkDeleteRange() requires a key", () => {
   assert.throws(() => checkDeleteRange(DeleteRangeRequest.create()), { code: "EmptyKey" });
   checkDeleteRange(DeleteRangeRequest.create({ key }));
 });
@@ -84,7 +84,7 @@ it("checkTxn() checks each operation and comparison", () => {
   });
 });
 
-it("checkTxn() counts the longest of its three lists, and leaves nested transactions the rest", () => {
+it("checkTxn() counts its longest list against the limit, and gives nested transactions the remainder", () => {
   const puts = (count: number) => Array.from({ length: count }, (_, i) => put(`k${i}`));
   const tooMany = { code: "TooManyOps", message: "etcdserver: too many operations in txn request" };
   check(puts(128), puts(128));
@@ -111,7 +111,7 @@ for (const [what, ops] of [
   ["a put in a range deleted below", [put("b"), nested([remove("a", "c")])]],
   ["a nested delete before a sibling's put", [nested([remove("a")]), nested([put("a")])]],
 ] as const) {
-  it(`checkTxn() refuses ${what}`, () => {
+  it(`checkTxn() rejects ${what}`, () => {
     const expected = { code: "DuplicateKey", message: "etcdserver: duplicate key given in txn request" };
     assert.throws(() => check([...ops]), expected);
     assert.throws(() => check([], [...ops]), expected);
@@ -129,10 +129,10 @@ for (const [what, ops] of [
   ["a nested put in such a range", [nested([put("b")]), remove("a", "\0")]],
   ["a put before a later sibling's delete, as etcd does", [nested([put("a")]), nested([remove("a")])]],
 ] as const) {
-  it(`checkTxn() lets ${what} pass`, () => check([...ops]));
+  it(`checkTxn() accepts ${what}`, () => check([...ops]));
 }
 
-it("isReadOnly() looks into both branches and nested transactions", () => {
+it("isReadOnly() checks both branches and nested transactions", () => {
   const readOnly = (success: RequestOp[], failure: RequestOp[] = []) =>
     isReadOnly(TxnRequest.create({ success, failure }));
   assert.equal(readOnly([]), true);

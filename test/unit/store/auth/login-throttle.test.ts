@@ -22,7 +22,7 @@ function fixture() {
   return { brake, checkedAtMs, guess, pass };
 }
 
-test("LoginThrottle checks the tries of a source one after the other, and waits longer after each wrong one", async () => {
+test("LoginThrottle serializes the attempts of a source, and backs off after each failure", async () => {
   const { checkedAtMs, guess, pass } = fixture();
   const answers = [false, false, false, false, false, true, false, true].map((isRight) =>
     guess("a", isRight),
@@ -32,13 +32,13 @@ test("LoginThrottle checks the tries of a source one after the other, and waits 
   assert.deepEqual(await Promise.all(answers), [false, false, false, false, false, true, false, true]);
 });
 
-test("LoginThrottle does not hold up another source", async () => {
+test("LoginThrottle does not delay other sources", async () => {
   const { guess } = fixture();
   void guess("a", false);
   assert.equal(await guess("b", true), true);
 });
 
-test("LoginThrottle holds up the line after a check that was given up", async () => {
+test("LoginThrottle delays the next attempt after an aborted check", async () => {
   const { brake, checkedAtMs, guess, pass } = fixture();
   const left = assert.rejects(
     brake.try("a", () => Promise.reject(new Error("left")), { signal: NEVER }),
@@ -50,7 +50,7 @@ test("LoginThrottle holds up the line after a check that was given up", async ()
   assert.deepEqual(checkedAtMs, [250]);
 });
 
-test("LoginThrottle refuses a long line behind a wrong password, and frees the place of who leaves", async () => {
+test("LoginThrottle limits the queue after a wrong password, and frees the slots of aborted attempts", async () => {
   const { guess, pass } = fixture();
   const leaving = new AbortController();
   void guess("a", false);

@@ -1,6 +1,6 @@
 import * as rpc from "../../../../store/proto/gen/rpc.ts";
 
-/** A decoded message, for tests that call methods by their names. */
+/** A decoded message, for tests that call methods by name. */
 export type Message = Record<string, unknown>;
 
 export interface Method {
@@ -26,7 +26,7 @@ const SERVICES = [
   rpc.AuthDefinition,
 ];
 
-/** All methods of rpc.proto, by their names without the service: "Put". */
+/** All methods of rpc.proto, keyed by unqualified name, such as "Put". */
 export const METHODS: ReadonlyMap<string, Method> = new Map(
   SERVICES.flatMap(({ fullName, methods }) =>
     Object.values<Definition>(methods).map(
@@ -50,7 +50,6 @@ export function method(name: string): Method {
   return found;
 }
 
-/** Key and end as bytes. */
 export function keys(key: string, rangeEnd = ""): { readonly key: Buffer; readonly rangeEnd: Buffer } {
   return { key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) };
 }

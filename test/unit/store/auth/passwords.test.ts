@@ -4,7 +4,7 @@ import { Passwords } from "../../../../store/auth/passwords.ts";
 
 const options = { signal: new AbortController().signal };
 
-test("Passwords.matches() knows the right password from others, also after it was right once", async () => {
+test("Passwords.matches() accepts only the right password, even after a match is cached", async () => {
   const passwords = new Passwords(4);
   const hash = await passwords.hash("pä\0ss", options);
   assert.match(hash.toString(), /^\$2[aby]\$04\$.{53}$/);
@@ -14,18 +14,18 @@ test("Passwords.matches() knows the right password from others, also after it wa
   assert.deepEqual(answers, [false, true, true, false, false]);
 });
 
-test("Passwords.matches() says no for bytes that are no hash", async () => {
+test("Passwords.matches() returns false for a malformed hash", async () => {
   for (const hash of [Buffer.alloc(0), Buffer.from("$2a$99$short"), Buffer.alloc(60, 0xff)])
     assert.equal(await new Passwords(4).matches("", hash, options), false);
 });
 
-test("Passwords.hash() refuses what bcrypt would cut", async () => {
+test("Passwords.hash() rejects a password that bcrypt would truncate", async () => {
   await assert.rejects(new Passwords(4).hash("x".repeat(73), options), { code: "PasswordTooLong" });
 });
 
-test("Passwords.hash() is not done on this thread", async () => {
+test("Passwords.hash() runs off the main thread", async () => {
   const hashing = new Passwords(4).hash("secret", options).then(() => "hash");
-  // The answer of another thread needs a turn of the event loop, and promises alone give it none.
+  // A result from another thread needs an event loop iteration, which microtasks never allow.
   const promises = async () => {
     for (let count = 0; count < 1_000; count += 1) await Promise.resolve();
     return "promises";

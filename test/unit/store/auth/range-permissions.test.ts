@@ -6,7 +6,7 @@ import { type KeyRange, keyRange } from "../../../../store/mvcc/key-range.ts";
 import { Permission_Type } from "../../../../store/proto/gen/auth.ts";
 
 const BOUNDS = ["a", "a\0", "a\0\0", "ab", "b", "b\0", "c", "\xff"];
-/** Each bound, and a key in each gap between two of them. */
+/** Each bound, and a key between each pair of bounds. */
 const KEYS = BOUNDS.flatMap((bound) => [bound, `${bound}\0`]);
 const bytes = (text: string) => Buffer.from(text, "latin1");
 const ranges = fc

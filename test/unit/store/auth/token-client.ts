@@ -4,7 +4,7 @@ import { type Message, method } from "./methods.ts";
 const TIMEOUT_MS = 30_000;
 const same = (bytes: Buffer) => bytes;
 
-/** Calls a store over gRPC with the token that it is given. It never logs in or tries again by itself. */
+/** A gRPC client that sends the given token. It never authenticates or retries automatically. */
 export class TokenClient implements Disposable {
   readonly #client: Client;
 
@@ -15,7 +15,7 @@ export class TokenClient implements Disposable {
     });
   }
 
-  /** Of a stream it gives the first answer. Rejects with grpc-js's ServiceError. */
+  /** Returns the response, or the first response of a stream. Rejects with grpc-js's ServiceError. */
   call(name: string, request: object = {}, token?: string): Promise<Message> {
     const { path, encode, decode } = method(name);
     const metadata = new Metadata();
@@ -37,7 +37,7 @@ export class TokenClient implements Disposable {
     return String((await this.call("Authenticate", { name, password })).token);
   }
 
-  /** Adds root with the password "secret", and requires logins. */
+  /** Adds root with the password "secret", and enables auth. */
   async enable(): Promise<void> {
     await this.call("UserAdd", { name: "root", password: "secret" });
     await this.call("UserGrantRole", { user: "root", role: "root" });

@@ -42,7 +42,7 @@ suite("SimpleTokens", () => {
     return { auth, clock, seen, tokens };
   }
 
-  test("a token lives while it is used, and ends when it is not", async () => {
+  test("using a token extends its TTL, and an idle token expires", async () => {
     const { clock, tokens } = fixture();
     const token = await tokens.issue("ann", options);
     for (let round = 0; round < 3; round += 1) {
@@ -53,7 +53,7 @@ suite("SimpleTokens", () => {
     assert.equal(await userOf(tokens, token), undefined);
   });
 
-  test("all tokens of a user who is signed out end, and no others", async () => {
+  test("signing a user out revokes only that user's tokens", async () => {
     const { auth, tokens } = fixture();
     const issued = await Promise.all(["ann", "bob", "ann"].map((name) => tokens.issue(name, options)));
     const users = () => Promise.all(issued.map((token) => userOf(tokens, token)));
@@ -63,7 +63,7 @@ suite("SimpleTokens", () => {
     assert.deepEqual(await users(), [undefined, undefined, undefined]);
   });
 
-  test("the log does not get the token, and a token from the future waits for one read index", async () => {
+  test("the Raft log holds only a token's digest, and a token from a later index waits for one read index", async () => {
     const { seen, tokens } = fixture();
     const token = await tokens.issue("ann", options);
     assert.ok(!seen.digests.join().includes(token.slice(0, 32)));
@@ -113,7 +113,7 @@ suite("JwtTokens", () => {
   };
 
   for (const [method, keys] of Object.entries(KEYS)) {
-    test(`a token with ${method} counts until its time is over`, async () => {
+    test(`a token signed with ${method} is valid until it expires`, async () => {
       const { clock, tokens } = await open(method, keys);
       const token = await tokens.issue("ann");
       clock.advance(TTL_MS - 1);
@@ -123,7 +123,7 @@ suite("JwtTokens", () => {
     });
   }
 
-  test("a token of another key or method, a changed one and an unsigned one are refused", async () => {
+  test("rejects a token with a wrong key or algorithm, altered claims or no signature", async () => {
     const { tokens } = await open("HS256", { privateKey: "ours" });
     const [header, claims, signature] = (await tokens.issue("ann")).split(".");
     const encoded = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
@@ -138,14 +138,14 @@ suite("JwtTokens", () => {
       assert.equal(await userOf(tokens, token), undefined, token);
   });
 
-  test("a public key alone checks tokens, and makes none", async () => {
+  test("a public key alone verifies tokens but cannot issue them", async () => {
     const token = await (await open("ES256", ec)).tokens.issue("ann");
     const { tokens } = await open("ES256", { publicKey: ec.publicKey });
     assert.equal(await userOf(tokens, token), "ann");
     await assert.rejects(tokens.issue("ann"), { code: "VerifyOnly" });
   });
 
-  test("readJwtKeys() refuses keys that do not fit", async () => {
+  test("readJwtKeys() rejects invalid and mismatched keys", async () => {
     await assert.rejects(open("RS256", ec), { code: "EAUTHTOKEN" });
     await assert.rejects(open("ES384", ec), { code: "EAUTHTOKEN" });
     await assert.rejects(open("RS256", { privateKey: "no PEM" }), { code: "EAUTHTOKEN" });

@@ -4,17 +4,17 @@ import fc from "fast-check";
 import { errorCode } from "../../../../base/errors.ts";
 import type { Backend, Bucket } from "../../../../store/backend/backend.ts";
 
-/** What the contract needs of an implementation: a place that survives, to open a backend over. */
+/** Storage that outlives a backend, so that the contract tests can reopen it. */
 export interface BackendPlace {
   open(): Promise<Backend>;
-  /** The path to give to copy(). */
+  /** The path to pass to copy(). */
   copyPath(name: string): string;
-  /** Names of the copies that there are. */
+  /** The names of the existing copies. */
   copyNames(): Promise<readonly string[]>;
   remove(): Promise<void>;
 }
 
-/** Every backend keeps this. */
+/** Registers the tests that every backend must pass. */
 export function backendContract(name: string, makePlace: () => Promise<BackendPlace>): void {
   async function inPlace(body: (place: BackendPlace) => Promise<void>): Promise<void> {
     const place = await makePlace();
@@ -46,7 +46,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         assert.equal(read(backend, "key", "a"), "1");
       }));
 
-    it("get() gives undefined for what is absent or deleted, and an empty value for an empty value", () =>
+    it("get() returns undefined for a missing or deleted key, and distinguishes an empty value", () =>
       inBackend(async (backend) => {
         assert.equal(backend.get("key", bytes("a")), undefined);
         backend.put("alarm", bytes("a"), bytes(""));
@@ -70,7 +70,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         assert.equal(backend.get("meta", bytes("a")), undefined);
       }));
 
-    it("get() gives a value that later reads leave alone", () =>
+    it("get() returns a buffer that later reads do not overwrite", () =>
       inBackend(async (backend) => {
         backend.put("key", bytes("a"), bytes("first"));
         backend.put("key", bytes("b"), bytes("other"));
@@ -80,7 +80,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         assert.equal(text(kept), "first");
       }));
 
-    it("range() compares bytes without sign and ends before its end", () =>
+    it("range() compares bytes as unsigned, and excludes the end key", () =>
       inBackend(async (backend) => {
         const keys = [[0], [1, 255], [127], [128], [255], [255, 0]].map((key) => Buffer.from(key));
         for (const key of keys.toReversed()) backend.put("key", key, key);
@@ -96,7 +96,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         );
       }));
 
-    it("commit() makes the writes before it outlive a close", () =>
+    it("commit() persists earlier writes across a close", () =>
       inPlace(async (place) => {
         const first = await place.open();
         first.put("key", bytes("a"), bytes("1"));
@@ -107,7 +107,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         await second.close();
       }));
 
-    it("commit() may be called again while one is under way", () =>
+    it("commit() may be called while another is in progress", () =>
       inBackend(async (backend) => {
         const commits: Promise<void>[] = [];
         for (let i = 0; i < 5; i++) {
@@ -122,7 +122,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         assert.equal([...backend.range("key", bytes(""), undefined, 0)].length, 6);
       }));
 
-    it("close() waits for a commit under way, forgets what none has taken, and may be called twice", () =>
+    it("close() waits for a commit in progress, discards uncommitted writes, and is idempotent", () =>
       inPlace(async (place) => {
         const first = await place.open();
         first.put("key", bytes("a"), bytes("1"));
@@ -137,7 +137,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         await second.close();
       }));
 
-    it("pendingBytes counts what no commit has made durable, also while one is under way", () =>
+    it("pendingBytes counts writes until their commit completes", () =>
       inBackend(async (backend) => {
         assert.equal(backend.pendingBytes, 0);
         backend.put("key", bytes("ab"), bytes("123"));
@@ -152,7 +152,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         assert.equal(backend.pendingBytes, 0);
       }));
 
-    it("size() grows with what is committed, and what is in use shrinks when it is deleted", () =>
+    it("size() grows with commits, and inUseBytes shrinks with deletions", () =>
       inBackend(async (backend) => {
         const empty = backend.size();
         for (let i = 0; i < 100; i++) backend.put("key", bytes(`k${i}`), Buffer.alloc(2000));
@@ -166,7 +166,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         assert.ok(after.inUseBytes < full.inUseBytes / 2, `in use shrank to ${after.inUseBytes}`);
       }));
 
-    it("defragment() keeps what is committed and what is not, and leaves no file", () =>
+    it("defragment() keeps committed and pending writes, and leaves no temporary file", () =>
       inBackend(async (backend, place) => {
         backend.put("key", bytes("a"), bytes("1"));
         await backend.commit();
@@ -177,7 +177,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         assert.deepEqual(await place.copyNames(), []);
       }));
 
-    it("copy() makes a file that opens with what was committed, and refuses to overwrite one", () =>
+    it("copy() writes the committed state to a new file, and refuses to overwrite one", () =>
       inBackend(async (backend, place) => {
         backend.put("key", bytes("a"), bytes("1"));
         backend.put("meta", bytes("m"), bytes("2"));
@@ -193,7 +193,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         await assert.rejects(backend.copy(place.copyPath("copy")), (error) => errorCode(error) === "EEXIST");
       }));
 
-    it("openCopy() gives a backend whose commits change the copy alone", () =>
+    it("openCopy() returns a backend whose commits change only the copy", () =>
       inBackend(async (backend, place) => {
         backend.put("meta", bytes("a"), bytes("1"));
         await backend.commit();
@@ -210,7 +210,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         await again.close();
       }));
 
-    it("openCopy() refuses what is not there", () =>
+    it("openCopy() rejects a missing file", () =>
       inBackend(async (backend, place) => {
         await assert.rejects(
           backend.openCopy(place.copyPath("none")),
@@ -218,7 +218,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         );
       }));
 
-    it("install() puts a copy in the place of everything, for this run and for the next", () =>
+    it("install() durably replaces all content with a copy", () =>
       inPlace(async (place) => {
         const backend = await place.open();
         for (let i = 0; i < 300; i++) backend.put("key", bytes(`old${i}`), Buffer.alloc(100));
@@ -249,7 +249,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         await again.close();
       }));
 
-    it("install() waits for a copy under way, which has the old content", () =>
+    it("install() waits for a copy in progress, which keeps the old content", () =>
       inBackend(async (backend, place) => {
         backend.put("key", bytes("a"), bytes("old"));
         await backend.commit();
@@ -266,7 +266,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         await copy.close();
       }));
 
-    it("open() refuses a file of a newer version and says which versions", () =>
+    it("open() rejects a newer format version, and names both versions", () =>
       inPlace(async (place) => {
         const backend = await place.open();
         backend.put("meta", bytes("formatVersion"), Buffer.from([0, 0, 0, 7]));
@@ -279,7 +279,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         });
       }));
 
-    it("behaves as a sorted map, whatever is committed when", async () => {
+    it("behaves like a sorted map, however commits are interleaved", async () => {
       const key = fc.uint8Array({ minLength: 1, maxLength: 3 }).map((array) => Buffer.from(array));
       const step = fc.oneof(
         { weight: 5, arbitrary: fc.record({ kind: fc.constant("put" as const), key, value: key }) },

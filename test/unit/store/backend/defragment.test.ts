@@ -26,11 +26,11 @@ function contentOf(backend: Backend): string[] {
   ).sort();
 }
 
-/** A backend of which every other pair is deleted, so that no page is free and each is half empty. */
+/** A backend with every other pair deleted, so that each page is half empty and none is free. */
 async function fragmented() {
   const folder = temporaryFolder("defragment");
   const path = join(folder, "db");
-  /** It is asked before the new file is made, and before each MiB of it. */
+  /** Called before the new file is created, and before each MiB is written to it. */
   const disk = { freeBytes: async () => PLENTY };
   const backend = await LmdbBackend.open(path, () => disk.freeBytes());
   for (let i = 0; i < 2 * PAIRS; i += 1) backend.put("key", keyOf(i), Buffer.alloc(500, `${i}`));
@@ -53,7 +53,7 @@ async function contentAt(path: string): Promise<string[]> {
 }
 
 suite("LmdbBackend.defragment()", () => {
-  test("gives back free pages and the room in half-empty ones, and keeps content and file mode", async () => {
+  test("reclaims free pages and the space in half-empty ones, and keeps content and file mode", async () => {
     await using fixture = await fragmented();
     const { backend, path } = fixture;
     await chmod(path, 0o640);
@@ -69,7 +69,7 @@ suite("LmdbBackend.defragment()", () => {
     assert.deepEqual(await contentAt(path), content);
   });
 
-  test("loses no write and brings back no deletion of the commits that run meanwhile", async () => {
+  test("preserves the writes and deletions of concurrent commits", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     const model = new Map(contentOf(backend).map((line) => [line.split(" ", 2).join(" "), line]));
@@ -93,7 +93,7 @@ suite("LmdbBackend.defragment()", () => {
       }
       return backend.commit();
     };
-    // However the machine shares its time, commits fall between the steps.
+    // Commits land between the steps, regardless of scheduling.
     for (let run = 0; run < 3; run += 1) {
       const first = round;
       let isDone = false;
@@ -109,13 +109,13 @@ suite("LmdbBackend.defragment()", () => {
     assert.deepEqual(await contentAt(fixture.path), [...model.values()].sort());
   });
 
-  test("ends though writers add more than it copies", async () => {
+  test("finishes even if writers add data faster than it copies", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     let added = 0;
     fixture.disk.freeBytes = async () => {
       for (let i = 0; i < 3; i += 1) backend.put("key", keyOf(1_000_000 + added++), Buffer.alloc(MIB / 2));
-      // At the end commits wait for the copy.
+      // Not awaited: in the final phase, commits wait for the copy.
       void backend.commit();
       return PLENTY;
     };
@@ -124,7 +124,7 @@ suite("LmdbBackend.defragment()", () => {
     assert.equal([...backend.range("key", keyOf(1_000_000), undefined, 0)].length, added);
   });
 
-  test("on a disk that is full, or gets full, fails and leaves the backend as it was (etcd#18810)", async () => {
+  test("fails and leaves the backend intact if the disk is full or fills up (etcd#18810)", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     for (const looksWithRoom of [0, 1, 3, 5]) {
@@ -144,7 +144,7 @@ suite("LmdbBackend.defragment()", () => {
     await backend.defragment();
   });
 
-  test("leaves a folder that opens at any moment, and never uses an old db.defrag (etcd#11613)", async () => {
+  test("leaves a usable folder after a crash at any step, and never reuses a stale db.defrag (etcd#11613)", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     const content = contentOf(backend);
@@ -168,7 +168,7 @@ suite("LmdbBackend.defragment()", () => {
     assert.equal(backend.get("key", keyOf(1)), undefined);
   });
 
-  test("lets a copy finish that began in the old file", async () => {
+  test("lets a copy of the old file finish", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     const copies: Promise<string>[] = [];
@@ -185,7 +185,7 @@ suite("LmdbBackend.defragment()", () => {
     assert.deepEqual(await contentAt((await copies.at(-1)) ?? ""), contentOf(backend));
   });
 
-  test("that is asked for during another one runs after it", async () => {
+  test("queues a call that arrives while another is running", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     let later: Promise<unknown> | undefined;
@@ -203,7 +203,7 @@ suite("LmdbBackend.defragment()", () => {
     assert.ok(backend.size().totalBytes < MIB / 4, `${backend.size().totalBytes} bytes`);
   });
 
-  test("gives way to install() and to close()", async () => {
+  test("is cancelled by install() and close()", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     const content = contentOf(backend);

@@ -40,14 +40,14 @@ it("LmdbBackend.open() refuses a file that is not LMDB's and names it", () =>
     });
   }));
 
-it("LmdbBackend.open() refuses a file that is cut short", () =>
+it("LmdbBackend.open() refuses a truncated file", () =>
   inFolder(async (folder) => {
     const path = join(folder, "db");
     await writeFile(path, "etcd");
     await assert.rejects(LmdbBackend.open(path), /it has 4 bytes, expected an LMDB file/);
   }));
 
-it("LmdbBackend.open() refuses a folder that is not there", () =>
+it("LmdbBackend.open() refuses a missing folder", () =>
   inFolder(async (folder) => {
     const path = join(folder, "absent", "db");
     await assert.rejects(LmdbBackend.open(path), (error: Error) => {
@@ -60,7 +60,7 @@ it("LmdbBackend.open() refuses a folder that is not there", () =>
     });
   }));
 
-it("LmdbBackend keeps its writes readable while a large commit is under way", () =>
+it("LmdbBackend keeps its writes readable during a large commit", () =>
   inFolder(async (folder) => {
     const backend = await LmdbBackend.open(join(folder, "db"));
     for (let i = 0; i < 5000; i++) backend.put("key", bytes(`k${i}`), bytes(`v${i}`));
@@ -81,7 +81,7 @@ it("LmdbBackend keeps its writes readable while a large commit is under way", ()
     await backend.close();
   }));
 
-it("LmdbBackend.copy() is of one commit while others go on, and lets them", () =>
+it("LmdbBackend.copy() captures a single commit without blocking later ones", () =>
   inFolder(async (folder) => {
     const backend = await LmdbBackend.open(join(folder, "db"));
     for (let i = 0; i < 20_000; i++) backend.put("key", bytes(`k${i}`), Buffer.alloc(400));
@@ -90,7 +90,7 @@ it("LmdbBackend.copy() is of one commit while others go on, and lets them", () =
     const writeGeneration = () => {
       generation += 1;
       for (let i = 0; i < 50; i++) backend.put("meta", bytes(`g${i}`), bytes(`${generation}`));
-      // Deletions and growth, so that pages are freed and the map is made anew under the copy.
+      // Delete and grow, so that LMDB frees pages and remaps the file during the copy.
       for (let i = 0; i < 20; i++) backend.delete("key", bytes(`k${generation * 20 + i}`));
       backend.put("key", bytes(`big${generation}`), Buffer.alloc(200_000));
       return backend.commit();

@@ -29,7 +29,7 @@ it("MemBackend.crash() loses what was not committed", async () => {
   assert.throws(() => backend.get("key", bytes("a")), /not crashed/);
 });
 
-it("MemBackend.crash() loses a commit under way as a whole", async () => {
+it("MemBackend.crash() loses all of a commit in progress", async () => {
   const file = new MemFile();
   let release: () => void = () => undefined;
   const gate = new Promise<void>((resolve) => {
@@ -51,7 +51,7 @@ it("MemBackend.crash() loses a commit under way as a whole", async () => {
   assert.equal(reopened.get("meta", bytes("b")), undefined);
 });
 
-it("MemBackend.install() has happened or not, whatever the operation at which the power goes", async () => {
+it("MemBackend.install() is atomic under a power loss at any operation", async () => {
   let before = 0;
   let after = 0;
   for (let operations = 0; operations < 8; operations += 1) {

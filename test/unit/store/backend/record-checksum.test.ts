@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checksumOf } from "../../../../store/backend/seal.ts";
 
-test("checksumOf() stays what files on disk were sealed with, since another one would make them all look damaged", () => {
+test("checksumOf() is stable, because a change would make every sealed file look damaged", () => {
   for (const [bytes, expected] of [
     [0, 0xa3df7565],
     [7, 0x180679f9],

@@ -27,14 +27,14 @@ async function assertSealed(path: string): Promise<void> {
   assert.deepEqual([sealedTxn !== undefined, mismatch, strayPages], [true, undefined, 0]);
 }
 
-/** Writes as a release without seals does. */
+/** Writes like a release that predates seals. */
 async function writeUnsealed(path: string): Promise<void> {
   const env = LmdbEnvironment.open(path, {});
   await env.bucket("lease").put("later", Buffer.from("unsealed"));
   await env.close();
 }
 
-test("each commit, copy, defragmentation and install leaves a file whose seal is right", async (report) => {
+test("each commit, copy, defragmentation and install leaves a valid seal", async (report) => {
   await forSeeds({ count: 3, expected: ["sealed"], report }, async (random, seed) => {
     await using fixture = await openFixture();
     const { backend, path, copy } = fixture;
@@ -55,7 +55,7 @@ test("each commit, copy, defragmentation and install leaves a file whose seal is
   });
 });
 
-test("a bit that flips in an open file gets into no copy and no defragmented file", async () => {
+test("a bit flip in an open file is detected by openCopy(), defragment() and the next open()", async () => {
   await using fixture = await openFixture();
   flipIn(fixture.path, "precious");
   await fixture.backend.copy(fixture.copy);
@@ -67,7 +67,7 @@ test("a bit that flips in an open file gets into no copy and no defragmented fil
   await assert.rejects(LmdbBackend.open(fixture.path), DAMAGED);
 });
 
-test("LmdbBackend.install() refuses a damaged file before it gives up its own", async () => {
+test("LmdbBackend.install() rejects a damaged file and keeps the current one", async () => {
   await using fixture = await openFixture();
   await fixture.backend.copy(fixture.copy);
   flipIn(fixture.copy, "precious");
@@ -75,10 +75,10 @@ test("LmdbBackend.install() refuses a damaged file before it gives up its own", 
   await assertSealed(fixture.path);
 });
 
-test("LmdbBackend takes the copy that a release without seals makes after a write, and seals it", async () => {
+test("LmdbBackend installs and seals a copy written by a release that predates seals", async () => {
   await using fixture = await openFixture();
   await fixture.backend.close();
-  // LMDB rounds the number of a copy's transaction up to an odd one, so both cases are tried.
+  // LMDB rounds a copy's transaction id up to an odd number, so test both parities.
   for (let writes = 1; writes <= 2; writes += 1) {
     await writeUnsealed(fixture.path);
     const env = LmdbEnvironment.open(fixture.path, {});
@@ -91,7 +91,7 @@ test("LmdbBackend takes the copy that a release without seals makes after a writ
   }
 });
 
-test("LmdbBackend.open() writes a file anew that has lost a free page, because LMDB could not copy it", async () => {
+test("LmdbBackend.open() rewrites a file that has leaked a free page, because LMDB could not copy it", async () => {
   const { bytes, hashes } = await writtenFile(3, 5);
   const [first, second] = [0, PAGE_BYTES].map((at) => readNumber(bytes, at + META.txn));
   const lastPageAt = (Number(first) > Number(second) ? 0 : PAGE_BYTES) + META.lastPage;
@@ -104,7 +104,7 @@ test("LmdbBackend.open() writes a file anew that has lost a free page, because L
   await assertSealed(path);
 });
 
-test("LmdbBackend.open() writes nothing to a sealed file, and does not mind a damaged lock file", async () => {
+test("LmdbBackend.open() writes nothing to a sealed file, and tolerates a damaged lock file", async () => {
   await using fixture = await openFixture();
   await fixture.backend.close();
   const before = readFileSync(fixture.path);

@@ -21,7 +21,7 @@ for (const [count, steps] of [
   });
 }
 
-test("visitBucket() goes on behind the last key that it visited, whatever is written meanwhile", () => {
+test("visitBucket() resumes after the last visited key, despite concurrent writes", () => {
   const backend = new MemBackend();
   const value = Buffer.alloc(0);
   for (let i = 0; i < 500; i += 1) backend.put("lease", Buffer.from([1, i >> 8, i & 0xff]), value);

@@ -41,7 +41,7 @@ test("boltPages() makes no branch with one child, on which bbolt would fail at a
   }
 });
 
-test("boltPages() takes no more pairs than the page at hand needs", () => {
+test("boltPages() consumes pairs lazily, one page at a time", () => {
   let taken = 0;
   function* pairs(): Generator<BackendPair> {
     for (; ; taken += 1) yield pair(String(taken).padStart(9, "0"), Buffer.alloc(1_000));
@@ -51,7 +51,7 @@ test("boltPages() takes no more pairs than the page at hand needs", () => {
   assert.ok(taken <= 3_000, `${taken} pairs`);
 });
 
-test("openBolt() takes the later meta page, or the one that is whole", async () => {
+test("openBolt() uses the newer meta page, or the intact one", async () => {
   const expected = await readAll(small());
   for (const torn of [0, 1]) {
     assert.deepEqual(await readAll(small().fill(7, torn * PAGE + 40, torn * PAGE + 50)), expected);
@@ -87,14 +87,14 @@ test("openBolt() names the damage and its page", async () => {
   await assert.rejects(readAll(Buffer.alloc(0)), /it has 0 bytes/);
 });
 
-test("openBolt() ends at a branch that is its own only child", async () => {
+test("openBolt() terminates on a branch that is its own only child", async () => {
   const file = small().fill(0, 6 * PAGE + 10, 7 * PAGE);
   file.writeUInt16LE(1, 6 * PAGE + 10);
   for (const [i, field] of [16, 1, 6, 0, 0x30].entries()) file.writeUInt32LE(field, 6 * PAGE + 16 + 4 * i);
   await assert.rejects(readAll(file), /page 6 is at depth 65/);
 });
 
-test("openBolt() answers random damage with ascending keys or with EDAMAGED", async () => {
+test("openBolt() returns ascending keys or throws EDAMAGED on random corruption", async () => {
   const file = boltFile({
     key: numbered(60, (i) => ({ key: 500, value: i % 20 === 0 ? 6_000 : 300 })),
     meta: numbered(4, () => ({ key: 8, value: 8 })),

@@ -7,7 +7,7 @@ import type { WalRecord } from "../../../../store/backup/etcd-wal.ts";
 import { entry, read, request, snapshot, state, walFiles } from "./etcd-wal-files.ts";
 import { below, damage } from "./files-in-memory.ts";
 
-/** The position behind a database that ends with entry 5 of term 2. */
+/** The log position for a database that has applied up to entry 5 of term 2. */
 function positionOf(...records: readonly WalRecord[]): ReturnType<EtcdLog["position"]> {
   const log = new EtcdLog({ index: 5, term: 2 });
   for (const record of records) log.replay(record);
@@ -16,7 +16,7 @@ function positionOf(...records: readonly WalRecord[]): ReturnType<EtcdLog["posit
 
 const LARGE = Array.from({ length: 12 }, (_, i) => entry(i + 1, 2, request(4, 2_000)));
 
-test("EtcdLog keeps the entries beyond the database, also those that are not committed", () => {
+test("EtcdLog keeps the unapplied entries, including uncommitted ones", () => {
   const { entries, hardState } = positionOf(entry(4, 2), entry(5, 2), entry(6, 2), entry(7, 2), state(2, 6));
   assert.deepEqual(
     entries,
@@ -25,7 +25,7 @@ test("EtcdLog keeps the entries beyond the database, also those that are not com
   assert.deepEqual(hardState, { term: 2, vote: 9n, commit: 6 });
 });
 
-test("EtcdLog drops entries that a later leader replaced, by entries or by a snapshot", () => {
+test("EtcdLog drops entries that a later leader replaced with entries or a snapshot", () => {
   const ids = (...records: WalRecord[]) =>
     positionOf(...records).entries.map(({ index, term }) => [index, term]);
   assert.deepEqual(ids(entry(6, 2), entry(7, 2), entry(8, 2), entry(7, 3)), [
@@ -36,15 +36,15 @@ test("EtcdLog drops entries that a later leader replaced, by entries or by a sna
   assert.deepEqual(ids(entry(5, 2), entry(6, 3), snapshot(5, 2)), [[6, 3]]);
 });
 
-test("EtcdLog raises a hard state that lags, and forgets a vote of an earlier term", () => {
+test("EtcdLog advances a stale hard state, and clears a vote from an earlier term", () => {
   assert.deepEqual(positionOf(state(2, 3), entry(6, 3)).hardState, { term: 3, vote: 0n, commit: 5 });
 });
 
-test("EtcdLog makes an empty entry of a login, so that no password reaches our log", () => {
+test("EtcdLog converts a login to an empty entry, so that no password reaches our log", () => {
   assert.equal(positionOf(entry(6, 2, request(1012))).entries[0]?.data.length, 0);
 });
 
-test("EtcdLog refuses what it would lose", () => {
+test("EtcdLog rejects entries that it cannot convert, and gaps", () => {
   const code = "EETCDLOG";
   assert.throws(() => positionOf(entry(6, 2, request(1100))), { code, message: /entry 6 .* changes users/ });
   assert.throws(() => positionOf(entry(6, 2, request(4), 1)), {
@@ -55,7 +55,7 @@ test("EtcdLog refuses what it would lose", () => {
   assert.throws(() => positionOf(snapshot(80, 3), state(3, 80)), { code, message: /lacks entry 6/ });
 });
 
-test("EtcdLog leaves a client's request to etcd when logins are enabled", () => {
+test("EtcdLog rejects an unapplied client request if auth is enabled", () => {
   const log = new EtcdLog({ index: 5, term: 2 });
   log.replay(entry(6, 2, request(1301)));
   assert.equal(log.position({ isAuthEnabled: true }).entries.length, 1);
@@ -66,7 +66,7 @@ test("EtcdLog leaves a client's request to etcd when logins are enabled", () => 
   );
 });
 
-test("EtcdWalReader reads over files, and finds one that is missing between them", async () => {
+test("EtcdWalReader reads across files, and detects a missing one", async () => {
   const [one, two, three] = walFiles(LARGE.slice(0, 4), LARGE.slice(4, 8), LARGE.slice(8)).map(
     ({ bytes }) => bytes,
   ) as [Buffer, Buffer, Buffer];
@@ -75,7 +75,7 @@ test("EtcdWalReader reads over files, and finds one that is missing between them
   await assert.rejects(read(one, three), /the record at byte 0 does not match its CRC/);
 });
 
-test("EtcdWalReader leaves out a torn last record, and refuses a hole before others", async () => {
+test("EtcdWalReader skips a torn last record, and rejects a hole before later records", async () => {
   const { bytes, starts } = walFiles(LARGE)[0] ?? assert.fail();
   const [middle, last] = [starts[6], starts[12]] as [number, number];
   assert.deepEqual(await read(Buffer.from(bytes).fill(0, last + 600)), {
@@ -90,7 +90,7 @@ test("EtcdWalReader leaves out a torn last record, and refuses a hole before oth
   }
 });
 
-test("EtcdWalReader answers a flipped bit with all the data or with EDAMAGED, and other damage with no other error", async () => {
+test("EtcdWalReader returns all data or EDAMAGED after a bit flip, and a prefix or EDAMAGED after other damage", async () => {
   const { bytes } = walFiles(LARGE)[0] ?? assert.fail();
   const data = ({ data }: WalRecord) => data;
   for (let seed = 1; seed <= 2_000; seed += 1) {
@@ -108,7 +108,7 @@ test("EtcdWalReader answers a flipped bit with all the data or with EDAMAGED, an
   }
 });
 
-test("EtcdWalReader does not take a record whose length has grown over the others for a torn one", async () => {
+test("EtcdWalReader does not mistake an inflated record length for a torn write", async () => {
   const { bytes, starts } = walFiles(LARGE)[0] ?? assert.fail();
   bytes.writeUInt32LE(10_000, starts[10]);
   await assert.rejects(read(bytes), { code: "EDAMAGED" });

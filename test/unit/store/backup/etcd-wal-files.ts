@@ -12,7 +12,7 @@ export function message(fields: Readonly<Record<number, number | Buffer>>): Buff
   return Buffer.from(writer.finish());
 }
 
-/** A request by its field in etcd's InternalRaftRequest; 4 is a put. */
+/** An InternalRaftRequest with the given field number set. Field 4 is a put. */
 export const request = (field: number, bytes = 10) =>
   message({ [field]: Buffer.alloc(bytes, "x"), 100: message({ 1: 7 }) });
 export const entry = (index: number, term: number, data = request(4), type = 0): WalRecord => ({
@@ -28,7 +28,7 @@ export const snapshot = (index: number, term: number): WalRecord => ({
   data: message({ 1: index, 2: term }),
 });
 
-/** The files of one log, and where each record begins in its file. */
+/** Encodes the files of one WAL. `starts` holds each record's offset in its file. */
 export function walFiles(...files: readonly (readonly WalRecord[])[]): { bytes: Buffer; starts: number[] }[] {
   let crc = 0;
   return files.map((records) => {

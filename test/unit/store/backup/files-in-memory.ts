@@ -6,10 +6,10 @@ import { type BoltBucket, boltPages, measureBolt } from "../../../../store/backu
 import type { Content } from "../../../../store/backup/content.ts";
 import type { ReadOnlyFile } from "../../../../store/backup/read-only-file.ts";
 
-/** Pairs by the name of their bucket. */
+/** Pairs by bucket name. */
 export type Buckets = Readonly<Record<string, readonly BackendPair[]>>;
 
-/** A read beyond its end is a bug of the reader. */
+/** An in-memory file that fails the test on a read past its end. */
 export function fileOf(bytes: Buffer): ReadOnlyFile {
   return {
     path: "the-file",
@@ -57,7 +57,7 @@ export function below(random: Random, limit: number): number {
   return Math.floor(random.next() * limit);
 }
 
-/** A copy with one kind of damage, mostly where pages of 4,096 bytes have their headers. */
+/** A copy with one random corruption, usually in the header of a 4,096-byte page. */
 export function damage(file: Buffer, random: Random): Buffer {
   const bytes = Buffer.from(file);
   const page = () => below(random, Math.floor(bytes.length / 4096)) * 4096;

@@ -40,7 +40,7 @@ async function imported(buckets: Buckets, options: Partial<ImportOptions> = {}):
   return backend;
 }
 
-test("importContent() and etcdBuckets() carry a bucket over by its name, as it is", async () => {
+test("importContent() and etcdBuckets() pass ordinary buckets through unchanged", async () => {
   const special = ["key", "meta", "lease", "alarm", "members", "members_removed"];
   const plain = BUCKETS.filter((name) => !special.includes(name));
   const given = Object.fromEntries(
@@ -53,7 +53,7 @@ test("importContent() and etcdBuckets() carry a bucket over by its name, as it i
   }
 });
 
-test("importContent() marks a backend with users or roles, so that a release without logins refuses it", async () => {
+test("importContent() sets format version 3 if there are users or roles, so that a release without auth refuses it", async () => {
   const isMarked = async (buckets: Buckets) =>
     (await imported(buckets)).get("meta", "formatVersion")?.at(-1) === 3;
   assert.deepEqual(
@@ -62,7 +62,7 @@ test("importContent() marks a backend with users or roles, so that a release wit
   );
 });
 
-test("importContent() refuses a damaged authEnabled, which would turn logins off", () =>
+test("importContent() rejects a damaged authEnabled, which would disable auth", () =>
   assert.rejects(imported({ auth: [pair("authEnabled", "\x03")] }), {
     code: "EDAMAGED",
     message: /authEnabled/,
@@ -77,22 +77,22 @@ test("importContent() refuses a newer etcd's file, and a bbolt file of another p
   await assert.rejects(foreign, /it has the buckets \[logs\]/);
 });
 
-// etcd issue 17780: the revision went down after a compaction of a deletion.
+// etcd#17780: the revision decreased after a tombstone was compacted.
 test("importContent() keeps the revision of a file whose newest record was compacted away", async () => {
   const file = { key: [put(2, "a")], meta: [pair("finishedCompactRev", revisionKey(9))] };
   assert.equal(stateOf(await imported(file)).revision, 9);
   assert.equal(stateOf(await imported(file, { bumpRevision: 100 })).revision, 109);
 });
 
-test("importContent() keeps a key whose lease is gone, and makes no lease for an old record", async () => {
+test("importContent() creates a missing lease for a live key, but not for a superseded record", async () => {
   const backend = await imported({ key: [put(2, "a", 5n), put(3, "b", 6n), put(4, "b")] });
   assert.equal(stateOf(backend).revision, 4);
   assert.notEqual(backend.get("lease", encodeLeaseKey(5n)), undefined);
   assert.equal(backend.get("lease", encodeLeaseKey(6n)), undefined);
 });
 
-// etcd issue 13456 and pull request 21879: panics on such records.
-test("importContent() names a record that is damaged", async () => {
+// etcd panics on such records (etcd#13456, etcd#21879).
+test("importContent() names the damaged record", async () => {
   const cases: readonly [Buckets, RegExp][] = [
     [{ key: [pair("short")] }, /the bytes 73686f7274, expected a revision/],
     [{ key: [pair(revisionKey(2), "\0\0")] }, /of bucket "key" is damaged/],
@@ -104,7 +104,7 @@ test("importContent() names a record that is damaged", async () => {
     await assert.rejects(imported(buckets), { code: "EDAMAGED", message });
 });
 
-test("importContent() of a file with random damage refuses it, or gives a state that opens", async () => {
+test("importContent() either rejects a randomly damaged file or produces a state that opens", async () => {
   const file = boltFile({
     key: Array.from({ length: 80 }, (_, i) => put(i + 2, `k${i % 9}`, BigInt(i % 3))),
     lease: [lease(1n), lease(2n)],

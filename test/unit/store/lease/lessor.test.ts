@@ -27,14 +27,14 @@ it("ReplicatedLessor.grant() refuses id 0, an id that exists and a TTL above the
   lessor.grant(2n, LEASE_TTL_SECONDS_MAX);
 });
 
-it("ReplicatedLessor.grant() raises a short TTL to the lowest one", () => {
+it("ReplicatedLessor.grant() raises a short TTL to the minimum", () => {
   const lessor = makeLessor();
   assert.equal(lessor.grant(1n, 0).grantedTtlSeconds, 2);
   assert.equal(lessor.grant(2n, -5).grantedTtlSeconds, 2);
   assert.equal(lessor.grant(3n, 3).grantedTtlSeconds, 3);
 });
 
-it("ReplicatedLessor finds its leases again in the backend, negative ids and checkpoints too", async () => {
+it("ReplicatedLessor restores leases from the backend, including negative ids and checkpoints", async () => {
   const file = new MemFile();
   const first = new MemBackend({ file });
   const lessor = makeLessor(first);
@@ -58,7 +58,7 @@ it("ReplicatedLessor finds its leases again in the backend, negative ids and che
   assert.equal(again.remainingSeconds(-7n, 0), 100);
 });
 
-it("ReplicatedLessor.beginRevoke() gives the keys in their order, and endRevoke() wants them gone", () => {
+it("ReplicatedLessor.beginRevoke() returns the keys sorted, and endRevoke() requires them to be detached", () => {
   const lessor = makeLessor();
   lessor.grant(1n, 10);
   for (const key of ["b", "\xff", "a", "ab"]) lessor.attach(1n, key);
@@ -82,7 +82,7 @@ it("ReplicatedLessor.leaseOf() follows attach() and detach()", () => {
   assert.equal(lessor.lookup(1n)?.keys.size, 0);
 });
 
-it("ReplicatedLessor.renew() is the leader's alone", () => {
+it("ReplicatedLessor.renew() works only on the leader", () => {
   const lessor = makeLessor();
   lessor.grant(1n, 10);
   assert.throws(() => lessor.renew(1n, 0), { code: "NotLeader" });
@@ -95,7 +95,7 @@ it("ReplicatedLessor.renew() is the leader's alone", () => {
   assert.equal(lessor.nextDeadlineMs(), undefined);
 });
 
-it("ReplicatedLessor.renew() gives a lease its whole TTL again, and refuses one that has expired", () => {
+it("ReplicatedLessor.renew() resets the TTL, and rejects an expired lease", () => {
   const lessor = leader();
   lessor.grant(1n, 10);
   assert.equal(lessor.remainingSeconds(1n, 0), 10);
@@ -108,7 +108,7 @@ it("ReplicatedLessor.renew() gives a lease its whole TTL again, and refuses one 
   assert.throws(() => lessor.renew(2n, 0), { code: "LeaseNotFound" });
 });
 
-it("ReplicatedLessor.promote() gives every lease its whole TTL from then on", () => {
+it("ReplicatedLessor.promote() resets the TTL of every lease", () => {
   const lessor = leader();
   lessor.grant(1n, 10);
   lessor.remainingSeconds(1n, 0);
@@ -118,7 +118,7 @@ it("ReplicatedLessor.promote() gives every lease its whole TTL from then on", ()
   assert.deepEqual(lessor.expired(110_000, 10), [1n]);
 });
 
-it("ReplicatedLessor.expired() gives the earliest first, no more than asked, and again when nothing came of it", () => {
+it("ReplicatedLessor.expired() returns the earliest first, up to the limit, and repeats those that were not revoked", () => {
   const lessor = leader();
   lessor.grant(1n, 30);
   lessor.grant(2n, 10);
@@ -133,7 +133,7 @@ it("ReplicatedLessor.expired() gives the earliest first, no more than asked, and
   assert.deepEqual([...lessor.expired(30_000 + EXPIRED_RETRY_MS, 10)].sort(), [1n, 2n]);
 });
 
-it("ReplicatedLessor.nextDeadlineMs() asks at once for the time of a lease that apply has granted", () => {
+it("ReplicatedLessor.nextDeadlineMs() is 0 until a newly granted lease has a deadline", () => {
   const lessor = leader();
   assert.equal(lessor.nextDeadlineMs(), undefined);
   lessor.grant(1n, 10);
@@ -142,7 +142,7 @@ it("ReplicatedLessor.nextDeadlineMs() asks at once for the time of a lease that 
   assert.equal(lessor.nextDeadlineMs(), 10_007);
 });
 
-it("ReplicatedLessor.all() lists by what is left", () => {
+it("ReplicatedLessor.all() sorts by remaining TTL", () => {
   const lessor = leader();
   lessor.grant(1n, 30);
   lessor.grant(2n, 10);
@@ -154,7 +154,7 @@ it("ReplicatedLessor.all() lists by what is left", () => {
   );
 });
 
-it("ReplicatedLessor expires each lease at its own time, whatever was renewed before", () => {
+it("ReplicatedLessor expires each lease on time under random grants, renewals and revocations", () => {
   const step = fc.record({
     id: fc.bigInt({ min: 1n, max: 6n }),
     kind: fc.constantFrom("grant", "renew", "revoke", "expire"),

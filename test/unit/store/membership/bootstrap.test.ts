@@ -25,7 +25,7 @@ const a: BootstrapConfig = {
 };
 
 interface World {
-  /** What the member at a URL answers; others are not there. */
+  /** Responses by peer URL. Other URLs refuse the connection. */
   readonly clusters?: Readonly<Record<string, RemoteCluster>>;
   readonly addresses?: Readonly<Record<string, string>>;
   readonly asked?: string[];
@@ -57,7 +57,7 @@ function refused(what: string, config: Partial<BootstrapConfig>, message: string
     }));
 }
 
-/** The cluster as it runs: with ids of its own, and in another order. */
+/** The running cluster, with its own ids and member order. */
 const running: RemoteCluster = {
   clusterId: 0xc1n,
   members: [
@@ -93,20 +93,20 @@ test("bootstrapPlan() gives another cluster id for another token", async () => {
   assert.notEqual(one.clusterId, other.clusterId);
 });
 
-test("bootstrapPlan() asks the others a second long each whether this member ran before", async () => {
+test("bootstrapPlan() queries each peer, with a 1 s timeout, to check that this member is new", async () => {
   const asked: string[] = [];
   await plan({}, { asked });
   assert.deepEqual(asked, ["http://b:2380 1000", "http://b:2381 1000", "http://c:2380 1000"]);
 });
 
-test("bootstrapPlan() does not look at the flags of a member with data", async () => {
+test("bootstrapPlan() ignores the flags of a member that has data", async () => {
   const asked: string[] = [];
   assert.deepEqual(await plan({ name: "nobody" }, { asked }, true), { kind: "restart" });
   assert.deepEqual(await plan({ isNew: false }, { asked }, true), { kind: "restart" });
   assert.deepEqual(asked, []);
 });
 
-test("bootstrapPlan() takes host names for the addresses that they stand for", async () => {
+test("bootstrapPlan() resolves host names to compare URLs", async () => {
   const { kind } = await plan(
     { advertisePeerUrls: ["http://10.0.0.1:2380"] },
     { addresses: { a: "10.0.0.1" } },
@@ -114,7 +114,7 @@ test("bootstrapPlan() takes host names for the addresses that they stand for", a
   assert.equal(kind, "new");
 });
 
-test("bootstrapPlan() takes one spelling of an IPv6 address for another", async () => {
+test("bootstrapPlan() treats different spellings of an IPv6 address as equal", async () => {
   const { kind } = await plan({
     initialCluster: new Map([["a", ["http://[fd00:0:0::1]:2380"]]]),
     advertisePeerUrls: ["http://[fd00::1]:2380"],
@@ -168,12 +168,12 @@ refused(
     `member ${own.toString(16)} has already been bootstrapped`,
     known(["http://a:2379"]),
   );
-  test("bootstrapPlan() begins when the others run already and this one never did", async () => {
+  test("bootstrapPlan() bootstraps a member that never started while the others already run", async () => {
     assert.equal((await plan({}, known([]))).kind, "new");
   });
 }
 
-test("bootstrapPlan() of a member that joins takes the ids of the cluster, by peer URLs", async () => {
+test("bootstrapPlan() gives a joining member the cluster's ids, matched by peer URLs", async () => {
   const asked: string[] = [];
   const joined = await plan({ isNew: false }, { clusters: { "http://c:2380": running }, asked });
   assert.deepEqual(joined, {
@@ -236,7 +236,7 @@ refused(
   );
 }
 
-test("bootstrapPlan() ends with its signal", async () => {
+test("bootstrapPlan() rejects when its signal aborts", async () => {
   const controller = new AbortController();
   const waiting = bootstrapPlan({ ...a, ...JOIN }, false, {
     ...ports({}),

@@ -5,7 +5,7 @@ import type { ConfState } from "../../../../store/raft/types.ts";
 
 const fresh = { lastIndex: 1, inflights: { messages: 1, bytes: 1 } };
 
-/** What the core does of a change of one member at a time, from `confState` on; `calls` counts. */
+/** Applies simple configuration changes as the Raft core does, starting from `confState`, and counts the calls. */
 export function configurer(confState?: ConfState): {
   readonly configure: Configure;
   readonly calls: () => number;
@@ -22,7 +22,7 @@ export function configurer(confState?: ConfState): {
   return { configure, calls: () => calls };
 }
 
-/** For a log that changes no configuration. */
+/** For a log without configuration changes. */
 export const noConfigure: Configure = () => {
   throw new Error("this log holds no change of the configuration");
 };

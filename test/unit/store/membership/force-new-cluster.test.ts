@@ -25,14 +25,14 @@ function texts(changes: readonly Uint8Array[]): string[] {
   });
 }
 
-test("forceNewClusterChanges() removes the others of the applied state", () => {
+test("forceNewClusterChanges() removes every other member", () => {
   assert.deepEqual(texts(forceNewClusterChanges(2n, { members: [a, b, c], unapplied: [] })), [
     "remove 1",
     "remove 3",
   ]);
 });
 
-test("forceNewClusterChanges() counts what is in the log and not applied, and passes over other entries", () => {
+test("forceNewClusterChanges() accounts for unapplied membership changes, and skips other entries", () => {
   const entries = entriesOf(
     { kind: "remove", id: 1n },
     { kind: "add", member: { ...d, isLearner: true }, learnersMax: 1 },
@@ -43,7 +43,7 @@ test("forceNewClusterChanges() counts what is in the log and not applied, and pa
   assert.deepEqual(texts(changes), ["remove 3", "remove 4"]);
 });
 
-test("forceNewClusterChanges() gives a learner the vote before the others lose theirs", () => {
+test("forceNewClusterChanges() promotes a learner before removing the voters", () => {
   const members = [a, b, { ...c, isLearner: true }];
   assert.deepEqual(texts(forceNewClusterChanges(3n, { members, unapplied: [] })), [
     "promote 3",
@@ -57,7 +57,7 @@ test("forceNewClusterChanges() gives a learner the vote before the others lose t
   ]);
 });
 
-test("forceNewClusterChanges() has nothing to do for a member that is alone", () => {
+test("forceNewClusterChanges() returns nothing for a sole member", () => {
   assert.deepEqual(forceNewClusterChanges(1n, { members: [a], unapplied: [] }), []);
   const left = entriesOf({ kind: "remove", id: 2n });
   assert.deepEqual(forceNewClusterChanges(1n, { members: [a, b], unapplied: left }), []);

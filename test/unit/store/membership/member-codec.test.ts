@@ -22,7 +22,7 @@ const changes: readonly [MemberChange, coreKind: string][] = [
 ];
 
 for (const [change, coreKind] of changes) {
-  test(`toConfChange() and fromConfChange() carry "${change.kind}" as the core's ${coreKind}`, () => {
+  test(`toConfChange() and fromConfChange() round-trip "${change.kind}" as a Raft ${coreKind} change`, () => {
     const confChange = decodeConfChange(encodeConfChange(toConfChange(change, 77n)));
     assert.deepEqual(confChange.changes, [{ kind: coreKind, id: ID }]);
     assert.equal(confChange.transition, "auto");
@@ -30,11 +30,11 @@ for (const [change, coreKind] of changes) {
   });
 }
 
-test("fromConfChange() gives nothing for a change that concerns the configuration alone", () => {
+test("fromConfChange() returns undefined for a change that affects only the Raft configuration", () => {
   assert.equal(fromConfChange({ transition: "auto", changes: [], context: new Uint8Array(0) }), undefined);
 });
 
-test("fromConfChange() stops at a change of a newer version, and at halves that differ", () => {
+test("fromConfChange() rejects a newer version's change, and a context that contradicts the change", () => {
   const { context } = toConfChange({ kind: "remove", id: 5n }, 1n);
   assert.throws(
     () => fromConfChange({ transition: "auto", changes: [{ kind: "remove", id: 6n }], context }),

@@ -61,12 +61,12 @@ const refused: readonly [what: string, MemberTable, MemberChange, expected: stri
 ];
 
 for (const [what, table, change, expected] of refused) {
-  test(`MemberTable.refusal() refuses ${what}`, () => {
+  test(`MemberTable.validate() rejects ${what}`, () => {
     assert.equal(table.validate(change)?.message, expected);
   });
 }
 
-test("MemberTable.refusal() lets pass what fits, and a second learner where the limit is two", () => {
+test("MemberTable.validate() accepts valid changes, including a second learner if the limit is two", () => {
   const table = tableOf(one, two, learner);
   assert.equal(table.validate(add(unstartedMember(9n, ["http://new:1"]))), undefined);
   assert.equal(table.validate(add(unstartedMember(9n, ["http://new:1"], true), 2)), undefined);
@@ -76,14 +76,14 @@ test("MemberTable.refusal() lets pass what fits, and a second learner where the 
   assert.equal(table.validate({ kind: "update", id: 2n, peerUrls: ["http://two:2380"] }), undefined);
 });
 
-test("MemberTable.refusal() never takes a removed id back", () => {
+test("MemberTable.validate() never accepts a removed id again", () => {
   const table = tableOf(one, two);
   table.apply({ kind: "remove", id: 2n });
   const changes: MemberChange[] = [add(two), { kind: "remove", id: 2n }, { kind: "promote", id: 2n }];
   for (const change of changes) assert.equal(table.validate(change)?.message, "etcdserver: member not found");
 });
 
-test("MemberTable.apply() keeps members ascending by id, and what it keeps survives a restart", async () => {
+test("MemberTable.apply() keeps members sorted by id, and persists them", async () => {
   const file = new MemFile();
   const backend = new MemBackend({ file });
   const table = new MemberTable(backend);
@@ -105,7 +105,7 @@ test("MemberTable.apply() keeps members ascending by id, and what it keeps survi
   assert.deepEqual(reopened.get(one.id), expected[1]);
 });
 
-test("MemberTable.setAttributes() passes over a member that was removed", () => {
+test("MemberTable.setAttributes() ignores a removed member", () => {
   const table = tableOf(one, two);
   table.apply({ kind: "remove", id: 2n });
   table.setAttributes(2n, { name: "two", clientUrls: [] });

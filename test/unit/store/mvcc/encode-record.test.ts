@@ -6,7 +6,7 @@ import { KeyValue } from "../../../../store/proto/gen/kv.ts";
 
 const BORDERS = Array.from({ length: 53 }, (_, bits) => [2 ** bits, 2 ** (bits + 1) - 1]).flat();
 
-test("encodeRecord() writes the bytes of the generated encoder", () => {
+test("encodeRecord() matches the generated encoder", () => {
   for (const [i, modRevision] of BORDERS.entries())
     for (const lease of [0n, -5n]) {
       const key = Buffer.alloc(1 + 2 * i, 255 - i);

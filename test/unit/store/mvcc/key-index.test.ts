@@ -23,7 +23,7 @@ function seenAt(index: KeyIndex, revision: number): string {
   return state === undefined ? "-" : `${state.main}.${state.sub} c${state.createRevision} v${state.version}`;
 }
 
-it("KeyIndex.at() finds the change that a revision sees, in the life that it falls in", () => {
+it("KeyIndex.at() finds the change visible at a revision, in the right generation", () => {
   const index = threeLives();
   const seen = Array.from({ length: 17 }, (_, i) => seenAt(index, i + 1));
   assert.deepEqual(seen, [
@@ -93,7 +93,7 @@ for (const [revision, expected] of [
   });
 }
 
-it("KeyIndex.compact() after a deletion leaves nothing; at the deletion itself, the deletion", () => {
+it("KeyIndex.compact() keeps a tombstone at the compaction revision, and drops an older one", () => {
   const index = new KeyIndex("k");
   index.put(2, 0);
   index.tombstone(3, 0);
@@ -105,7 +105,7 @@ it("KeyIndex.compact() after a deletion leaves nothing; at the deletion itself, 
   assert.equal(index.isEmpty, true);
 });
 
-it("KeyIndex.retainedAt() is what compaction keeps, and tells a deletion", () => {
+it("KeyIndex.retainedAt() returns the revision that compaction keeps, and flags a tombstone", () => {
   const index = threeLives();
   assert.equal(index.retainedAt(1), undefined);
   assert.deepEqual(index.retainedAt(5), { main: 4, sub: 0, tombstone: false });
@@ -114,7 +114,7 @@ it("KeyIndex.retainedAt() is what compaction keeps, and tells a deletion", () =>
   assert.deepEqual(index.retainedAt(14), { main: 14, sub: 1, tombstone: false });
 });
 
-it("KeyIndex.has() tells the kept revisions from the others", () => {
+it("KeyIndex.has() is true only for retained revisions", () => {
   const index = threeLives();
   index.compact(10);
   for (const [main, sub, expected] of [
@@ -132,7 +132,7 @@ it("KeyIndex.has() tells the kept revisions from the others", () => {
   }
 });
 
-it("KeyIndex.restored() goes on counting where the earliest kept record was", () => {
+it("KeyIndex.restored() continues the version count of the earliest retained record", () => {
   const index = KeyIndex.restored("k", { main: 9, sub: 2, createRevision: 4, version: 5 });
   assert.equal(index.at(8), undefined);
   index.put(11, 0);
@@ -140,7 +140,7 @@ it("KeyIndex.restored() goes on counting where the earliest kept record was", ()
   assert.equal(seenAt(index, 11), "11.0 c4 v6");
 });
 
-it("KeyIndex.restoredTombstone() is a deleted key, and can live again", () => {
+it("KeyIndex.restoredTombstone() is a deleted key that can be recreated", () => {
   const index = KeyIndex.restoredTombstone("k", { main: 9, sub: 0 });
   assert.equal(index.at(9), undefined);
   assert.equal(index.tombstone(10, 0), false);
@@ -149,7 +149,7 @@ it("KeyIndex.restoredTombstone() is a deleted key, and can live again", () => {
   assert.equal(index.at(10), undefined);
 });
 
-it("KeyIndex.compact() changes nothing that a read at or above its revision sees", () => {
+it("KeyIndex.compact() does not affect reads at or above its revision", () => {
   fc.assert(
     fc.property(
       fc.array(fc.record({ gap: fc.integer({ min: 1, max: 3 }), deletes: fc.boolean() }), { maxLength: 30 }),

@@ -1,6 +1,6 @@
 import { KeyValue } from "../../../../store/proto/gen/kv.ts";
 
-/** One key's value at a revision, as a model holds it; keys and values are latin1 strings. */
+/** A key's state at one revision. Keys and values are latin1 strings. */
 export interface ModelKv {
   readonly key: string;
   readonly value: string;
@@ -19,7 +19,7 @@ export type ModelEvent =
       readonly previous: ModelKv | undefined;
     };
 
-/** A naive store of versioned keys: the whole content at every revision, and every event. Revision 1 is empty. */
+/** A naive MVCC store that keeps the full content at every revision, and every event. Revision 1 is empty. */
 export class ModelStore {
   readonly #states: Map<string, ModelKv>[] = [new Map(), new Map()];
   readonly #events: ModelEvent[] = [];
@@ -29,7 +29,7 @@ export class ModelStore {
     return this.#states.length - 1;
   }
 
-  /** Runs the writes of one transaction; no write, no new revision. */
+  /** Runs one transaction. It creates a revision only if it writes something. */
   write(body: (txn: ModelTxn) => void): void {
     const txn = new ModelTxn(new Map(this.#states.at(-1)), this.revision + 1);
     body(txn);
@@ -79,7 +79,7 @@ export class ModelTxn {
     this.events.push({ kind: "put", kv, previous: this.#before.get(key) });
   }
 
-  /** `to` undefined: no end. */
+  /** An undefined `to` is an open end. */
   deleteRange(from: string, to: string | undefined): ModelKv[] {
     const gone = inRange(this.state, from, to);
     for (const { key } of gone) {
@@ -103,7 +103,7 @@ export function keyOf(event: ModelEvent): string {
   return event.kind === "put" ? event.kv.key : event.key;
 }
 
-/** A marshalled KeyValue in the model's terms. */
+/** Decodes a KeyValue into the model's type. */
 export function fromRecord(record: Uint8Array): ModelKv {
   return fromKeyValue(KeyValue.decode(record));
 }

@@ -14,18 +14,18 @@ const after = record({ createRevision: 3, modRevision: 9, version: 3, value: Buf
 const bare = record({});
 
 suite("EncodedChange", () => {
-  test("event() of a put is the marshalled Event around the stored record", () => {
+  test("event() of a put wraps the stored record in an Event", () => {
     const { change } = changeOf("update", after);
     assert.deepEqual(change.event(false), eventOf({ type: 0, kv: KeyValue.decode(after) }));
   });
 
-  test("event() of a deletion tells the key and the revision of the deletion", () => {
+  test("event() of a deletion holds the key and the revision of the deletion", () => {
     const { change } = changeOf("delete", bare);
     const kv = { ...KeyValue.decode(bare), modRevision: 9 };
     assert.deepEqual(change.event(false), eventOf({ type: 1, kv }));
   });
 
-  test("event() with the previous value asks for the revision before, once", () => {
+  test("event() with prevKv reads the previous revision once", () => {
     for (const [kind, bytes, type] of [
       ["update", after, 0],
       ["delete", bare, 1],
@@ -39,20 +39,20 @@ suite("EncodedChange", () => {
     }
   });
 
-  test("event() with the previous value of a key that is new does not look for one", () => {
+  test("event() with prevKv skips the lookup for a new key", () => {
     const { change, asked } = changeOf("create", after);
     assert.equal(change.event(true), change.event(false));
     assert.deepEqual(asked, []);
   });
 
-  test("event() leaves out a previous value that is compacted", () => {
+  test("event() omits a previous value that is compacted", () => {
     const { change } = changeOf("update", after, null);
     assert.deepEqual(change.event(true), eventOf({ type: 0, kv: KeyValue.decode(after) }));
   });
 });
 
 suite("TargetEvents", () => {
-  test("batch() is one and the same for watchers that want the same", () => {
+  test("batch() is shared by watchers with the same options", () => {
     const events = targetEvents();
     const batch = runAtOnce(events.batch(9, EVERYTHING));
     assert.equal(batch?.revision, 9);
@@ -61,7 +61,7 @@ suite("TargetEvents", () => {
     assert.notEqual(runAtOnce(events.batch(9, { ...EVERYTHING, prevKv: true })), batch);
   });
 
-  test("batch() leaves out what is filtered, and is undefined when nothing is left", () => {
+  test("batch() omits filtered events, and returns undefined if none remain", () => {
     const events = targetEvents();
     const types = (wanted: Partial<typeof EVERYTHING>) =>
       runAtOnce(events.batch(9, { ...EVERYTHING, ...wanted }))?.events.map(

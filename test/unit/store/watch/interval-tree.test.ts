@@ -4,11 +4,11 @@ import { type Random, seededRandom } from "../../../../base/random.ts";
 import { type Interval, IntervalTree } from "../../../../store/watch/interval-tree.ts";
 
 suite("IntervalTree", () => {
-  test("visit() finds the intervals that hold a key, as a list would", () => {
+  test("visit() finds the same intervals for a key as a linear search", () => {
     for (let seed = 1; seed <= 100; seed += 1) compareWithList(seededRandom(seed), `seed ${seed}`);
   });
 
-  test("visit() looks at few intervals when many are elsewhere", () => {
+  test("visit() examines few of the intervals that do not contain the key", () => {
     const tree = new IntervalTree<string>();
     let looks = 0;
     for (let i = 0; i < 10_000; i += 1) {

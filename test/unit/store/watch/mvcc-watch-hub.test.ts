@@ -6,7 +6,7 @@ import type { EventBatch, WatchOutput } from "../../../../store/watch/types.ts";
 import { specOf, WatchFixture, type Write } from "./watch-fixture.ts";
 
 suite("MvccWatchHub.watch()", () => {
-  test("without a start revision gives what comes from now on", () => {
+  test("without a start revision delivers only new events", () => {
     const fixture = new WatchFixture();
     fixture.put("a", "before");
     const received = fixture.watch({ key: "a" });
@@ -17,7 +17,7 @@ suite("MvccWatchHub.watch()", () => {
     assert.deepEqual(received.texts, ["3 put a=after (2..3 v2)"]);
   });
 
-  test("from a revision of the past reads history first, and goes on without a gap", () => {
+  test("from a past revision replays history, then continues without a gap", () => {
     const fixture = new WatchFixture();
     for (const value of ["2", "3", "4"]) fixture.put("a", value);
     const received = fixture.watch({ key: "a", startRevision: 3 });
@@ -30,7 +30,7 @@ suite("MvccWatchHub.watch()", () => {
     assert.deepEqual(revisions(received.outputs), [3, 4, 5, 6]);
   });
 
-  test("awaits none of a revision's changes only if it has all earlier events, and none is in its range", () => {
+  test("isUnaffectedBy() is true only if the watcher is synced and no change is in its range", () => {
     const fixture = new WatchFixture();
     const others = [
       fixture.watch({ key: "x" }),
@@ -48,7 +48,7 @@ suite("MvccWatchHub.watch()", () => {
     assert.deepEqual(seen, [true, false, false]);
   });
 
-  test("from a revision of the future waits for it, and is not synced before", () => {
+  test("from a future revision waits for it, and is not synced until then", () => {
     const fixture = new WatchFixture();
     const received = fixture.watch({ key: "a", startRevision: 4 });
     fixture.put("a", "2");
@@ -60,7 +60,7 @@ suite("MvccWatchHub.watch()", () => {
     assert.deepEqual(revisions(received.outputs), [4]);
   });
 
-  test("from the compacted revision on has everything; below it, is told and ended", () => {
+  test("from the compact revision gets every event, and from an earlier one is cancelled as compacted", () => {
     const fixture = new WatchFixture();
     fixture.put("a", "2");
     fixture.write({ delete: "a" });
@@ -76,7 +76,7 @@ suite("MvccWatchHub.watch()", () => {
     assert.deepEqual(fixture.hub.counts, { synced: 1, unsynced: 0, slow: 0 });
   });
 
-  test("tells compacted again when the subscriber had no room for it", () => {
+  test("offers the compacted notice again if the subscriber was full", () => {
     const fixture = new WatchFixture();
     for (const value of ["2", "3", "4"]) fixture.put("a", value);
     fixture.compact(4);
@@ -92,7 +92,7 @@ suite("MvccWatchHub.watch()", () => {
 });
 
 suite("MvccWatchHub.notify()", () => {
-  test("trips over a revision that was left out or is told twice, watched or not", () => {
+  test("trips an invariant on a skipped or repeated revision, even without watchers", () => {
     const fixture = new WatchFixture();
     fixture.put("a", "1");
     const left = fixture.store.beginWrite();
@@ -102,7 +102,7 @@ suite("MvccWatchHub.notify()", () => {
     assert.throws(() => runAtOnce(fixture.hub.notify(changes)), InvariantError);
   });
 
-  test("gives the changes of a revision as one batch, in their order", () => {
+  test("delivers a revision's changes as one ordered batch", () => {
     const fixture = new WatchFixture();
     fixture.put("d", "2");
     const received = fixture.watch({ key: "a", end: "\0", prevKv: true });
@@ -115,7 +115,7 @@ suite("MvccWatchHub.notify()", () => {
     ]);
   });
 
-  test("shares marshalled events between watchers, also of different ranges", () => {
+  test("shares encoded events between watchers, even of different ranges", () => {
     const fixture = new WatchFixture();
     fixture.put("a", "2");
     const specs = [{ key: "a" }, { key: "a" }, { key: "a", end: "b" }, { key: "a", prevKv: true }];
@@ -129,7 +129,7 @@ suite("MvccWatchHub.notify()", () => {
     assert.notEqual(batchesOf(previous?.outputs[0])[0]?.events[0], event);
   });
 
-  test("offers nothing to a watcher whose filters leave nothing", () => {
+  test("offers nothing to a watcher that filters out every event", () => {
     const fixture = new WatchFixture();
     const received = fixture.watch({ key: "a", noPut: true });
     const other = fixture.watch({ key: "a", noDelete: true });
@@ -139,7 +139,7 @@ suite("MvccWatchHub.notify()", () => {
     assert.deepEqual(other.texts, ["2 put a=2 (2..2 v1)"]);
   });
 
-  test("sets a watcher with a full subscriber aside, and no other; it catches up after resume()", () => {
+  test("marks only the watcher with a full subscriber as slow, and it catches up after resume()", () => {
     const fixture = new WatchFixture();
     const [slow, other] = [fixture.watch({ key: "a" }), fixture.watch({ key: "a" })];
     slow.room = 1;
@@ -162,7 +162,7 @@ suite("MvccWatchHub.notify()", () => {
     assert.deepEqual(revisions(other.outputs), [2, 3, 4, 5]);
   });
 
-  test("does not keep for a slow watcher what is compacted meanwhile", () => {
+  test("cancels a slow watcher whose pending events are compacted", () => {
     const fixture = new WatchFixture();
     const received = fixture.watch({ key: "a" });
     received.room = 0;
@@ -174,7 +174,7 @@ suite("MvccWatchHub.notify()", () => {
     assert.deepEqual(received.texts, ["compacted 4"]);
   });
 
-  test("lets a subscriber begin and end watchers", () => {
+  test("lets a subscriber create and cancel watchers from its callback", () => {
     const fixture = new WatchFixture();
     const first = fixture.watch({ key: "a" });
     const second = fixture.watch({ key: "a" });
@@ -193,7 +193,7 @@ suite("MvccWatchHub.notify()", () => {
 });
 
 suite("MvccWatchHub.catchUpStep()", () => {
-  test("reads a bounded part of history, and whole revisions", () => {
+  test("reads a bounded page of history, in whole revisions", () => {
     const fixture = new WatchFixture();
     for (let i = 0; i < 499; i += 1) fixture.put("a", `${i}`);
     const many: Write[] = Array.from({ length: 800 }, (_, i) => ({ put: `b${i}`, value: "" }));
@@ -220,7 +220,7 @@ suite("MvccWatchHub.catchUpStep()", () => {
     );
   });
 
-  test("passes over history that concerns nobody", () => {
+  test("skips history that matches no watcher", () => {
     const fixture = new WatchFixture();
     for (let i = 0; i < 1200; i += 1) fixture.put("a", `${i}`);
     const received = fixture.watch({ key: "b", startRevision: 2 });
@@ -230,7 +230,7 @@ suite("MvccWatchHub.catchUpStep()", () => {
     assert.deepEqual(received.texts, ["1202 put b=now (1202..1202 v1)"]);
   });
 
-  test("gives a watcher that is near its turn while another is far", () => {
+  test("does not let a watcher that is far behind starve one that is almost synced", () => {
     const fixture = new WatchFixture();
     for (let i = 0; i < 3000; i += 1) fixture.put("a", `${i}`);
     const far = fixture.watch({ key: "a", startRevision: 2 });
@@ -241,7 +241,7 @@ suite("MvccWatchHub.catchUpStep()", () => {
     assert.equal(revisions(far.outputs).length, 3000);
   });
 
-  test("reads a part of history once for all watchers on it", () => {
+  test("reads a page of history once for all watchers that need it", () => {
     const fixture = new WatchFixture();
     for (let i = 0; i < 400; i += 1) fixture.put("a", `${i}`);
     const all = Array.from({ length: 100 }, (_, i) => fixture.watch({ key: "a", startRevision: 2 + i }));
@@ -252,7 +252,7 @@ suite("MvccWatchHub.catchUpStep()", () => {
     }
   });
 
-  test("moves a bounded number of watchers at a time", () => {
+  test("serves a bounded number of watchers per step", () => {
     const fixture = new WatchFixture();
     fixture.put("a", "2");
     const all = Array.from({ length: 600 }, () => fixture.watch({ key: "a", startRevision: 2 }));
@@ -264,7 +264,7 @@ suite("MvccWatchHub.catchUpStep()", () => {
     assert.deepEqual(fixture.hub.counts, { synced: 600, unsynced: 0, slow: 0 });
   });
 
-  test("goes on where it was after a refusal half way", () => {
+  test("resumes at the same revision after the subscriber was full", () => {
     const fixture = new WatchFixture();
     for (let i = 0; i < 1200; i += 1) fixture.put("a", `${i}`);
     const received = fixture.watch({ key: "a", startRevision: 2 });
@@ -280,7 +280,7 @@ suite("MvccWatchHub.catchUpStep()", () => {
     );
   });
 
-  test("lets a subscriber end watchers", () => {
+  test("lets a subscriber cancel watchers from its callback", () => {
     const fixture = new WatchFixture();
     fixture.put("a", "2");
     const first = fixture.watch({ key: "a", startRevision: 2 });
@@ -297,7 +297,7 @@ suite("MvccWatchHub.catchUpStep()", () => {
 });
 
 suite("Watcher", () => {
-  test("notifyProgress() gives the store's revision to a synced watcher with room, and does not set it aside", () => {
+  test("notifyProgress() sends the current revision to a synced watcher with capacity, and never marks it slow", () => {
     const fixture = new WatchFixture();
     fixture.put("b", "2");
     const received = fixture.watch({ key: "a" });
@@ -310,7 +310,7 @@ suite("Watcher", () => {
     assert.deepEqual(received.texts, ["progress 2"]);
   });
 
-  test("cancel() ends it in each group, and again does nothing", () => {
+  test("cancel() works on synced, unsynced and slow watchers, and is idempotent", () => {
     const fixture = new WatchFixture();
     fixture.put("a", "2");
     const all = [{ key: "a" }, { key: "a", startRevision: 2 }, { key: "a" }].map((spec) =>
@@ -342,7 +342,7 @@ suite("Watcher", () => {
     assert.deepEqual(revisions(received.outputs), [2]);
   });
 
-  test("tells keys bytewise: a range to the end has the bytes that are no text", () => {
+  test("compares keys bytewise, so an open-ended range includes non-ASCII bytes", () => {
     const fixture = new WatchFixture();
     const received = { one: fixture.watch({ key: "\xff" }), all: fixture.watch({ key: "\x80", end: "\0" }) };
     for (const key of ["\x7f", "\x80\0", "\xff", "\xff\xff"]) fixture.put(key, "");

@@ -5,12 +5,12 @@ import { MvccWatchHub } from "../../../../store/watch/mvcc-watch-hub.ts";
 import type { Watcher, WatchOutput, WatchSpec, WatchSubscriber } from "../../../../store/watch/types.ts";
 import { MemBackend } from "../../../support/fakes/mem-backend.ts";
 
-/** A put of a key and a value, or the deletion of a key or of a range. Texts are latin1. */
+/** A put, or the deletion of a key or range. Strings are latin1. */
 export type Write =
   | { readonly put: string; readonly value: string }
   | { readonly delete: string; readonly end?: string };
 
-/** The hub over a real store in memory. */
+/** A watch hub on a real in-memory MVCC store. */
 export class WatchFixture {
   readonly store = new MvccStore(new MemBackend(), {
     leaseOf: () => 0n,
@@ -61,14 +61,14 @@ export function specOf({ key, end = "", ...rest }: SpecText): WatchSpec {
   return { ...none, ...rest, key: latin1(key), rangeEnd: latin1(end) };
 }
 
-/** A subscriber that keeps what it is given, while it has room. */
+/** A subscriber that records outputs until it is full. */
 export class Received implements WatchSubscriber {
-  /** Outputs that it still takes. */
+  /** The number of outputs that it can still accept. */
   room = Number.POSITIVE_INFINITY;
   refusals = 0;
   readonly outputs: WatchOutput[] = [];
   watcher: Watcher | undefined;
-  /** Sees each output that is taken. */
+  /** Called for each accepted output. */
   onOutput: (output: WatchOutput) => void = () => undefined;
 
   offer(output: WatchOutput): boolean {
@@ -91,7 +91,7 @@ export class Received implements WatchSubscriber {
   }
 }
 
-/** "5 put a=1 (created 3, version 2) was 0", "7 delete a", "progress 9", "compacted 4". */
+/** Formats an output: "5 put a=1 (3..5 v2) was a=0 (3..3 v1)", "7 delete a", "progress 9", "compacted 4". */
 export function outputTexts(output: WatchOutput): readonly string[] {
   switch (output.kind) {
     case "events":

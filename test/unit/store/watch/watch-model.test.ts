@@ -6,15 +6,15 @@ import { outputTexts, Received, type SpecText, specOf, WatchFixture, type Write 
 
 const SEEDS = 300;
 const STEPS = 250;
-/** Few, so that they meet; with the bytes at both ends of the order. */
+/** Few keys, so that operations collide. Includes the lowest and the highest byte. */
 const KEYS = ["\0", "a", "a\0", "a\xff", "b", "ba", "c", "\xff", "\xff\xff"];
 const TO_THE_END = "\0";
 
 suite("MvccWatchHub under random load", () => {
-  test("each watcher gets the events of the model, in order, once, by whole revisions", () => {
+  test("each watcher gets the model's events exactly once, in order, in whole revisions", () => {
     const seen: Record<string, number> = {};
     for (let seed = 1; seed <= SEEDS; seed += 1) new ModelRun(seed, seen).live();
-    // The test is worth something only if these happened.
+    // Guard against a vacuous run: each case must have occurred.
     for (const kind of ["events", "progress", "compacted", "refused", "previous", "previous compacted"]) {
       assert.ok((seen[kind] ?? 0) > 100, `${kind}: ${seen[kind]}`);
     }
@@ -28,7 +28,7 @@ interface KeyState {
   readonly version: number;
 }
 
-/** A change as the model has it: the key's state after it (undefined: deleted) and before it. */
+/** A change in the model: the key's state before and after it. Undefined means that the key does not exist. */
 interface ModelChange {
   readonly revision: number;
   readonly key: string;
@@ -36,11 +36,11 @@ interface ModelChange {
   readonly before: KeyState | undefined;
 }
 
-/** A watcher, and how far the model has followed it. */
+/** A watcher and its position in the model. */
 interface Follower {
   readonly spec: SpecText;
   readonly received: Received;
-  /** Every event below it has been given, for all that was seen from outside. */
+  /** All events before this revision are known to have been delivered. */
   sureNext: number;
   hasEnded: boolean;
 }
@@ -156,7 +156,7 @@ class ModelRun {
     this.#followers.push(follower);
   }
 
-  /** From now on, from the oldest revision that is kept, or from any, those of the future included. */
+  /** Picks 0 (now), the compact revision, or any revision, including future ones. */
   #startRevision(): number {
     const { compactRevision, revision } = this.#fixture.store;
     const dice = this.#random.next();
@@ -191,7 +191,7 @@ class ModelRun {
     if (target > 0 && target <= revision) this.#fixture.store.compact(target);
   }
 
-  /** What the hub says of each watcher from outside, and of their number. */
+  /** Checks each watcher's synced flag and the hub's counts. */
   #observe(): void {
     const { revision } = this.#fixture.store;
     this.#followers = this.#followers.filter(({ hasEnded }) => !hasEnded);
@@ -210,7 +210,7 @@ class ModelRun {
     assert.equal(total, this.#followers.length, this.#at("watchers"));
   }
 
-  /** Checks an output when it is given: what is expected next depends on what is compacted now. */
+  /** Checks an output on delivery, because the expected events depend on the current compact revision. */
   #check(follower: Follower, output: WatchOutput): void {
     const { compactRevision, revision } = this.#fixture.store;
     assert.ok(!follower.hasEnded, this.#at(`${output.kind} after the end`));
@@ -245,7 +245,7 @@ class ModelRun {
     }
   }
 
-  /** The watcher has every event up to the store's revision. */
+  /** Asserts that the watcher has every event up to the current revision. */
   #requireComplete(follower: Follower): void {
     const { revision } = this.#fixture.store;
     const missing = this.#eventsBetween(follower.spec, follower.sureNext, revision);
