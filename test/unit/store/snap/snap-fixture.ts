@@ -25,7 +25,7 @@ export const CONF: ConfState = {
   autoLeave: false,
 };
 
-/** Writes a state that is up to an entry, and commits it. */
+/** Commits a state that has applied up to the given entry. */
 export async function writeState(backend: Backend, { index, term }: EntryId, text: string): Promise<void> {
   new AppliedIndex(backend).advance(index, term);
   writeConfState(backend, CONF);
@@ -42,7 +42,7 @@ export function openFolder(disk: Disk, backend: Backend, folder = SNAP): Promise
   return SnapshotFolder.open({ disk, folder, backend, readMeta: readSnapshotMeta, logger });
 }
 
-/** A snapshot as another member sends it. */
+/** Creates a snapshot on another member. */
 export async function foreignSnapshot(
   disk: Disk,
   upTo: EntryId,
@@ -61,7 +61,6 @@ export async function collect(body: AsyncIterable<Uint8Array>): Promise<Buffer> 
   return Buffer.concat(chunks);
 }
 
-/** In chunks of `size` bytes. */
 export async function* inChunks(content: Uint8Array, size = 700): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < content.length; at += size) yield content.slice(at, at + size);
 }
@@ -72,7 +71,7 @@ export interface Life {
   readonly opened: OpenedWal;
 }
 
-/** A start of a member, in the order in which one is opened. */
+/** Starts a member: opens its backend, snapshot folder and WAL in the production order. */
 export async function startMember(disk: Disk, file: MemFile): Promise<Life> {
   const backend = new MemBackend({ file, disk });
   const snapshots = await openFolder(disk, backend);

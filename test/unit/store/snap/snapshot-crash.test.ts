@@ -12,10 +12,10 @@ const OWN = { index: 5, term: 1 };
 const SENT = { index: 100, term: 2 };
 const HARD_STATE = { term: 3, vote: 9n, commit: 100 };
 
-/** How far a member came with a snapshot before the power went. */
+/** The last step that completed before the power loss. */
 type Step = "nothing" | "received" | "log started over" | "installed" | "went on";
 
-test("a snapshot is received, the log started over, the state installed: a crash at any operation leaves a member that opens", async () => {
+test("a member recovers from a crash at any operation of receiving a snapshot, resetting the WAL and installing it", async () => {
   const ends = new Map<string, number>();
   const steps = new Map<Step, number>();
   for (let operations = 0; operations <= 60; operations += 1) {
@@ -26,9 +26,9 @@ test("a snapshot is received, the log started over, the state installed: a crash
       ends.set(end, (ends.get(end) ?? 0) + 1);
     }
   }
-  // The test is worth something only if the power went everywhere.
+  // Guard against a vacuous run: the power loss must have hit every step.
   assert.equal(steps.size, 5, JSON.stringify([...steps]));
-  // The power may go when the new segment has its name and nobody knows yet.
+  // Power can fail after the new segment is renamed but before reset() returns.
   for (const end of ["received: own", "received: sent", "log started over: sent"]) {
     assert.ok((ends.get(end) ?? 0) > 0, `${end}, of ${JSON.stringify([...ends])}`);
   }

@@ -38,7 +38,7 @@ async function fixture() {
 }
 
 suite("SnapshotFolder", () => {
-  test("create() copies what is committed and tells what it is; remove() takes it away", async () => {
+  test("create() copies the committed state and returns its metadata, and remove() deletes the copy", async () => {
     const { disk, backend, snapshots } = await fixture();
     const made = await snapshots.create({ signal });
     assert.deepEqual(made.meta, { index: 5, term: 1, confState: CONF });
@@ -67,7 +67,7 @@ suite("SnapshotFolder", () => {
     assert.equal((await third).meta.index, 5);
   });
 
-  test("create() that fails leaves nothing and no place taken", async () => {
+  test("create() leaves no file and frees its slot on failure", async () => {
     for (const operation of ["open", "write", "read"] as const) {
       const { disk, snapshots } = await fixture();
       for (let i = 0; i < 4; i += 1) {
@@ -79,7 +79,7 @@ suite("SnapshotFolder", () => {
     }
   });
 
-  test("receive() keeps the content under its name, of no log, through a power cut", async () => {
+  test("receive() durably stores the snapshot under its name, without the sender's log id", async () => {
     const { disk, backend, snapshots, sent } = await fixture();
     const path = await snapshots.receive(sent.meta, inChunks(sent.content));
     assert.equal(path, snapPath(NAME));
@@ -94,7 +94,7 @@ suite("SnapshotFolder", () => {
     await copy.close();
   });
 
-  test("receive() refuses content that is not what was announced, and leaves nothing of it", async () => {
+  test("receive() rejects and deletes content that does not match the metadata", async () => {
     const { disk, snapshots, sent } = await fixture();
     const { meta, content } = sent;
     for (const other of [
@@ -116,7 +116,7 @@ suite("SnapshotFolder", () => {
     assert.deepEqual(await disk.list(SNAP), []);
   });
 
-  test("receive() whose body or disk fails leaves nothing and no place taken", async () => {
+  test("receive() leaves no file and frees its slot if the body or the disk fails", async () => {
     const { disk, snapshots, sent } = await fixture();
     for (let i = 0; i < 3; i += 1) {
       const broken = async function* () {
@@ -133,7 +133,7 @@ suite("SnapshotFolder", () => {
     assert.deepEqual(await disk.list(SNAP), [NAME]);
   });
 
-  test("receive() refuses a third one; removeUpTo() makes room", async () => {
+  test("receive() rejects a third snapshot until removeUpTo() frees a slot", async () => {
     const { disk, snapshots, sent } = await fixture();
     const later = await foreignSnapshot(new MemoryDisk(), { index: 200, term: 2 }, "later");
     await snapshots.receive(sent.meta, inChunks(sent.content));
@@ -149,7 +149,7 @@ suite("SnapshotFolder", () => {
     assert.equal((await disk.list(SNAP)).length, 2);
   });
 
-  test("discard() makes room for another one, and leaves one that is being received again", async () => {
+  test("discard() frees a slot, but spares a snapshot that is being received again", async () => {
     const { disk, snapshots, sent } = await fixture();
     await snapshots.receive(sent.meta, inChunks(sent.content));
     await snapshots.discard(SENT);
@@ -168,7 +168,7 @@ suite("SnapshotFolder", () => {
     assert.deepEqual(await disk.list(SNAP), [NAME]);
   });
 
-  test("open() removes what is not whole, and keeps what was received", async () => {
+  test("open() removes temporary files, and keeps received snapshots", async () => {
     const { disk, backend, snapshots, sent } = await fixture();
     await snapshots.receive(sent.meta, inChunks(sent.content));
     for (const name of [
@@ -186,7 +186,7 @@ suite("SnapshotFolder", () => {
 });
 
 suite("recoverSnapshot()", () => {
-  test("recoverSnapshot() installs the snapshot with which the log begins, and removes the rest", async () => {
+  test("recoverSnapshot() installs the snapshot that the WAL starts from, and removes the rest", async () => {
     const { disk, backend, snapshots, sent } = await fixture();
     writeLogId(backend, 77n);
     await backend.commit();
@@ -200,7 +200,7 @@ suite("recoverSnapshot()", () => {
     assert.deepEqual(await disk.list(SNAP), []);
   });
 
-  test("recoverSnapshot() installs nothing when the backend has come as far, or there is no log", async () => {
+  test("recoverSnapshot() installs nothing if the backend is up to date or there is no WAL", async () => {
     for (const walStart of [undefined, { after: { index: 5, term: 1 }, logId: 77n }]) {
       const { disk, backend, snapshots, sent } = await fixture();
       await snapshots.receive(sent.meta, inChunks(sent.content));
@@ -210,7 +210,7 @@ suite("recoverSnapshot()", () => {
     }
   });
 
-  test("recoverSnapshot() says what is missing when the snapshot is not there", async () => {
+  test("recoverSnapshot() names the missing snapshot", async () => {
     const { backend, snapshots } = await fixture();
     const walStart = { after: SENT, logId: 77n };
     await assert.rejects(recoverSnapshot({ snapshots, walStart, backend, readMeta: readSnapshotMeta }), {
@@ -221,7 +221,7 @@ suite("recoverSnapshot()", () => {
     });
   });
 
-  test("recoverSnapshot() leaves a backend alone that belongs to another log", async () => {
+  test("recoverSnapshot() does not touch a backend that belongs to another WAL", async () => {
     const { backend, snapshots, sent } = await fixture();
     writeLogId(backend, 78n);
     await snapshots.receive(sent.meta, inChunks(sent.content));
@@ -231,7 +231,7 @@ suite("recoverSnapshot()", () => {
   });
 });
 
-test("SnapshotFolder carries an LMDB file from one member to another", async () => {
+test("SnapshotFolder transfers an LMDB file from one member to another", async () => {
   const root = await mkdtemp(join(tmpdir(), "snap-"));
   try {
     const leader = await LmdbBackend.open(join(root, "leader-db"));
@@ -258,7 +258,7 @@ test("SnapshotFolder carries an LMDB file from one member to another", async () 
   }
 });
 
-test("MemFile has one form in bytes, whatever the order of its writes", async () => {
+test("MemFile serializes to the same bytes, whatever the order of its writes", async () => {
   const contents = await Promise.all(
     [
       ["a", "b"],

@@ -9,7 +9,7 @@ const SECTOR = 512;
 interface Written {
   readonly fixture: WalFixture;
   readonly path: string;
-  /** Where each frame of the segment begins, and after the last one. */
+  /** The offset of each frame, and the end of the last. */
   readonly offsets: readonly number[];
 }
 
@@ -22,7 +22,7 @@ async function threeFrames(): Promise<Written> {
   }
   await wal.close();
   const path = await fixture.lastSegment();
-  // As it is in all segments but the first: zeros behind the last frame.
+  // Pad with zeros, as preallocation does for every segment but the first.
   const bytes = fixture.disk.bytes(path);
   fixture.disk.overwrite(path, Buffer.concat([bytes, Buffer.alloc(64 * 1024 - bytes.length)]));
   return { fixture, path, offsets: [512, 2560, 4608, 6656] };
@@ -68,7 +68,7 @@ async function cuts(written: Written, found: RegExp): Promise<void> {
   await again.wal.close();
 }
 
-suite("Wal.open() cuts off a torn last frame", () => {
+suite("Wal.open() truncates a torn last frame", () => {
   for (const sector of [1, 2, 3]) {
     test(`with its sector ${sector} all zero`, async () => {
       const written = await threeFrames();
@@ -127,14 +127,14 @@ suite("Wal.open() refuses damage that no crash explains", () => {
   });
 
   for (const sector of [0, 1, 2, 3]) {
-    test(`a frame with its sector ${sector} all zero and another frame behind it`, async () => {
+    test(`a frame with its sector ${sector} all zero, followed by another frame`, async () => {
       const written = await threeFrames();
       damage(written, (bytes) => bytes.fill(0, 2560 + sector * SECTOR, 2560 + (sector + 1) * SECTOR));
       await refuses(written, /at offset 2560 .*, and another frame follows at offset 4608/);
     });
   }
 
-  test("a frame that was taken out, and one that comes twice", async () => {
+  test("a missing frame, and a duplicate frame", async () => {
     const without = await threeFrames();
     damage(without, (bytes) => Buffer.concat([bytes.subarray(0, 2560), bytes.subarray(4608)]));
     await refuses(without, /at offset 2560 there is frame 2, expected frame 1/);
@@ -177,7 +177,7 @@ suite("Wal.open() refuses damage that no crash explains", () => {
       const written = await threeFrames();
       const [start = 0, end = 0] = [written.offsets[0], written.offsets[3]];
       const at = start + Math.floor(random.next() * (end - start));
-      // Behind the payload a frame is filled up with zeros that mean nothing.
+      // The padding after the payload is not checked.
       const isFill = (at - start) % 2048 >= 64 + 24 + 1750;
       damage(written, (bytes) => bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << (i % 8)), at));
       if (!isFill) await refuses(written, /at offset (512|2560|4608) /);
@@ -196,7 +196,7 @@ suite("Wal.open() refuses damage to a segment that is followed by another", () =
     return fixture;
   }
 
-  test("its last frame zeroed, torn or cut off", async () => {
+  test("its last frame zeroed, torn or truncated", async () => {
     const changes: readonly ((bytes: Buffer, last: number) => Buffer)[] = [
       (bytes, last) => bytes.fill(0, last, last + 2048),
       (bytes, last) => bytes.fill(0, last + 512, last + 1024),
@@ -227,7 +227,7 @@ suite("Wal.open() refuses damage to a segment that is followed by another", () =
     });
   });
 
-  test("a segment under another one's name", async () => {
+  test("a segment whose name does not match its header", async () => {
     const fixture = await manySegments();
     const last = await fixture.lastSegment();
     await fixture.disk.rename(last, last.replace("/data/wal/00000000000000", "/data/wal/00000000000001"));
@@ -238,8 +238,8 @@ suite("Wal.open() refuses damage to a segment that is followed by another", () =
   });
 });
 
-suite("Wal.open() is not deceived by values", () => {
-  test("that hold a copy of the segment's own first frame, in a torn frame", async () => {
+suite("Wal.open() does not mistake values for frames", () => {
+  test("a torn frame whose value holds the first frame of another WAL", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open({ segmentBytes: 64 * 1024 });
     await wal.append({ hardState: hardState(1), entries: [entry(1, 1)] });
@@ -247,7 +247,7 @@ suite("Wal.open() is not deceived by values", () => {
     const foreign = await other.open({ segmentBytes: 64 * 1024 });
     await foreign.wal.append({ hardState: hardState(1), entries: [entry(1, 1)] });
     const frame = other.disk.bytes(await other.lastSegment()).subarray(512, 1024);
-    // In the value, the frame of another log begins at a sector.
+    // Align the embedded frame to a sector boundary.
     const value = Buffer.concat([Buffer.alloc(512 - 88, 1), frame, Buffer.alloc(1024, 1)]);
     await wal.append({ hardState: hardState(1), entries: [entry(2, 1, value)] });
     const path = await fixture.lastSegment();
@@ -260,7 +260,7 @@ suite("Wal.open() is not deceived by values", () => {
   });
 });
 
-test("Wal.open() leaves the torn frame of a log that it refuses as it is", async () => {
+test("Wal.open() does not truncate a torn frame if it refuses the log", async () => {
   const written = await threeFrames();
   damage(written, (bytes) => bytes.subarray(0, 5_000));
   const before = Buffer.from(written.fixture.disk.bytes(written.path));
@@ -272,7 +272,7 @@ test("Wal.open() leaves the torn frame of a log that it refuses as it is", async
   assert.deepEqual(written.fixture.logged, []);
 });
 
-test("Wal.open() reads a log of before there were log ids, and tells a damaged id from it", async () => {
+test("Wal.open() reads a log that predates log ids, and detects a damaged id", async () => {
   const written = await threeFrames();
   damage(written, (bytes) => bytes.fill(0, 96, 108));
   const { wal, logId } = await written.fixture.open();

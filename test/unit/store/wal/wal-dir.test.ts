@@ -30,7 +30,7 @@ function fixture() {
   return { root, path, place, segment: join(path, "segment") };
 }
 
-test("setUpWalDir() moves a log from disk to disk, removes none outside the data folder, and leaves it there without the flag", async () => {
+test("setUpWalDir() moves a log between disks, deletes none outside the data folder, and leaves it in place without the flag", async () => {
   const { root, path, place, segment } = fixture();
   await place("a");
   const first = realpathSync(path);
@@ -65,7 +65,7 @@ test("setUpWalDir() gives a new member a new folder, whatever is in --wal-dir", 
   assert.deepEqual([readdirSync(path), logsIn(join(root, "a")).length], [[], 2]);
 });
 
-test("setUpWalDir() refuses to go on without the disk of the log", async () => {
+test("setUpWalDir() fails if the log's disk is missing", async () => {
   const { root, place } = fixture();
   await place("a");
   rmSync(join(root, "a"), { recursive: true });
@@ -79,7 +79,7 @@ test("setUpWalDir() refuses to move a log into itself", async () => {
   assert.equal(readFileSync(segment, "utf8"), "first");
 });
 
-test("setUpWalDir() keeps the log when it is stopped at any step, and when the member then runs without the flag", async () => {
+test("setUpWalDir() keeps the log if interrupted at any step, even if the member then runs without the flag", async () => {
   let hasFinished = false;
   for (let steps = 0; !hasFinished; steps += 1) {
     const { root, place, segment } = fixture();
@@ -103,7 +103,7 @@ test("setUpWalDir() keeps the log when it is stopped at any step, and when the m
   }
 });
 
-test("setUpWalDir() lets no copy of a data folder use or move the original's log", async () => {
+test("setUpWalDir() prevents a copied data folder from using or moving the original's log", async () => {
   const { root, path, place } = fixture();
   await place("a");
   cpSync(dirname(path), join(root, "copy"), { recursive: true, verbatimSymlinks: true });

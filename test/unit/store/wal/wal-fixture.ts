@@ -8,7 +8,7 @@ import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 export const FOLDER = "/data/wal";
 export const START: EntryId = { index: 0, term: 0 };
 
-/** A log on a disk in memory, and the lines it logs. */
+/** A WAL on an in-memory disk, with its log output. */
 export class WalFixture {
   readonly disk: MemoryDisk;
   readonly logged: Record<string, unknown>[] = [];
@@ -55,7 +55,7 @@ export function hardState(term: number, commit = 0): HardState {
   return { term, vote: 0xa1n, commit };
 }
 
-/** Entries as text, to compare: index, term, data. */
+/** Formats entries as "index.term data" for comparison. */
 export function texts(entries: readonly Entry[]): readonly string[] {
   return entries.map(({ index, term, data }) => `${index}.${term} ${Buffer.from(data).toString("latin1")}`);
 }

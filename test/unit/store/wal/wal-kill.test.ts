@@ -4,11 +4,11 @@ import type { Disk } from "../../../../base/fs/disk.ts";
 import { wrappedDisk } from "../../../../store/server/bootstrap/wrapped-disk.ts";
 import { entry, hardState, texts, WalFixture } from "./wal-fixture.ts";
 
-/** The power goes, and takes with it whatever was not synced. */
+/** Makes a simulated power loss drop every unsynced write. */
 const LOSES_ALL = { random: { next: () => 0.5, uint64: () => 0n } };
 
-suite("Wal after a kill, and then a power cut", () => {
-  test("open() syncs a frame that its writer was killed before it synced", async () => {
+suite("Wal after a kill followed by a power loss", () => {
+  test("open() syncs a frame that the killed process wrote but did not sync", async () => {
     const fixture = new WalFixture();
     const first = await fixture.open();
     await first.wal.append({ hardState: hardState(1), entries: [entry(1, 1)] });
@@ -19,7 +19,7 @@ suite("Wal after a kill, and then a power cut", () => {
     void killed.wal.append({ hardState: hardState(1), entries: [entry(2, 1)] });
     await turns();
 
-    // The writes of a dead process are in the system's memory: a second one reads them, and builds on them.
+    // The dead process's writes are still in the page cache, so the next process reads them and appends to them.
     const second = await fixture.open();
     assert.deepEqual(texts(second.entries), ["1.1 e1.1", "2.1 e2.1"]);
     await second.wal.append({ hardState: hardState(1), entries: [entry(3, 1, Buffer.alloc(9000))] });

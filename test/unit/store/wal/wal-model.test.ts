@@ -8,8 +8,8 @@ import { entry, hardState, START, texts, WalFixture } from "./wal-fixture.ts";
 const SEEDS = 250;
 const LIVES = 8;
 
-suite("Wal over power cuts", () => {
-  test("append(), purge() and open() agree with a model, whenever the power goes", async () => {
+suite("Wal under power loss", () => {
+  test("append(), purge() and open() match a model after a power loss at any point", async () => {
     let torn = 0;
     let interruptedOpens = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {
@@ -18,21 +18,20 @@ suite("Wal over power cuts", () => {
       torn += run.tornFrames;
       interruptedOpens += run.interruptedOpens;
     }
-    // The test is worth something only if these happened.
+    // Guard against a vacuous run: each case must have occurred.
     assert.ok(torn > 20, `${torn} torn frames`);
     assert.ok(interruptedOpens > 20, `${interruptedOpens} interrupted opens`);
   });
 });
 
-/** One disk, a few lives of a process on it. The log must be what was acknowledged, with or without the write under way. */
+/** Restarts a process on one disk. The log must hold every acknowledged entry, and may hold the batch in flight. */
 class ModelRun {
   interruptedOpens = 0;
   readonly #seed: number;
   readonly #fixture: WalFixture;
   readonly #random: Random;
-  /** Acknowledged. */
   #sure: readonly Entry[] = [];
-  /** With the batch that was under way. */
+  /** The acknowledged entries plus the batch in flight. */
   #maybe: readonly Entry[] | undefined;
   #flushed: EntryId = START;
   #term = 1;
@@ -114,7 +113,7 @@ class ModelRun {
     await wal.purge(this.#flushed.index);
   }
 
-  /** Short or some sectors long; sometimes with zeros in it, which look like what a power cut leaves. */
+  /** Short, or several sectors long. Sometimes all zeros, which resembles a torn write. */
   #data(): Buffer {
     const length = this.#below(this.#below(2) === 0 ? 3000 : 40);
     return Buffer.alloc(length, this.#below(4) === 0 ? 0 : 97 + this.#below(26));

@@ -9,7 +9,7 @@ import { entry, FOLDER, hardState, texts, WalFixture } from "./wal-fixture.ts";
 const TO = { index: 100, term: 3 };
 const AFTER_RESET = { term: 4, vote: 0xb2n, commit: 100 };
 
-/** A log of `count` entries of term 2, some segments long. */
+/** A log of `count` entries of term 2 that spans several segments. */
 async function filled(fixture: WalFixture, count = 30) {
   const { wal } = await fixture.open();
   for (let i = 1; i <= count; i += 1) {
@@ -18,13 +18,13 @@ async function filled(fixture: WalFixture, count = 30) {
   return wal;
 }
 
-test("readWalStart() tells whether an entry follows", async () => {
+test("readWalStart() reports whether the log has entries", async () => {
   const fixture = new WalFixture();
   const hasEntries = async () => (await readWalStart({ disk: fixture.disk, folder: FOLDER }))?.hasEntries;
   assert.equal(await hasEntries(), undefined);
   const { wal } = await fixture.open();
   assert.equal(await hasEntries(), false);
-  // A member that has none may have voted.
+  // A member without entries may still have voted.
   await wal.append({ hardState: hardState(1), entries: [] });
   await wal.append({ hardState: hardState(2), entries: [] });
   assert.equal(await hasEntries(), false);
@@ -37,7 +37,7 @@ test("readWalStart() tells whether an entry follows", async () => {
 });
 
 suite("Wal.reset()", () => {
-  test("reset() leaves an empty log behind the snapshot, in this run and the next", async () => {
+  test("reset() leaves an empty log that starts after the snapshot, and survives a restart", async () => {
     const fixture = new WalFixture();
     const wal = await filled(fixture);
     assert.ok((await fixture.segments()).length > 2);
@@ -53,7 +53,7 @@ suite("Wal.reset()", () => {
     await again.wal.close();
   });
 
-  test("reset() alone keeps the hard state, and the log's id", async () => {
+  test("reset() with no later append keeps the hard state and the log id", async () => {
     const fixture = new WalFixture();
     const wal = await filled(fixture);
     const { logId } = (await readWalStart({ disk: fixture.disk, folder: FOLDER })) ?? {};
@@ -79,7 +79,7 @@ suite("Wal.reset()", () => {
     await again.wal.close();
   });
 
-  test("open() refuses a backend that is behind the snapshot with which the log begins, or has another entry there", async () => {
+  test("open() refuses a backend that is older than the log's snapshot, or has another term at its index", async () => {
     const fixture = new WalFixture();
     const wal = await filled(fixture);
     await wal.reset({ to: TO, hardState: AFTER_RESET });
@@ -94,7 +94,7 @@ suite("Wal.reset()", () => {
     );
   });
 
-  test("open() passes over what a reset has not removed, damaged or not, and removes it", async () => {
+  test("open() ignores and removes segments left over from a reset, even damaged ones", async () => {
     const fixture = new WalFixture();
     const wal = await filled(fixture);
     const before = new Map(
@@ -104,7 +104,7 @@ suite("Wal.reset()", () => {
     await wal.append({ hardState: undefined, entries: [entry(101, 4)] });
     await wal.close();
     const kept = await fixture.lastSegment();
-    // Some of the old segments are back, one of them damaged.
+    // Restore some of the old segments, and damage one.
     let position = 0;
     for (const [path, bytes] of before) {
       position += 1;
@@ -119,19 +119,19 @@ suite("Wal.reset()", () => {
     await again.wal.close();
   });
 
-  test("reset() leaves the log as it was or started over, at whatever operation the power goes", async () => {
+  test("reset() is atomic under a power loss at any operation", async () => {
     const found = { old: 0, new: 0, finished: 0, leftovers: 0 };
     for (let operations = 0; operations <= 24; operations += 1) {
       for (let seed = 1; seed <= 6; seed += 1) await cutPower({ operations, seed }, found);
     }
-    // The test is worth something only if all of these happened.
+    // Guard against a vacuous run: each case must have occurred.
     assert.ok(
       Object.values(found).every((count) => count > 3),
       JSON.stringify(found),
     );
   });
 
-  test("reset() that fails is final, as a failed append is", async () => {
+  test("a failed reset() is permanent, like a failed append", async () => {
     for (const operation of ["write", "sync", "rename", "syncFolder", "remove"] as const) {
       const fixture = new WalFixture();
       const wal = await filled(fixture, 12);
@@ -217,7 +217,7 @@ suite("Wal.open()", () => {
     });
   });
 
-  test("open() takes an entry of a lower term than the one it replaces", async () => {
+  test("open() accepts an entry of a lower term than the one it replaces", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     await wal.append({ hardState: hardState(3), entries: [entry(1, 1), entry(2, 3)] });
@@ -228,7 +228,7 @@ suite("Wal.open()", () => {
     await again.wal.close();
   });
 
-  test("open() keeps as many entries before `after` as it is told, and as the log has", async () => {
+  test("open() retains up to keep.entries applied entries", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     for (let i = 1; i <= 9; i += 1) {
@@ -255,14 +255,14 @@ suite("Wal.open()", () => {
     }
   });
 
-  test("open() keeps no more bytes of entries before `after` than it is told, and every entry behind it", async () => {
+  test("open() retains up to keep.bytes of applied entries, and every unapplied entry", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     const data = (index: number) => Buffer.alloc(index === 9 ? 900 : 100, index);
     for (let i = 1; i <= 9; i += 1) {
       await wal.append({ hardState: hardState(1), entries: [entry(i, 1, data(i))] });
     }
-    // What was replaced does not count any more.
+    // Replaced entries do not count toward the limit.
     await wal.append({ hardState: hardState(2), entries: [entry(5, 2, data(5)), entry(6, 2, data(6))] });
     await wal.append({ hardState: hardState(2), entries: [entry(7, 2, data(7)), entry(8, 2, data(9))] });
     await wal.close();

@@ -20,7 +20,7 @@ suite("Wal", () => {
     await other.wal.close();
   });
 
-  test("append() is there after a power cut that drops all that is not synced", async () => {
+  test("append() survives a power loss that drops all unsynced writes", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     await wal.append({ hardState: hardState(1), entries: [] });
@@ -37,7 +37,7 @@ suite("Wal", () => {
     await again.wal.close();
   });
 
-  test("append() costs one write and one sync a batch", async () => {
+  test("append() costs one write and one sync per batch", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     const before = new Map(fixture.disk.counts);
@@ -49,7 +49,7 @@ suite("Wal", () => {
     await wal.close();
   });
 
-  test("append() of entries of a lower index replaces the tail, in this run and on replay", async () => {
+  test("append() at a lower index replaces the tail, also on replay", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     await wal.append({ hardState: hardState(1), entries: [entry(1, 1), entry(2, 1), entry(3, 1)] });
@@ -64,7 +64,7 @@ suite("Wal", () => {
     await skipping.wal.close();
   });
 
-  test("append() goes over to the next segment, and replay reads all of them", async () => {
+  test("append() rolls over to the next segment, and replay reads all segments", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     for (let i = 1; i <= 60; i += 1) {
@@ -84,7 +84,7 @@ suite("Wal", () => {
     await third.wal.close();
   });
 
-  test("append() writes over zeros that were put there in the background", async () => {
+  test("append() writes into segments that were preallocated in the background", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open({ segmentBytes: 16 * 1024 });
     for (let i = 1; i <= 40; i += 1) {
@@ -96,7 +96,7 @@ suite("Wal", () => {
     await wal.close();
   });
 
-  test("append() of a batch larger than a segment passes alone", async () => {
+  test("append() accepts a batch larger than a segment", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     await wal.append({ hardState: hardState(1), entries: [entry(1, 1)] });
@@ -111,7 +111,7 @@ suite("Wal", () => {
     await again.wal.close();
   });
 
-  test("purge() removes the segments below an index and keeps hard state and entries behind it", async () => {
+  test("purge() removes the segments below an index, and keeps the hard state and later entries", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     await wal.append({ hardState: hardState(7), entries: [] });
@@ -141,7 +141,7 @@ suite("Wal", () => {
     await empty.wal.close();
   });
 
-  test("purge() of everything but an empty segment leaves the term of the last entry known", async () => {
+  test("purge() down to an empty segment keeps the term of the last entry", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open({ segmentBytes: 1024 });
     await wal.append({ hardState: hardState(3), entries: [entry(1, 3)] });
@@ -170,7 +170,7 @@ suite("Wal", () => {
     await again.wal.close();
   });
 
-  test("open() refuses a log that ends before what the backend has applied", async () => {
+  test("open() refuses a log that ends before the applied index", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     await wal.append({ hardState: hardState(1), entries: [entry(1, 1)] });
@@ -181,7 +181,7 @@ suite("Wal", () => {
     });
   });
 
-  test("open() refuses the log of another backend, however alike the two are", async () => {
+  test("open() refuses another backend's log, even with identical entries", async () => {
     const fixtures = [new WalFixture({ seed: 1 }), new WalFixture({ seed: 2 })] as const;
     const ids: bigint[] = [];
     for (const fixture of fixtures) {
@@ -209,7 +209,7 @@ suite("Wal", () => {
     });
   });
 
-  test("open() refuses a log that begins behind what the backend has applied", async () => {
+  test("open() refuses a log that starts after the applied index", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     for (let i = 1; i <= 40; i += 1) {
@@ -223,7 +223,7 @@ suite("Wal", () => {
     });
   });
 
-  test("append(), purge() and open() work on the machine's own disk", async () => {
+  test("append(), purge() and open() work on a real disk", async () => {
     const root = await mkdtemp(join(tmpdir(), "wal-"));
     try {
       const fixture = new WalFixture();
@@ -247,7 +247,7 @@ suite("Wal", () => {
     }
   });
 
-  test("open() removes a next segment that got no name", async () => {
+  test("open() removes a leftover temporary segment", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     await wal.close();
@@ -259,7 +259,7 @@ suite("Wal", () => {
   });
 
   for (const operation of ["sync", "write"] as const) {
-    test(`append() fails for good after an error of ${operation}, and names file and offset`, async () => {
+    test(`append() fails permanently after a ${operation} error, and names file and offset`, async () => {
       const fixture = new WalFixture();
       const { wal } = await fixture.open();
       await wal.append({ hardState: hardState(1), entries: [entry(1, 1)] });
@@ -276,7 +276,7 @@ suite("Wal", () => {
     });
   }
 
-  test("append() goes on without zeros when there is no space to prepare the next segment", async () => {
+  test("append() continues without preallocation if there is no space for it", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     await wal.append({ hardState: hardState(1), entries: [entry(1, 1, "x".repeat(3000))] });
@@ -293,7 +293,7 @@ suite("Wal", () => {
     await again.wal.close();
   });
 
-  test("append() rejects with the error of a sync of the next segment", async () => {
+  test("append() rejects if syncing the next segment fails", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     await wal.append({ hardState: hardState(1), entries: [entry(1, 1, "x".repeat(3000))] });
