@@ -15,19 +15,19 @@ function vote(to: bigint, from: bigint, term: number, options: Partial<VoteMessa
   return { kind: "vote", from, to, term, last: { term: 9, index: 9 }, isTransfer: false, ...options };
 }
 
-suite("Raft: the leader's lease (thesis §6.2)", () => {
-  test("tick() makes a leader step down that no quorum has answered for an election timeout", () => {
+suite("Raft: CheckQuorum and the leader lease (thesis §6.2)", () => {
+  test("tick() makes a leader step down after an election timeout without responses from a quorum", () => {
     const network = new RaftNetwork({ voters: THREE });
     network.elect(1n);
     network.isolate(1n);
-    // It heard the others in the present timeout, and hears nothing in the whole of the next.
+    // The followers were active in the current timeout, so it takes a full second one.
     network.tick(19, [1n]);
     assert.equal(network.member(1n).core.status.role, "leader");
     network.tick(1, [1n]);
     assert.deepEqual(statusOf(network, 1n), ["follower", 1, 0n]);
   });
 
-  test("tick() keeps a leader that a quorum answers, one member being away", () => {
+  test("tick() keeps a leader that reaches a quorum while one member is offline", () => {
     const network = new RaftNetwork({ voters: THREE });
     network.elect(1n);
     network.isolate(3n);
@@ -35,7 +35,7 @@ suite("Raft: the leader's lease (thesis §6.2)", () => {
     assert.deepEqual(statusOf(network, 1n), ["leader", 1, 1n]);
   });
 
-  test("tick() without the rule keeps a leader that nobody answers", () => {
+  test("tick() keeps an isolated leader if checkQuorum is off", () => {
     const network = new RaftNetwork({ voters: THREE, policy: { preVote: false, checkQuorum: false } });
     network.elect(1n);
     network.isolate(1n);
@@ -43,7 +43,7 @@ suite("Raft: the leader's lease (thesis §6.2)", () => {
     assert.equal(network.member(1n).core.status.role, "leader");
   });
 
-  test("learners' answers do not keep a leader", () => {
+  test("responses from learners do not count for checkQuorum", () => {
     const network = new RaftNetwork({ voters: [1n, 2n], learners: [8n, 9n] });
     network.elect(1n);
     network.cut(1n, 2n);
@@ -51,7 +51,7 @@ suite("Raft: the leader's lease (thesis §6.2)", () => {
     assert.equal(network.member(1n).core.status.role, "follower");
   });
 
-  test("step() of a vote is not even read by who hears a leader, and is once the lease is over", () => {
+  test("step() ignores a vote request until the leader lease expires", () => {
     const network = new RaftNetwork({ voters: THREE, policy: ONLY_CHECK_QUORUM });
     network.elect(1n);
     const { core } = network.member(2n);
@@ -64,7 +64,7 @@ suite("Raft: the leader's lease (thesis §6.2)", () => {
     assert.deepEqual([core.status.term, core.status.vote], [7, 3n]);
   });
 
-  test("step() of a vote that the leader asked for ignores the lease", () => {
+  test("step() bypasses the lease for a leadership transfer's vote request", () => {
     const network = new RaftNetwork({ voters: THREE, policy: ONLY_CHECK_QUORUM });
     network.elect(1n);
     const { core } = network.member(2n);
@@ -72,7 +72,7 @@ suite("Raft: the leader's lease (thesis §6.2)", () => {
     assert.deepEqual([core.status.term, core.status.vote], [7, 3n]);
   });
 
-  test("a leader has a lease of its own: a vote does not depose it", () => {
+  test("a vote request does not depose a leader within its own lease", () => {
     const network = new RaftNetwork({ voters: THREE, policy: ONLY_CHECK_QUORUM });
     network.elect(1n);
     network.tick(1, [1n]);
@@ -80,7 +80,7 @@ suite("Raft: the leader's lease (thesis §6.2)", () => {
     assert.deepEqual(statusOf(network, 1n), ["leader", 1, 1n]);
   });
 
-  test("a removed member, which does not know it, cannot disturb the others", () => {
+  test("a member that is unaware of its removal cannot disrupt the cluster", () => {
     for (const preVote of [false, true]) {
       const network = new RaftNetwork({ voters: THREE, policy: { preVote, checkQuorum: true } });
       network.elect(1n);
@@ -100,7 +100,7 @@ suite("Raft: the leader's lease (thesis §6.2)", () => {
     }
   });
 
-  test("a candidate that went ahead in terms is freed: its answer makes the leader step down", () => {
+  test("a stuck candidate with a higher term rejoins, because its response makes the leader step down", () => {
     const network = new RaftNetwork({ voters: THREE, policy: ONLY_CHECK_QUORUM });
     network.elect(1n);
     network.isolate(3n);

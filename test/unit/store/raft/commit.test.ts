@@ -5,8 +5,8 @@ import { type DiskStart, RaftNetwork } from "../../../support/raft/network.ts";
 const PLAIN = { preVote: false, checkQuorum: false };
 const FIVE = [1n, 2n, 3n, 4n, 5n];
 
-suite("Raft: what is committed", () => {
-  test("propose() commits when a majority has the entry on disk, the leader's own among the counted", () => {
+suite("Raft: commitment", () => {
+  test("propose() commits once a majority, including the leader, has persisted the entry", () => {
     for (const { voters, alive, isCommitted } of [
       { voters: [1n], alive: [1n], isCommitted: true },
       { voters: [1n, 2n], alive: [1n], isCommitted: false },
@@ -27,7 +27,7 @@ suite("Raft: what is committed", () => {
     }
   });
 
-  test("a leader with a slow disk commits by the others' disks, and applies when its own has it", () => {
+  test("a leader with a slow disk commits through its followers, and applies after its own write", () => {
     const network = new RaftNetwork({ voters: [1n, 2n, 3n], policy: PLAIN });
     const leader = network.elect(1n);
     leader.isDiskSlow = true;
@@ -52,7 +52,7 @@ suite("Raft: what is committed", () => {
     assert.equal(leader.core.status.commit, 2);
   });
 
-  test("a follower's crash before its write takes nothing that was counted", () => {
+  test("a follower that crashes before its write loses nothing that counted toward the commit", () => {
     const network = new RaftNetwork({ voters: [1n, 2n, 3n], policy: PLAIN });
     network.elect(1n);
     network.isolate(3n);
@@ -69,7 +69,7 @@ suite("Raft: what is committed", () => {
   });
 
   test("an entry of an earlier term is not committed by counting its replicas (Raft figure 8)", () => {
-    // (c) of the figure: 1 leads again, and entry 2 of term 2 is on three of five members.
+    // Figure 8 (c): member 1 leads again, and entry 2 of term 2 is on three of five members.
     const disks = new Map<bigint, DiskStart>([
       [1n, { terms: [1, 2], term: 3 }],
       [2n, { terms: [1, 2], term: 3 }],
@@ -79,7 +79,7 @@ suite("Raft: what is committed", () => {
     ]);
     const network = new RaftNetwork({ voters: FIVE, policy: PLAIN, disks });
     network.cut(1n, 5n);
-    // The entry with which 1 opens term 4 reaches nobody: only those before it do.
+    // Drop member 1's first entry of term 4, so that only older entries are replicated.
     network.fateOf = (message) => {
       if (message.kind === "append" && message.entries.some(({ term }) => term === 4)) return "drop";
       return "deliver";
@@ -99,7 +99,7 @@ suite("Raft: what is committed", () => {
     const { role, term, commit } = network.member(1n).core.status;
     assert.deepEqual({ role, term, commit }, { role: "leader", term: 4, commit: 0 });
 
-    // (d): so another leader may still replace it.
+    // Figure 8 (d): another leader can still overwrite the entry.
     network.heal();
     network.isolate(1n);
     network.elect(5n);
@@ -110,7 +110,7 @@ suite("Raft: what is committed", () => {
     for (const member of network.members.values()) assert.deepEqual(member.terms.slice(0, 2), [1, 3]);
   });
 
-  test("an entry of the own term commits those before it along with itself (Raft figure 8 e)", () => {
+  test("committing an entry of the current term commits all earlier entries (Raft figure 8 e)", () => {
     const disks = new Map<bigint, DiskStart>([
       [1n, { terms: [1, 2], term: 3 }],
       [2n, { terms: [1, 2], term: 3 }],
@@ -123,7 +123,7 @@ suite("Raft: what is committed", () => {
     assert.deepEqual(network.member(3n).disk.state, ["1:1", "2:2"]);
   });
 
-  test("a new leader commits nothing of its predecessors before its first entry is replicated", () => {
+  test("a new leader commits no entries of earlier terms until its first entry is replicated", () => {
     const network = new RaftNetwork({ voters: FIVE, policy: PLAIN });
     network.elect(1n);
     for (const id of [3n, 4n, 5n]) network.cut(1n, id);
@@ -141,7 +141,7 @@ suite("Raft: what is committed", () => {
     for (const { disk } of network.members.values()) assert.deepEqual(disk.state, ["a", "b"]);
   });
 
-  test("an old leader's entries that nobody has are replaced when it comes back", () => {
+  test("a deposed leader's unreplicated entries are overwritten when it rejoins", () => {
     const network = new RaftNetwork({ voters: [1n, 2n, 3n] });
     network.elect(1n);
     network.isolate(1n);
@@ -167,7 +167,7 @@ suite("Raft: what is committed", () => {
     for (const { disk } of network.members.values()) assert.deepEqual(disk.state, ["x", "y"]);
   });
 
-  test("a learner gets everything and counts for nothing", () => {
+  test("a learner replicates every entry, but does not count toward the quorum", () => {
     const network = new RaftNetwork({ voters: [1n, 2n], learners: [9n], policy: PLAIN });
     network.elect(1n);
     network.cut(1n, 2n);

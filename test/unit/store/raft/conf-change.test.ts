@@ -45,13 +45,13 @@ suite("ConfChange", () => {
     assert.deepEqual(encodeConfChange(change("jointImplicit", "")), bytes("01 01 0000"));
   });
 
-  test("decodeConfChange() reads no bytes as leaving a joint configuration", () => {
+  test("decodeConfChange() treats empty data as leaving a joint configuration", () => {
     const read = decodeConfChange(NOTHING);
     assert.deepEqual(read, change("auto", ""));
     assert.equal(leavesJoint(read), true);
   });
 
-  test("decodeConfChange() gives back what encodeConfChange() wrote, from the middle of a buffer too", () => {
+  test("decodeConfChange() round-trips with encodeConfChange(), at any buffer offset", () => {
     const someChange = fc
       .tuple(
         fc.constantFrom<ConfChangeTransition>("auto", "jointImplicit", "jointExplicit"),
@@ -78,7 +78,7 @@ suite("ConfChange", () => {
     );
   });
 
-  test("decodeConfChange() refuses what is no change, with ECONFCHANGE", () => {
+  test("decodeConfChange() rejects malformed data with ECONFCHANGE", () => {
     const refuses = (hex: string, message: RegExp) =>
       assert.throws(() => decodeConfChange(bytes(hex)), ECONFCHANGE(message));
     refuses("02 00 0000", /: version 2, expected 1$/);
@@ -89,7 +89,7 @@ suite("ConfChange", () => {
     refuses("01 00 0100 04 0100000000000000", /: kind 4, expected at most 3$/);
   });
 
-  test("decodeConfChange() throws nothing but ECONFCHANGE, whatever the bytes are", () => {
+  test("decodeConfChange() throws only ECONFCHANGE on arbitrary bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), fc.boolean(), (data, isVersion1) => {
         if (isVersion1 && data.length > 0) data[0] = 1;
@@ -103,13 +103,13 @@ suite("ConfChange", () => {
     );
   });
 
-  test("encodeConfChange() refuses more changes than its count holds", () => {
+  test("encodeConfChange() rejects more changes than its count field can hold", () => {
     const changes = Array.from({ length: 65536 }, () => ({ kind: "remove", id: 1n }) as const);
     const many = { transition: "auto", changes, context: NOTHING } as const;
     assert.throws(() => encodeConfChange(many), ECONFCHANGE(/65536 changes, at most 65535/));
   });
 
-  test("entersJoint() for several changes or when asked for; left by itself unless asked otherwise", () => {
+  test("entersJoint() applies to several changes or a joint transition, with autoLeave unless it is explicit", () => {
     assert.equal(entersJoint(change("auto", "")), undefined);
     assert.equal(entersJoint(change("auto", "v1")), undefined);
     assert.deepEqual(entersJoint(change("auto", "v1 v2")), { autoLeave: true });
@@ -119,7 +119,7 @@ suite("ConfChange", () => {
     assert.deepEqual(entersJoint(change("jointExplicit", "v1 v2")), { autoLeave: false });
   });
 
-  test("leavesJoint() for no changes with no wish for a joint configuration, whatever the context", () => {
+  test("leavesJoint() is true only for an empty automatic change, whatever the context", () => {
     assert.equal(leavesJoint(change("auto", "", bytes("07"))), true);
     assert.equal(leavesJoint(change("auto", "v1")), false);
     assert.equal(leavesJoint(change("jointImplicit", "")), false);

@@ -19,7 +19,7 @@ const describe = ({ config, progress }: TrackerState) =>
   `${describeConfig(config)}\n${describeProgressMap(progress)}`;
 const refusal = (message: string) => ({ name: "CodedError", code: "ECONFCHANGE", message });
 
-// Voter 1 is there from the start and stays: a simple change cannot take the last voter away.
+// Voter 1 is always present, because a simple change cannot remove the last voter.
 const someSetup = fc.array(
   fc.bigInt(1n, 5n).map((id): SingleChange => ({ kind: "addVoter", id })),
   { maxLength: 5 },
@@ -32,8 +32,8 @@ const someChanges = fc.array(
   { minLength: 1, maxLength: 9 },
 );
 
-suite("changes of the configuration", () => {
-  test("a new member counts as heard of and is probed with the last entry", () => {
+suite("configuration changes", () => {
+  test("a new member starts as recently active, and is probed with the last entry", () => {
     const { progress } = made("v1 l2");
     for (const [id, isLearner] of [
       [1n, false],
@@ -46,7 +46,7 @@ suite("changes of the configuration", () => {
     assert.equal(simpleChange(first, parseChanges("v1")).progress.get(1n)?.next, 1);
   });
 
-  test("simpleChange() keeps the records of who stays, and follows roles", () => {
+  test("simpleChange() keeps the progress of remaining members, and updates their roles", () => {
     const before = made("v1 v2 v3");
     const kept = before.progress.get(2n) ?? assert.fail();
     kept.maybeUpdate(7);
@@ -59,11 +59,11 @@ suite("changes of the configuration", () => {
     assert.deepEqual([promoted?.isLearner, promoted?.match], [false, 7]);
   });
 
-  test("simpleChange() passes over changes of member 0, which was blanked out", () => {
+  test("simpleChange() skips changes whose member id was zeroed", () => {
     assert.equal(describe(oneByOne(made("v1"), parseChanges("r0 v0 l0"))), describe(made("v1")));
   });
 
-  test("a change that does not fit throws ECONFCHANGE, and leaves its base as it was", () => {
+  test("an invalid change throws ECONFCHANGE, and leaves its input unchanged", () => {
     const one = made("v1 l2");
     const joint = enterJoint(baseOf(one), { autoLeave: false }, parseChanges("v3 r1"));
     const before = [describe(one), describe(joint)];
@@ -90,7 +90,7 @@ suite("changes of the configuration", () => {
     assert.deepEqual([describe(one), describe(joint)], before);
   });
 
-  test("records that do not fit the configuration are refused", () => {
+  test("a progress map that contradicts the configuration is rejected", () => {
     const { config, progress } = made("v1 v2 l3");
     const [voter, learner] = [progress.get(2n) ?? assert.fail(), progress.get(3n) ?? assert.fail()];
     const attempt = (changed: Partial<typeof config>, records = progress) =>
@@ -114,7 +114,7 @@ suite("changes of the configuration", () => {
       assert.throws(broken, refusal(message));
   });
 
-  test("enterJoint() and leaveJoint() arrive where simple steps do", () => {
+  test("enterJoint() and leaveJoint() give the same result as simple changes", () => {
     fc.assert(
       fc.property(someSetup, someChanges, (setup, changes) => {
         const start = oneByOne(made("v1"), setup);
@@ -130,7 +130,7 @@ suite("changes of the configuration", () => {
     );
   });
 
-  test("any two majorities that decide before and after a step have a member in common", () => {
+  test("any quorum before a change intersects any quorum after it", () => {
     fc.assert(
       fc.property(someSetup, someChanges, (setup, changes) => {
         const start = oneByOne(made("v1"), setup);
@@ -143,7 +143,7 @@ suite("changes of the configuration", () => {
     );
   });
 
-  test("restoreConfig() gives a configuration whose confState is the one it got", () => {
+  test("restoreConfig() round-trips a ConfState", () => {
     const restored = (confState: ConfState) =>
       new ProgressTracker(restoreConfig(confState, FRESH)).confState();
     for (const confState of [
@@ -165,13 +165,13 @@ suite("changes of the configuration", () => {
     );
   });
 
-  test("restoreConfig() with an automatic leave of a configuration that is not joint does not leave", () => {
+  test("restoreConfig() ignores autoLeave in a configuration that is not joint", () => {
     const restored = restoreConfig({ ...CONF_STATE, voters: [1n], autoLeave: true }, FRESH);
     assert.equal(restored.config.autoLeave, false);
   });
 });
 
-/** Voters, learners and removed voters have nobody in common; some incoming voters were outgoing ones. */
+/** Voters, learners and removed voters are disjoint. Some incoming voters are also outgoing. */
 const someConfState: fc.Arbitrary<ConfState> = fc
   .record({
     ids: fc.uniqueArray(fc.bigInt(1n, 40n), { minLength: 13, maxLength: 13 }),
@@ -197,7 +197,7 @@ function ascending(ids: readonly bigint[]): bigint[] {
   return [...ids].sort((a, b) => (a < b ? -1 : 1));
 }
 
-/** No two disjoint sets of members decide, one in each configuration: whoever is in neither set helps neither. */
+/** Asserts that no quorum of `before` is disjoint from a quorum of `after`. Checking each complement is enough. */
 function assertOverlap(before: TrackerState, after: TrackerState): void {
   const ids = [...new Set([...before.progress.keys(), ...after.progress.keys()])];
   for (let bits = 0; bits < 2 ** ids.length; bits += 1) {

@@ -29,12 +29,12 @@ suite("Raft: elections", () => {
         for (const id of away) network.isolate(id);
         const { status } = network.elect(1n).core;
         assert.equal(status.role === "leader", isWon, `${voters.length} voters without ${away.length}`);
-        // Who only asked whether it could win has spent no term.
+        // A failed pre-vote does not advance the term.
         assert.equal(status.term, !isWon && preVote ? 0 : 1);
       }
     });
 
-    test(`campaign() brings everyone to lead in turn, ${label}`, () => {
+    test(`campaign() lets each member become leader in turn, ${label}`, () => {
       const network = new RaftNetwork({ voters: THREE, policy: { preVote } });
       for (const [i, id] of [1n, 2n, 3n, 1n].entries()) {
         network.elect(id);
@@ -45,7 +45,7 @@ suite("Raft: elections", () => {
     });
   }
 
-  test("tick() makes a follower campaign after its timeout, drawn from n to 2n ticks", () => {
+  test("tick() makes a follower campaign after its randomized timeout of n to 2n ticks", () => {
     const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
     const { core } = network.member(1n);
     for (let i = 0; i < 18; i += 1) core.tick();
@@ -54,7 +54,7 @@ suite("Raft: elections", () => {
     assert.deepEqual([core.status.role, core.status.term], ["candidate", 1]);
   });
 
-  test("tick() makes a candidate without an answer stand anew, a term further", () => {
+  test("tick() makes a candidate without responses start a new election in the next term", () => {
     const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
     network.isolate(1n);
     network.tick(19 * 3, [1n]);
@@ -64,7 +64,7 @@ suite("Raft: elections", () => {
     );
   });
 
-  test("step() gives one vote a term, again to the one who has it", () => {
+  test("step() votes for one candidate per term, and repeats that vote on request", () => {
     const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
     const { core } = network.member(1n);
     const last = { term: 0, index: 0 };
@@ -79,7 +79,7 @@ suite("Raft: elections", () => {
     assert.equal(core.status.vote, 2n);
   });
 
-  test("step() remembers after a crash whom it gave its vote", () => {
+  test("step() remembers its vote across a crash", () => {
     const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
     const member = network.member(1n);
     const last = { term: 0, index: 0 };
@@ -97,7 +97,7 @@ suite("Raft: elections", () => {
     );
   });
 
-  test("step() refuses its vote to a log that is behind its own (Raft §5.4.1)", () => {
+  test("step() rejects a candidate whose log is less up to date (Raft §5.4.1)", () => {
     const judged = (last: VoteMessage["last"]) => {
       const network = new RaftNetwork({
         voters: [1n, 2n],
@@ -115,7 +115,7 @@ suite("Raft: elections", () => {
     assert.deepEqual(judged({ term: 3, index: 1 }), [false]);
   });
 
-  test("step() of a leader's message makes a candidate of its term give way", () => {
+  test("step() makes a candidate follow a leader of the same term", () => {
     for (const kind of ["append", "heartbeat"] as const) {
       const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
       const { core } = network.member(1n);
@@ -128,7 +128,7 @@ suite("Raft: elections", () => {
     }
   });
 
-  test("campaign() of two at once splits the votes; a later one wins", () => {
+  test("concurrent campaigns split the vote, and a later one wins", () => {
     const network = new RaftNetwork({ voters: [1n, 2n, 3n, 4n], policy: PLAIN });
     network.cut(1n, 4n);
     network.cut(2n, 3n);
@@ -141,7 +141,7 @@ suite("Raft: elections", () => {
     assert.deepEqual(termsOf(network), [2, 2, 2, 2]);
   });
 
-  test("campaign() with the shorter log of two is lost, though it has the higher term", () => {
+  test("campaign() with a shorter log loses despite a higher term", () => {
     const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
     network.elect(1n);
     network.isolate(3n);
@@ -157,7 +157,7 @@ suite("Raft: elections", () => {
     assert.deepEqual(network.member(3n).disk.state, ["x"]);
   });
 
-  test("step() ignores a message of a term that is over", () => {
+  test("step() ignores messages from a stale term", () => {
     const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
     network.elect(1n);
     network.elect(2n);
@@ -178,7 +178,7 @@ suite("Raft: elections", () => {
 });
 
 suite("Raft: elections and the disk", () => {
-  test("tick() does not stand again while the own vote is unwritten, and counts it once it is written", () => {
+  test("tick() starts no new election until the member's own vote is persisted and counted", () => {
     const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
     const member = network.member(1n);
     member.isDiskSlow = true;
@@ -190,7 +190,7 @@ suite("Raft: elections and the disk", () => {
     assert.deepEqual([member.core.status.role, member.core.status.term], ["leader", 1]);
   });
 
-  test("campaign() asks for votes only when its own is on disk: a crash cannot make it stand twice in a term", () => {
+  test("campaign() requests votes only after persisting its own, so a crash cannot make it campaign twice in a term", () => {
     const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
     const member = network.member(1n);
     member.isDiskSlow = true;
@@ -213,14 +213,14 @@ suite("Raft: elections and the disk", () => {
     assert.equal(member.core.status.role, "leader");
   });
 
-  test("campaign() counts its own vote, on a slow disk, for its own term alone", () => {
+  test("campaign() does not count its own delayed vote from an earlier term", () => {
     const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
     network.isolate(1n);
     const member = network.member(1n);
     member.isDiskSlow = true;
     member.core.campaign();
     member.work();
-    // Somebody else's election ends this candidacy before its vote is written.
+    // Another election ends this candidacy before its vote is persisted.
     member.core.step(vote(1n, 2n, 2, { term: 0, index: 0 }));
     member.core.campaign();
     member.work();
@@ -236,7 +236,7 @@ suite("Raft: elections and the disk", () => {
     assert.equal(member.core.status.role, "leader");
   });
 
-  test("a follower's vote leaves when it is written", () => {
+  test("a follower sends its vote only after persisting it", () => {
     const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
     for (const id of [2n, 3n]) network.member(id).isDiskSlow = true;
     network.member(1n).core.campaign();
@@ -248,7 +248,7 @@ suite("Raft: elections and the disk", () => {
     assert.equal(network.member(1n).core.status.role, "leader");
   });
 
-  test("campaign() waits while a committed change of the configuration is not applied", () => {
+  test("campaign() does nothing while a committed configuration change is unapplied", () => {
     const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
     network.elect(1n);
     const member = network.member(2n);

@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import type { RaftLimits } from "../../../../store/raft/types.ts";
 import { RaftNetwork } from "../../../support/raft/network.ts";
 
-/** Two members, 1 leads; from now on member 2 is told nothing, or hears all and says nothing. */
+/** Two members, led by 1. `lost` drops either the appends to member 2 or its responses. */
 function leaderOf({ limits = {}, lost }: { limits?: Partial<RaftLimits>; lost?: "appends" | "answers" }) {
   const network = new RaftNetwork({
     voters: [1n, 2n],
@@ -36,7 +36,7 @@ function proposeAll(network: RaftNetwork, texts: readonly string[]): void {
 const ABC = ["a", "b", "c"];
 
 suite("Raft: flow control", () => {
-  test("a new leader probes with one append, and sends more after the first answer", () => {
+  test("a new leader probes with one append, and sends more after the first response", () => {
     const network = new RaftNetwork({ voters: [1n, 2n, 3n], policy: { preVote: false } });
     network.fateOf = ({ kind, from }) => (kind === "appendResponse" && from === 2n ? "hold" : "deliver");
     network.elect(1n);
@@ -49,7 +49,7 @@ suite("Raft: flow control", () => {
     assert.deepEqual(sizesOf(network), [1, 3]);
   });
 
-  test("appends are sent one after the other, without waiting for answers", () => {
+  test("appends are pipelined without waiting for responses", () => {
     const network = leaderOf({ lost: "answers" });
     proposeAll(network, ABC);
     assert.deepEqual(sizesOf(network), [1, 1, 1]);
@@ -57,7 +57,7 @@ suite("Raft: flow control", () => {
     assert.deepEqual([match, next, inflights.count], [1, 5, 3]);
   });
 
-  test("an append holds as many bytes as allowed, and one entry at least", () => {
+  test("an append holds up to appendBytes, and at least one entry", () => {
     const network = leaderOf({ limits: { appendBytes: 5 }, lost: "answers" });
     network.isolate(2n);
     network.tick(1, [1n]);
@@ -73,11 +73,11 @@ suite("Raft: flow control", () => {
     assert.equal(network.member(2n).disk.state.length, 5);
   });
 
-  test("inflightMessages bounds the messages on their way; an answer makes room for the next", () => {
+  test("inflightMessages limits unacknowledged appends, and a response frees a slot", () => {
     const network = leaderOf({ limits: { inflightMessages: 3 }, lost: "answers" });
     proposeAll(network, ["a", "b", "c", "d", "e"]);
     assert.deepEqual([sizesOf(network), progressOf(network).isPaused], [[1, 1, 1], true]);
-    // The answer to the first of them alone, and what was not sent goes together.
+    // Acknowledge only the first append. The unsent entries then go out in one message.
     network.forgetSent();
     network.member(1n).core.step({
       kind: "appendResponse",
@@ -92,7 +92,7 @@ suite("Raft: flow control", () => {
     assert.deepEqual([progressOf(network).inflights.count, progressOf(network).next], [3, 7]);
   });
 
-  test("an answer to what was answered already makes no room", () => {
+  test("a duplicate response frees no slot", () => {
     const network = leaderOf({ limits: { inflightMessages: 2 }, lost: "answers" });
     proposeAll(network, ABC);
     network.forgetSent();
@@ -102,7 +102,7 @@ suite("Raft: flow control", () => {
     assert.deepEqual([sizesOf(network), progressOf(network).inflights.count], [[], 2]);
   });
 
-  test("inflightBytes bounds what is on its way in bytes", () => {
+  test("inflightBytes limits unacknowledged bytes", () => {
     const network = leaderOf({ limits: { inflightBytes: 10, appendBytes: 8 }, lost: "answers" });
     proposeAll(network, ["aaaa", "bbbb", "cccc", "dddd"]);
     assert.deepEqual([sizesOf(network), progressOf(network).inflights.isFull], [[1, 1, 1], true]);
@@ -111,7 +111,7 @@ suite("Raft: flow control", () => {
     assert.deepEqual(network.member(2n).disk.state, ["aaaa", "bbbb", "cccc", "dddd"]);
   });
 
-  test("a full window lets one append without entries through for each heartbeat's answer", () => {
+  test("a full window allows one empty append per heartbeat response", () => {
     const network = leaderOf({ limits: { inflightMessages: 2 }, lost: "appends" });
     proposeAll(network, ABC);
     for (let i = 0; i < 3; i += 1) {
@@ -121,7 +121,7 @@ suite("Raft: flow control", () => {
     }
   });
 
-  test("lost appends are found out by the answer to a heartbeat, and sent again", () => {
+  test("a heartbeat response triggers the retransmission of lost appends", () => {
     for (const limits of [{}, { inflightMessages: 2 }]) {
       const network = leaderOf({ limits, lost: "appends" });
       proposeAll(network, ABC);
@@ -134,7 +134,7 @@ suite("Raft: flow control", () => {
     }
   });
 
-  test("lost answers are found out by the answer to a heartbeat too", () => {
+  test("a heartbeat response also recovers from lost append responses", () => {
     const network = leaderOf({ lost: "answers" });
     proposeAll(network, ABC);
     network.heal();
@@ -143,7 +143,7 @@ suite("Raft: flow control", () => {
     assert.deepEqual([match, inflights.count, network.member(1n).core.status.commit], [4, 0, 4]);
   });
 
-  test("reportUnreachable() goes back to probing, from what is known to have arrived", () => {
+  test("reportUnreachable() resumes probing from the match index", () => {
     const network = leaderOf({ lost: "appends" });
     proposeAll(network, ABC);
     assert.equal(progressOf(network).next, 5);
@@ -157,14 +157,14 @@ suite("Raft: flow control", () => {
     assert.deepEqual(network.member(2n).disk.state, [...ABC, "d", "e"]);
   });
 
-  test("reportUnreachable() of a stranger, or at a follower, changes nothing", () => {
+  test("reportUnreachable() does nothing for an unknown member, or on a follower", () => {
     const network = leaderOf({});
     network.member(1n).core.reportUnreachable(9n);
     network.member(2n).core.reportUnreachable(1n);
     assert.equal(progressOf(network).state, "replicate");
   });
 
-  test("a probe that was refused does not stop later ones: an old refusal is ignored", () => {
+  test("a stale rejection is ignored, and a current one starts probing", () => {
     const network = leaderOf({ lost: "appends" });
     proposeAll(network, ABC);
     const { core } = network.member(1n);
@@ -175,7 +175,7 @@ suite("Raft: flow control", () => {
     assert.deepEqual([progressOf(network).state, progressOf(network).next], ["probe", 2]);
   });
 
-  test("a follower hears of the commit with the next append, or at once when nothing follows", () => {
+  test("a follower gets the commit index with the next append, or immediately if none follows", () => {
     const network = leaderOf({});
     network.propose(1n, "a");
     network.settle();

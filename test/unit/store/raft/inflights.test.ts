@@ -6,7 +6,7 @@ import { Inflights } from "../../../../store/raft/inflights.ts";
 const NO_LIMIT = Number.MAX_SAFE_INTEGER;
 
 suite("Inflights", () => {
-  // Message i is of 100 + i bytes.
+  // Message i has 100 + i bytes.
   for (const { name, messages, bytes, fullAt, freeTo, fullAgainAt } of [
     { name: "one message", messages: 1, bytes: NO_LIMIT, fullAt: 1, freeTo: 1, fullAgainAt: 2 },
     {
@@ -22,7 +22,7 @@ suite("Inflights", () => {
     { name: "bytes, exactly", messages: 8, bytes: 406, fullAt: 4, freeTo: 3, fullAgainAt: 8 },
     { name: "bytes, passed by more", messages: 15, bytes: 408, fullAt: 5, freeTo: 1, fullAgainAt: 6 },
   ]) {
-    test(`is full at its limit and takes more after freeTo(): ${name}`, () => {
+    test(`is full at its limit and accepts more after freeTo(): ${name}`, () => {
       const inflights = new Inflights({ messages, bytes });
       const addUntilFull = (from: number, to: number) => {
         for (let i = from; i < to; i += 1) {
@@ -38,7 +38,7 @@ suite("Inflights", () => {
     });
   }
 
-  test("freeTo() leaves what ends behind the index", () => {
+  test("freeTo() keeps messages that end after the index", () => {
     const inflights = new Inflights({ messages: 4, bytes: NO_LIMIT });
     for (const index of [3, 5, 9]) inflights.add(index, 1);
     inflights.freeTo(2);
@@ -51,7 +51,7 @@ suite("Inflights", () => {
     assert.equal(inflights.count, 0);
   });
 
-  test("reset() forgets messages and bytes", () => {
+  test("reset() clears the message and byte counts", () => {
     const inflights = new Inflights({ messages: 2, bytes: 100 });
     inflights.add(1, 100);
     inflights.reset();
@@ -60,12 +60,12 @@ suite("Inflights", () => {
     assert.equal(inflights.isFull, false);
   });
 
-  test("refuses limits that let nothing through", () => {
+  test("rejects a limit of zero", () => {
     assert.throws(() => new Inflights({ messages: 0, bytes: 1 }), /something may be in flight/);
     assert.throws(() => new Inflights({ messages: 1, bytes: 0 }), /something may be in flight/);
   });
 
-  test("add(), freeTo() and reset() in any order count like a plain list", () => {
+  test("add(), freeTo() and reset() in any order match a list model", () => {
     const step = fc.oneof(
       { weight: 6, arbitrary: fc.record({ add: fc.nat(40), gap: fc.integer({ min: 1, max: 3 }) }) },
       { weight: 3, arbitrary: fc.record({ free: fc.nat(12) }) },

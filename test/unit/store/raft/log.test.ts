@@ -25,7 +25,7 @@ function emptyLog(applyingBytes = 100): RaftLog {
   return new RaftLog({ ...START, applyingBytes });
 }
 
-/** With these entries on disk, committed and applied. */
+/** A log with these entries persisted, and committed and applied up to `applied`. */
 function appliedLog(list: readonly Entry[], applied: number): RaftLog {
   return new RaftLog({ ...START, entries: list, commit: applied, applied });
 }
@@ -34,7 +34,7 @@ function snapshot(index: number, term: number): SnapshotMeta {
   return { index, term, confState: NOBODY };
 }
 
-/** Hands everything to the disk, and lets it arrive there. */
+/** Persists every unstable entry. */
 function settle(log: RaftLog): void {
   log.takeUnwritten();
   log.stableTo(log.last);
@@ -46,8 +46,8 @@ const terms = (log: RaftLog) =>
     log.term(log.compacted.index + i + 1),
   );
 
-suite("RaftLog: the start", () => {
-  test("constructor() takes what the disk has as stable and lifts the commit to what is applied", () => {
+suite("RaftLog: initialization", () => {
+  test("constructor() treats stored entries as stable, and raises the commit index to the applied index", () => {
     const log = new RaftLog({
       ...START,
       entries: entries(6, 9, 2),
@@ -60,18 +60,18 @@ suite("RaftLog: the start", () => {
     assert.deepEqual(log.takeUnwritten(), []);
   });
 
-  test("constructor() trips over a gap in the entries", () => {
+  test("constructor() trips an invariant on a gap in the entries", () => {
     const gap = [entry(1, 1), entry(3, 1)];
     assert.throws(() => new RaftLog({ ...START, entries: gap }), /entry 3 .* index 2/);
   });
 
-  test("constructor() trips over a commit behind the end", () => {
+  test("constructor() trips an invariant on a commit index past the end", () => {
     assert.throws(() => new RaftLog({ ...START, entries: [entry(1, 1)], commit: 2 }), /committed 2 ≤ last 1/);
   });
 });
 
-suite("RaftLog: on its way to the disk", () => {
-  test("takeUnwritten() hands each entry out once", () => {
+suite("RaftLog: persistence", () => {
+  test("takeUnwritten() returns each entry once", () => {
     const log = emptyLog();
     log.append(entries(1, 3, 1));
     assert.deepEqual(indexes(log.takeUnwritten()), [1, 2, 3]);
@@ -80,7 +80,7 @@ suite("RaftLog: on its way to the disk", () => {
     assert.deepEqual(indexes(log.takeUnwritten()), [4]);
   });
 
-  test("stableTo() ignores a report of an entry that was replaced since", () => {
+  test("stableTo() ignores an entry that has since been replaced", () => {
     const log = emptyLog();
     log.append(entries(1, 3, 1));
     log.takeUnwritten();
@@ -95,13 +95,13 @@ suite("RaftLog: on its way to the disk", () => {
     assert.deepEqual([log.isStable, indexes(log.takeCommitted())], [true, [1, 2]]);
   });
 
-  test("stableTo() trips over an entry that was never handed out", () => {
+  test("stableTo() trips an invariant on an entry that takeUnwritten() never returned", () => {
     const log = emptyLog();
     log.append(entries(1, 3, 1));
     assert.throws(() => log.stableTo({ term: 1, index: 3 }), /entry 3 on disk was handed out, up to 0/);
   });
 
-  test("append() over a stable tail takes its stability back and hands the new tail out", () => {
+  test("append() over a stable tail makes the new tail unstable and unwritten", () => {
     const log = emptyLog();
     log.append(entries(1, 5, 1));
     settle(log);
@@ -111,7 +111,7 @@ suite("RaftLog: on its way to the disk", () => {
     assert.deepEqual(indexes(log.takeUnwritten()), [3, 4]);
   });
 
-  test("append() over a tail that is being written hands the new tail out", () => {
+  test("append() over a tail that is being written makes the new tail unwritten", () => {
     const log = emptyLog();
     log.append(entries(1, 3, 1));
     log.takeUnwritten();
@@ -125,7 +125,7 @@ suite("RaftLog: on its way to the disk", () => {
     );
   });
 
-  test("append() trips over a gap and over a committed entry", () => {
+  test("append() trips an invariant on a gap or on overwriting a committed entry", () => {
     const log = emptyLog();
     log.append(entries(1, 3, 1));
     log.commitTo(2);
@@ -134,10 +134,10 @@ suite("RaftLog: on its way to the disk", () => {
   });
 });
 
-suite("RaftLog: a leader's entries", () => {
+suite("RaftLog: replication", () => {
   const made = () => appliedLog([...entries(1, 2, 1), ...entries(3, 4, 3)], 1);
 
-  test("maybeAppend() refuses what has no common entry, and changes nothing", () => {
+  test("maybeAppend() rejects a mismatched previous entry, and changes nothing", () => {
     for (const prev of [
       { index: 4, term: 2 },
       { index: 5, term: 3 },
@@ -149,7 +149,7 @@ suite("RaftLog: a leader's entries", () => {
     }
   });
 
-  test("maybeAppend() keeps what is there already, and what a late message does not know of", () => {
+  test("maybeAppend() keeps matching entries, and does not truncate for a delayed message", () => {
     const log = made();
     assert.equal(log.maybeAppend({ index: 2, term: 1 }, entries(3, 3, 3)), 3);
     assert.equal(log.maybeAppend({ index: 2, term: 1 }, []), 2);
@@ -157,7 +157,7 @@ suite("RaftLog: a leader's entries", () => {
     assert.deepEqual(log.takeUnwritten(), [], "nothing is written again");
   });
 
-  test("maybeAppend() writes from the first entry on that differs", () => {
+  test("maybeAppend() overwrites from the first conflicting entry", () => {
     const log = made();
     const news = [entry(3, 3), entry(4, 4), entry(5, 4)];
     assert.equal(log.maybeAppend({ index: 2, term: 1 }, news), 5);
@@ -165,7 +165,7 @@ suite("RaftLog: a leader's entries", () => {
     assert.deepEqual(indexes(log.takeUnwritten()), [4, 5]);
   });
 
-  test("findConflictByTerm() passes over entries of terms that are too new", () => {
+  test("findConflictByTerm() skips entries of higher terms", () => {
     const log = appliedLog([entry(1, 1), entry(2, 2), ...entries(3, 5, 5), entry(6, 6)], 0);
     assert.deepEqual(log.findConflictByTerm(6, 9), { index: 6, term: 6 });
     assert.deepEqual(log.findConflictByTerm(6, 5), { index: 5, term: 5 });
@@ -173,7 +173,7 @@ suite("RaftLog: a leader's entries", () => {
     assert.deepEqual(log.findConflictByTerm(1, 0), { index: 0, term: 0 });
   });
 
-  test("findConflictByTerm() ends where the log is forgotten", () => {
+  test("findConflictByTerm() stops at the compacted prefix", () => {
     const log = new RaftLog({
       ...START,
       entries: entries(4, 5, 7),
@@ -194,7 +194,7 @@ suite("RaftLog: a leader's entries", () => {
     assert.deepEqual(judged, [false, false, true, true]);
   });
 
-  test("entriesFrom() gives as many as the bytes allow, and one at least", () => {
+  test("entriesFrom() returns entries up to the byte limit, and at least one", () => {
     const log = emptyLog();
     log.append([entry(1, 1, "aaaa"), entry(2, 1, "bbbb"), entry(3, 1, "cccc")]);
     assert.deepEqual(indexes(log.entriesFrom(1, 8)), [1, 2]);
@@ -205,7 +205,7 @@ suite("RaftLog: a leader's entries", () => {
 });
 
 suite("RaftLog: committed and applied", () => {
-  test("takeCommitted() hands out only what is on this disk", () => {
+  test("takeCommitted() returns only locally persisted entries", () => {
     const log = emptyLog();
     log.append(entries(1, 4, 1));
     log.takeUnwritten();
@@ -216,7 +216,7 @@ suite("RaftLog: committed and applied", () => {
     assert.deepEqual(log.takeCommitted(), []);
   });
 
-  test("takeCommitted() bounds the bytes that are being applied, and goes on when some are", () => {
+  test("takeCommitted() limits the bytes being applied, and resumes after appliedTo()", () => {
     const log = emptyLog(8);
     log.append(Array.from({ length: 5 }, (_, i) => entry(i + 1, 1, "aaaa")));
     settle(log);
@@ -229,7 +229,7 @@ suite("RaftLog: committed and applied", () => {
     assert.deepEqual(indexes(log.takeCommitted()), [4, 5]);
   });
 
-  test("takeCommitted() lets one entry above the bound pass alone", () => {
+  test("takeCommitted() returns an oversized entry alone", () => {
     const log = emptyLog(8);
     log.append([entry(1, 1, "a".repeat(20)), entry(2, 1, "b")]);
     settle(log);
@@ -240,7 +240,7 @@ suite("RaftLog: committed and applied", () => {
     assert.deepEqual(indexes(log.takeCommitted()), [2]);
   });
 
-  test("commitTo() never goes back, nor beyond the log", () => {
+  test("commitTo() never decreases the commit index or moves it past the log", () => {
     const log = emptyLog();
     log.append(entries(1, 3, 1));
     log.commitTo(2);
@@ -249,13 +249,13 @@ suite("RaftLog: committed and applied", () => {
     assert.throws(() => log.commitTo(4), /commit 4 is in the log, which ends at 3/);
   });
 
-  test("appliedTo() trips over what was not handed out", () => {
+  test("appliedTo() trips an invariant on an entry that takeCommitted() never returned", () => {
     const log = emptyLog();
     log.append(entries(1, 2, 1));
     assert.throws(() => log.appliedTo(1), /applied 1 was handed out, up to 0/);
   });
 
-  test("hasUnapplied() looks at what is committed and not applied", () => {
+  test("hasUnapplied() considers only committed, unapplied entries", () => {
     const log = emptyLog();
     log.append([{ ...entry(1, 1), kind: "confChange" }, entry(2, 1), { ...entry(3, 1), kind: "confChange" }]);
     settle(log);
@@ -269,8 +269,8 @@ suite("RaftLog: committed and applied", () => {
   });
 });
 
-suite("RaftLog: what is forgotten", () => {
-  test("compactTo() forgets entries and keeps the term of the last one forgotten", () => {
+suite("RaftLog: compaction", () => {
+  test("compactTo() drops entries, and keeps the term of the last one dropped", () => {
     const log = appliedLog([...entries(1, 3, 1), ...entries(4, 6, 2)], 5);
     assert.equal(log.compactTo(4, ALL_GONE), 4);
     assert.deepEqual(log.compacted, { term: 2, index: 4 });
@@ -287,8 +287,8 @@ suite("RaftLog: what is forgotten", () => {
   });
 });
 
-suite("RaftLog: a snapshot", () => {
-  test("restore() starts over behind the snapshot; nothing is applied until it is installed", () => {
+suite("RaftLog: snapshots", () => {
+  test("restore() restarts the log after the snapshot, and nothing is applied until it is installed", () => {
     const log = appliedLog(entries(1, 3, 1), 2);
     log.restore(snapshot(10, 4));
     assert.deepEqual([log.last, log.committed, log.applied], [{ index: 10, term: 4 }, 10, 2]);
@@ -301,11 +301,11 @@ suite("RaftLog: a snapshot", () => {
     assert.deepEqual([log.hasSnapshot, log.applied, indexes(log.takeCommitted())], [false, 10, [11, 12]]);
   });
 
-  test("restore() trips over a snapshot that is behind the commit", () => {
+  test("restore() trips an invariant on a snapshot that is not ahead of the commit index", () => {
     assert.throws(() => appliedLog(entries(1, 3, 1), 3).restore(snapshot(3, 1)), /snapshot 3 is ahead of/);
   });
 
-  test("snapshotInstalled() of an older snapshot leaves the newer one to be installed", () => {
+  test("snapshotInstalled() of an older snapshot leaves the newer one pending", () => {
     const log = emptyLog();
     log.restore(snapshot(5, 1));
     log.takeSnapshot();
@@ -316,7 +316,7 @@ suite("RaftLog: a snapshot", () => {
     assert.deepEqual([log.hasSnapshot, log.applied], [false, 9]);
   });
 
-  test("appliedTo() of entries from before a snapshot is taken in while that is being installed", () => {
+  test("appliedTo() accepts earlier entries while a snapshot is being installed", () => {
     const log = emptyLog(8);
     log.append(Array.from({ length: 4 }, (_, i) => entry(i + 1, 1, "aaaa")));
     settle(log);

@@ -16,7 +16,7 @@ const statusOf = (network: RaftNetwork, id: bigint) => {
 };
 
 suite("Raft: pre-votes (thesis §9.6)", () => {
-  test("a member that comes back from a partition disturbs nobody, and has spent no term", () => {
+  test("a member that rejoins after a partition has not advanced its term, and does not disrupt the leader", () => {
     const network = new RaftNetwork({ voters: THREE });
     network.elect(1n);
     network.isolate(3n);
@@ -29,7 +29,7 @@ suite("Raft: pre-votes (thesis §9.6)", () => {
     assert.deepEqual(statusOf(network, 3n), ["follower", 1, 1n]);
   });
 
-  test("step() of a pre-vote changes neither term nor vote nor timer", () => {
+  test("step() of a pre-vote changes neither the term, the vote nor the election timer", () => {
     const network = new RaftNetwork({ voters: THREE, policy: ONLY_PRE_VOTE });
     const { core } = network.member(1n);
     for (let i = 0; i < 18; i += 1) core.tick();
@@ -41,7 +41,7 @@ suite("Raft: pre-votes (thesis §9.6)", () => {
     assert.equal(core.status.role, "preCandidate");
   });
 
-  test("step() grants any number of pre-votes in a term, in the wanted term, and refuses in its own", () => {
+  test("step() grants any number of pre-votes at the requested term, and rejects at its own term", () => {
     const network = new RaftNetwork({
       voters: THREE,
       policy: ONLY_PRE_VOTE,
@@ -62,7 +62,7 @@ suite("Raft: pre-votes (thesis §9.6)", () => {
     );
   });
 
-  test("campaign() that a longer log refuses ends at the first majority of refusals", () => {
+  test("campaign() with a shorter log ends when a majority rejects the pre-vote", () => {
     const network = new RaftNetwork({ voters: THREE, policy: ONLY_PRE_VOTE });
     network.elect(1n);
     network.isolate(3n);
@@ -74,8 +74,8 @@ suite("Raft: pre-votes (thesis §9.6)", () => {
     assert.deepEqual(network.sentOf("vote", { from: 3n }), []);
   });
 
-  test("a member with a higher term and a shorter log does not block the others for ever", () => {
-    // Each refuses the other: one has more entries, the other more terms.
+  test("a member with a higher term and a shorter log does not block elections forever", () => {
+    // Each rejects the other: member 1 has the longer log, and member 2 the higher term.
     const network = new RaftNetwork({
       voters: THREE,
       disks: new Map([
@@ -91,7 +91,7 @@ suite("Raft: pre-votes (thesis §9.6)", () => {
     assert.deepEqual(network.member(2n).terms, [1, 1, 1, 5]);
   });
 
-  test("a late answer to the pre-vote does not count as a vote", () => {
+  test("a late pre-vote response does not count as a vote", () => {
     const network = new RaftNetwork({ voters: [1n, 2n, 3n, 4n, 5n], policy: ONLY_PRE_VOTE });
     const { core } = network.member(1n);
     network.fateOf = ({ kind }) => (kind === "preVoteResponse" || kind === "vote" ? "hold" : "deliver");
@@ -105,7 +105,7 @@ suite("Raft: pre-votes (thesis §9.6)", () => {
     assert.equal(core.status.role, "candidate");
   });
 
-  test("a slow disk's own pre-vote does not count as its vote", () => {
+  test("a member's own delayed pre-vote does not count as its vote", () => {
     const network = new RaftNetwork({ voters: THREE, policy: ONLY_PRE_VOTE });
     const member = network.member(1n);
     member.isDiskSlow = true;

@@ -11,7 +11,7 @@ interface Wanted {
   readonly bytes?: number;
 }
 
-/** A record in that state, reached by the transitions that lead there. In "snapshot", `next` is behind the snapshot. */
+/** Builds a Progress through its real transitions. In state "snapshot", the snapshot index is `next - 1`. */
 function progressIn({ state = "probe", match = 0, next = match + 1, ...limits }: Wanted): Progress {
   const { messages = 256, bytes = Number.MAX_SAFE_INTEGER } = limits;
   const progress = new Progress({
@@ -31,12 +31,12 @@ function progressIn({ state = "probe", match = 0, next = match + 1, ...limits }:
 }
 
 suite("Progress", () => {
-  test("starts in probe, and refuses a next that is not behind match", () => {
+  test("starts in probe, and requires next to be above match", () => {
     assert.equal(progressIn({ match: 3, next: 9 }).isPaused, false);
     assert.throws(() => progressIn({ match: 3, next: 3 }), /match 3 is below its next 3/);
   });
 
-  test("isPaused: in probe and replicate when the flow is, in snapshot always", () => {
+  test("isPaused follows appendFlowPaused in probe and replicate, and is always true in snapshot", () => {
     const paused = (state: ProgressState, appendFlowPaused: boolean) => {
       const progress = progressIn({ state });
       progress.appendFlowPaused = appendFlowPaused;
@@ -47,7 +47,7 @@ suite("Progress", () => {
     assert.deepEqual([paused("snapshot", false), paused("snapshot", true)], [true, true]);
   });
 
-  test("becomeProbe() goes back behind match, or behind a snapshot that did not fail", () => {
+  test("becomeProbe() resumes after match, or after a snapshot that did not fail", () => {
     const replicating = progressIn({ state: "replicate", match: 1, next: 5 });
     replicating.becomeProbe();
     assert.deepEqual([replicating.state, replicating.match, replicating.next], ["probe", 1, 2]);
@@ -68,7 +68,7 @@ suite("Progress", () => {
     assert.equal(ahead.next, 21);
   });
 
-  test("becomeReplicate() and becomeSnapshot() set next, and end the pause and what was in flight", () => {
+  test("becomeReplicate() and becomeSnapshot() set next, and clear the pause and the inflights", () => {
     const progress = progressIn({ state: "replicate", match: 1, next: 5, messages: 1 });
     assert.deepEqual([progress.isPaused, progress.inflights.count], [true, 1]);
     progress.becomeSnapshot(10);
@@ -79,7 +79,7 @@ suite("Progress", () => {
     assert.deepEqual([progress.state, progress.next, progress.pendingSnapshot], ["replicate", 2, 0]);
   });
 
-  test("sentEntries() in probe pauses, unless nothing was in it, and leaves next", () => {
+  test("sentEntries() in probe pauses unless the append was empty, and does not move next", () => {
     const progress = progressIn({ match: 1, next: 5 });
     progress.sentEntries(0, 0);
     assert.deepEqual([progress.isPaused, progress.next], [false, 5]);
@@ -103,17 +103,17 @@ suite("Progress", () => {
     progress.sentEntries(1, 1);
     assert.deepEqual([progress.next, progress.inflights.count, progress.isPaused], [12, 3, true]);
 
-    // A heartbeat was answered: one empty append may go, and pauses again.
+    // A heartbeat response allows one empty append, which pauses the flow again.
     progress.appendFlowPaused = false;
     progress.sentEntries(0, 0);
     assert.equal(progress.isPaused, true);
   });
 
-  test("sentEntries() is a bug in snapshot", () => {
+  test("sentEntries() in snapshot trips an invariant", () => {
     assert.throws(() => progressIn({ state: "snapshot", next: 3 }).sentEntries(1, 1), /Invariant broken/);
   });
 
-  test("maybeUpdate() moves match, and next where it would be passed, and ends the pause", () => {
+  test("maybeUpdate() advances match, keeps next above it, and unpauses", () => {
     for (const [index, match, next, isNews] of [
       [2, 3, 5, false],
       [3, 3, 5, false],
@@ -127,7 +127,7 @@ suite("Progress", () => {
     }
   });
 
-  test("maybeDecrementTo() in replicate goes back to match, unless the refusal is an old one", () => {
+  test("maybeDecrementTo() in replicate goes back to match, unless the rejection is stale", () => {
     for (const [rejected, hint, isNews, next] of [
       [5, 5, false, 10],
       [4, 4, false, 10],
@@ -140,7 +140,7 @@ suite("Progress", () => {
     }
   });
 
-  test("maybeDecrementTo() in probe goes to the hint, never behind match, only for the last probe", () => {
+  test("maybeDecrementTo() in probe follows the hint of the latest probe only, and never goes below match", () => {
     for (const [match, next, rejected, hint, isNews, then] of [
       [0, 10, 5, 5, false, 10],
       [0, 10, 9, 9, true, 9],
@@ -157,7 +157,7 @@ suite("Progress", () => {
     }
   });
 
-  test("canBumpCommit() until a commit was sent that reaches all that is being sent", () => {
+  test("canBumpCommit() is true until the sent commit index covers all entries in flight", () => {
     const progress = progressIn({ state: "replicate", match: 4, next: 8 });
     assert.equal(progress.canBumpCommit(0), false);
     assert.equal(progress.canBumpCommit(5), true);
@@ -170,7 +170,7 @@ suite("Progress", () => {
     assert.equal(progress.canBumpCommit(9), true);
   });
 
-  test("canBumpCommit() counts what was sent only as far as it surely arrives", () => {
+  test("canBumpCommit() discounts a sent commit index that may have been lost", () => {
     const told = () => {
       const progress = progressIn({ state: "replicate", match: 4, next: 8 });
       progress.sentCommit(7);

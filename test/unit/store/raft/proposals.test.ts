@@ -16,7 +16,7 @@ function led(limits: Partial<RaftLimits> = {}): RaftNetwork {
 const statesOf = (network: RaftNetwork) => [...network.members.values()].map(({ disk }) => disk.state);
 
 suite("Raft: proposals", () => {
-  test("propose() at a follower reaches the log by way of the leader", () => {
+  test("propose() on a follower forwards to the leader", () => {
     const network = led();
     assert.deepEqual([network.propose(2n, "a"), network.propose(3n, "b")], ["accepted", "accepted"]);
     network.settle();
@@ -27,7 +27,7 @@ suite("Raft: proposals", () => {
     ]);
   });
 
-  test("propose() without a leader says so, at a follower and at a candidate", () => {
+  test("propose() returns noLeader on a leaderless follower or candidate", () => {
     const network = new RaftNetwork({ voters: THREE });
     assert.equal(network.propose(1n, "x"), "noLeader");
     network.isolate(1n);
@@ -37,7 +37,7 @@ suite("Raft: proposals", () => {
     assert.deepEqual(statesOf(network), [[], [], []]);
   });
 
-  test("a forwarded proposal is appended once, however often its message arrives", () => {
+  test("a forwarded proposal is appended once, even if its message is duplicated", () => {
     const network = led();
     network.propose(2n, "once");
     network.settle();
@@ -45,7 +45,7 @@ suite("Raft: proposals", () => {
     assert.ok(message);
     for (let i = 0; i < 3; i += 1) network.member(1n).core.step(message);
     network.settle();
-    // Another one with the same bytes is another proposal.
+    // A second proposal with the same bytes is not a duplicate.
     network.propose(2n, "once");
     network.settle();
     assert.deepEqual(network.member(3n).disk.state, ["once", "once"]);
@@ -67,7 +67,7 @@ suite("Raft: proposals", () => {
     }
   });
 
-  test("a forwarded proposal that meets a follower is dropped", () => {
+  test("a forwarded proposal that reaches a follower is dropped", () => {
     const network = led();
     network.fateOf = ({ kind }) => (kind === "propose" ? "hold" : "deliver");
     network.propose(3n, "x");
@@ -79,7 +79,7 @@ suite("Raft: proposals", () => {
     assert.deepEqual([statesOf(network), network.sentOf("propose").length], [[[], [], []], 1]);
   });
 
-  test("a proposal that was dropped once may still come in time", () => {
+  test("a dropped proposal is accepted if it is delivered again in the same term", () => {
     const network = led();
     network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
     network.member(1n).core.transferLeader(2n);
@@ -94,7 +94,7 @@ suite("Raft: proposals", () => {
     assert.deepEqual(network.member(3n).disk.state, ["x"]);
   });
 
-  test("propose() refuses above the uncommitted bytes until some are committed; a large one passes alone", () => {
+  test("propose() rejects above uncommittedBytes until entries commit, but accepts one oversized proposal", () => {
     const network = led({ uncommittedBytes: 100 });
     network.fateOf = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
     assert.equal(network.propose(1n, "x".repeat(500)), "accepted");
@@ -113,7 +113,7 @@ suite("Raft: proposals", () => {
     assert.equal(network.member(2n).disk.state.length, 4);
   });
 
-  test("a leader whose disk hangs while the others commit refuses above the uncommitted bytes, forwarded or not", () => {
+  test("uncommittedBytes limits local and forwarded proposals while the leader's disk hangs and the followers commit", () => {
     const network = led({ uncommittedBytes: 100 });
     const leader = network.member(1n);
     leader.isDiskSlow = true;
@@ -129,7 +129,7 @@ suite("Raft: proposals", () => {
     assert.equal(network.propose(1n, "x"), "accepted");
   });
 
-  test("a new leader begins with no bytes uncommitted of its own, whatever it has taken over", () => {
+  test("a new leader does not count inherited entries toward uncommittedBytes", () => {
     const network = led({ uncommittedBytes: 10 });
     network.isolate(3n);
     network.fateOf = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
@@ -148,14 +148,14 @@ suite("Raft: proposals", () => {
     assert.deepEqual(network.member(3n).disk.state, ["0123456789", "ab", "0123456789"]);
   });
 
-  test("propose() is refused by a leader that hands over", () => {
+  test("propose() is rejected during a leadership transfer", () => {
     const network = led();
     network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
     network.member(1n).core.transferLeader(2n);
     assert.equal(network.propose(1n, "x"), "transferring");
   });
 
-  test("propose() is refused by a leader that has been removed and was told to go on", () => {
+  test("propose() is rejected by a removed leader if stepDownOnRemoval is off", () => {
     const network = new RaftNetwork({ voters: THREE, policy: { stepDownOnRemoval: false } });
     network.elect(1n);
     const changes = [{ kind: "remove", id: 1n }] as const;
@@ -166,7 +166,7 @@ suite("Raft: proposals", () => {
   });
 });
 
-suite("Raft: gathered proposals", () => {
+suite("Raft: batched proposals", () => {
   const TEXTS = ["aaaa", "bbbb", "cccc"];
 
   function gathered(limits: Partial<RaftLimits> = {}): RaftNetwork {
@@ -177,7 +177,7 @@ suite("Raft: gathered proposals", () => {
     return network;
   }
 
-  test("ready() has one append for each follower, beside the write that the leader's one acknowledgement waits for", () => {
+  test("ready() has one append per follower, and one write with a single self-acknowledgement", () => {
     const ready = gathered().member(1n).core.ready();
     assert.deepEqual(
       ready?.messages.map((message) => message.kind === "append" && message.entries.length),
@@ -188,13 +188,13 @@ suite("Raft: gathered proposals", () => {
     assert.deepEqual(ready?.committed, []);
   });
 
-  test("what one append cannot hold follows without a heartbeat", () => {
+  test("entries that exceed one append follow without waiting for a heartbeat", () => {
     const network = gathered({ appendBytes: 4 });
     network.settle();
     assert.deepEqual(statesOf(network), [TEXTS, TEXTS, TEXTS]);
   });
 
-  test("a leader that is deposed before the round sends no append in the new term", () => {
+  test("a leader that is deposed before ready() sends no append in the new term", () => {
     const { core } = gathered().member(1n);
     core.step({
       kind: "heartbeat",

@@ -19,7 +19,7 @@ const of =
   (id: bigint): Value | undefined =>
     values[Number(id) - 1] ?? undefined;
 
-/** By the definition: a majority of every half that has voters is among `ids`. */
+/** The definition: `ids` contains a majority of each non-empty half. */
 const isQuorum = ({ incoming, outgoing }: JointVoters, ids: ReadonlySet<bigint>): boolean =>
   [incoming, outgoing].every((half) => half.size === 0 || half.intersection(ids).size * 2 > half.size);
 
@@ -30,7 +30,7 @@ suite("quorum", () => {
     assert.deepEqual([1, 2, 3, 4, 5, 6, 7].map(majority), [1, 2, 2, 3, 3, 4, 4]);
   });
 
-  test("committedIndex() is what a majority holds; who is not known holds nothing", () => {
+  test("committedIndex() is the index that a majority holds, counting an unknown member as 0", () => {
     const ackedOf = of([10, 7, 5]);
     assert.equal(committedIndex(joint([1n]), ackedOf), 10);
     assert.equal(committedIndex(joint([1n, 2n]), ackedOf), 7);
@@ -45,12 +45,12 @@ suite("quorum", () => {
     assert.equal(committedIndex(joint([1n], [1n, 2n, 3n]), ackedOf), 7);
   });
 
-  test("committedIndex() waits for nobody where nobody votes", () => {
+  test("committedIndex() is not limited by an empty half", () => {
     assert.equal(committedIndex(joint([]), of([])), Number.MAX_SAFE_INTEGER);
     assert.equal(committedIndex(joint([], [1n]), of([4])), 4);
   });
 
-  test("committedIndex() is the highest index that a quorum reaches (by trying every index)", () => {
+  test("committedIndex() matches a brute-force search for the highest index with a quorum", () => {
     fc.assert(
       fc.property(someVoters, someAcked, (voters, acked) => {
         fc.pre(all(voters).length > 0);
@@ -65,7 +65,7 @@ suite("quorum", () => {
     );
   });
 
-  test("voteResult() is won with a majority, lost when none is left to win, pending until then", () => {
+  test("voteResult() is won with a majority, lost when one is impossible, and otherwise pending", () => {
     const result = (count: number, votes: readonly boolean[]) =>
       voteResult(joint(Array.from({ length: count }, (_, i) => BigInt(i + 1))), of(votes));
     assert.equal(result(0, []), "won");
@@ -80,7 +80,7 @@ suite("quorum", () => {
     assert.equal(result(4, [true, true, false, false]), "lost");
   });
 
-  test("voteResult() is what the outstanding votes can still make of it (by trying all of them)", () => {
+  test("voteResult() matches the best and worst outcomes of the outstanding votes", () => {
     fc.assert(
       fc.property(someVoters, someVotes, (voters, votes) => {
         const voteOf = of(votes);

@@ -36,7 +36,7 @@ function raft(start: Partial<RaftStart> = {}, limits: Partial<RaftLimits> = {}):
   );
 }
 
-/** One of three, with entries of these terms. */
+/** One of three voters, with entries of these terms. */
 function follower(terms: readonly number[], start: Partial<RaftStart> = {}): RawNode {
   const hardState = { term: terms.at(-1) ?? 0, vote: 0n, commit: 0 };
   return raft({ confState: confStateOf([1n, 2n, 3n]), entries: entriesOf(terms), hardState, ...start });
@@ -54,13 +54,13 @@ function takeWrite(core: RawNode): Ready & { readonly write: Write } {
   return { ...ready, write: ready.write };
 }
 
-/** As a driver does whose disk has it now. */
+/** Reports a write as persisted, as the ready loop does. */
 function persist(core: RawNode, write: Write): void {
   for (const message of write.responses) if (message.to === core.status.id) core.step(message);
   core.persisted(write);
 }
 
-/** Does all the work there is, with an instant disk. Returns the indexes applied. */
+/** Processes every Ready with an instant disk. Returns the applied indexes. */
 function settle(core: RawNode): number[] {
   const applied: number[] = [];
   for (let ready = core.ready(); ready !== undefined; ready = core.ready()) {
@@ -81,7 +81,7 @@ function leader(start: Partial<RaftStart> = {}, limits: Partial<RaftLimits> = {}
   return core;
 }
 
-/** Appends of leader 2, in `term`, behind what has these terms. */
+/** An append from leader 2 of `count` entries in `term`, following a log with these `terms`. */
 function append(term: number, terms: readonly number[], count: number, commit = 0): Message {
   const prev = { index: terms.length, term: terms.at(-1) ?? 0 };
   const news = entriesOf([...terms, ...Array.from({ length: count }, () => term)]);
@@ -98,7 +98,7 @@ function append(term: number, terms: readonly number[], count: number, commit = 
 
 const indexes = (list: readonly { readonly index: number }[]) => list.map(({ index }) => index);
 
-suite("Raft: one voter", () => {
+suite("RawNode: a single voter", () => {
   test("ready() has nothing to do before the first tick", () => {
     const core = raft();
     assert.equal(core.ready(), undefined);
@@ -107,7 +107,7 @@ suite("Raft: one voter", () => {
     assert.equal(core.readIndex(1n), "noLeader");
   });
 
-  test("tick() makes a sole voter campaign at once; its vote counts only when it is on disk", () => {
+  test("tick() makes a sole voter campaign immediately, and its vote counts only once persisted", () => {
     const core = raft();
     core.tick();
     const election = takeWrite(core);
@@ -129,7 +129,7 @@ suite("Raft: one voter", () => {
     assert.deepEqual(indexes(take(core).committed), [1]);
   });
 
-  test("tick() does not stand again while the own vote is on its way to a slow disk", () => {
+  test("tick() starts no new election while the vote is being persisted", () => {
     const core = raft();
     core.tick();
     const election = takeWrite(core);
@@ -139,7 +139,7 @@ suite("Raft: one voter", () => {
     assert.deepEqual([core.status.role, core.status.term], ["leader", 1]);
   });
 
-  test("ready() may be taken again while a write is outstanding; nothing is committed before its own write", () => {
+  test("ready() may be called while a write is outstanding, and entries commit only once persisted", () => {
     const core = leader();
     core.propose(Buffer.from("a"));
     const first = takeWrite(core);
@@ -157,7 +157,7 @@ suite("Raft: one voter", () => {
     assert.deepEqual(settle(core), [2, 3]);
   });
 
-  test("persisted() trips over a write that is not the oldest outstanding one", () => {
+  test("persisted() trips an invariant on an out-of-order write", () => {
     const core = leader();
     core.propose(Buffer.from("a"));
     takeWrite(core);
@@ -166,7 +166,7 @@ suite("Raft: one voter", () => {
     assert.throws(() => core.persisted(second.write), /oldest outstanding/);
   });
 
-  test("ready() asks for no sync when only the commit moved", () => {
+  test("ready() needs no sync if only the commit index changed", () => {
     const core = leader();
     core.propose(Buffer.from("a"));
     const { write } = takeWrite(core);
@@ -180,7 +180,7 @@ suite("Raft: one voter", () => {
     assert.deepEqual(indexes(commit.committed), [2]);
   });
 
-  test("ready() after a restart does not hand out what the backend has applied", () => {
+  test("ready() after a restart omits entries that the backend has applied", () => {
     const core = raft({
       hardState: { term: 2, vote: 1n, commit: 7 },
       entries: entriesOf([1, 1, 1, 1, 2, 2, 2]).slice(5),
@@ -193,7 +193,7 @@ suite("Raft: one voter", () => {
     assert.deepEqual(settle(core), [8]);
   });
 
-  test("ready() bounds the bytes it hands out for applying, and waits for applied()", () => {
+  test("ready() limits committed entries to applyingBytes, and waits for applied()", () => {
     const core = leader({}, { applyingBytes: 3 });
     for (let i = 0; i < 7; i += 1) core.propose(Buffer.from("x"));
     persist(core, takeWrite(core).write);
@@ -205,7 +205,7 @@ suite("Raft: one voter", () => {
     assert.deepEqual(indexes(take(core).committed), [7, 8]);
   });
 
-  test("compact() forgets what is applied, and the log goes on", () => {
+  test("compact() drops applied entries, and later proposals still commit", () => {
     const core = leader();
     core.propose(Buffer.from("a"));
     settle(core);
@@ -215,14 +215,14 @@ suite("Raft: one voter", () => {
     assert.deepEqual([core.status.lastIndex, core.status.applied], [3, 3]);
   });
 
-  test("constructor() trips over a last entry whose term is above the own one", () => {
+  test("constructor() trips an invariant if the last entry's term is above the current term", () => {
     const hardState = { term: 2, vote: 0n, commit: 0 };
     assert.throws(() => raft({ entries: entriesOf([1, 3]), hardState }), /last entry's term 3 ≤ own 2/);
   });
 });
 
-suite("Raft: writes", () => {
-  test("ready() gives a vote and an acknowledgement only behind the write that holds them", () => {
+suite("RawNode: writes", () => {
+  test("ready() defers vote and append responses until their write is persisted", () => {
     const core = follower([1]);
     core.step({
       kind: "vote",
@@ -246,7 +246,7 @@ suite("Raft: writes", () => {
     ]);
   });
 
-  test("ready() writes a commit with the entries that it covers, never ahead of them", () => {
+  test("ready() writes a commit index with the entries that it covers, never before them", () => {
     const core = follower([1]);
     core.step(append(1, [1], 2, 3));
     const { write, committed } = takeWrite(core);
@@ -256,7 +256,7 @@ suite("Raft: writes", () => {
     assert.deepEqual(indexes(take(core).committed), [2, 3]);
   });
 
-  test("ready() asks for a write without anything in it when only an answer has to wait for an earlier one", () => {
+  test("ready() returns an empty write if a response must wait for an earlier write", () => {
     const core = follower([1]);
     core.step(append(1, [1], 1));
     const first = takeWrite(core);
@@ -271,7 +271,7 @@ suite("Raft: writes", () => {
     assert.equal(core.ready(), undefined);
   });
 
-  test("persisted() of entries that were replaced, and came back, does not call them stable (ABA)", () => {
+  test("persisted() does not mark entries stable that were replaced and then restored (ABA)", () => {
     const core = follower([1]);
     core.step(append(2, [1], 1));
     const first = takeWrite(core);
@@ -293,7 +293,7 @@ suite("Raft: writes", () => {
     assert.deepEqual(indexes(take(core).committed), [2]);
   });
 
-  test("persisted() of a write from before a new term leaves its entries to that term's first write", () => {
+  test("persisted() of a write from an earlier term leaves its entries unstable until the new term's first write", () => {
     const core = follower([1]);
     core.step(append(2, [1], 2));
     const entries = takeWrite(core);
@@ -313,7 +313,7 @@ suite("Raft: writes", () => {
     assert.deepEqual(indexes(take(core).committed), [2, 3]);
   });
 
-  test("softState is told when it changed, and only then", () => {
+  test("softState is set only when it has changed", () => {
     const core = follower([1]);
     const heartbeat = { kind: "heartbeat", from: 2n, to: 1n, term: 1, commit: 0, readPosition: 0 } as const;
     core.step(heartbeat);

@@ -5,7 +5,7 @@ import { ReadIndexQueue } from "../../../../store/raft/read-index.ts";
 const voters = (...ids: readonly bigint[]) => ({ incoming: new Set(ids), outgoing: new Set<bigint>() });
 const THREE = voters(1n, 2n, 3n);
 
-/** A queue with these contexts in it, asked at commit 5. */
+/** A queue of these contexts, each requested at commit index 5. */
 function queueOf(...contexts: readonly bigint[]): ReadIndexQueue {
   const queue = new ReadIndexQueue(10);
   for (const context of contexts) queue.add({ from: 1n, context }, 5);
@@ -13,7 +13,7 @@ function queueOf(...contexts: readonly bigint[]): ReadIndexQueue {
 }
 
 suite("ReadIndexQueue", () => {
-  test("takeConfirmed() gives what a quorum has confirmed, in order, once", () => {
+  test("takeConfirmed() returns reads that a quorum has confirmed, once and in order", () => {
     const queue = queueOf(7n, 8n, 9n);
     assert.equal(queue.position, 3);
     queue.acknowledge(1n, 3);
@@ -32,7 +32,7 @@ suite("ReadIndexQueue", () => {
     assert.equal(queue.position, 0);
   });
 
-  test("takeConfirmed() does not take an old answer for one to a later read", () => {
+  test("takeConfirmed() does not count a stale response for a later read", () => {
     const queue = queueOf(1n);
     queue.acknowledge(1n, 1);
     queue.acknowledge(2n, 1);
@@ -46,7 +46,7 @@ suite("ReadIndexQueue", () => {
     assert.deepEqual(queue.takeConfirmed(THREE), [{ from: 1n, context: 2n, index: 6 }]);
   });
 
-  test("acknowledge() of a lower position, which came late, takes nothing back", () => {
+  test("acknowledge() ignores a delayed lower position", () => {
     const queue = queueOf(1n, 2n);
     queue.acknowledge(1n, 2);
     queue.acknowledge(2n, 2);
@@ -54,7 +54,7 @@ suite("ReadIndexQueue", () => {
     assert.equal(queue.takeConfirmed(THREE).length, 2);
   });
 
-  test("takeConfirmed() counts neither learners nor strangers, and both halves of a joint configuration", () => {
+  test("takeConfirmed() ignores non-voters, and requires both halves of a joint configuration", () => {
     const queue = queueOf(1n);
     queue.acknowledge(1n, 1);
     queue.acknowledge(9n, 1);
@@ -67,7 +67,7 @@ suite("ReadIndexQueue", () => {
     assert.equal(queue.takeConfirmed(joint).length, 1);
   });
 
-  test("add() without a commit postpones, until releasePostponed() tells it", () => {
+  test("add() without a commit index postpones the read until releasePostponed()", () => {
     const queue = new ReadIndexQueue(10);
     queue.add({ from: 1n, context: 7n }, undefined);
     queue.add({ from: 2n, context: 8n }, undefined);
@@ -81,7 +81,7 @@ suite("ReadIndexQueue", () => {
     ]);
   });
 
-  test("isFull counts both kinds; clear() forgets everything, positions too", () => {
+  test("isFull counts pending and postponed reads, and clear() also resets positions", () => {
     const queue = new ReadIndexQueue(2);
     queue.add({ from: 1n, context: 1n }, undefined);
     assert.equal(queue.isFull, false);

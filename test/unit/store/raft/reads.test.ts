@@ -17,7 +17,7 @@ const readsOf = (network: RaftNetwork, id: bigint) =>
   network.member(id).readStates.map(({ index, context }) => [index, context]);
 
 suite("Raft: reads (thesis §6.4)", () => {
-  test("readIndex() is answered with the commit when a majority has confirmed the leader", () => {
+  test("readIndex() returns the commit index once a majority has confirmed the leader", () => {
     const network = led();
     network.isolate(3n);
     assert.equal(network.member(1n).core.readIndex(7n), "accepted");
@@ -27,7 +27,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     assert.deepEqual(readsOf(network, 1n), [[2, 7n]]);
   });
 
-  test("readIndex() answers with the commit at the time of asking, not a later one", () => {
+  test("readIndex() returns the commit index at the time of the request", () => {
     const network = led();
     network.fateOf = ({ kind }) => (kind === "heartbeatResponse" ? "hold" : "deliver");
     network.member(1n).core.readIndex(7n);
@@ -40,7 +40,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     assert.deepEqual(readsOf(network, 1n), [[2, 7n]]);
   });
 
-  test("readIndex() is never answered by a leader that has been replaced", () => {
+  test("readIndex() never completes on a deposed leader", () => {
     const network = led();
     network.isolate(1n);
     network.elect(2n);
@@ -56,7 +56,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     assert.deepEqual(readsOf(network, 1n), []);
   });
 
-  test("a read of an earlier reign is not answered by a later one of the same leader", () => {
+  test("a read from an earlier term does not complete when the same leader is re-elected", () => {
     const network = led();
     network.fateOf = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
     network.member(1n).core.readIndex(7n);
@@ -68,7 +68,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     assert.deepEqual(readsOf(network, 1n), [[4, 8n]]);
   });
 
-  test("readIndex() does not take an answer for it that was sent before the question", () => {
+  test("readIndex() ignores heartbeat responses sent before the request", () => {
     const network = led();
     network.fateOf = ({ kind }) => (kind === "heartbeatResponse" ? "hold" : "deliver");
     network.tick(1, [1n]);
@@ -81,7 +81,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     assert.deepEqual(readsOf(network, 1n), []);
   });
 
-  test("reads that wait together are confirmed by one heartbeat's answers", () => {
+  test("one heartbeat round confirms all pending reads", () => {
     const network = led();
     network.fateOf = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
     for (const context of [1n, 2n, 3n, 4n]) network.member(1n).core.readIndex(context);
@@ -100,7 +100,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     );
   });
 
-  test("a heartbeat of a leader whom nobody asks carries no position", () => {
+  test("a heartbeat carries no read position if no read is pending", () => {
     const network = led();
     network.member(1n).core.readIndex(1n);
     network.settle();
@@ -129,7 +129,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     assert.deepEqual([readsOf(network, 2n), readsOf(network, 3n)], [[[3, 7n]], [[3, 9n]]]);
   });
 
-  test("readIndex() at a follower is answered by the leader", () => {
+  test("readIndex() on a follower is forwarded to the leader", () => {
     const network = led({ learners: [9n] });
     for (const id of [2n, 9n]) assert.equal(network.member(id).core.readIndex(id), "accepted");
     network.settle();
@@ -137,7 +137,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     assert.deepEqual(readsOf(network, 1n), []);
   });
 
-  test("a follower's read is lost with its message, and may be asked again", () => {
+  test("a follower can retry a read whose message was lost", () => {
     const network = led();
     network.fateOf = ({ kind }) => (kind === "readIndex" ? "drop" : "deliver");
     assert.equal(network.member(2n).core.readIndex(1n), "accepted");
@@ -161,7 +161,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     assert.deepEqual([readsOf(network, 3n), network.sentOf("readIndexResponse")], [[], []]);
   });
 
-  test("learners' answers do not confirm a leader", () => {
+  test("responses from learners do not confirm a leader", () => {
     const network = led({ voters: [1n, 2n], learners: [9n] });
     network.cut(1n, 2n);
     network.member(1n).core.readIndex(7n);
@@ -173,7 +173,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     assert.deepEqual(readsOf(network, 1n), [[2, 7n]]);
   });
 
-  test("readIndex() of a sole voter is answered at once, with learners and without", () => {
+  test("readIndex() on a sole voter completes immediately, with or without learners", () => {
     for (const learners of [[], [9n]]) {
       const network = led({ voters: [1n], learners });
       network.isolate(1n);
@@ -183,7 +183,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     }
   });
 
-  test("readIndex() refuses above the limit of reads that wait, and a follower's is dropped", () => {
+  test("readIndex() rejects above pendingReads, and drops a forwarded read", () => {
     const network = new RaftNetwork({ voters: THREE, limits: { pendingReads: 2 } });
     network.elect(1n);
     network.fateOf = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
@@ -209,7 +209,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     assert.equal(core.readIndex(5n), "accepted");
   });
 
-  test("readIndex() without a leader says so", () => {
+  test("readIndex() returns noLeader if there is no leader", () => {
     const network = new RaftNetwork({ voters: THREE });
     assert.equal(network.member(1n).core.readIndex(1n), "noLeader");
     network.isolate(1n);
@@ -217,7 +217,7 @@ suite("Raft: reads (thesis §6.4)", () => {
     assert.equal(network.member(1n).core.readIndex(2n), "noLeader");
   });
 
-  test("reads that wait are answered when a change leaves a quorum that has confirmed them", () => {
+  test("pending reads complete when a configuration change shrinks the quorum", () => {
     const network = led({ voters: [1n, 2n] });
     const remove = {
       transition: "auto",

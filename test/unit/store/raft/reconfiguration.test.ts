@@ -40,7 +40,7 @@ suite("Raft: one change at a time", () => {
     for (const id of [1n, 2n, 4n]) assert.deepEqual(votersOf(network, id), [1n, 2n, 4n]);
   });
 
-  test("proposeConfChange() while another may be unapplied appends an empty entry in its place", () => {
+  test("proposeConfChange() appends an empty entry if an earlier change may be unapplied", () => {
     const network = led();
     network.member(1n).isApplyingSlow = true;
     proposeChange(network, 1n, change("auto", add(4n)));
@@ -52,7 +52,7 @@ suite("Raft: one change at a time", () => {
     assert.deepEqual(votersOf(network), [1n, 2n, 3n, 4n]);
   });
 
-  test("proposeConfChange() is free again when the one before is applied", () => {
+  test("proposeConfChange() is allowed again once the previous change is applied", () => {
     const network = led();
     for (const id of [4n, 5n]) {
       network.join(id);
@@ -62,7 +62,7 @@ suite("Raft: one change at a time", () => {
     assert.deepEqual(votersOf(network, 5n), [1n, 2n, 3n, 4n, 5n]);
   });
 
-  test("a new leader proposes no change before it has applied what it took over", () => {
+  test("a new leader accepts no change until it has applied the inherited entries", () => {
     const network = led();
     network.isolate(3n);
     network.fateOf = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
@@ -80,7 +80,7 @@ suite("Raft: one change at a time", () => {
     assert.deepEqual(votersOf(network, 2n), [1n, 2n, 3n, 4n]);
   });
 
-  test("proposeConfChange() that does not fit the configuration becomes an empty entry", () => {
+  test("proposeConfChange() turns an invalid change into an empty entry", () => {
     const network = led();
     proposeChange(network, 1n, change("auto"));
     assert.deepEqual(kindsOf(network), normal(2), "nothing joint is there to be left");
@@ -109,7 +109,7 @@ suite("Raft: one change at a time", () => {
   });
 });
 
-suite("Raft: members come and go", () => {
+suite("Raft: adding and removing members", () => {
   test("an added voter catches up, from the log or from a snapshot", () => {
     for (const isCut of [false, true]) {
       const network = led();
@@ -125,7 +125,7 @@ suite("Raft: members come and go", () => {
     }
   });
 
-  test("an added voter does not make its leader step down before it could answer", () => {
+  test("an added voter gets one election timeout to respond before the leader steps down", () => {
     const network = led({ voters: [1n] });
     network.tick(9, [1n]);
     proposeChange(network, 1n, change("auto", add(2n)));
@@ -147,7 +147,7 @@ suite("Raft: members come and go", () => {
     assert.deepEqual(network.member(1n).disk.state, ["x"]);
   });
 
-  test("a removal that makes the quorum smaller commits what waits", () => {
+  test("a removal that shrinks the quorum commits pending entries", () => {
     const network = led({ voters: [1n, 2n] });
     network.member(1n).isApplyingSlow = true;
     proposeChange(network, 1n, change("auto", remove(2n)));
@@ -161,7 +161,7 @@ suite("Raft: members come and go", () => {
     assert.deepEqual(network.member(1n).disk.state, ["x"]);
   });
 
-  test("a removed member is told nothing more, and may not lead", () => {
+  test("a removed member gets no more messages, and cannot campaign", () => {
     const network = led();
     proposeChange(network, 1n, change("auto", remove(3n)));
     network.forgetSent();
@@ -177,7 +177,7 @@ suite("Raft: members come and go", () => {
     assert.equal(network.member(3n).core.status.role, "follower");
   });
 
-  test("a leader that is removed, or made a learner, steps down when it applies that", () => {
+  test("a leader steps down when it applies its own removal or demotion", () => {
     for (const [single, isLearner] of [
       [remove(1n), false],
       [learn(1n), true],
@@ -210,7 +210,7 @@ suite("Raft: members come and go", () => {
 });
 
 suite("Raft: learners", () => {
-  test("a learner is told everything, campaigns never, and leads when it is made a voter", () => {
+  test("a learner replicates the log, never campaigns, and can lead once promoted", () => {
     const network = led();
     network.join(4n);
     proposeChange(network, 1n, change("auto", learn(4n)));
@@ -226,7 +226,7 @@ suite("Raft: learners", () => {
     assert.equal(network.elect(4n).core.status.role, "leader");
   });
 
-  test("learners are not counted among the voters, neither for entries nor for elections", () => {
+  test("learners count neither for commitment nor for elections", () => {
     const network = led({ voters: [1n, 2n], learners: [8n, 9n] });
     network.cut(1n, 2n);
     network.propose(1n, "x");
@@ -239,7 +239,7 @@ suite("Raft: learners", () => {
     assert.deepEqual(network.sentOf("preVote", { to: 9n }), []);
   });
 
-  test("step() gives a vote though this member is a learner: it may have been promoted, and not know it", () => {
+  test("step() lets a learner vote, because it may not know of its promotion yet", () => {
     const network = led({ learners: [9n] });
     const { core } = network.member(9n);
     const last = core.status.lastIndex;
@@ -247,7 +247,7 @@ suite("Raft: learners", () => {
     assert.equal(core.status.vote, 2n);
   });
 
-  test("a voter that is made a learner votes no more", () => {
+  test("a demoted voter no longer counts toward the quorum", () => {
     const network = led();
     proposeChange(network, 1n, change("auto", learn(3n)));
     assert.deepEqual([votersOf(network), network.member(1n).core.confState.learners], [[1n, 2n], [3n]]);
@@ -261,7 +261,7 @@ suite("Raft: learners", () => {
 suite("Raft: joint configurations (Raft §6)", () => {
   const replaceTwo = [add(4n), add(5n), remove(2n), remove(3n)];
 
-  test("several changes are made by a joint configuration that the leader leaves by itself", () => {
+  test("several changes go through a joint configuration that the leader leaves automatically", () => {
     const network = led();
     for (const id of [4n, 5n]) network.join(id);
     proposeChange(network, 1n, change("auto", ...replaceTwo));
@@ -273,7 +273,7 @@ suite("Raft: joint configurations (Raft §6)", () => {
     }
   });
 
-  test("a joint configuration commits by both majorities only", () => {
+  test("a joint configuration needs both majorities to commit", () => {
     for (const away of [
       [2n, 3n],
       [4n, 5n],
@@ -294,7 +294,7 @@ suite("Raft: joint configurations (Raft §6)", () => {
     }
   });
 
-  test("a joint configuration elects by both majorities only", () => {
+  test("a joint configuration needs both majorities to elect a leader", () => {
     for (const { away, isWon } of [
       { away: [1n], isWon: true },
       { away: [1n, 2n], isWon: false },
@@ -310,7 +310,7 @@ suite("Raft: joint configurations (Raft §6)", () => {
     }
   });
 
-  test("an explicit joint configuration stays until it is told to go", () => {
+  test("an explicit joint configuration lasts until a leave is proposed", () => {
     const network = led();
     proposeChange(network, 1n, change("jointExplicit", learn(3n)));
     network.tick(3, [1n]);
@@ -327,10 +327,10 @@ suite("Raft: joint configurations (Raft §6)", () => {
     assert.deepEqual(network.member(1n).core.confState.learners, [3n]);
   });
 
-  test("a new leader leaves the joint configuration that it finds", () => {
+  test("a new leader leaves an inherited joint configuration", () => {
     const voters = [1n, 2n, 3n, 4n, 5n];
     const network = led({ voters });
-    // The entry that leaves it does not get off the first leader.
+    // Drop the first leader's leave-joint entry.
     network.fateOf = (message) => {
       if (message.kind !== "append") return "deliver";
       const isLeaving = message.entries.some(({ kind, data }) => kind === "confChange" && data.length === 0);
@@ -355,7 +355,7 @@ suite("Raft: joint configurations (Raft §6)", () => {
     for (const id of voters) assert.deepEqual(network.member(id).core.confState, left);
   });
 
-  test("a transfer that ends leaves the joint configuration to be left", () => {
+  test("a leader leaves the joint configuration after a leadership transfer times out", () => {
     const network = led();
     network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
     network.member(1n).core.proposeConfChange(change("jointImplicit", learn(3n)));

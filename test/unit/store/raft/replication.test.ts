@@ -5,7 +5,7 @@ import { type DiskStart, RaftNetwork, type RaftNetworkOptions } from "../../../s
 
 const PLAIN = { preVote: false, checkQuorum: false };
 
-/** Three members: 1 and 2 with these terms on disk, and 3, which is away. */
+/** Three members: 1 and 2 have these terms on disk, and 3 receives no appends. */
 function pair(
   leader: readonly number[],
   follower: readonly number[],
@@ -15,7 +15,7 @@ function pair(
   const disks = new Map<bigint, DiskStart>([
     [1n, { terms: leader, term }],
     [2n, { terms: follower, term }],
-    // Its vote brings a leader about that has the shorter log.
+    // Its vote can elect a leader with the shorter log.
     [3n, { terms: [], term }],
   ]);
   const network = new RaftNetwork({ voters: [1n, 2n, 3n], policy: PLAIN, disks, ...options });
@@ -23,12 +23,12 @@ function pair(
   return network;
 }
 
-/** Runs of entries of one term, as Raft's figure 7 has them. */
+/** Expands runs of entries with the same term, as drawn in Raft figure 7. */
 function runs(...pairs: readonly (readonly [term: number, count: number])[]): number[] {
   return pairs.flatMap(([term, count]) => Array.from({ length: count }, () => term));
 }
 
-suite("Raft: logs become equal", () => {
+suite("Raft: log convergence", () => {
   const leader = runs([1, 3], [4, 2], [5, 2], [6, 3]);
   const figure7: Readonly<Record<string, readonly number[]>> = {
     a: leader.slice(0, 9),
@@ -39,7 +39,7 @@ suite("Raft: logs become equal", () => {
     f: runs([1, 3], [2, 3], [3, 5]),
   };
   for (const [name, follower] of Object.entries(figure7)) {
-    test(`a leader makes follower (${name}) of the paper's figure 7 equal to itself`, () => {
+    test(`a leader repairs the log of follower (${name}) in Raft figure 7`, () => {
       const network = pair(leader, follower);
       network.elect(1n);
       assert.equal(network.member(1n).core.status.role, "leader");
@@ -51,7 +51,7 @@ suite("Raft: logs become equal", () => {
     });
   }
 
-  test("any two logs become equal, after as many refusals at most as either log has terms, and one", () => {
+  test("any two logs converge with at most one rejection per term, plus one", () => {
     const terms = fc
       .array(fc.tuple(fc.integer({ min: 0, max: 2 }), fc.integer({ min: 1, max: 6 })), { maxLength: 6 })
       .map((steps) => {
@@ -63,7 +63,7 @@ suite("Raft: logs become equal", () => {
       });
     fc.assert(
       fc.property(terms, terms, (mine, theirs) => {
-        // Logs of one history: a term has one leader, whose log is the same wherever it is.
+        // Keep Log Matching: a term has one leader, so after the fork the logs share no term.
         const shared = mine.findIndex((term, i) => term !== theirs[i]);
         const fork = shared === -1 ? Math.min(mine.length, theirs.length) : shared;
         const follower = theirs
@@ -81,7 +81,7 @@ suite("Raft: logs become equal", () => {
     );
   });
 
-  test("a refusal passes over whole terms, on both sides", () => {
+  test("a rejection skips whole terms, on both sides", () => {
     const refusalsOf = (mine: readonly number[], theirs: readonly number[]) => {
       const network = pair(mine, theirs);
       network.elect(1n);
@@ -102,7 +102,7 @@ suite("Raft: logs become equal", () => {
     assert.equal(refusalsOf(runs([1, 100]), runs([1, 1])), 1, "the follower is short");
   });
 
-  test("a late append without news does not shorten the log", () => {
+  test("a delayed append does not truncate the log", () => {
     const network = new RaftNetwork({ voters: [1n, 2n], policy: PLAIN });
     network.elect(1n);
     for (const text of ["a", "b", "c"]) {
@@ -117,7 +117,7 @@ suite("Raft: logs become equal", () => {
     assert.deepEqual(network.member(2n).disk.state, ["a", "b", "c"]);
   });
 
-  test("messages in any order, some twice, lead to the same log", () => {
+  test("reordered and duplicated messages lead to the same log", () => {
     fc.assert(
       fc.property(fc.infiniteStream(fc.nat(99)), (chances) => {
         const network = new RaftNetwork({ voters: [1n, 2n, 3n], policy: PLAIN });
@@ -127,7 +127,7 @@ suite("Raft: logs become equal", () => {
         for (let i = 0; i < 12; i += 1) {
           network.propose(1n, `v${i}`);
           network.settle();
-          // In an order of its own; what is left out comes later, or again.
+          // Deliver a random subset in random order. All stay held, so they are delivered again later.
           for (const message of [...network.held].sort(() => next() - 50)) {
             if (next() < 60) network.member(message.to).core.step(message);
           }
@@ -144,8 +144,8 @@ suite("Raft: logs become equal", () => {
   });
 });
 
-suite("Raft: an append at its follower", () => {
-  test("handleAppend() acknowledges up to the last entry of the message, not of its own log", () => {
+suite("Raft: appends on a follower", () => {
+  test("handleAppendEntries() acknowledges up to the message's last entry, not its own last index", () => {
     const network = pair([1, 1, 1], [1, 1, 1]);
     network.member(2n).core.step({
       kind: "append",
@@ -164,7 +164,7 @@ suite("Raft: an append at its follower", () => {
     assert.equal(network.member(2n).core.status.commit, 1, "what is behind it may differ from the leader's");
   });
 
-  test("handleAppend() behind the commit answers with the commit", () => {
+  test("handleAppendEntries() below the commit index responds with the commit index", () => {
     const network = pair([1, 1, 1], [1, 1, 1], {
       disks: new Map([[2n, { terms: [1, 1, 1], commit: 2 }]]),
     });
@@ -184,7 +184,7 @@ suite("Raft: an append at its follower", () => {
     );
   });
 
-  test("handleHeartbeat() takes the commit, and never takes one back", () => {
+  test("a heartbeat advances the commit index, and never decreases it", () => {
     const network = pair([1, 1, 1], [1, 1, 1]);
     const { core } = network.member(2n);
     for (const commit of [2, 1])
@@ -192,7 +192,7 @@ suite("Raft: an append at its follower", () => {
     assert.equal(core.status.commit, 2);
   });
 
-  test("a heartbeat tells a follower that lags no more than it is known to hold", () => {
+  test("a heartbeat caps the commit index at the follower's match index", () => {
     const network = new RaftNetwork({ voters: [1n, 2n, 3n], policy: PLAIN });
     network.elect(1n);
     network.isolate(3n);

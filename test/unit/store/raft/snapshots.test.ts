@@ -14,7 +14,7 @@ const CONF: ConfState = {
   autoLeave: false,
 };
 
-/** 1 leads, and has cut its log behind what 2 has and 3 has not. */
+/** Member 1 leads, and has compacted entries that 2 has and 3 lacks. */
 function cutLog(): RaftNetwork {
   const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
   network.elect(1n);
@@ -28,7 +28,7 @@ function cutLog(): RaftNetwork {
   return network;
 }
 
-/** Member 3 gets its snapshot, and has it not on disk yet. */
+/** Delivers the snapshot to member 3, which has not persisted it yet. */
 function snapshotOnSlowDisk(network: RaftNetwork): RaftMember {
   const member = network.member(3n);
   network.heal();
@@ -52,7 +52,7 @@ function message(snapshot: SnapshotMeta, term = 5): SnapshotMessage {
   return { kind: "snapshot", from: 2n, to: 1n, term, snapshot };
 }
 
-/** Member 1 with these terms on disk, all committed up to `commit`; 2 sends snapshots. */
+/** Member 1 with these terms on disk, committed up to `commit`. Member 2 sends the snapshots. */
 function receiver(terms: readonly number[], commit = 0): RaftNetwork {
   const network = new RaftNetwork({
     voters: THREE,
@@ -64,8 +64,8 @@ function receiver(terms: readonly number[], commit = 0): RaftNetwork {
   return network;
 }
 
-suite("Raft: the leader's snapshots", () => {
-  test("a follower whose entries are gone gets a snapshot, and then the entries behind it", () => {
+suite("Raft: sending snapshots", () => {
+  test("a follower that needs compacted entries gets a snapshot, then the later entries", () => {
     const network = cutLog();
     network.heal();
     network.propose(1n, "d");
@@ -80,11 +80,11 @@ suite("Raft: the leader's snapshots", () => {
     assert.equal(progressOf(network, 3n).state, "replicate");
   });
 
-  test("a follower that is not heard gets none", () => {
+  test("an inactive follower gets no snapshot", () => {
     const network = new RaftNetwork({ voters: THREE });
     network.elect(1n);
     network.isolate(3n);
-    // Two timeouts: in the second nothing is heard of 3.
+    // Two election timeouts, so that member 3 is inactive for all of the second.
     network.tick(25, [1n, 2n]);
     for (const text of ["a", "b"]) network.propose(1n, text);
     network.settle();
@@ -100,7 +100,7 @@ suite("Raft: the leader's snapshots", () => {
     assert.deepEqual(network.member(3n).disk.state, ["a", "b", "c"]);
   });
 
-  test("no snapshot is sent while none can be made, and one as soon as it can", () => {
+  test("an unavailable snapshot is sent as soon as it becomes available", () => {
     const network = cutLog();
     const leader = network.member(1n);
     leader.hasSnapshot = false;
@@ -112,7 +112,7 @@ suite("Raft: the leader's snapshots", () => {
     assert.deepEqual(network.member(3n).disk.state, ["a", "b", "c"]);
   });
 
-  test("nothing more is sent to a follower while its snapshot is on the way", () => {
+  test("replication to a follower pauses while its snapshot is in flight", () => {
     const network = cutLog();
     network.heal();
     network.fateOf = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
@@ -132,7 +132,7 @@ suite("Raft: the leader's snapshots", () => {
     assert.deepEqual(network.member(3n).disk.state, ["a", "b", "c", "d"]);
   });
 
-  test("reportSnapshot() of a failure makes the leader try again with the next heartbeat's answer", () => {
+  test("reportSnapshot() of a failure makes the leader retry on the next heartbeat response", () => {
     const network = cutLog();
     network.heal();
     network.fateOf = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
@@ -150,7 +150,7 @@ suite("Raft: the leader's snapshots", () => {
     assert.deepEqual(network.member(3n).disk.state, ["a", "b", "c"]);
   });
 
-  test("reportSnapshot() of a delivery goes on behind the snapshot", () => {
+  test("reportSnapshot() of a delivery resumes after the snapshot index", () => {
     const network = cutLog();
     network.heal();
     network.fateOf = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
@@ -167,7 +167,7 @@ suite("Raft: the leader's snapshots", () => {
     assert.deepEqual([progressOf(network, 3n).state, progressOf(network, 3n).match], ["replicate", 4]);
   });
 
-  test("reportSnapshot() changes nothing for a follower that got none, a stranger, or at a follower", () => {
+  test("reportSnapshot() does nothing without a pending snapshot, for an unknown member, or on a follower", () => {
     const network = cutLog();
     network.member(1n).core.reportSnapshot(2n, "failed");
     network.member(1n).core.reportSnapshot(9n, "failed");
@@ -175,7 +175,7 @@ suite("Raft: the leader's snapshots", () => {
     assert.deepEqual([progressOf(network, 2n).state, progressOf(network, 2n).match], ["replicate", 4]);
   });
 
-  test("an acknowledgement from behind the cut log ends the wait for the snapshot, whatever it came by", () => {
+  test("any acknowledgement that reaches the compacted index ends the snapshot state", () => {
     const network = cutLog();
     network.heal();
     network.fateOf = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
@@ -187,7 +187,7 @@ suite("Raft: the leader's snapshots", () => {
     assert.deepEqual([progressOf(network, 3n).state, progressOf(network, 3n).next], ["replicate", 5]);
   });
 
-  test("a refusal while the snapshot is on its way does not end the wait for it", () => {
+  test("a rejection does not end the snapshot state", () => {
     const network = cutLog();
     network.heal();
     network.fateOf = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
@@ -208,10 +208,10 @@ suite("Raft: the leader's snapshots", () => {
   });
 });
 
-suite("Raft: a snapshot at its receiver", () => {
+suite("Raft: receiving snapshots", () => {
   const newer: SnapshotMeta = { term: 4, index: 10, confState: { ...CONF, learners: [9n] } };
 
-  test("handleSnapshot() takes log and configuration over; its answer waits until it is installed", () => {
+  test("handleSnapshot() restores log and configuration, and responds once the snapshot is installed", () => {
     const network = receiver([1, 1], 1);
     const { core } = network.member(1n);
     core.step(message(newer));
@@ -227,7 +227,7 @@ suite("Raft: a snapshot at its receiver", () => {
     ]);
   });
 
-  test("handleSnapshot() of what is committed already changes nothing", () => {
+  test("handleSnapshot() ignores a snapshot at or below the commit index", () => {
     const network = receiver([1, 1, 1], 3);
     const { core } = network.member(1n);
     core.step(message({ term: 1, index: 2, confState: { ...CONF, learners: [9n] } }));
@@ -239,7 +239,7 @@ suite("Raft: a snapshot at its receiver", () => {
     );
   });
 
-  test("handleSnapshot() that is older than where the log begins changes nothing", () => {
+  test("handleSnapshot() ignores a snapshot older than the start of the log", () => {
     const network = receiver([1], 1);
     const { core } = network.member(1n);
     core.step(message(newer));
@@ -253,7 +253,7 @@ suite("Raft: a snapshot at its receiver", () => {
     );
   });
 
-  test("handleSnapshot() of entries that are here commits them, and installs nothing", () => {
+  test("handleSnapshot() only advances the commit index if the log has the snapshot's last entry", () => {
     const network = receiver([1, 1, 4], 1);
     const { core } = network.member(1n);
     core.step(message({ term: 1, index: 2, confState: CONF }));
@@ -273,7 +273,7 @@ suite("Raft: a snapshot at its receiver", () => {
     assert.deepEqual(core.ready()?.write?.snapshot, { term: 4, index: 3, confState: CONF });
   });
 
-  test("handleSnapshot() that does not name this member is not taken", () => {
+  test("handleSnapshot() ignores a snapshot whose configuration lacks this member", () => {
     const network = receiver([1], 1);
     const { core } = network.member(1n);
     core.step(message({ term: 4, index: 10, confState: { ...CONF, voters: [2n, 3n] } }));
@@ -290,13 +290,13 @@ suite("Raft: a snapshot at its receiver", () => {
     assert.equal(core.status.lastIndex, 19, "a learner, and a voter of the outgoing half, take it");
   });
 
-  test("handleSnapshot() of an old term is not taken", () => {
+  test("handleSnapshot() ignores a snapshot from a stale term", () => {
     const network = receiver([6], 1);
     network.member(1n).core.step(message(newer));
     assert.equal(network.member(1n).core.status.lastIndex, 1);
   });
 
-  test("a member that installs a snapshot neither campaigns nor applies, but takes entries in", () => {
+  test("a member that is installing a snapshot accepts entries, but neither campaigns nor applies", () => {
     const network = cutLog();
     const member = snapshotOnSlowDisk(network);
     network.member(1n).core.reportSnapshot(3n, "delivered");
@@ -329,7 +329,7 @@ suite("Raft: a snapshot at its receiver", () => {
     assert.deepEqual(member.disk.state, ["a", "b", "c"]);
   });
 
-  test("a snapshot of a joint configuration brings both halves", () => {
+  test("a snapshot of a joint configuration restores both halves", () => {
     const network = receiver([1], 1);
     const { core } = network.member(1n);
     const joint: ConfState = {

@@ -41,8 +41,8 @@ function loneLeader(): RawNode {
   return core;
 }
 
-suite("Raft.step()", () => {
-  test("step() does not let a removed member's answer depose the leader", () => {
+suite("RawNode.step()", () => {
+  test("step() does not let a removed member's response depose the leader", () => {
     const core = loneLeader();
     const { term } = core.status;
     const envelope = { from: STRANGER, to: 1n, term: term + 5 };
@@ -55,7 +55,7 @@ suite("Raft.step()", () => {
     assert.deepEqual([core.status.role, core.status.term], ["leader", term]);
   });
 
-  test("step() reads the request of a member that it does not know: it may know more than this one", () => {
+  test("step() accepts a request from an unknown member, which may have a newer configuration", () => {
     const core = loneLeader();
     const { term } = core.status;
     core.step({

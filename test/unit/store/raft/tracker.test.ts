@@ -24,14 +24,14 @@ function progressOf(tracker: ProgressTracker, id: bigint) {
 }
 
 suite("ProgressTracker", () => {
-  test("starts with nobody", () => {
+  test("starts empty", () => {
     const tracker = new ProgressTracker();
     assert.deepEqual(tracker.confState(), NOBODY);
     assert.deepEqual(tracker.ids(), []);
     assert.equal(tracker.isSingleton, false);
   });
 
-  test("ids(), voterIds() and confState() are in ascending order of the numbers", () => {
+  test("ids(), voterIds() and confState() are sorted numerically", () => {
     const large = 2n ** 63n + 5n;
     const tracker = trackerOf({
       voters: [10n, 9n, large],
@@ -51,13 +51,13 @@ suite("ProgressTracker", () => {
     });
   });
 
-  test("isSingleton when one voter decides alone, whoever listens", () => {
+  test("isSingleton is true for a sole voter, with or without learners", () => {
     assert.equal(trackerOf({ voters: [1n], learners: [2n, 3n] }).isSingleton, true);
     assert.equal(trackerOf({ voters: [1n, 2n] }).isSingleton, false);
     assert.equal(trackerOf({ voters: [1n], votersOutgoing: [1n] }).isSingleton, false);
   });
 
-  test("committed() is what a quorum's match says; learners do not count", () => {
+  test("committed() is the match index of a quorum, excluding learners", () => {
     const tracker = trackerOf({ voters: [1n, 2n, 3n], learners: [4n, 5n] });
     for (const [id, index] of [
       [1n, 9],
@@ -69,7 +69,7 @@ suite("ProgressTracker", () => {
     assert.equal(tracker.committed(), 7);
   });
 
-  test("quorumActive() while majorities of both halves were heard of; learners do not count", () => {
+  test("quorumActive() requires active majorities in both halves, excluding learners", () => {
     const tracker = trackerOf({ voters: [1n, 2n, 3n], votersOutgoing: [3n], learners: [4n] });
     assert.equal(tracker.quorumActive(), true);
     progressOf(tracker, 1n).recentActive = false;
@@ -80,7 +80,7 @@ suite("ProgressTracker", () => {
     assert.equal(tracker.quorumActive(), false);
   });
 
-  test("recordVote() keeps a member's first answer until resetVotes()", () => {
+  test("recordVote() keeps a member's first vote until resetVotes()", () => {
     const tracker = trackerOf({ voters: [1n, 2n, 3n] });
     tracker.recordVote(1n, true);
     tracker.recordVote(1n, false);
@@ -93,7 +93,7 @@ suite("ProgressTracker", () => {
     assert.deepEqual(tracker.tallyVotes(), { granted: 0, rejected: 0, result: "pending" });
   });
 
-  test("tallyVotes() counts no answers of learners and strangers", () => {
+  test("tallyVotes() ignores learners and unknown members", () => {
     const tracker = trackerOf({ voters: [1n], learners: [2n] });
     tracker.recordVote(2n, true);
     tracker.recordVote(7n, true);

@@ -12,7 +12,7 @@ function led(learners: readonly bigint[] = []): RaftNetwork {
   return network;
 }
 
-/** A transfer to 3 that does not come about: the message to campaign gets lost. */
+/** A transfer to member 3 that stays pending, because TimeoutNow is dropped. */
 function pending(): RaftNetwork {
   const network = led();
   network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
@@ -43,14 +43,14 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
     assert.deepEqual(leaderOf(network), [1n, 3]);
   });
 
-  test("transferLeader() at a follower is passed on to the leader", () => {
+  test("transferLeader() on a follower is forwarded to the leader", () => {
     const network = led();
     network.member(3n).core.transferLeader(2n);
     network.settle();
     assert.deepEqual(leaderOf(network), [2n, 2]);
   });
 
-  test("transferLeader() brings a member that lags up to date first", () => {
+  test("transferLeader() first brings a lagging member up to date", () => {
     const network = led();
     network.isolate(3n);
     for (const text of ["a", "b"]) network.propose(1n, text);
@@ -85,7 +85,7 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
     assert.deepEqual(leaderOf(network), [3n, 2]);
   });
 
-  test("a transfer that has not come about ends after an election timeout, and the leader goes on", () => {
+  test("a pending transfer is aborted after an election timeout, and the leader continues", () => {
     const network = pending();
     assert.equal(network.propose(1n, "x"), "transferring");
     network.tick(9, [1n]);
@@ -98,7 +98,7 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
     assert.equal(network.propose(1n, "x"), "accepted");
   });
 
-  test("transferLeader() to the leader itself, a learner or a stranger does nothing", () => {
+  test("transferLeader() to the leader itself, a learner or an unknown member does nothing", () => {
     for (const to of [1n, 8n, 9n]) {
       const network = led([9n]);
       network.member(1n).core.transferLeader(to);
@@ -115,7 +115,7 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
     assert.equal(network.propose(1n, "x"), "accepted");
   });
 
-  test("transferLeader() to another member takes the place of a pending one", () => {
+  test("transferLeader() to another member replaces a pending transfer", () => {
     const network = pending();
     network.heal();
     network.member(1n).core.transferLeader(2n);
@@ -123,7 +123,7 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
     assert.deepEqual(leaderOf(network), [2n, 2]);
   });
 
-  test("transferLeader() to the same member again does not lengthen the wait", () => {
+  test("transferLeader() to the same member again does not extend the timeout", () => {
     const network = pending();
     network.tick(5, [1n]);
     network.member(1n).core.transferLeader(3n);
@@ -160,7 +160,7 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
     assert.equal(network.propose(1n, "x"), "accepted");
   });
 
-  test("step() of the order to campaign is followed by followers alone, and by who may vote", () => {
+  test("step() of TimeoutNow is ignored by leaders and learners, and from a stale term", () => {
     const network = led([9n]);
     const order = { kind: "timeoutNow", from: 1n, term: 1 } as const;
     for (const to of [1n, 9n]) network.member(to).core.step({ ...order, to });
