@@ -17,7 +17,7 @@ function entries(from: number, to: number): Entry[] {
   }));
 }
 
-/** A queue in front of a list; an entry takes `entryMs` to apply. */
+/** An ApplyQueue on a ListState. Each apply step takes `entryMs`. */
 class Fixture {
   readonly clock = new ManualClock();
   readonly state = new ListState();
@@ -40,7 +40,7 @@ class Fixture {
     });
   }
 
-  /** Applies all; returns up to which entry each stretch went. */
+  /** Applies everything. Returns the applied index after each slice. */
   drain(): number[] {
     const ends: number[] = [];
     while (!this.queue.isEmpty) {
@@ -52,7 +52,7 @@ class Fixture {
 }
 
 suite("ApplyQueue", () => {
-  test("applySlice() goes through the rounds in order, and reports each entry once", () => {
+  test("applySlice() applies batches in order, and reports each entry once", () => {
     const fixture = new Fixture({ applyMs: 10, entryMs: 0 });
     fixture.queue.add(entries(1, 3));
     fixture.queue.add(entries(4, 4));
@@ -61,7 +61,7 @@ suite("ApplyQueue", () => {
     assert.deepEqual(fixture.applied, [1n, 2n, 3n, 4n, 5n, 6n, 7n]);
   });
 
-  test("a stretch ends with the entry that takes it over its time, wherever that is in the rounds", () => {
+  test("a slice ends with the entry that exceeds its time budget, regardless of batch boundaries", () => {
     const fixture = new Fixture({ applyMs: 10, entryMs: 4 });
     fixture.queue.add(entries(1, 2));
     fixture.queue.add(entries(3, 3));
@@ -69,14 +69,14 @@ suite("ApplyQueue", () => {
     assert.deepEqual(fixture.drain(), [3, 6, 8]);
   });
 
-  test("an entry that takes longer than a stretch is one", () => {
+  test("an entry that exceeds the time budget gets its own slice", () => {
     const fixture = new Fixture({ applyMs: 10, entryMs: 100 });
     fixture.queue.add(entries(1, 2));
     fixture.queue.add(entries(3, 3));
     assert.deepEqual(fixture.drain(), [1, 2, 3]);
   });
 
-  test("an entry of many steps takes many stretches, and the next one waits for its end", () => {
+  test("a multi-step entry spans several slices, and the next entry waits for it", () => {
     const fixture = new Fixture({ applyMs: 10, entryMs: 4 });
     fixture.state.stepsOf = ({ index }) => (index === 2 ? 7 : 1);
     fixture.queue.add(entries(1, 3));
@@ -84,11 +84,11 @@ suite("ApplyQueue", () => {
     assert.deepEqual(fixture.applied, [1n, 2n, 3n]);
   });
 
-  test("a stretch ends with an entry that it goes on with: under long ones a flush waited for seconds to find an end", () => {
+  test("a slice ends when it finishes a resumed entry, so that long entries do not starve flushes", () => {
     const fixture = new Fixture({ applyMs: 10, entryMs: 4 });
     fixture.state.stepsOf = () => 4;
     fixture.queue.add(entries(1, 4));
-    // Three steps a stretch: without it the second one ends in the middle of the next entry, and so does the third.
+    // Three steps fit in a slice. Without the rule, the second and third slices would end mid-entry.
     assert.deepEqual(fixture.drain(), [0, 1, 1, 2, 2, 3, 3, 4]);
   });
 
@@ -104,7 +104,7 @@ suite("ApplyQueue", () => {
     assert.deepEqual([fixture.applied, fixture.state.appliedIndex], [[], 0]);
   });
 
-  test("takes rounds between stretches, also in the middle of one", () => {
+  test("accepts new batches between slices, even with a batch half applied", () => {
     const fixture = new Fixture({ applyMs: 10, entryMs: 5 });
     fixture.queue.add(entries(1, 3));
     fixture.queue.applySlice();
@@ -129,7 +129,7 @@ suite("ApplyQueue", () => {
     assert.equal(fixture.queue.isEmpty, true);
   });
 
-  test("gives the state what makes a change of the configuration take effect", () => {
+  test("passes the configure callback to the state machine", () => {
     const fixture = new Fixture({ applyMs: 10, entryMs: 0 });
     const change: ConfChange = {
       transition: "auto",

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Cancellation } from "../../../../store/replica/cancellation.ts";
 import { PendingCall } from "../../../../store/replica/pending-call.ts";
 
-test("Cancellation makes no signal for calls that wait one after another", async ({ mock }) => {
+test("Cancellation creates no AbortSignal for sequential calls", async ({ mock }) => {
   const signal = mock.getter(Cancellation.prototype, "signal");
   const caller = new Cancellation();
   new PendingCall<void>({ deadlineMs: 0, caller }).resolve();
@@ -14,7 +14,7 @@ test("Cancellation makes no signal for calls that wait one after another", async
 });
 
 for (const leaves of [0, 1]) {
-  test(`Cancellation.cancel() tells its first reason to all but listener ${leaves}, which has left`, () => {
+  test(`Cancellation.cancel() passes its first reason to all but the removed listener ${leaves}`, () => {
     const caller = new Cancellation();
     const heard: unknown[][] = [[], [], []];
     const listeners = heard.map((reasons) => ({

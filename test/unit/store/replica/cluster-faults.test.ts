@@ -9,8 +9,8 @@ const SEEDS = 24;
 const ROUNDS = 60;
 const CLIENTS = 4;
 
-suite("ReadyLoops under faults", () => {
-  test("nothing that was acknowledged is lost, nothing comes twice, and reads see what was acknowledged before them", async () => {
+suite("ReadyLoop cluster under faults", () => {
+  test("acknowledged writes are never lost or duplicated, and reads are linearizable", async () => {
     let [acknowledged, unsure, reads, snapshots] = [0, 0, 0, 0];
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const history = await History.live(seed);
@@ -20,19 +20,19 @@ suite("ReadyLoops under faults", () => {
       reads += history.reads;
       snapshots += history.snapshots;
     }
-    // The test is worth something only if the faults came in the middle of things.
+    // Guard against a vacuous run: faults must have hit requests in flight.
     const counts = `${acknowledged} acknowledged, ${unsure} unsure, ${reads} reads, ${snapshots} snapshots`;
     assert.ok(acknowledged > 1000 && unsure > 100 && reads > 300 && snapshots > 10, counts);
   });
 
-  test("would be found out if a member answered before its log was on its disk", async () => {
+  test("the checker detects a member that acknowledges before syncing its log", async () => {
     assert.match(
       await firstViolation({ isSyncing: false }),
       /is gone|has failed|not within|deep-equal|Cannot read WAL/,
     );
   });
 
-  test("would be found out if a follower read without asking", async () => {
+  test("the checker detects a read that skips the read index", async () => {
     assert.match(await firstViolation({ isAsking: false }), /a read missed/);
   });
 });
@@ -50,7 +50,7 @@ async function firstViolation(mutation: Mutation): Promise<string> {
   return "no violation";
 }
 
-/** A cluster under load while members crash, links are cut and leaders are moved; then quiet, and everything is compared. */
+/** Runs load under crashes, partitions and leadership transfers, then heals the cluster and checks the result. */
 class History {
   readonly acknowledged: string[] = [];
   readonly #proposed = new Set<string>();
@@ -61,7 +61,7 @@ class History {
   readonly #fixture: ClusterFixture;
   readonly #random: Random;
   readonly #mutation: Mutation;
-  /** Of all calls: those to members that crash are never settled. */
+  /** Shared by all calls. A call to a crashed member never settles. */
   readonly #waits = { signal: new AbortController().signal };
   readonly #calls = new Set<Promise<void>>();
 
@@ -96,7 +96,7 @@ class History {
       history.violation ??= String(error);
     }
     history.snapshots = fixture.network.snapshots;
-    // Some of it may be beyond closing in order.
+    // Crash, because a clean shutdown may no longer be possible.
     for (const member of fixture.running) member.crash();
     return history;
   }
@@ -132,7 +132,7 @@ class History {
     else if (chance < 0.72) this.#loseSome();
   }
 
-  /** A kind of message gets lost now and then. */
+  /** Randomly drops messages of one kind. */
   #loseSome(): void {
     const kinds: Message["kind"][] = [
       "append",
@@ -150,7 +150,7 @@ class History {
     const member = this.#any(this.#fixture.members);
     if (!member.isRunning) return;
     const call = this.#random.next() < 0.3 ? this.#read(member) : this.#put(member);
-    // A crashed member answers nobody.
+    // A crashed member never responds.
     const given = Promise.race([call, member.ended]).finally(() => this.#calls.delete(given));
     this.#calls.add(given);
   }

@@ -19,13 +19,13 @@ import { turns } from "./replica-fixture.ts";
 const WAL = "/data/wal";
 const SNAPSHOTS = "/data/snap";
 const STEP_MS = 2;
-/** Of the event loop, a step: what is asked of a disk takes one. */
+/** Event loop iterations per step. A disk operation takes one. */
 const TURNS = 4;
 
 export const TICK_MS = 100;
 export const ELECTION_MS = 10 * TICK_MS;
 
-/** Some members in one process, with time, messages and disks that the test moves. */
+/** An in-process cluster with a simulated clock, network and disks. */
 export class ClusterFixture implements AsyncDisposable {
   readonly clock = new ManualClock();
   readonly random: Random;
@@ -39,7 +39,7 @@ export class ClusterFixture implements AsyncDisposable {
     this.#limits = { tickMs: TICK_MS, segmentBytes: 8 * 1024, ...limits };
   }
 
-  /** A cluster of three, 1n to 3n, all of which run; `prepare` sees each before it starts. */
+  /** Starts members 1n to 3n. `prepare` is called for each before it starts. */
   static async open(
     options: {
       readonly seed?: number;
@@ -56,14 +56,14 @@ export class ClusterFixture implements AsyncDisposable {
     return fixture;
   }
 
-  /** A member that joins: its log begins with nothing. */
+  /** Starts a joining member with an empty log. */
   async join(id: bigint): Promise<Member> {
     const member = this.#add(id, []);
     await member.start();
     return member;
   }
 
-  /** Crashed or closed ones too. */
+  /** Includes crashed and closed members. */
   get members(): readonly Member[] {
     return [...this.#members.values()];
   }
@@ -78,7 +78,7 @@ export class ClusterFixture implements AsyncDisposable {
     return member;
   }
 
-  /** Who leads, in the highest term; undefined: nobody. */
+  /** The leader with the highest term, if any. */
   get leader(): Member | undefined {
     const leaders = this.running.filter(({ replica }) => replica.status.role === "leader");
     return leaders.sort((a, b) => b.replica.status.term - a.replica.status.term)[0];
@@ -88,7 +88,7 @@ export class ClusterFixture implements AsyncDisposable {
     return this.running.filter((member) => member !== this.leader);
   }
 
-  /** A leader that all of the running members follow. */
+  /** Waits for a leader that all running members follow. */
   async elected(): Promise<Member> {
     await this.until("a leader that all follow", () => {
       const { leader } = this;
@@ -97,7 +97,7 @@ export class ClusterFixture implements AsyncDisposable {
     return this.leader as Member;
   }
 
-  /** Every running member has applied everything that is committed, and holds the same. */
+  /** Waits until every running member has applied all committed entries, and asserts that their states match. */
   async settled(): Promise<readonly string[]> {
     await this.until("all have the same", () => {
       const commit = Math.max(...this.running.map(({ replica }) => replica.status.commit));
@@ -108,12 +108,12 @@ export class ClusterFixture implements AsyncDisposable {
     return first ?? [];
   }
 
-  /** Lets time pass. */
+  /** Advances simulated time. */
   async run(ms: number): Promise<void> {
     for (const endMs = this.clock.monotonicMs() + ms; this.clock.monotonicMs() < endMs; ) await this.#step();
   }
 
-  /** Lets time pass until it is so; returns how long that took. Fails when it takes longer than `withinMs`. */
+  /** Advances time until the condition holds, and returns the elapsed time. Fails after `withinMs`. */
   async until(what: string, isSo: () => boolean, withinMs = 20_000): Promise<number> {
     const sinceMs = this.clock.monotonicMs();
     while (!isSo()) {
@@ -124,7 +124,7 @@ export class ClusterFixture implements AsyncDisposable {
     return this.clock.monotonicMs() - sinceMs;
   }
 
-  /** Lets time pass until the promise is settled. */
+  /** Advances time until the promise settles. */
   async result<T>(promise: Promise<T>, withinMs?: number): Promise<T> {
     let isSettled = false;
     const settle = () => {
@@ -135,7 +135,7 @@ export class ClusterFixture implements AsyncDisposable {
     return promise;
   }
 
-  /** This member hears nobody, and nobody hears it. */
+  /** Partitions this member from all others. */
   isolate({ id }: Member): void {
     for (const other of this.members) if (other.id !== id) this.network.cut(id, other.id);
   }
@@ -185,19 +185,19 @@ interface Life {
   end(): void;
 }
 
-/** One member: a disk, the image that its state has flushed, and, while it runs, a replica over both. */
+/** A member's disk and flushed state image, and its replica while it runs. */
 export class Member {
   readonly id: bigint;
   readonly disk = new MemoryDisk();
   readonly fatal: unknown[] = [];
-  /** What the next start is given instead of the disk as it is. */
+  /** Wraps the disk at the next start. */
   inFront: (disk: Disk) => Disk = (disk) => disk;
-  /** Of the next start. */
+  /** Customizes the state at the next start. */
   prepareState: (state: ListState) => void = () => undefined;
   readonly #options: MemberOptions;
   #image: ListImage = EMPTY_LIST;
   #life: Life | undefined;
-  /** Starts that found a snapshot which the log began behind and the state had not taken over. */
+  /** The number of starts that had to finish an interrupted snapshot install. */
   recovered = 0;
 
   constructor(options: MemberOptions) {
@@ -218,7 +218,7 @@ export class Member {
     return this.replica.state;
   }
 
-  /** Resolves when this life of it is over. */
+  /** Resolves when the current process ends. */
   get ended(): Promise<void> {
     assert.ok(this.#life !== undefined, `member ${this.id} runs`);
     return this.#life.ended;
@@ -266,7 +266,7 @@ export class Member {
       onMembers: () => {
         const { voters: all, votersOutgoing, learners, learnersNext } = state.confState;
         const ids = [...all, ...votersOutgoing, ...learners, ...learnersNext];
-        // Who is not in it yet, or any more, knows whom it was told of.
+        // A member outside the configuration keeps its previous peers.
         if (ids.includes(id)) setPeers(new Map(ids.map((peer) => [peer, { peerUrls: [] }])));
       },
       onFatal: (error) => {
@@ -277,7 +277,7 @@ export class Member {
     this.#life = { replica, snapshots, ended: life.ended, end };
   }
 
-  /** The power goes: what is not synced or flushed may be gone. */
+  /** Simulates a power loss, which may drop anything not synced or flushed. */
   crash(): void {
     const { image } = this.state;
     this.#image = image;
@@ -286,7 +286,7 @@ export class Member {
     this.disk.crash({ random: this.#options.random });
   }
 
-  /** A start that the power did not last for. */
+  /** Simulates a power loss during start(). */
   crashStart(): void {
     assert.equal(this.#life, undefined);
     this.disk.crash({ random: this.#options.random });
@@ -313,7 +313,7 @@ export class Member {
   }
 }
 
-/** Time as a process has it: none after its end. */
+/** A process's clock: no timer fires after the process has ended. */
 class LifeTime implements Clock {
   readonly #clock: Clock;
   readonly #over = Promise.withResolvers<void>();

@@ -9,7 +9,7 @@ function votersOf({ state }: Member): readonly bigint[] {
 }
 
 suite("ReadyLoop.proposeConfChange()", () => {
-  test("a follower is removed: the others go on, and it disturbs nobody", async () => {
+  test("removes a follower, which then does not disrupt the others", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
     const [removed, other] = fixture.followers;
@@ -25,7 +25,7 @@ suite("ReadyLoop.proposeConfChange()", () => {
     await fixture.result(removed.close());
   });
 
-  test("asked of a follower, it takes effect there and everywhere", async () => {
+  test("can be proposed on a follower", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
     const [asked, removed] = fixture.followers;
@@ -36,7 +36,7 @@ suite("ReadyLoop.proposeConfChange()", () => {
     await fixture.result(put(asked.replica, "a"));
   });
 
-  test("a leader that removes itself answers, and another one leads before an election would be due", async () => {
+  test("a leader that removes itself responds, and hands over before an election timeout", async () => {
     for (const seed of [1, 2, 3]) {
       await using fixture = await ClusterFixture.open({ seed });
       const leader = await fixture.elected();
@@ -56,7 +56,7 @@ suite("ReadyLoop.proposeConfChange()", () => {
     }
   });
 
-  test("down to one: who is left leads at once", async () => {
+  test("the last remaining member becomes leader immediately", async () => {
     await using fixture = await ClusterFixture.open();
     const first = await fixture.elected();
     const [second, third] = fixture.followers;
@@ -79,7 +79,7 @@ suite("ReadyLoop.proposeConfChange()", () => {
   });
 
   for (const isSnapshot of [false, true]) {
-    test(`a learner joins by ${isSnapshot ? "a snapshot" : "the log"}, does not vote, and is promoted`, async () => {
+    test(`a learner catches up from ${isSnapshot ? "a snapshot" : "the log"}, does not vote, and is promoted`, async () => {
       const kept = isSnapshot ? { keptEntries: 2, flushBytes: 1 } : {};
       await using fixture = await ClusterFixture.open({ limits: kept });
       const leader = await fixture.elected();
@@ -94,7 +94,7 @@ suite("ReadyLoop.proposeConfChange()", () => {
       await fixture.result(put(joined.replica, "by the learner"));
       await fixture.result(read(joined.replica));
 
-      // It does not count: with one voter of three nothing is committed, and it does not lead.
+      // The learner does not count: with one of three voters, nothing commits.
       const [a, b] = fixture.followers.filter((member) => member !== joined);
       assert.ok(a !== undefined && b !== undefined);
       fixture.isolate(a);
@@ -117,7 +117,7 @@ suite("ReadyLoop.proposeConfChange()", () => {
       assert.deepEqual([...votersOf(now)].sort(), [1n, 2n, 3n, 4n]);
       await fixture.settled();
       assert.equal(joined.replica.status.isLearner, false);
-      // Three of four are a majority only with the new one.
+      // After this crash, a quorum of three needs the promoted member.
       a.crash();
       await fixture.elected();
       await fixture.result(put(joined.replica, "of three"));
@@ -127,7 +127,7 @@ suite("ReadyLoop.proposeConfChange()", () => {
     });
   }
 
-  test("several at once go through a joint configuration, which is left by itself", async () => {
+  test("several changes go through a joint configuration that is left automatically", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
     const [removed] = fixture.followers;
@@ -147,7 +147,7 @@ suite("ReadyLoop.proposeConfChange()", () => {
     await fixture.result(removed.close());
   });
 
-  test("a member that was away over the changes, and over its log, comes to know of them", async () => {
+  test("an offline member learns of the changes after their entries are compacted", async () => {
     await using fixture = await ClusterFixture.open({ limits: { keptEntries: 2, flushBytes: 1 } });
     const leader = await fixture.elected();
     const [away, other] = fixture.followers;

@@ -3,10 +3,10 @@ import { suite, test } from "node:test";
 import { ClusterFixture, ELECTION_MS, type Member } from "./cluster-fixture.ts";
 import { put, read } from "./replica-fixture.ts";
 
-/** The log is kept no longer than it must be: who was away needs a snapshot. */
+/** Compacts the log aggressively, so that a member that was offline needs a snapshot. */
 const FORGETFUL = { keptEntries: 2, flushBytes: 1, segmentBytes: 2048 };
 
-/** A cluster that has gone on without one of its followers, until its log reaches back to it no more. */
+/** Crashes a follower, then writes until the entries that it needs are compacted. */
 async function withoutOne(
   fixture: ClusterFixture,
 ): Promise<{ readonly leader: Member; readonly away: Member }> {
@@ -21,7 +21,7 @@ async function withoutOne(
 
 let counter = 0;
 
-/** Proposes until everything so far is forgotten. */
+/** Proposes until all earlier entries are compacted. */
 async function goOn(fixture: ClusterFixture, leader: Member): Promise<void> {
   for (let i = 0; i < 10; i += 1) {
     counter += 1;
@@ -30,8 +30,8 @@ async function goOn(fixture: ClusterFixture, leader: Member): Promise<void> {
   await fixture.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
 }
 
-suite("ReadyLoop, a follower whose entries are gone", () => {
-  test("gets a snapshot, and goes on from there", async () => {
+suite("ReadyLoop: a follower that needs compacted entries", () => {
+  test("gets a snapshot, and resumes replication", async () => {
     await using fixture = await ClusterFixture.open({ limits: FORGETFUL });
     const { leader, away } = await withoutOne(fixture);
     await away.start();
@@ -51,7 +51,7 @@ suite("ReadyLoop, a follower whose entries are gone", () => {
     assert.deepEqual([fixture.network.snapshots, leader.snapshots.copies], [1, 0]);
   });
 
-  test("keeps what it got over a crash, and is a leader like any other", async () => {
+  test("keeps the snapshot across a crash, and can become leader", async () => {
     await using fixture = await ClusterFixture.open({ limits: FORGETFUL });
     const { leader, away } = await withoutOne(fixture);
     await away.start();
@@ -68,7 +68,7 @@ suite("ReadyLoop, a follower whose entries are gone", () => {
     assert.equal((await fixture.settled()).at(-1), "as a leader");
   });
 
-  test("is served a read only when the snapshot is in its state", async () => {
+  test("serves a read only after the snapshot is installed", async () => {
     await using fixture = await ClusterFixture.open({ limits: FORGETFUL });
     const { leader, away } = await withoutOne(fixture);
     await away.start();
@@ -78,7 +78,7 @@ suite("ReadyLoop, a follower whose entries are gone", () => {
     assert.deepEqual(away.state.values.slice(0, promised.length), promised);
   });
 
-  test("the leader goes on meanwhile, and the snapshot holds what is newest", async () => {
+  test("catches up while the leader keeps committing", async () => {
     await using fixture = await ClusterFixture.open({ limits: FORGETFUL });
     const { leader, away } = await withoutOne(fixture);
     const { term } = leader.replica.status;
@@ -88,7 +88,7 @@ suite("ReadyLoop, a follower whose entries are gone", () => {
     assert.deepEqual([fixture.leader, leader.replica.status.term], [leader, term]);
   });
 
-  test("gets another one when the first did not arrive", async () => {
+  test("gets another snapshot if the first transfer fails", async () => {
     await using fixture = await ClusterFixture.open({ limits: FORGETFUL });
     const { leader, away } = await withoutOne(fixture);
     await away.start();
@@ -96,14 +96,14 @@ suite("ReadyLoop, a follower whose entries are gone", () => {
     fixture.network.cut(leader.id, away.id);
     await fixture.until("it broke", () => leader.snapshots.copies === 0);
     assert.equal(fixture.network.snapshots, 0);
-    // Long enough for the log to have forgotten what the first one held, short enough for no election.
+    // Long enough to compact past the first snapshot, but shorter than an election timeout.
     await goOn(fixture, leader);
     fixture.network.heal();
     await fixture.settled();
     assert.ok(fixture.network.snapshots >= 1);
   });
 
-  test("the leader closes while one is on its way, and the next leader sends another", async () => {
+  test("gets a snapshot from the next leader if the leader closes mid-transfer", async () => {
     await using fixture = await ClusterFixture.open({ limits: FORGETFUL });
     const { leader, away } = await withoutOne(fixture);
     await away.start();
@@ -127,7 +127,7 @@ suite("ReadyLoop, a follower whose entries are gone", () => {
       crashes += 1;
       if (away.isRunning) away.crash();
       else away.crashStart();
-      // With power: whatever was left, it comes to have all that the others have.
+      // With power restored, it must catch up from whatever state the crash left.
       await away.start();
       const values = promised();
       await fixture.until("it has all", () => away.state.appliedIndex >= leader.state.appliedIndex);
@@ -141,7 +141,7 @@ suite("ReadyLoop, a follower whose entries are gone", () => {
   });
 });
 
-/** Starts a member that may lose its power; false when it did before it had everything. */
+/** Starts a member that may lose power. Returns false if that happens before it has caught up. */
 async function startUntil(
   fixture: ClusterFixture,
   { away, leader }: { readonly away: Member; readonly leader: Member },

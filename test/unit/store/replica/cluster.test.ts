@@ -4,8 +4,8 @@ import { ListState } from "../../../support/raft/list-state.ts";
 import { ClusterFixture, ELECTION_MS, type Member, TICK_MS } from "./cluster-fixture.ts";
 import { put, read } from "./replica-fixture.ts";
 
-suite("ReadyLoop, three of them", () => {
-  test("a proposal anywhere is answered there and is applied everywhere", async () => {
+suite("ReadyLoop in a three-member cluster", () => {
+  test("a proposal on any member resolves there, and is applied everywhere", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
     for (const member of fixture.members) {
@@ -16,7 +16,7 @@ suite("ReadyLoop, three of them", () => {
     assert.equal(fixture.leader, leader);
   });
 
-  test("proposals of followers reach the leader in the order they were made, many a turn", async () => {
+  test("a burst of proposals on a follower reaches the leader in order", async () => {
     await using fixture = await ClusterFixture.open();
     await fixture.elected();
     const [follower] = fixture.followers;
@@ -34,8 +34,8 @@ suite("ReadyLoop, three of them", () => {
     assert.deepEqual([...(await fixture.settled())].sort(), ["at 1", "at 2", "at 3"]);
   });
 
-  test("nobody leads alone while its first entries are applied one at a time", async () => {
-    // Each names one voter: with the first of them alone, a member would be a cluster of its own.
+  test("no member elects itself while the bootstrap entries are applied one at a time", async () => {
+    // Each entry adds one voter, so after only the first a member would be a single-voter cluster.
     await using fixture = await ClusterFixture.open({
       limits: { applyMs: 1 },
       prepare: (member, { clock }) => {
@@ -49,7 +49,7 @@ suite("ReadyLoop, three of them", () => {
     assert.equal(fixture.members.filter(({ replica }) => replica.status.role === "leader").length, 1);
   });
 
-  test("a read on any member sees what was acknowledged before it, anywhere", async () => {
+  test("a read on any member sees every write acknowledged before it", async () => {
     await using fixture = await ClusterFixture.open({ seed: 5 });
     await fixture.elected();
     for (let i = 0; i < 20; i += 1) {
@@ -62,7 +62,7 @@ suite("ReadyLoop, three of them", () => {
     }
   });
 
-  test("a read whose question or answer got lost is asked again", async () => {
+  test("a read is retried if its request or response is lost", async () => {
     await using fixture = await ClusterFixture.open();
     await fixture.elected();
     const [follower] = fixture.followers;
@@ -82,7 +82,7 @@ suite("ReadyLoop, three of them", () => {
     }
   });
 
-  test("a leader that is cut off answers no read, and no proposal", async () => {
+  test("an isolated leader completes no reads or proposals", async () => {
     await using fixture = await ClusterFixture.open({ limits: { requestTimeoutMs: 3000 } });
     const old = await fixture.elected();
     fixture.isolate(old);
@@ -99,7 +99,7 @@ suite("ReadyLoop, three of them", () => {
     assert.deepEqual(await fixture.settled(), ["new"], "what no quorum took is gone");
   });
 
-  test("a read that the old leader was asked goes to the new one", async () => {
+  test("a read that was sent to the old leader is retried on the new one", async () => {
     await using fixture = await ClusterFixture.open();
     const old = await fixture.elected();
     const [reader] = fixture.followers;
@@ -111,8 +111,8 @@ suite("ReadyLoop, three of them", () => {
   });
 });
 
-suite("ReadyLoop.propose() while leaders change", () => {
-  test("what was sent to a leader that fails runs into its deadline, and is put down to that", async () => {
+suite("ReadyLoop.propose() during leader changes", () => {
+  test("a proposal sent to a failed leader times out with TimeoutLeaderFail", async () => {
     await using fixture = await ClusterFixture.open({ limits: { requestTimeoutMs: 2500 } });
     const old = await fixture.elected();
     const [follower] = fixture.followers;
@@ -134,7 +134,7 @@ suite("ReadyLoop.propose() while leaders change", () => {
     assert.deepEqual(await fixture.settled(), ["to the new one"], "it was never sent a second time");
   });
 
-  test("what comes once the leader is known to be away waits, and goes to the next one, in order", async () => {
+  test("proposals wait while the leader is unreachable, and go to the next leader in order", async () => {
     await using fixture = await ClusterFixture.open();
     const old = await fixture.elected();
     const [follower] = fixture.followers;
@@ -150,7 +150,7 @@ suite("ReadyLoop.propose() while leaders change", () => {
     assert.deepEqual(await fixture.settled(), ["a", "b", "c"]);
   });
 
-  test("what a leader has taken and not committed when it is deposed is put down to the failure", async () => {
+  test("a deposed leader's uncommitted proposal rejects with TimeoutLeaderFail", async () => {
     await using fixture = await ClusterFixture.open({ limits: { requestTimeoutMs: 2500 } });
     const old = await fixture.elected();
     fixture.isolate(old);
@@ -162,7 +162,7 @@ suite("ReadyLoop.propose() while leaders change", () => {
     assert.deepEqual(await fixture.settled(), []);
   });
 
-  test("what a member without a leader was asked goes to the leader that comes, also in another's reign", async () => {
+  test("proposals on a leaderless member go to the next leader, even in a later term", async () => {
     await using fixture = await ClusterFixture.open();
     const old = await fixture.elected();
     fixture.isolate(old);
@@ -173,7 +173,7 @@ suite("ReadyLoop.propose() while leaders change", () => {
     assert.deepEqual(await fixture.settled(), ["a", "b"]);
   });
 
-  test("a leader that crashes loses nothing of what it acknowledged, and is no hindrance when it is back", async () => {
+  test("a crashed leader loses no acknowledged writes, and rejoins without disruption", async () => {
     await using fixture = await ClusterFixture.open();
     const acknowledged: string[] = [];
     for (let round = 0; round < 4; round += 1) {
@@ -192,8 +192,8 @@ suite("ReadyLoop.propose() while leaders change", () => {
   });
 });
 
-suite("ReadyLoop.propose() for a leader of a term", () => {
-  test("is taken by that leader in that term, and by nobody else", async () => {
+suite("ReadyLoop.propose() with leaderTerm", () => {
+  test("is accepted only by that leader in that term", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
     const { term: leaderTerm } = leader.replica.status;
@@ -211,7 +211,7 @@ suite("ReadyLoop.propose() for a leader of a term", () => {
     assert.deepEqual(await fixture.settled(), ["a"]);
   });
 
-  test("does not wait while leadership is handed over to somebody else", async () => {
+  test("rejects instead of waiting during a leadership transfer", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
     const { term: leaderTerm } = leader.replica.status;
@@ -226,7 +226,7 @@ suite("ReadyLoop.propose() for a leader of a term", () => {
 });
 
 suite("ReadyLoop.onLeadership()", () => {
-  test("tells of each leader after it has come about, and of none after its end", async () => {
+  test("reports each new leader after the status changes, until unsubscribed", async () => {
     await using fixture = await ClusterFixture.open();
     const [member] = fixture.members;
     assert.ok(member !== undefined);
@@ -251,7 +251,7 @@ suite("ReadyLoop.onLeadership()", () => {
 });
 
 suite("ReadyLoop.transferLeader()", () => {
-  test("lets another one lead at once, asked of anybody", async () => {
+  test("transfers leadership promptly when called on any member", async () => {
     await using fixture = await ClusterFixture.open();
     const { signal } = new AbortController();
     for (let i = 0; i < 6; i += 1) {
@@ -266,7 +266,7 @@ suite("ReadyLoop.transferLeader()", () => {
     }
   });
 
-  test("rejects with TimeoutLeaderTransfer when that one does not come, and proposals go on then", async () => {
+  test("rejects with TimeoutLeaderTransfer if the target is unreachable, and proposals then resume", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
     const [to] = fixture.followers;
@@ -284,8 +284,8 @@ suite("ReadyLoop.transferLeader()", () => {
   });
 });
 
-suite("ReadyLoop.close() among others", () => {
-  test("a leader hands over, and nobody waits for an election", async () => {
+suite("ReadyLoop.close() in a cluster", () => {
+  test("a leader transfers leadership, so that no request waits for an election timeout", async () => {
     for (const seed of [1, 2, 3]) {
       await using fixture = await ClusterFixture.open({ seed });
       const leader = await fixture.elected();
@@ -307,7 +307,7 @@ suite("ReadyLoop.close() among others", () => {
     }
   });
 
-  test("a follower leaves without a word, and nobody notices", async () => {
+  test("a follower closes without causing an election", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
     const { term } = leader.replica.status;
@@ -321,7 +321,7 @@ suite("ReadyLoop.close() among others", () => {
     assert.deepEqual(await fixture.settled(), ["a"]);
   });
 
-  test("a leader whose quorum is gone closes without waiting for what it has sent", async () => {
+  test("a leader without a quorum closes without waiting for its pending proposals", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
     for (const follower of fixture.followers) follower.crash();
@@ -333,7 +333,7 @@ suite("ReadyLoop.close() among others", () => {
     await fixture.elected();
   });
 
-  test("one that waits for a leader in vain closes all the same, and says so to its callers", async () => {
+  test("a leaderless member closes, and rejects waiting calls with Stopped", async () => {
     await using fixture = await ClusterFixture.open();
     await fixture.elected();
     const [a, b, c] = fixture.members;
@@ -352,7 +352,7 @@ suite("ReadyLoop.close() among others", () => {
 });
 
 suite("ReadyLoop on a disk that hangs", () => {
-  test("the quorum goes on, and the leader's own callers are answered when its disk is back", async () => {
+  test("the quorum keeps committing, and the leader's own calls resolve when its disk recovers", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
     const { term } = leader.replica.status;
@@ -380,7 +380,7 @@ suite("ReadyLoop on a disk that hangs", () => {
 });
 
 suite("ReadyLoop on a disk that hangs, under load", () => {
-  test("the leader takes no more from others than it may hold, though a quorum commits it", async () => {
+  test("the leader limits forwarded proposals to uncommittedBytes, even if a quorum commits them", async () => {
     const uncommittedBytes = 2000;
     await using fixture = await ClusterFixture.open({ limits: { uncommittedBytes, requestTimeoutMs: 1000 } });
     const leader = await fixture.elected();
@@ -401,7 +401,7 @@ suite("ReadyLoop on a disk that hangs, under load", () => {
 });
 
 suite("ReadyLoop whose disk fails", () => {
-  test("a leader with an error is gone for the others, which elect another one", async () => {
+  test("the followers elect a new leader after the leader's disk fails", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
     leader.disk.failNth("sync", 1, "EIO");
@@ -418,7 +418,7 @@ suite("ReadyLoop whose disk fails", () => {
   });
 });
 
-test("ListState.install() takes over what another one has", () => {
+test("ListState.install() replaces the state with an image", () => {
   const state = new ListState();
   const image = { ...state.image, index: 7, term: 2, values: ["a"] };
   state.install(image);

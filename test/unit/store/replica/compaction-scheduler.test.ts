@@ -9,7 +9,7 @@ const { signal } = new AbortController();
 const pace = { clock: new ManualClock(), onWake: () => undefined };
 
 suite("CompactionScheduler", () => {
-  test("holding() lets no step be done, keeps who waits waiting, and is followed by one", async () => {
+  test("whilePaused() blocks steps, keeps done() pending, and schedules a step afterwards", async () => {
     let left = 2;
     const steps = new CompactionScheduler(() => {
       left -= 1;
@@ -38,7 +38,7 @@ suite("CompactionScheduler", () => {
     [2, 4],
     [5000, 10],
   ] as const) {
-    test(`step() of ${stepMs} ms is followed by a rest of ${restMs} ms, whatever is applied`, async ({
+    test(`a step() of ${stepMs} ms is followed by a sleep of ${restMs} ms, even if entries are applied`, async ({
       mock,
     }) => {
       const clock = new ManualClock();
@@ -59,7 +59,7 @@ suite("CompactionScheduler", () => {
     });
   }
 
-  test("holding() ends with its work, also when that fails", async () => {
+  test("whilePaused() resumes even if its work fails", async () => {
     const steps = new CompactionScheduler(() => false, pace);
     steps.step();
     await assert.rejects(
@@ -70,7 +70,7 @@ suite("CompactionScheduler", () => {
   });
 });
 
-test("ReadyLoop goes on with the compaction that a snapshot brings", async () => {
+test("ReadyLoop resumes a compaction that is pending in an installed snapshot", async () => {
   const limits = { keptEntries: 2, flushBytes: 1, segmentBytes: 2048 };
   await using fixture = await ClusterFixture.open({ limits });
   const leader = await fixture.elected();
@@ -91,6 +91,6 @@ test("ReadyLoop goes on with the compaction that a snapshot brings", async () =>
   await away.start();
   await fixture.until("the snapshot is installed", () => lastInstalled > 0);
   await fixture.until("the compaction is done", () => away.state.compactSteps === 0);
-  // Nothing that was applied behind it has done it.
+  // No later entry was applied, so the install itself triggered the compaction.
   assert.equal(away.replica.status.applied, lastInstalled);
 });

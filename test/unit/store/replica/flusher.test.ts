@@ -4,7 +4,7 @@ import type { KeptEntries, RaftStatus } from "../../../../store/raft/types.ts";
 import { Flusher } from "../../../../store/replica/flusher.ts";
 import { turns } from "./replica-fixture.ts";
 
-/** A state whose flushes end when the test says so, a core that forgets what it is told to, and a log that is cut. */
+/** A Flusher with a fake state, core and WAL that record their calls. The test completes each flush. */
 class Fixture {
   readonly events: string[] = [];
   readonly errors: unknown[] = [];
@@ -38,7 +38,7 @@ class Fixture {
     });
   }
 
-  /** What happened since the last call. */
+  /** Returns the events since the last call. */
   take(): readonly string[] {
     return this.events.splice(0);
   }
@@ -65,7 +65,7 @@ class Fixture {
 const CUT = ["compact 10 keeping 3, 77 B", "cut 7"];
 
 suite("Flusher", () => {
-  test("flushIfDue() begins by bytes, or by the age of the oldest change, and then lets go of the log", async () => {
+  test("flushIfDue() flushes on size or on the age of the oldest change, then compacts the log", async () => {
     const fixture = new Fixture();
     fixture.flusher.flushIfDue(1e6);
     fixture.flusher.changed(999, 50);
@@ -84,7 +84,7 @@ suite("Flusher", () => {
     await fixture.finish();
   });
 
-  test("one flush is under way at a time, and what changes meanwhile is for the next", async () => {
+  test("runs one flush at a time, and leaves concurrent changes to the next", async () => {
     const fixture = new Fixture();
     fixture.flusher.changed(1000, 0);
     fixture.flusher.flushIfDue(0);
@@ -98,7 +98,7 @@ suite("Flusher", () => {
     await fixture.finish();
   });
 
-  test("isBehind counts what is being flushed until it is", async () => {
+  test("isBehind counts bytes until their flush completes", async () => {
     const fixture = new Fixture();
     fixture.flusher.changed(3000, 0);
     fixture.flusher.flushIfDue(0);
@@ -110,7 +110,7 @@ suite("Flusher", () => {
     assert.equal(fixture.flusher.isBehind, false);
   });
 
-  test("the log is let go of no further than the core knows to be applied", async () => {
+  test("never compacts the log past the core's applied index", async () => {
     const fixture = new Fixture();
     fixture.appliedByState = 50;
     fixture.flusher.changed(1000, 0);
@@ -119,7 +119,7 @@ suite("Flusher", () => {
     assert.deepEqual(fixture.take(), ["flush 50", ...CUT]);
   });
 
-  test("holding() waits for the flush under way, and none begins before its work is done", async () => {
+  test("whilePaused() waits for the current flush, and starts none until its work is done", async () => {
     const fixture = new Fixture();
     const work = Promise.withResolvers<void>();
     fixture.flusher.changed(1000, 0);
@@ -144,7 +144,7 @@ suite("Flusher", () => {
     await fixture.finish();
   });
 
-  test("holding() flushes again after work that failed", async () => {
+  test("whilePaused() resumes flushing if its work fails", async () => {
     const fixture = new Fixture();
     const error = new Error("cannot install");
     await assert.rejects(
@@ -157,7 +157,7 @@ suite("Flusher", () => {
     await fixture.finish();
   });
 
-  test("an error ends it: it is told once, nothing is cut, and nothing is flushed any more", async () => {
+  test("an error is reported once, and stops all flushes and log compaction", async () => {
     const fixture = new Fixture();
     const error = new Error("cannot flush");
     fixture.flusher.changed(1000, 0);
@@ -169,7 +169,7 @@ suite("Flusher", () => {
     await fixture.flusher.settled();
   });
 
-  test("flushAll() waits for the flush under way, and flushes once more", async () => {
+  test("flushAll() waits for the current flush, and flushes once more", async () => {
     const fixture = new Fixture();
     fixture.flusher.changed(1000, 0);
     fixture.flusher.flushIfDue(0);

@@ -19,7 +19,7 @@ const value = (index: number, term: number, text: string): Entry => ({
   data: proposal(BigInt(index), text),
 });
 
-test("a forced member keeps all of its log, known to be committed or not, and leads alone", async () => {
+test("--force-new-cluster keeps the whole log, committed or not, and makes the member the sole leader", async () => {
   const fixture = new ReplicaFixture();
   const { wal } = await Wal.open({
     disk: fixture.memory.forProcess(),
@@ -55,7 +55,7 @@ test("a forced member keeps all of its log, known to be committed or not, and le
   assert.ok(replica.status.term > 5);
   await replica.close();
 
-  // Without the flag, and with nothing but the log.
+  // Restart without the flag, from the log alone.
   await using again = await fixture.open({ state: new ListState() });
   await put(again, "newer");
   assert.deepEqual(again.state.values, ["committed", "maybe", "maybe too", "new", "newer"]);

@@ -16,7 +16,7 @@ interface Follower {
   readonly isActive?: boolean;
 }
 
-/** A core that says what the test wants, and notes what it is asked. */
+/** A fake core with a settable status, which records transfers and campaigns. */
 class Fixture {
   readonly clock = new SettlingClock();
   readonly transfers: bigint[] = [];
@@ -27,7 +27,7 @@ class Fixture {
   voters: bigint[] = [1n, 2n, 3n];
   votersOutgoing: bigint[] = [];
   followers: Record<string, Follower> = {};
-  /** Those to whom there is no connection. */
+  /** Members without a connection. */
   readonly away = new Set<bigint>();
   onTransfer: (to: bigint) => void = () => undefined;
   readonly leadership: Leadership;
@@ -41,13 +41,13 @@ class Fixture {
     });
   }
 
-  /** This member learns who leads. */
+  /** Reports a leader change. */
   learns(leader: bigint): void {
     this.leader = leader;
     this.leadership.changed({ role: leader === 1n ? "leader" : "follower", leader, term: 1 });
   }
 
-  /** After this long, with all that wakes meanwhile. */
+  /** Advances the clock, and runs the timers that become due. */
   after(ms: number): Promise<void> {
     return this.clock.advance(ms);
   }
@@ -82,7 +82,7 @@ function view({ match, isLearner = false, isActive = true }: Follower): Progress
 }
 
 suite("Leadership.timeoutError()", () => {
-  test("puts down to the failed leader what came up to two election timeouts before the next one", async () => {
+  test("returns TimeoutLeaderFail for requests made up to two election timeouts before a leader change", async () => {
     const fixture = new Fixture();
     fixture.learns(2n);
     await fixture.after(10_000);
@@ -100,7 +100,7 @@ suite("Leadership.timeoutError()", () => {
     );
   });
 
-  test("knows of no failure before there was a leader, nor while there is none", async () => {
+  test("returns Timeout if no leader has been elected", async () => {
     const fixture = new Fixture();
     await fixture.after(5000);
     assert.equal(fixture.leadership.timeoutError(4000).code, "Timeout");
@@ -108,7 +108,7 @@ suite("Leadership.timeoutError()", () => {
     assert.equal(fixture.leadership.timeoutError(4000).code, "Timeout");
   });
 
-  test("does not take news of the same leader for another one", async () => {
+  test("does not treat a repeated report of the same leader as a change", async () => {
     const fixture = new Fixture();
     fixture.learns(2n);
     await fixture.after(10_000);
@@ -120,8 +120,8 @@ suite("Leadership.timeoutError()", () => {
   });
 });
 
-suite("Leadership.reached()", () => {
-  test("resolves when the member leads, whoever did in between", async () => {
+suite("Leadership.waitForLeader()", () => {
+  test("resolves when the given member leads, even after other leaders", async () => {
     const fixture = new Fixture();
     let isReached = false;
     const reached = fixture.leadership.waitForLeader(3n, { signal }).then(() => {
@@ -164,7 +164,7 @@ suite("Leadership.reached()", () => {
 });
 
 suite("Leadership.handOver()", () => {
-  test("picks the voter with the longest log, of those that are heard of, and waits for it", async () => {
+  test("picks the active voter with the longest log, and waits for it", async () => {
     const fixture = new Fixture();
     fixture.followers = {
       1: { match: 9 },
@@ -194,7 +194,7 @@ suite("Leadership.handOver()", () => {
     assert.deepEqual(fixture.transfers, [2n]);
   });
 
-  test("does nothing where nobody can take over, and at a follower", async () => {
+  test("does nothing without an eligible voter, or on a follower", async () => {
     const fixture = new Fixture();
     fixture.followers = {
       1: { match: 9 },
@@ -210,7 +210,7 @@ suite("Leadership.handOver()", () => {
 });
 
 suite("Leadership.tick()", () => {
-  test("lets somebody else lead when this leader is no voter any more, asking one at a time", () => {
+  test("transfers leadership to one voter at a time once this leader is no longer a voter", () => {
     const fixture = new Fixture();
     fixture.voters = [2n, 3n];
     fixture.onTransfer = (to) => {
@@ -228,7 +228,7 @@ suite("Leadership.tick()", () => {
     assert.deepEqual(fixture.transfers, [2n, 3n], "the core gave up on the first");
   });
 
-  test("does nothing at a leader that votes, nor at a removed follower", () => {
+  test("does nothing on a leader that is a voter, or on a removed follower", () => {
     const fixture = new Fixture();
     fixture.followers = { 2: { match: 5 } };
     fixture.leadership.tick();
@@ -254,7 +254,7 @@ suite("Leadership.membersChanged()", () => {
 });
 
 suite("Leadership.on()", () => {
-  test("tells each change, until it is ended, also from within", () => {
+  test("reports each change until unsubscribed, even from within the listener", () => {
     const fixture = new Fixture();
     const [all, some]: [bigint[], bigint[]] = [[], []];
     fixture.leadership.on(({ leader }) => void all.push(leader));
@@ -273,7 +273,7 @@ suite("Leadership.on()", () => {
   });
 });
 
-test("timeoutError() puts what waited down to a connection that was lost meanwhile: a follower's to its leader", async () => {
+test("timeoutError() returns TimeoutConnectionLost if a follower lost its leader connection during the wait", async () => {
   const fixture = new Fixture();
   fixture.learns(2n);
   await fixture.after(60_000);
@@ -291,7 +291,7 @@ test("timeoutError() puts what waited down to a connection that was lost meanwhi
   assert.equal(fixture.leadership.timeoutError(before + 1).code, "Timeout");
 });
 
-test("timeoutError() puts what waited down to lost connections where a leader has no quorum of them", async () => {
+test("timeoutError() returns TimeoutConnectionLost if a leader is not connected to a quorum", async () => {
   const fixture = new Fixture();
   fixture.learns(1n);
   await fixture.after(60_000);

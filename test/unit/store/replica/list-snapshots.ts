@@ -8,12 +8,12 @@ import type { ListImage, ListState } from "../../../support/raft/list-state.ts";
 
 const CHUNK_BYTES = 100;
 
-/** Snapshots of a list: images of it, kept in files. */
+/** A SnapshotStore that keeps ListState images in files. */
 export class ListSnapshots implements SnapshotStore {
   readonly #disk: Disk;
   readonly #folder: string;
   readonly #state: ListState;
-  /** Copies that were made and not let go of. */
+  /** Outgoing snapshots that have not been removed yet. */
   copies = 0;
 
   constructor({
@@ -57,17 +57,14 @@ export class ListSnapshots implements SnapshotStore {
   async install(meta: SnapshotMeta): Promise<void> {
     const path = join(this.#folder, fileName(meta));
     const image = await readImage(this.#disk, path);
-    // The moment of truth: with the power gone there is none.
+    // The commit point: after a power loss this sync throws, and nothing is installed.
     await this.#disk.syncFolder(this.#folder);
     this.#state.install(image);
     await this.#disk.remove(path);
   }
 }
 
-/**
- * What a state begins with: what it had flushed or, when the log begins behind that already, the snapshot that the log
- * begins behind.
- */
+/** Returns the startup state: the flushed image, or the snapshot that the WAL starts from if that is newer. */
 export async function recoverImage(
   disk: Disk,
   folders: { readonly wal: string; readonly snapshots: string },

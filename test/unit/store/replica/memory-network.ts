@@ -3,9 +3,9 @@ import type { Random } from "../../../../base/random.ts";
 import type { PeerHandler, PeerTransport, SnapshotContent } from "../../../../store/peer/transport.ts";
 import type { Message, SnapshotMessage } from "../../../../store/raft/types.ts";
 
-/** A message is on its way for 1 ms to this. */
+/** A message is delayed by 1 ms to this value. */
 const DELAY_MAX_MS = 8;
-/** Who was not heard for this long is known to be away. */
+/** A peer counts as offline after this much silence. */
 const SILENCE_MS = 300;
 
 interface Letter {
@@ -19,19 +19,19 @@ interface Station {
   isEnded: boolean;
 }
 
-/** Connects the members of one process: messages take their time, in order from one member to another, and cuts lose them. */
+/** A simulated network. Messages are delayed, ordered per link, and lost on a cut link. */
 export class MemoryNetwork {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #stations = new Map<bigint, Station>();
-  /** Since when. */
+  /** When each link was cut. */
   readonly #cuts = new Map<string, number>();
-  /** When the last letter from one member to another arrives. */
+  /** The delivery time of the last message on each link. */
   readonly #lastDueMs = new Map<string, number>();
   #letters: Letter[] = [];
-  /** Sees each message that is sent; false: it is lost. */
+  /** Called for each sent message. Return false to drop it. */
   filter: (message: Message) => boolean = () => true;
-  /** Snapshots that arrived whole. */
+  /** The number of completed snapshot transfers. */
   snapshots = 0;
 
   constructor(clock: Clock, random: Random) {
@@ -39,7 +39,6 @@ export class MemoryNetwork {
     this.#random = random;
   }
 
-  /** Nothing goes from one to the other any more, in this direction. */
   cutOneWay(from: bigint, to: bigint): void {
     this.#cuts.set(link(from, to), this.#clock.monotonicMs());
   }
@@ -57,7 +56,7 @@ export class MemoryNetwork {
     return this.#cuts.has(link(from, to));
   }
 
-  /** False when it has ended, or was not heard for so long that it must be away. */
+  /** False if the sender has exited, or the link has been cut for SILENCE_MS. */
   isHeard(from: bigint, at: bigint): boolean {
     const station = this.#stations.get(from);
     const sinceMs = Math.min(
@@ -66,7 +65,7 @@ export class MemoryNetwork {
     return station?.isEnded === false && this.#clock.monotonicMs() - sinceMs < SILENCE_MS;
   }
 
-  /** Hands out what is due by now. */
+  /** Delivers the messages that are due. */
   deliver(): void {
     const nowMs = this.#clock.monotonicMs();
     const due = this.#letters.filter(({ dueMs }) => dueMs <= nowMs);
@@ -75,7 +74,7 @@ export class MemoryNetwork {
     for (const { deliver } of due) deliver();
   }
 
-  /** A member listens, until the end of its process. */
+  /** Registers a member until its process ends. */
   connect(id: bigint, handler: PeerHandler): { readonly transport: PeerTransport; end(): void } {
     const { promise: ended, resolve } = Promise.withResolvers<void>();
     const station = { handler, ended, isEnded: false };
@@ -94,7 +93,7 @@ export class MemoryNetwork {
     return station === undefined || station.isEnded || this.isCut(from, to) ? undefined : station;
   }
 
-  /** False when it is known to be lost. */
+  /** Returns false if the sender can tell that the message is lost. */
   post(message: Message): boolean {
     const { from, to } = message;
     const station = this.find(from, to);

@@ -9,8 +9,8 @@ import { put, ReplicaFixture, read, turns, withoutSync } from "./replica-fixture
 const SEEDS = 60;
 const LIVES = 6;
 
-suite("ReadyLoop over power cuts", () => {
-  test("keeps every acknowledged proposal, in order, none twice, whenever the power goes", async () => {
+suite("ReadyLoop under power loss", () => {
+  test("keeps every acknowledged proposal, in order and without duplicates, after a power loss at any point", async () => {
     let acknowledged = 0;
     let unsure = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {
@@ -20,15 +20,15 @@ suite("ReadyLoop over power cuts", () => {
       acknowledged += history.acknowledged;
       unsure += history.unsure;
     }
-    // The test is worth something only if the power went in the middle of things.
+    // Guard against a vacuous run: power losses must have hit proposals in flight.
     assert.ok(acknowledged > 2000 && unsure > 200, `${acknowledged} acknowledged, ${unsure} unsure`);
   });
 
-  test("would be found out if it acknowledged before the sync", async () => {
+  test("the checker detects acknowledgements before the sync", async () => {
     assert.match(await firstViolation(withoutSync), /acknowledged .* is gone|Cannot read WAL/);
   });
 
-  test("would be found out if it cut its log before the backend has flushed", async () => {
+  test("the checker detects a log purge before the backend has flushed", async () => {
     assert.match(
       await firstViolation(
         (disk) => disk,
@@ -38,7 +38,7 @@ suite("ReadyLoop over power cuts", () => {
     );
   });
 
-  test("would be found out if it did not sync its folder", async () => {
+  test("the checker detects a missing folder sync", async () => {
     assert.match(
       await firstViolation((disk) => ({ ...disk, syncFolder: async () => undefined })),
       /acknowledged .* is gone|Cannot read WAL/,
@@ -57,14 +57,14 @@ async function firstViolation(
   return "no violation";
 }
 
-/** One disk, a few lives of a replica on it under load, and what its clients were told. */
+/** Restarts a replica on one disk under load, and records what its clients observed. */
 class History {
   acknowledged = 0;
   unsure = 0;
   readonly #fixture: ReplicaFixture;
   readonly #random: Random;
   readonly #makeState: (image: ListImage) => ListState;
-  /** Values whose proposal resolved, in the order of resolving; and those that were proposed. */
+  /** Acknowledged values, in the order in which their proposals resolved. */
   #promised: string[] = [];
   readonly #proposed = new Set<string>();
   #image = EMPTY_LIST;
@@ -81,11 +81,11 @@ class History {
     this.#makeState = makeState;
   }
 
-  /** What promise was broken; undefined: none. */
+  /** Returns a description of the first violation, if any. */
   async live(): Promise<string | undefined> {
     for (let life = 0; life < LIVES; life += 1) {
       const state = this.#makeState(this.#image);
-      // Nothing stays in the log for others: what a premature cut takes is missed.
+      // Retain no entries for followers, so that a premature purge loses data.
       const kept = { keptEntries: 0, keptBytes: 0 };
       const limits = { flushBytes: 2000, segmentBytes: 4096, applyingBytes: 1000, writeBytes: 1500, ...kept };
       if (life > 0 && this.#random.next() < 0.3) this.#fixture.memory.powerOffAfter(this.#below(20));
@@ -98,7 +98,7 @@ class History {
       } catch (error) {
         if (!this.#fixture.memory.isPowerOff) return String(error);
       }
-      // The power goes for the backend as for the log.
+      // The backend loses its unflushed state too.
       this.#image = state.image;
       this.#fixture.memory.crash({ random: this.#random });
     }
@@ -119,7 +119,7 @@ class History {
     return undefined;
   }
 
-  /** Clients that propose and read until the power goes. */
+  /** Runs clients that propose and read until the power fails. */
   async #load(replica: ReadyLoop<ListState>): Promise<void> {
     const client = async () => {
       for (let i = 0; i < 12; i += 1) {
@@ -157,7 +157,7 @@ class History {
   }
 }
 
-/** A backend that says it has flushed what it has only applied. */
+/** A faulty backend that reports applied entries as flushed. */
 class UnflushedList extends ListState {
   override get flushedIndex(): number {
     return this.appliedIndex;

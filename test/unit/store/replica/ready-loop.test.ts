@@ -15,7 +15,7 @@ suite("openReplica()", () => {
     assert.equal(fixture.clock.monotonicMs(), 0);
   });
 
-  test("applies what the log has behind the backend, each entry once", async () => {
+  test("replays each entry after the backend's applied index once", async () => {
     const fixture = new ReplicaFixture();
     const state = new ListState();
     const first = await fixture.open({ state, limits: { flushMs: 1e9 } });
@@ -38,7 +38,7 @@ suite("openReplica()", () => {
     assert.deepEqual(again.state.values, ["v0", "v1", "v2", "v3", "v4"]);
   });
 
-  test("keeps the ids that the data folder was made with, and says so", async () => {
+  test("keeps the data folder's original ids, and logs the mismatch", async () => {
     const fixture = new ReplicaFixture();
     await (await fixture.open()).close();
     await using again = await fixture.open({
@@ -49,21 +49,21 @@ suite("openReplica()", () => {
     assert.ok(fixture.logged.some(({ askedMember, member }) => askedMember === "bb" && member === "a1"));
   });
 
-  test("rejects with the error of the disk when the entries that begin the log cannot be written", async () => {
+  test("rejects with the disk error if the bootstrap entries cannot be written", async () => {
     const fixture = new ReplicaFixture();
     fixture.memory.failNth("sync", 2, "EIO");
     await assert.rejects(fixture.open(), { code: "EWALWRITE" });
     assert.deepEqual(fixture.fatal, [], "who opens it is told");
   });
 
-  test("rejects with the error of the disk when the first write as a member fails, and reports it once", async () => {
+  test("rejects with the disk error if the first write after bootstrap fails, and reports it once", async () => {
     const fixture = new ReplicaFixture();
     fixture.memory.failNth("sync", 3, "EIO");
     await assert.rejects(fixture.open(), { code: "EWALWRITE" });
     assert.equal(fixture.fatal.length, 1);
   });
 
-  test("rejects when applying trips over something, and reports it once", async () => {
+  test("rejects if applying throws, and reports it once", async () => {
     const fixture = new ReplicaFixture();
     const state = new ListState();
     state.onApply = () => {
@@ -78,14 +78,14 @@ suite("openReplica()", () => {
 });
 
 suite("ReadyLoop.propose()", () => {
-  test("resolves with the answer to its own entry", async () => {
+  test("resolves with the response to its own entry", async () => {
     await using replica = await new ReplicaFixture().open();
     const answers = await Promise.all(["a", "b", "c"].map((value) => put(replica, value)));
     assert.deepEqual(answers, ["a", "b", "c"]);
     assert.deepEqual(replica.state.values, ["a", "b", "c"]);
   });
 
-  test("puts all proposals of a turn into one write and one sync", async () => {
+  test("batches all proposals of an event loop iteration into one write and one sync", async () => {
     const fixture = new ReplicaFixture();
     await using replica = await fixture.open({ limits: { segmentBytes: 1 << 20 } });
     const before = { ...Object.fromEntries(fixture.memory.counts) };
@@ -94,7 +94,7 @@ suite("ReadyLoop.propose()", () => {
     assert.equal((fixture.memory.counts.get("sync") ?? 0) - (before.sync ?? 0), 1);
   });
 
-  test("gathers the next batch while a write is under way", async () => {
+  test("collects the next batch while a write is in progress", async () => {
     const fixture = new ReplicaFixture();
     await using replica = await fixture.open({ limits: { segmentBytes: 1 << 20 } });
     const before = fixture.memory.counts.get("sync") ?? 0;
@@ -143,7 +143,7 @@ suite("ReadyLoop.propose()", () => {
     await using replica = await fixture.open({ limits: { requestTimeoutMs: 250 } });
     const answer = put(replica, "late");
     const rejected = assert.rejects(answer, { code: "Timeout", message: "etcdserver: request timed out" });
-    // The tick wakes before the disk does: both come in the next turns.
+    // The tick runs before the disk write completes.
     fixture.clock.advance(300);
     await rejected;
     await turns(20);
@@ -162,7 +162,7 @@ suite("ReadyLoop.propose()", () => {
     assert.deepEqual(replica.state.values, ["a", "b"]);
   });
 
-  test("rejects with TooManyRequests above the number of waiting proposals, and recovers", async () => {
+  test("rejects with TooManyRequests above waitingProposals, and recovers", async () => {
     await using replica = await new ReplicaFixture().open({ limits: { waitingProposals: 3 } });
     const answers = ["a", "b", "c"].map((value) => put(replica, value));
     await assert.rejects(put(replica, "d"), {
@@ -173,7 +173,7 @@ suite("ReadyLoop.propose()", () => {
     assert.equal(await put(replica, "e"), "e");
   });
 
-  test("rejects with TooManyRequests above the bytes of uncommitted proposals", async () => {
+  test("rejects with TooManyRequests above uncommittedBytes", async () => {
     await using replica = await new ReplicaFixture().open({ limits: { uncommittedBytes: 100 } });
     const first = put(replica, "x".repeat(90));
     await assert.rejects(put(replica, "y"), { code: "TooManyRequests" });
@@ -181,7 +181,7 @@ suite("ReadyLoop.propose()", () => {
     assert.equal(await put(replica, "z"), "z");
   });
 
-  test("rejects with TooManyRequests while committed entries wait to be applied beyond the gap", async () => {
+  test("rejects with TooManyRequests above unappliedEntries", async () => {
     const fixture = new ReplicaFixture();
     const state = new ListState();
     await using replica = await fixture.open({ state, limits: { unappliedEntries: 10, applyMs: 10 } });
@@ -215,7 +215,7 @@ suite("ReadyLoop.readIndex()", () => {
     await Promise.all(answers);
   });
 
-  test("answers many readers, and a reader that gave up is told so", async () => {
+  test("serves many readers, and rejects an aborted one with the signal's reason", async () => {
     await using replica = await new ReplicaFixture().open();
     const controller = new AbortController();
     const reason = new Error("gone");
@@ -256,7 +256,7 @@ suite("ReadyLoop, applying", () => {
     await Promise.all(answers);
   });
 
-  test("runs compaction in steps, a step a turn, and flushes what it did", async () => {
+  test("runs one compaction step per event loop iteration, and flushes the result", async () => {
     const fixture = new ReplicaFixture();
     const state = new ListState();
     await using replica = await fixture.open({ state });
@@ -270,7 +270,7 @@ suite("ReadyLoop, applying", () => {
     assert.equal(state.flushedIndex, replica.status.applied);
   });
 
-  test("compacted() resolves when the last step is done, and rejects when its caller or the replica goes first", async () => {
+  test("compacted() resolves after the last step, and rejects on abort or close", async () => {
     const fixture = new ReplicaFixture();
     const state = new ListState();
     const replica = await fixture.open({ state });
@@ -309,7 +309,7 @@ suite("ReadyLoop, applying", () => {
 });
 
 suite("ReadyLoop, flushing", () => {
-  test("flushes after the flush time", async () => {
+  test("flushes after flushMs", async () => {
     const fixture = new ReplicaFixture();
     await using replica = await fixture.open({ limits: { flushMs: 100 } });
     await put(replica, "a");
@@ -320,14 +320,14 @@ suite("ReadyLoop, flushing", () => {
     assert.equal(replica.state.flushedIndex, 3);
   });
 
-  test("flushes after the flush bytes, without time passing", async () => {
+  test("flushes after flushBytes, without time passing", async () => {
     await using replica = await new ReplicaFixture().open({ limits: { flushBytes: 1000 } });
     await put(replica, "x".repeat(2000));
     await turns(5);
     assert.equal(replica.state.flushedIndex, 3);
   });
 
-  test("refuses proposals with TooManyRequests while the backend is behind the limit of unflushed bytes", async () => {
+  test("rejects proposals with TooManyRequests above unflushedBytes", async () => {
     const fixture = new ReplicaFixture();
     const gate = Promise.withResolvers<void>();
     const state = new ListState();
@@ -342,7 +342,7 @@ suite("ReadyLoop, flushing", () => {
     assert.equal(await put(replica, "z"), "z");
   });
 
-  test("cuts log and WAL below the flushed index, and keeps what is asked for", async () => {
+  test("compacts the log and the WAL below the flushed index, retaining keptEntries", async () => {
     const fixture = new ReplicaFixture();
     const limits = { flushBytes: 1000, flushMs: 1e9, keptEntries: 20 };
     const replica = await fixture.open({ limits });
@@ -372,7 +372,7 @@ suite("ReadyLoop, failing", () => {
     ["sync", "EIO"],
     ["write", "ENOSPC"],
   ] as const) {
-    test(`rejects everything with Stopped after an error of ${operation}, and reports it once`, async () => {
+    test(`rejects everything with Stopped after a ${operation} error, and reports it once`, async () => {
       const fixture = new ReplicaFixture();
       const replica = await fixture.open();
       await put(replica, "kept");
@@ -391,7 +391,7 @@ suite("ReadyLoop, failing", () => {
     });
   }
 
-  test("reports an error of the backend's flush, and cuts nothing", async () => {
+  test("reports a backend flush error, and stops", async () => {
     const fixture = new ReplicaFixture();
     const replica = await fixture.open();
     await put(replica, "a");
@@ -404,8 +404,8 @@ suite("ReadyLoop, failing", () => {
   });
 });
 
-suite("ReadyLoop, in the middle of an entry of many steps", () => {
-  /** A replica that has begun to apply a value in a hundred steps, each of which takes as long as a stretch. */
+suite("ReadyLoop, in the middle of a multi-step entry", () => {
+  /** A replica that is applying an entry of 100 steps, each of which takes a full time slice. */
   async function inTheMiddle(fixture: ReplicaFixture) {
     const replica = await fixture.open();
     replica.state.stepsOf = ({ data }) => (data.byteLength > 0 ? 100 : 1);
@@ -416,7 +416,7 @@ suite("ReadyLoop, in the middle of an entry of many steps", () => {
     return { replica, large };
   }
 
-  test("reads and writes behind it wait for its end", async () => {
+  test("later reads and writes wait for it to finish", async () => {
     const fixture = new ReplicaFixture();
     const { replica, large } = await inTheMiddle(fixture);
     const behind = put(replica, "behind");
@@ -435,7 +435,7 @@ suite("ReadyLoop, in the middle of an entry of many steps", () => {
     assert.deepEqual(replica.state.image.values, ["large"]);
   });
 
-  test("a failure gives it up", async () => {
+  test("a fatal error abandons it", async () => {
     const fixture = new ReplicaFixture();
     const { replica, large } = await inTheMiddle(fixture);
     fixture.memory.failNth("sync", 1, "EIO");
@@ -447,7 +447,7 @@ suite("ReadyLoop, in the middle of an entry of many steps", () => {
   });
 });
 
-test("ReadyLoop.receiveSnapshot() keeps none of a leader that is deposed: two of them would stand in the way of all others", async () => {
+test("ReadyLoop.receiveSnapshot() discards a deposed leader's snapshots, which would fill both receive slots", async () => {
   const fixture = new ReplicaFixture();
   const kept = new Set<number>();
   const replica = await fixture.open({
@@ -472,7 +472,7 @@ test("ReadyLoop.receiveSnapshot() keeps none of a leader that is deposed: two of
 });
 
 suite("ReadyLoop.close()", () => {
-  test("refuses what comes, finishes what was accepted, and flushes", async () => {
+  test("rejects new calls, finishes accepted ones, and flushes", async () => {
     const fixture = new ReplicaFixture();
     const replica = await fixture.open();
     const accepted = [put(replica, "a"), put(replica, "b")];

@@ -13,10 +13,10 @@ import { firstEntries, NO_PEERS, NO_SNAPSHOTS } from "../../../support/raft/no-p
 
 export const FOLDER = "/data/wal";
 
-/** A replica of a list on a disk in memory, with time that the test moves. */
+/** A replica of a ListState, on an in-memory disk with a manual clock. */
 export class ReplicaFixture {
   readonly memory = new MemoryDisk();
-  /** What a replica is given instead of the disk as it is. */
+  /** Wraps the disk that the replica gets. */
   inFront: (disk: Disk) => Disk = (disk) => disk;
   readonly clock = new ManualClock();
   readonly random: Random;
@@ -60,7 +60,7 @@ export class ReplicaFixture {
 
 const forever = new AbortController().signal;
 
-/** Proposes a value and resolves with the state machine's answer as text. */
+/** Proposes a value and resolves with the state machine's response as text. */
 export async function put(
   replica: ReadyLoop<ListState>,
   value: string,
@@ -79,12 +79,12 @@ export function read(replica: ReadyLoop<ListState>, signal: AbortSignal = foreve
   return replica.readIndex({ signal });
 }
 
-/** Turns of the event loop. */
+/** Waits for `count` event loop iterations. */
 export async function turns(count: number): Promise<void> {
   for (let i = 0; i < count; i += 1) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** A disk whose files say that they are synced, and are not. */
+/** A disk whose files ignore sync(). */
 export function withoutSync(disk: Disk): Disk {
   return {
     ...disk,

@@ -10,7 +10,7 @@ suite("createRequestIds()", () => {
     assert.equal(next().toString(16), "1234123456789a02");
   });
 
-  test("keeps to 64 bits when the counter carries over, and the member's part stays", () => {
+  test("stays within 64 bits and keeps the member prefix when the counter overflows", () => {
     const next = createRequestIds(0xffffn, new ManualClock(2 ** 40 - 1));
     const ids = Array.from({ length: 300 }, next);
     assert.ok(ids.every((id) => id >> 48n === 0xffffn));

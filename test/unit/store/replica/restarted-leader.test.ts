@@ -4,11 +4,11 @@ import type { ReplicaLimits } from "../../../../store/replica/replica-limits.ts"
 import { ClusterFixture } from "./cluster-fixture.ts";
 import { put } from "./replica-fixture.ts";
 
-/** What is applied is flushed at once, and the WAL is cut in small pieces. */
+/** Flushes immediately, and uses small WAL segments. */
 const SMALL: Partial<ReplicaLimits> = { flushBytes: 1, segmentBytes: 2048 };
 const VALUE_BYTES = 200;
 
-/** Two members go on without the third, end and start again; then it comes back. Gives the snapshots it needed. */
+/** Two members write without the third, then restart. Returns the number of snapshots that the third needs. */
 async function snapshotsAfterRestart(limits: Partial<ReplicaLimits>): Promise<number> {
   await using fixture = await ClusterFixture.open({ limits: { ...SMALL, ...limits } });
   const leader = await fixture.elected();
@@ -31,12 +31,12 @@ async function snapshotsAfterRestart(limits: Partial<ReplicaLimits>): Promise<nu
   return fixture.network.snapshots;
 }
 
-suite("openReplica(), of one that leads again", () => {
-  test("keeps entries that are flushed, for followers that lag", async () => {
+suite("openReplica() on a restarted leader", () => {
+  test("retains flushed entries for lagging followers", async () => {
     assert.equal(await snapshotsAfterRestart({ keptEntries: 100 }), 0);
   });
 
-  test("keeps no more of them than it is told", async () => {
+  test("retains at most keptEntries and keptBytes", async () => {
     assert.equal(await snapshotsAfterRestart({ keptEntries: 10 }), 1);
     assert.equal(await snapshotsAfterRestart({ keptEntries: 100, keptBytes: 10 * VALUE_BYTES }), 1);
   });

@@ -30,7 +30,7 @@ interface Delivery {
   readonly done: PromiseWithResolvers<void>;
 }
 
-/** Snapshots whose making and sending end when the test says so. */
+/** A SnapshotExchange whose snapshot creation and transfers are completed by the test. */
 class Fixture {
   readonly events: string[] = [];
   readonly logged: Record<string, unknown>[] = [];
@@ -94,7 +94,7 @@ const CONTENT: SnapshotContent = {
 };
 
 suite("SnapshotExchange.send()", () => {
-  test("sends what is made now with what it holds, removes the copy, and tells", async () => {
+  test("sends a fresh snapshot with its own metadata, removes the copy, and reports delivery", async () => {
     const fixture = new Fixture();
     fixture.exchange.send(message(2n));
     await turns(1);
@@ -106,7 +106,7 @@ suite("SnapshotExchange.send()", () => {
     assert.deepEqual(fixture.events, ["removed", "delivered to 2"]);
   });
 
-  test("fails a second one to the same follower at once, and lets one to another go", async () => {
+  test("fails a second transfer to the same follower immediately, but allows one to another", async () => {
     const fixture = new Fixture();
     fixture.exchange.send(message(2n));
     await turns(1);
@@ -122,7 +122,7 @@ suite("SnapshotExchange.send()", () => {
     assert.equal(fixture.deliveries.length, 3, "the first is over");
   });
 
-  test("tells of one that is not taken, and of one that cannot be made, with the reason in the log", async () => {
+  test("reports and logs a failure to send or to create a snapshot", async () => {
     const fixture = new Fixture();
     fixture.exchange.send(message(2n));
     await turns(1);
@@ -139,7 +139,7 @@ suite("SnapshotExchange.send()", () => {
     assert.deepEqual(fixture.warnings, ["it is full there", "it is full here"]);
   });
 
-  test("tells of failures in a row ever later, so that a follower with a full disk is not sent one after the other", async () => {
+  test("backs off on consecutive failures, so that a follower with a full disk is not flooded", async () => {
     const fixture = new Fixture();
     const fail = async () => {
       fixture.exchange.send(message(2n));
@@ -173,7 +173,7 @@ suite("SnapshotExchange.send()", () => {
 });
 
 suite("SnapshotExchange.close()", () => {
-  test("breaks off what is made and what is sent, removes the copies, and tells nobody", async () => {
+  test("aborts creation and transfers, removes the copies, and reports nothing", async () => {
     const fixture = new Fixture();
     fixture.exchange.send(message(2n));
     await turns(1);
@@ -195,7 +195,7 @@ suite("SnapshotExchange.close()", () => {
 });
 
 suite("SnapshotExchange.install()", () => {
-  test("starts the log over first, and then replaces the state", async () => {
+  test("resets the WAL before it replaces the state", async () => {
     const fixture = new Fixture();
     await fixture.exchange.install(at(9), { term: 4, vote: 0n, commit: 9 });
     assert.deepEqual(fixture.events, ["reset to 9, commit 9", "install 9"]);

@@ -27,14 +27,14 @@ class Fixture {
 }
 
 suite("Ticker", () => {
-  test("ticks at once and then each period, and tells the time", async () => {
+  test("ticks immediately and then once per period, passing the current time", async () => {
     const fixture = new Fixture();
     await fixture.clock.advance(350);
     assert.deepEqual(fixture.ticks, [0, 100, 200, 300]);
     await fixture.ticker.stop();
   });
 
-  test("stop() ends it without an error, also twice, and nothing ticks after it", async () => {
+  test("stop() ends the ticks without an error, and is idempotent", async () => {
     const fixture = new Fixture();
     await fixture.clock.advance(100);
     await Promise.all([fixture.ticker.stop(), fixture.ticker.stop()]);
@@ -42,9 +42,9 @@ suite("Ticker", () => {
     assert.deepEqual([fixture.ticks, fixture.errors], [[0, 100], []]);
   });
 
-  test("a late tick is one, not many, and its delay is noted", async () => {
+  test("a late tick fires once, and its delay is recorded", async () => {
     const clock = new SettlingClock();
-    // The event loop is held for 270 ms each time.
+    // The event loop is blocked for 270 ms each time.
     const fixture = new Fixture(lateBy(clock, 270));
     await clock.advance(380);
     assert.deepEqual(fixture.ticks, [0, 370]);
@@ -52,7 +52,7 @@ suite("Ticker", () => {
     await fixture.ticker.stop();
   });
 
-  test("what a tick throws ends it, and is told once", async () => {
+  test("an error in a tick stops the ticker, and is reported once", async () => {
     const fixture = new Fixture();
     const error = new Error("cannot tick");
     fixture.onTick = () => {
@@ -63,7 +63,7 @@ suite("Ticker", () => {
     await fixture.ticker.stop();
   });
 
-  test("an error of the clock is no stop", async () => {
+  test("a clock error is reported, not mistaken for stop()", async () => {
     const error = new Error("the clock broke");
     const clock = new SettlingClock();
     const fixture = new Fixture({
@@ -76,7 +76,7 @@ suite("Ticker", () => {
   });
 });
 
-/** A clock on which every sleep takes longer than asked for. */
+/** A clock whose sleeps overrun by `ms`. */
 function lateBy(clock: SettlingClock, ms: number): Clock {
   return {
     monotonicMs: () => clock.monotonicMs(),

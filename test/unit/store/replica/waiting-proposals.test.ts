@@ -7,7 +7,7 @@ import { WaitingProposals } from "../../../../store/replica/waiting-proposals.ts
 const forever = new AbortController().signal;
 const DONE = { kind: "done", revision: 1, response: new Uint8Array(0) } as const;
 
-/** Proposals, and a core that answers as the test says. */
+/** WaitingProposals with a fake core that returns `outcome`. */
 class Fixture {
   readonly proposals = new WaitingProposals();
   readonly sent: bigint[] = [];
@@ -25,14 +25,14 @@ class Fixture {
     });
   }
 
-  /** Whom the core was given since the last call. */
+  /** Returns the request ids sent to the core since the last call. */
   takeSent(): readonly bigint[] {
     return this.sent.splice(0);
   }
 }
 
 suite("WaitingProposals", () => {
-  test("add() gives a proposal to the core at once, settle() its outcome to the caller", async () => {
+  test("add() sends a proposal to the core immediately, and settle() resolves it", async () => {
     const fixture = new Fixture();
     const [first, second] = [fixture.add(1n), fixture.add(2n)];
     assert.deepEqual(fixture.takeSent(), [1n, 2n]);
@@ -45,7 +45,7 @@ suite("WaitingProposals", () => {
   });
 
   for (const outcome of ["noLeader", "transferring"] as const) {
-    test(`keeps what the core does not take, "${outcome}", and sends it later, in order, once`, () => {
+    test(`queues proposals on "${outcome}", and sends them later, once and in order`, () => {
       const fixture = new Fixture();
       fixture.outcome = outcome;
       for (const id of [3n, 1n, 2n]) void fixture.add(id);
@@ -67,7 +67,7 @@ suite("WaitingProposals", () => {
     });
   }
 
-  test("sendUnsent() stops at the first that is not taken, and goes on from there", () => {
+  test("sendUnsent() stops at the first proposal that is not accepted, and resumes there", () => {
     const fixture = new Fixture();
     fixture.outcome = "noLeader";
     for (const id of [1n, 2n, 3n]) void fixture.add(id);
@@ -85,7 +85,7 @@ suite("WaitingProposals", () => {
     ["removed", "Stopped"],
     ["notLeader", "NotLeader"],
   ] as const) {
-    test(`rejects with ${code} what the core refuses, "${outcome}", at once and later`, async () => {
+    test(`rejects with ${code} on "${outcome}", both on the first attempt and on a retry`, async () => {
       const fixture = new Fixture();
       fixture.outcome = outcome;
       await assert.rejects(fixture.add(1n), { code });
@@ -101,7 +101,7 @@ suite("WaitingProposals", () => {
     });
   }
 
-  test("expire() rejects with the error for the time of coming, sent or not, and nothing younger", async () => {
+  test("expire() rejects only overdue proposals, sent or not, with the error for their start time", async () => {
     const fixture = new Fixture();
     const sent = fixture.add(1n, { nowMs: 10 });
     fixture.outcome = "noLeader";
@@ -124,7 +124,7 @@ suite("WaitingProposals", () => {
     assert.deepEqual(fixture.takeSent(), [3n], "what has expired is not sent");
   });
 
-  test("an abort forgets the call: unsent it is never sent, sent its outcome goes to nobody", async () => {
+  test("an aborted proposal is never sent, and the outcome of one already sent is ignored", async () => {
     const fixture = new Fixture();
     const controller = new AbortController();
     const reason = new Error("gone");
@@ -143,7 +143,7 @@ suite("WaitingProposals", () => {
     assert.deepEqual(fixture.takeSent(), [3n]);
   });
 
-  test("rejectUnsent() rejects what nobody has, and lets the others finish", async () => {
+  test("rejectUnsent() rejects unsent proposals, and lets the others finish", async () => {
     const fixture = new Fixture();
     const sent = fixture.add(1n);
     fixture.outcome = "noLeader";
@@ -170,7 +170,7 @@ suite("WaitingProposals", () => {
     assert.deepEqual([fixture.takeSent(), fixture.proposals.size], [[], 0]);
   });
 
-  test("settle() passes over another member's id that has the same counter", async () => {
+  test("settle() ignores another member's id that has the same counter", async () => {
     const fixture = new Fixture();
     const own = fixture.add((1n << 48n) | 5n);
     fixture.proposals.settle((2n << 48n) | 5n, { ...DONE, revision: 7 });
@@ -178,7 +178,7 @@ suite("WaitingProposals", () => {
     assert.deepEqual(await own, DONE);
   });
 
-  test("a request id that is waited for already trips", () => {
+  test("a duplicate request id trips an invariant", () => {
     const fixture = new Fixture();
     void fixture.add(1n);
     assert.throws(() => fixture.add(1n), /request id 1 is used once/);

@@ -4,7 +4,7 @@ import { WaitingReads } from "../../../../store/replica/waiting-reads.ts";
 
 const options = { deadlineMs: 100, caller: new AbortController() };
 
-/** Reads, and a core that takes every question. */
+/** WaitingReads with a fake core that accepts every read index request. */
 class Fixture {
   readonly asked: bigint[] = [];
   readonly served: string[] = [];
@@ -25,7 +25,7 @@ class Fixture {
     }, nowMs);
   }
 
-  /** A reader whose name is noted when it is served. */
+  /** Adds a reader, and records its name when it is served. */
   add(name: string, signal?: AbortSignal): Promise<void> {
     const reader = this.reads.add({ ...options, caller: signal === undefined ? options.caller : { signal } });
     return reader.then(() => void this.served.push(name));
@@ -33,7 +33,7 @@ class Fixture {
 }
 
 suite("WaitingReads", () => {
-  test("a reader that comes after the batch was asked for is not served by its index", async () => {
+  test("a reader that arrives after a read index request is not served by that index", async () => {
     const fixture = new Fixture();
     const { reads } = fixture;
     const early = fixture.add("early");
@@ -55,7 +55,7 @@ suite("WaitingReads", () => {
   });
 
   for (const refusal of ["noLeader", "tooMany"] as const) {
-    test(`ask() keeps the batch gathered after "${refusal}", and asks with a new context`, async () => {
+    test(`requestIndex() keeps the batch queued after "${refusal}", and retries with a new context`, async () => {
       const fixture = new Fixture();
       const reader = fixture.add("reader");
       fixture.reads.requestIndex(() => refusal, 0);
@@ -68,13 +68,13 @@ suite("WaitingReads", () => {
     });
   }
 
-  test("ask() asks for nobody", () => {
+  test("requestIndex() sends nothing if no reader is waiting", () => {
     const fixture = new Fixture();
     fixture.ask();
     assert.deepEqual(fixture.asked, []);
   });
 
-  test("retry() asks for what has waited since before the time it is given, and for nothing younger", () => {
+  test("retry() repeats only a request that was sent before the given time", () => {
     const fixture = new Fixture();
     void fixture.add("reader");
     fixture.ask(100);
@@ -89,7 +89,7 @@ suite("WaitingReads", () => {
     assert.deepEqual(fixture.asked, [1n, 2n], "it is as young as its last question");
   });
 
-  test("retry() takes in who has gathered meanwhile, and a late answer to the old question is none", async () => {
+  test("retry() merges newer readers into the batch, and ignores a late response to the old request", async () => {
     const fixture = new Fixture();
     const first = fixture.add("first");
     fixture.ask();
@@ -106,7 +106,7 @@ suite("WaitingReads", () => {
     assert.deepEqual([fixture.asked, fixture.reads.size], [[1n, 2n], 0]);
   });
 
-  test("retry() leaves those alone whose index is known", async () => {
+  test("retry() skips readers whose index is known", async () => {
     const fixture = new Fixture();
     const reader = fixture.add("reader");
     fixture.ask();
@@ -119,7 +119,7 @@ suite("WaitingReads", () => {
   });
 
   for (const state of ["gathering", "asked", "indexed", "merged", "merged and asked"] as const) {
-    test(`a reader that gives up while it is ${state} leaves nothing behind`, async () => {
+    test(`a reader that aborts while it is ${state} is removed`, async () => {
       const fixture = new Fixture();
       const controller = new AbortController();
       const reason = new Error("gone");
@@ -139,7 +139,7 @@ suite("WaitingReads", () => {
     });
   }
 
-  test("expire() rejects with Timeout what has waited long enough, in every state", async () => {
+  test("expire() rejects overdue readers with Timeout, in every state", async () => {
     const { reads } = new Fixture();
     const indexed = reads.add(options);
     reads.requestIndex(() => "accepted", 0);

@@ -5,7 +5,7 @@ import { WalWriter } from "../../../../store/replica/wal-writer.ts";
 
 const CONF_STATE = { voters: [1n], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-/** A round that is to be synced. */
+/** A write that needs a sync. */
 function round(
   entries: readonly (readonly [index: number, term: number])[],
   more: Partial<Pick<Write, "hardState" | "snapshot" | "mustSync">> = {},
@@ -22,7 +22,7 @@ function round(
   };
 }
 
-/** A round in which at most the commit moved. */
+/** A write that changes at most the commit index. */
 function idle(hardState?: HardState): Write {
   return round([], { hardState, mustSync: false });
 }
@@ -36,10 +36,10 @@ interface Batch {
   readonly entries: readonly Entry[];
 }
 
-/** A log whose writes end when the test says so. */
+/** A WalWriter whose WAL writes are completed by the test. */
 class Fixture {
   readonly batches: Batch[] = [];
-  /** What was begun, in order: entries as "1 2", an installation as "install 5". */
+  /** The started operations, in order: "1 2" for entries, "install 5" for a snapshot. */
   readonly begun: string[] = [];
   readonly installed: { readonly snapshot: SnapshotMeta; readonly hardState: HardState }[] = [];
   readonly persisted: (readonly Write[])[] = [];
@@ -70,7 +70,7 @@ class Fixture {
     });
   }
 
-  /** Adds rounds, each in a turn of its own; returns those that were done at once. */
+  /** Adds each write and calls start(). Returns those that completed synchronously. */
   add(...writes: readonly Write[]): readonly Write[] {
     const done: Write[] = [];
     for (const write of writes) {
@@ -80,7 +80,7 @@ class Fixture {
     return done;
   }
 
-  /** As Rounds does: while something is done at once, there may be more. */
+  /** Like ReadyDispatcher, repeats start() while writes complete synchronously. */
   start(): readonly Write[] {
     const all: Write[] = [];
     for (let done = this.writer.start(); done.length > 0; done = this.writer.start()) all.push(...done);
@@ -109,7 +109,7 @@ class Fixture {
 }
 
 suite("WalWriter", () => {
-  test("start() writes one batch at a time, and what came meanwhile goes into the next", async () => {
+  test("start() writes one batch at a time, and puts later writes into the next", async () => {
     const fixture = new Fixture();
     const hardState = { term: 2, vote: 1n, commit: 1 };
     const writes = [round([[1, 1]]), round([[2, 1]]), round([], { hardState }), round([[3, 2]])] as const;
@@ -128,7 +128,7 @@ suite("WalWriter", () => {
     assert.equal(fixture.writer.isIdle, true);
   });
 
-  test("start() begins a new batch with a round that replaces a tail", async () => {
+  test("start() begins a new batch at a write that replaces the tail", async () => {
     const fixture = new Fixture();
     fixture.add(
       round([[1, 1]]),
@@ -143,7 +143,7 @@ suite("WalWriter", () => {
     assert.deepEqual(fixture.indexes, [[1], [2, 3], [2]]);
   });
 
-  test("start() takes rounds into a batch until it has its bytes", async () => {
+  test("start() fills a batch up to batchBytes", async () => {
     const fixture = new Fixture(20);
     fixture.add(round([[1, 1]]));
     for (let index = 2; index <= 6; index += 1) fixture.add(round([[index, 1]]));
@@ -151,7 +151,7 @@ suite("WalWriter", () => {
     assert.deepEqual(fixture.indexes, [[1], [2, 3], [4, 5], [6]]);
   });
 
-  test("rounds that need no sync are done at once, without a write", () => {
+  test("writes that need no sync complete immediately, without touching the WAL", () => {
     const fixture = new Fixture();
     const writes = [idle(), idle({ term: 1, vote: 1n, commit: 3 })];
     for (const write of writes) fixture.writer.add(write);
@@ -159,7 +159,7 @@ suite("WalWriter", () => {
     assert.deepEqual([fixture.begun, fixture.persisted, fixture.writer.isIdle], [[], [], true]);
   });
 
-  test("rounds that need no sync are never done ahead of an earlier one", async () => {
+  test("writes that need no sync never complete before an earlier write", async () => {
     const fixture = new Fixture();
     const [first, second, third] = [round([[1, 1]]), idle(), idle()];
     assert.deepEqual(fixture.add(first, second, third), []);
@@ -175,7 +175,7 @@ suite("WalWriter", () => {
     assert.deepEqual(fixture.begun, ["1"]);
   });
 
-  test("the hard state of rounds that need no sync rides with the next that does, the newest of them", async () => {
+  test("the newest deferred hard state is written with the next synced batch", async () => {
     const fixture = new Fixture();
     fixture.add(idle({ term: 1, vote: 1n, commit: 3 }), idle({ term: 1, vote: 1n, commit: 4 }), idle());
     fixture.add(round([[5, 1]]));
@@ -189,7 +189,7 @@ suite("WalWriter", () => {
     assert.equal(fixture.batches[2]?.hardState, undefined, "it is there already");
   });
 
-  test("a snapshot waits until it may be installed, and so does what follows it", async () => {
+  test("a snapshot waits for canInstall(), and so do later writes", async () => {
     const fixture = new Fixture();
     const hardState = { term: 3, vote: 0n, commit: 9 };
     const snapshot = round([], { snapshot: at(9), hardState });
@@ -206,7 +206,7 @@ suite("WalWriter", () => {
     assert.equal(fixture.writer.isIdle, true);
   });
 
-  test("a snapshot is a batch of its own, behind what came before and ahead of what came after", async () => {
+  test("a snapshot is a separate batch, and keeps its place in the order", async () => {
     const fixture = new Fixture();
     const hardState = { term: 3, vote: 0n, commit: 9 };
     const writes = [
@@ -224,7 +224,7 @@ suite("WalWriter", () => {
     );
   });
 
-  test("a snapshot's hard state is the newest there is", async () => {
+  test("a snapshot is installed with the newest hard state", async () => {
     const fixture = new Fixture();
     fixture.add(idle({ term: 3, vote: 2n, commit: 9 }), round([], { snapshot: at(9) }));
     assert.deepEqual(fixture.installed[0]?.hardState, { term: 3, vote: 2n, commit: 9 });
@@ -237,7 +237,7 @@ suite("WalWriter", () => {
     assert.equal(fixture.batches[0]?.hardState, undefined, "an older one must not come behind it");
   });
 
-  test("the entries of a snapshot's round follow it, before the round is done", async () => {
+  test("a write with a snapshot and entries completes after both, in that order", async () => {
     const fixture = new Fixture();
     const write = round([[10, 3]], { snapshot: at(9), hardState: { term: 3, vote: 0n, commit: 9 } });
     fixture.add(write);
@@ -247,7 +247,7 @@ suite("WalWriter", () => {
     assert.deepEqual(fixture.persisted, [[write]]);
   });
 
-  test("start() writes nothing after an error of a write or of an installation", async () => {
+  test("start() writes nothing after a write or install error", async () => {
     for (const first of [
       round([[1, 1]]),
       round([], { snapshot: at(9), hardState: { term: 1, vote: 0n, commit: 9 } }),
@@ -262,7 +262,7 @@ suite("WalWriter", () => {
     }
   });
 
-  test("stop() waits for the write under way, and begins no other", async () => {
+  test("stop() waits for the current write, and starts no other", async () => {
     const fixture = new Fixture();
     fixture.add(round([[1, 1]]), round([[2, 1]]));
     let stopped = false;
