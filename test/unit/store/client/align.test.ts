@@ -5,7 +5,7 @@ import { untilAlignedMs } from "../../../../store/client/align.ts";
 import { LeaseKeeper } from "../../../../store/client/lease-keeper.ts";
 import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 
-test("untilBeatMs() ends at the first whole second that is not too early", () => {
+test("untilAlignedMs() waits for the first whole second at or after the minimum delay", () => {
   const clock = { wallMs: () => 5_300 };
   assert.deepEqual(
     [0, 700, 701].map((ms) => untilAlignedMs(clock, ms)),
@@ -13,7 +13,7 @@ test("untilBeatMs() ends at the first whole second that is not too early", () =>
   );
 });
 
-test("LeaseKeeper of a fleet renews at whole seconds, with a third of the TTL left at least", async () => {
+test("LeaseKeeper renews a fleet lease on whole seconds, with at least a third of the TTL left", async () => {
   const clock = new SettlingClock();
   await clock.advance(300);
   const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };

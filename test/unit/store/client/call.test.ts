@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { StoreClient } from "../../../../store/client/client.ts";
 
-test("callWithRetries() keeps each endpoint's reason when the deadline cuts the last try short", async () => {
+test("callWithRetries() keeps each endpoint's error if the deadline interrupts the last attempt", async () => {
   let nowMs = 0;
   const reasons = ["the first reason", "the second reason", "cut short"];
   using client = StoreClient.create({
@@ -10,7 +10,7 @@ test("callWithRetries() keeps each endpoint's reason when the deadline cuts the 
     limits: { callTimeoutMs: 3_000 },
     clock: { monotonicMs: () => nowMs, wallMs: () => nowMs, sleep: () => Promise.resolve() },
     random: { next: () => 0, uint64: () => 0n },
-    // Each try takes a third of the call's time, and fails before it dials.
+    // Each attempt takes a third of the call's timeout, and fails before it dials.
     tls: () => {
       nowMs += 1_000;
       return Promise.reject(new Error(reasons.shift()));

@@ -7,7 +7,7 @@ const status = (code: number, details: string) =>
   Object.assign(new Error(`${code}: ${details}`), { code, details, metadata: new Metadata() });
 
 suite("failureOf()", () => {
-  test("a request that found no connection did not leave, and may be sent again", () => {
+  test("a request without a connection was not sent, and can be retried", () => {
     const details =
       "No connection established. Last error: Error: connect ECONNREFUSED 10.0.0.1:1. Resolution note: ";
     const failure = failureOf(status(14, details));
@@ -17,19 +17,19 @@ suite("failureOf()", () => {
     );
   });
 
-  test("a reason with the time in it reads the same each time", () => {
+  test("strips the timestamp from an error detail", () => {
     const details =
       "No connection established. Last error: Failed to connect (2026-01-02T03:04:05.678Z). Resolution note: ";
     assert.equal(failureOf(status(14, details)).detail, "Failed to connect");
   });
 
-  test("OpenSSL's words for a missing certificate become advice", () => {
+  test("translates OpenSSL's missing-certificate error into advice", () => {
     const details =
       "40CDD1CD:error:0A00045C:SSL routines:ssl3_read_bytes:tlsv13 alert certificate required:rec_layer_s3.c:916";
     assert.match(failureOf(status(14, details)).detail, /^TLS: certificate required; .*store\.tls\.cert/);
   });
 
-  test("a connection that broke under a request leaves open what became of it", () => {
+  test("a request whose connection broke may have been sent", () => {
     for (const [code, details] of [
       [14, "Connection dropped"],
       [13, "Received RST_STREAM with code 2 (Internal server error)"],
@@ -45,7 +45,7 @@ suite("failureOf()", () => {
     }
   });
 
-  test("the store's own words have codes, and say that the connection is good", () => {
+  test("the store's errors map to codes, and count as responses", () => {
     const noLeader = failureOf(status(14, "etcdserver: no leader"));
     assert.deepEqual(
       [noLeader.code, noLeader.responded, noLeader.transient, noLeader.maybeSent],
@@ -55,7 +55,7 @@ suite("failureOf()", () => {
     assert.deepEqual([compacted.code, compacted.transient], ["Compacted", false]);
   });
 
-  test("what no code fits is Rejected, and credentials are Unauthenticated", () => {
+  test("other errors map to Rejected, and credential errors to Unauthenticated", () => {
     assert.equal(failureOf(status(7, "etcdserver: permission denied")).code, "Rejected");
     assert.equal(failureOf(status(12, "unknown service")).code, "Rejected");
     assert.equal(failureOf(status(2, "auth: revision in header is old")).code, "Unauthenticated");
@@ -63,13 +63,13 @@ suite("failureOf()", () => {
     assert.equal(failureOf(status(3, "etcdserver: user name is empty")).code, "Unauthenticated");
   });
 
-  test("trouble of our own tells whether the request left", () => {
+  test("a local transport error says whether the request was sent", () => {
     const failure = failureOf(new TransportError("no connection within 5 ms", { maybeSent: false }));
     assert.deepEqual([failure.code, failure.maybeSent, failure.transient], ["Unreachable", false, true]);
     assert.equal(failureOf(new Error("Channel has been shut down")).maybeSent, false);
   });
 
-  test("anything else is a bug, and is thrown on", () => {
+  test("rethrows any other error as a bug", () => {
     const bug = new TypeError("x is not a function");
     assert.throws(() => failureOf(bug), bug);
   });

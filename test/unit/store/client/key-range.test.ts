@@ -8,7 +8,7 @@ test("prefixEnd() is the first key after all that start with the prefix", () => 
   assert.deepEqual(prefixEnd(Buffer.from([0xff, 0xff])), Buffer.from([0]));
 });
 
-test("prefixEnd() leaves the prefix as it is", () => {
+test("prefixEnd() does not modify its argument", () => {
   const prefix = Buffer.from("abc");
   prefixEnd(prefix);
   assert.equal(prefix.toString(), "abc");

@@ -2,14 +2,14 @@ import { startLogstore } from "../../../compat/etcd/logstore.ts";
 import { startEtcd } from "../../../support/etcd/etcd.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 
-/** A store that a test can kill and start again, with its data, at the same address. */
+/** A store that a test can kill and restart with the same data and address. */
 export interface RunningStore extends AsyncDisposable {
   readonly endpoint: string;
   kill(): Promise<void>;
   restart(): Promise<void>;
 }
 
-/** The stores that the client must work the same against. */
+/** The stores against which the client must behave identically. */
 export const STORES: readonly {
   readonly name: string;
   readonly start: (args?: readonly string[]) => Promise<RunningStore>;

@@ -24,20 +24,20 @@ const response = (revision: number, modRevisions: readonly number[], fragment = 
 const revisions = (item: WatchItem | undefined) =>
   item?.kind === "events" ? item.events.map((event) => event.kv.modRevision) : item?.kind;
 
-test("WatchCursor starts right after the revision that the store was at when the watch was made", () => {
+test("WatchCursor starts right after the store's revision at watch creation", () => {
   const cursor = new WatchCursor(undefined);
   assert.equal(cursor.nextRevision, 0);
   assert.equal(cursor.created(header(41)), "created");
   assert.equal(cursor.nextRevision, 42);
 });
 
-test("WatchCursor keeps a start revision, also one in the future", () => {
+test("WatchCursor keeps a start revision, even a future one", () => {
   const cursor = new WatchCursor(100);
   assert.equal(cursor.created(header(41)), "created");
   assert.equal(cursor.nextRevision, 100);
 });
 
-test("WatchCursor.accept() moves on past what it delivers", () => {
+test("WatchCursor.accept() advances past the events that it delivers", () => {
   const cursor = new WatchCursor(5);
   cursor.created(header(9));
   const item = cursor.accept(response(9, [5, 5, 7]));
@@ -46,7 +46,7 @@ test("WatchCursor.accept() moves on past what it delivers", () => {
   assert.equal(cursor.nextRevision, 8);
 });
 
-test("WatchCursor.accept() never gives an event twice", () => {
+test("WatchCursor.accept() never delivers an event twice", () => {
   const cursor = new WatchCursor(5);
   cursor.created(header(9));
   cursor.accept(response(9, [5, 6]));
@@ -54,7 +54,7 @@ test("WatchCursor.accept() never gives an event twice", () => {
   assert.equal(cursor.accept(response(9, [7])), undefined);
 });
 
-test("WatchCursor.accept() holds half a revision back until the rest of it is there", () => {
+test("WatchCursor.accept() buffers a fragmented revision until it is complete", () => {
   const cursor = new WatchCursor(5);
   cursor.created(header(9));
   assert.equal(cursor.accept(response(9, [5, 5], true)), undefined);
@@ -65,7 +65,7 @@ test("WatchCursor.accept() holds half a revision back until the rest of it is th
   assert.equal(cursor.nextRevision, 8);
 });
 
-test("WatchCursor.restart() forgets half a revision, which the next stream brings whole", () => {
+test("WatchCursor.restart() drops a partial revision, which the next stream resends", () => {
   const cursor = new WatchCursor(5);
   cursor.created(header(9));
   cursor.accept(response(9, [5, 5], true));
@@ -75,7 +75,7 @@ test("WatchCursor.restart() forgets half a revision, which the next stream bring
   assert.deepEqual(revisions(cursor.accept(response(9, [5, 5, 5]))), [5, 5, 5]);
 });
 
-test("WatchCursor.accept() moves on with progress, but not in the middle of a revision", () => {
+test("WatchCursor.accept() advances on a progress notification, except in the middle of a revision", () => {
   const cursor = new WatchCursor(5);
   cursor.created(header(9));
   assert.equal(revisions(cursor.accept(response(20, []))), "progress");
@@ -85,7 +85,7 @@ test("WatchCursor.accept() moves on with progress, but not in the middle of a re
   assert.equal(cursor.nextRevision, 21);
 });
 
-test("WatchCursor.created() sees a store that is behind, and another cluster", () => {
+test("WatchCursor.created() detects a store that is behind, and a different cluster", () => {
   const cursor = new WatchCursor(undefined);
   cursor.created(header(10));
   cursor.accept(response(15, [15]));

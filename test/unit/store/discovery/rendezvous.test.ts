@@ -12,7 +12,7 @@ const OWN = { id: "a", text: "a=http://a:2380" };
 const OTHER = { id: "b", text: "b=http://b:2380", order: 2 };
 const BOTH = `${OWN.text},${OTHER.text}`;
 
-/** A registry for two members in memory, whose waits never end. Each sleep takes a moment, and is told to `onSleep`. */
+/** An in-memory registry of size two whose changed() never resolves. Sleeps are instant, and call `onSleep`. */
 function fixture(onSleep: (ms: number) => void) {
   const registrations: Registration[] = [];
   const registry: Registry = {
@@ -37,13 +37,13 @@ function fixture(onSleep: (ms: number) => void) {
   };
 }
 
-test("meet() reads again when a wait stays silent, and registers again when its key is gone", async () => {
+test("rendezvous() rereads after a wait times out, and registers again if its key is gone", async () => {
   const events = [() => registrations.splice(0), () => registrations.push(OTHER)];
   const { registrations, registry, ports } = fixture((ms) => void (ms === WAIT_MS_MAX && events.shift()?.()));
   assert.deepEqual(await rendezvous(registry, OWN, ports), { initialCluster: BOTH, wasComplete: false });
 });
 
-test("meet() goes on when the answer to its registration is lost", async () => {
+test("rendezvous() continues if the response to its registration is lost", async () => {
   const { registrations, registry, ports, lines } = fixture(() => undefined);
   registrations.push(OTHER);
   const add: Registry["add"] = async (...given) => {
@@ -61,7 +61,7 @@ test("meet() goes on when the answer to its registration is lost", async () => {
   assert.deepEqual(await rendezvous(registry, OWN, ports), { initialCluster: BOTH, wasComplete: true });
 });
 
-test("meet() ends with the signal's reason while the service is down", async () => {
+test("rendezvous() rejects with the signal's reason while the service is unreachable", async () => {
   const { registry, ports, stop } = fixture(() => stop.abort(new Error("stop")));
   const read = () => Promise.reject(unreachable("down"));
   await assert.rejects(rendezvous({ ...registry, read }, OWN, ports), { message: "stop" });

@@ -17,7 +17,7 @@ function reason(
   return step.kind === "refuse" ? step.reason : assert.fail(`it says ${step.kind}`);
 }
 
-test("nextStep() registers, waits, and begins with the first members in the order in which they came", () => {
+test("nextStep() registers, waits, then bootstraps with the first members in registration order", () => {
   assert.deepEqual(nextStep({ sizeText: "2", registrations: [a] }, b), { kind: "register" });
   assert.deepEqual(nextStep({ sizeText: "2", registrations: [a] }, a), { kind: "wait", found: 1, size: 2 });
   for (const own of [a, b]) {
@@ -28,12 +28,12 @@ test("nextStep() registers, waits, and begins with the first members in the orde
   }
 });
 
-test("nextStep() refuses a member that is one too many, also if it has won the race to register", () => {
+test("nextStep() refuses a surplus member, even if it managed to register", () => {
   assert.match(reason("2", [a, b], c), /^discovery: cluster is full/);
   assert.match(reason("2", [c, a, b], c), /^discovery: cluster is full/);
 });
 
-test("nextStep() refuses a size that is missing or no number above 0", () => {
+test("nextStep() refuses a size that is missing or not a positive integer", () => {
   assert.match(reason(undefined, [], a), /^discovery: size key not found/);
   for (const bad of ["", "0", "-3", "three", "1.5", "0x3"])
     assert.match(reason(bad, [], a), /^discovery: size key is bad/);
@@ -49,7 +49,7 @@ test("nextStep() refuses a name or an id that another member has", () => {
   assert.match(reason("3", [a], member("b", 0, "a")), /found duplicate id: a is registered as "a=http/);
 });
 
-test("nextStep() gives no place to a key that names no member", () => {
+test("nextStep() ignores a key that is not a member registration", () => {
   const registrations = [{ id: "_config", text: "", order: 1 }, a];
   assert.deepEqual(nextStep({ sizeText: "1", registrations }, a), { kind: "begin", initialCluster: a.text });
 });

@@ -12,7 +12,7 @@ const ADDRESSES: Readonly<Record<string, string>> = {
   "b.example.test": "10.0.0.2",
 };
 
-/** A record is "host:port". A text instead of records is the code of a failure. Nothing here asks a real name server. */
+/** Runs membersBySrv() on fake DNS. A record is "host:port", and a string instead of a list is an error code. */
 function find(
   own: string,
   records: Readonly<Record<string, readonly string[] | string>>,
@@ -31,7 +31,7 @@ function find(
   );
 }
 
-test("membersBySrv() finds this member by its address, and keeps a host that has none yet", async () => {
+test("membersBySrv() finds this member by its address, and keeps a host that does not resolve yet", async () => {
   assert.deepEqual(
     await find("http://10.0.0.2:2380", { [PLAIN]: ["late.example.test:2380", "B.example.test:2380"] }),
     {
@@ -41,7 +41,7 @@ test("membersBySrv() finds this member by its address, and keeps a host that has
   );
 });
 
-test("membersBySrv() joins the records of both schemes, and counts a port that both name once", async () => {
+test("membersBySrv() merges the records of both schemes, and deduplicates by host and port", async () => {
   const records = {
     [SECURE]: ["a.example.test:2380", "b.example.test:2380"],
     [PLAIN]: ["b.example.test:2380", "c:2380"],
@@ -50,7 +50,7 @@ test("membersBySrv() joins the records of both schemes, and counts a port that b
   assert.deepEqual(urls, ["http://c:2380", "https://a.example.test:2380", "https://b.example.test:2380"]);
 });
 
-test("membersBySrv() says what DNS has if this member is not in it, as with a wrong port or scheme", async () => {
+test("membersBySrv() lists the records if none matches this member's port and scheme", async () => {
   for (const own of ["http://a.example.test:2379", "https://a.example.test:2380"]) {
     await assert.rejects(find(own, { [PLAIN]: ["a.example.test:2380"] }), {
       code: "EDISCOVERY",
@@ -61,7 +61,7 @@ test("membersBySrv() says what DNS has if this member is not in it, as with a wr
   }
 });
 
-test("membersBySrv() may be tried again after a failure of DNS, unless the other name had this member", async () => {
+test("membersBySrv() treats a DNS failure as retryable, unless the other name lists this member", async () => {
   await assert.rejects(find("http://a:2380", { [PLAIN]: "ETIMEOUT" }), { code: "EUNREACHABLE" });
   assert.deepEqual((await find("http://a:2380", { [SECURE]: "ESERVFAIL", [PLAIN]: ["a:2380"] })).urls, [
     "http://a:2380",
@@ -73,7 +73,7 @@ test("membersBySrv() refuses two records of this member", async () => {
   await assert.rejects(find("http://alias.example.test:2380", records), /are both this member/);
 });
 
-test("membersBySrv() refuses a host outside the domain if any public certificate would do", async () => {
+test("membersBySrv() refuses a host outside the domain if any public CA is trusted", async () => {
   const own = "https://a.example.test:2380";
   await find(own, { [SECURE]: ["a.example.test:2380", "example.test:2380"] }, true);
   await assert.rejects(find(own, { [SECURE]: ["a.example.test:2380", "not-example.test:2380"] }, true), {

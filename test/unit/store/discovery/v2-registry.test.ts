@@ -1,4 +1,4 @@
-// Answers that a real service seldom gives. test/compat/etcd/discovery-url.test.ts has the real one.
+// Rare responses, from a fake service. test/compat/etcd/discovery-url.test.ts uses a real one.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
@@ -31,7 +31,7 @@ function open(token: string, more: Partial<V2Discovery> = {}) {
   });
 }
 
-test("openV2Registry() tells failures that pass from those that stay, and shows no password", async () => {
+test("openV2Registry() distinguishes transient from permanent failures, and hides the password", async () => {
   let answer: RequestListener = () => undefined;
   using server = await serve((request, response) => answer(request, response));
   using registry = await open(`${server.url.replace("//", "//user:secret@")}/t`);
@@ -55,7 +55,7 @@ test("openV2Registry() tells failures that pass from those that stay, and shows 
   }
 });
 
-test("openV2Registry() gives up a request that is not answered", async () => {
+test("openV2Registry() times out a request without a response", async () => {
   using server = await serve(() => undefined);
   using registry = await open(`${server.url}/t`, { dialTimeoutMs: 10, requestTimeoutMs: 10 });
   await assert.rejects(registry.read({ signal }), {
@@ -64,7 +64,7 @@ test("openV2Registry() gives up a request that is not answered", async () => {
   });
 });
 
-test("openV2Registry() takes a wait that the service ends, or whose history is gone, for a change", async () => {
+test("openV2Registry() treats an empty wait response or a cleared index as a change", async () => {
   const bodies = ["", '{"errorCode":401}'];
   const asked: unknown[] = [];
   using server = await serve(({ url }, response) => {

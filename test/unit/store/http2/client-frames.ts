@@ -38,12 +38,12 @@ export const open = (id: number, headers: Buffer) => frame(FRAME.headers, FLAG.e
 export const request = (id: number, headers: Buffer, body: Uint8Array = Buffer.alloc(0)) =>
   Buffer.concat([open(id, headers), frame(FRAME.data, FLAG.endStream, id, message(body))]);
 
-/** The bytes for the stream ids 1, 3, 5 and so on. */
+/** Concatenates the frames for stream ids 1, 3, 5 and so on. */
 export function repeated(count: number, make: (id: number) => Buffer): Buffer {
   return Buffer.concat(Array.from({ length: count }, (_, index) => make(2 * index + 1)));
 }
 
-/** Parses whole frames, with no code of the server. */
+/** Parses complete frames, independently of the server's parser. */
 export function framesOf(bytes: Buffer): SeenFrame[] {
   const frames: SeenFrame[] = [];
   for (let at = 0; at < bytes.length; ) {
@@ -65,7 +65,7 @@ export function bodyOf(frames: readonly SeenFrame[], stream: number): Buffer {
   );
 }
 
-/** Each RST_STREAM as stream and code. */
+/** Returns [stream id, error code] for each RST_STREAM. */
 export function resetsOf(frames: readonly SeenFrame[]): number[][] {
   return frames
     .filter(({ type }) => type === FRAME.reset)

@@ -9,9 +9,9 @@ import { block, framesOf, HELLO, type SeenFrame } from "./client-frames.ts";
 
 export const ECHO = block("/echo");
 export const ECHOES = block("/echoes");
-/** It answers with as many bytes as the request's number says. */
+/** Responds with the number of bytes that the request names. */
 export const SIZED = block("/sized");
-/** It reads nothing, and ends with its call. */
+/** Reads nothing, and runs until the call is cancelled. */
 export const DEAF = block("/deaf");
 
 const ZEROS = Buffer.alloc(65 * 1024 * 1024);
@@ -37,7 +37,7 @@ export const HANDLERS: Readonly<Record<string, Handler>> = {
   },
 };
 
-/** A connection with gRPC on it, and without socket or clock. It writes only when it has asked to, as in the server. */
+/** A gRPC connection without a socket or clock. As in the server, it writes only after calling wake(). */
 export function connectionFixture(options: Partial<ConnectionOptions> = {}, hello: Buffer = HELLO) {
   const { log, lines } = recordedLog();
   const handled: number[] = [];
@@ -67,7 +67,7 @@ export function connectionFixture(options: Partial<ConnectionOptions> = {}, hell
   connection.receive(hello);
   connection.writeTo(new FrameWriter());
 
-  /** Gives the chunks to the connection, and returns all that it sends then. */
+  /** Feeds the chunks to the connection, and returns the frames that it sends. */
   const send = async (...chunks: Buffer[]): Promise<SeenFrame[]> => {
     const before = writes.length;
     for (const chunk of chunks) connection.receive(chunk);

@@ -25,7 +25,7 @@ import {
 import { connectionFixture, ECHO, ECHOES } from "./connection-fixture.ts";
 
 const size = (max: number) => fc.oneof(fc.integer({ min: 1, max: 12 }), fc.integer({ min: 1, max }));
-/** The last size is large, so that a case has few steps. */
+/** The last size is large, to keep the number of steps small. */
 const sizes = (max: number) => fc.array(size(max)).map((list) => [...list, max]);
 
 function cut(bytes: Buffer, lengths: readonly number[]): Buffer[] {
@@ -35,7 +35,7 @@ function cut(bytes: Buffer, lengths: readonly number[]): Buffer[] {
   return parts;
 }
 
-test("Connection echoes every byte within the windows, however frames, chunks and windows are cut", async () => {
+test("Connection echoes every byte within its flow control windows, for any frame, chunk and window sizes", async () => {
   const cases = fc.record({
     streams: fc.array(fc.array(size(40_000), { maxLength: 5 }), { minLength: 1, maxLength: 4 }),
     frames: sizes(16_384),
@@ -84,7 +84,7 @@ test("Connection echoes every byte within the windows, however frames, chunks an
   );
 });
 
-test("Connection meets damaged bytes with an error of the protocol, and with no other", async () => {
+test("Connection throws only protocol errors on corrupted input", async () => {
   const good = Buffer.concat([
     setting(SETTING.initialWindowSize, 3),
     request(1, ECHO, PING),

@@ -29,14 +29,14 @@ const CALM = { code: ERROR.enhanceYourCalm };
 const windows = (bytes: number) => setting(SETTING.initialWindowSize, bytes);
 const fill = (id: number, frames: number) => repeated(frames, () => frame(FRAME.data, 0, id, FULL));
 
-test("Connection puts all answers of a turn into one write", async () => {
+test("Connection coalesces the responses of an event loop iteration into one write", async () => {
   const { send, writes } = connectionFixture();
   const frames = await send(repeated(100, (id) => request(id, ECHO, uint32(id))));
   assert.equal(writes.length, 1);
   for (let id = 1; id < 200; id += 2) assert.deepEqual(bodyOf(frames, id), message(uint32(id)));
 });
 
-test("Connection lets a small answer pass a large one, and keeps each write short", async () => {
+test("Connection lets a small response overtake a large one, and limits the size of each write", async () => {
   const { send, writes } = connectionFixture();
   const frames = await send(windows(1e7), grow(0, 1e7), request(1, SIZED, uint32(2e6)), request(3, ECHO));
   assert.equal(frames.filter(({ type }) => type === FRAME.data)[1]?.id, 3);
@@ -44,7 +44,7 @@ test("Connection lets a small answer pass a large one, and keeps each write shor
   assert.ok(writes.every(({ length }) => length < LIMITS.writeBytes + 17_000));
 });
 
-test("Connection holds a stream whose window fell below 0, and serves the others", async () => {
+test("Connection blocks a stream with a negative window, and serves the others", async () => {
   const { send } = connectionFixture();
   assert.equal(bodyOf(await send(windows(100), request(1, SIZED, uint32(500))), 1).length, 100);
   const frames = await send(windows(20), grow(1, 80), request(3, ECHO, TEXT));
@@ -52,7 +52,7 @@ test("Connection holds a stream whose window fell below 0, and serves the others
   assert.equal(bodyOf(await send(grow(1, 1)), 1).length, 1);
 });
 
-test("Connection sends a status while its window is used up", async () => {
+test("Connection sends a status even if its window is exhausted", async () => {
   const { send } = connectionFixture();
   await send(request(1, SIZED, uint32(1e6)));
   const frames = await send(request(3, block("/nothing")));
@@ -84,7 +84,7 @@ test("Connection frees a stream that is reset while its trailers wait (grpc-go#2
   assert.deepEqual(bodyOf(frames, 3), message(TEXT));
 });
 
-test("Connection keeps the header fields of a refused stream", async () => {
+test("Connection updates the HPACK table for a refused stream", async () => {
   const { send } = connectionFixture({ streamsMax: 1 });
   const adding = Buffer.concat([ECHO, Buffer.from("4001610131", "hex")]);
   assert.deepEqual(resetsOf(await send(open(1, DEAF), request(3, adding))), [[3, ERROR.refusedStream]]);
@@ -92,14 +92,14 @@ test("Connection keeps the header fields of a refused stream", async () => {
   assert.deepEqual(bodyOf(await send(cancel(1), request(5, using, TEXT)), 5), message(TEXT));
 });
 
-test("Connection stops a client whose handler does not read, and resets one that goes on", async () => {
+test("Connection withholds window updates while a handler does not read, and resets a stream that overruns", async () => {
   const { send, handled } = connectionFixture();
   assert.ok((await send(open(1, DEAF), fill(1, FRAMES_PER_WINDOW))).every(({ id }) => id === 0));
   assert.deepEqual(resetsOf(await send(fill(1, 1))), [[1, ERROR.flowControl]]);
   assert.deepEqual(handled, [GRPC_CODE.canceled]);
 });
 
-test("Connection gives a stream's window back only when the client takes its answers", async () => {
+test("Connection replenishes a stream's window only when the client reads its responses", async () => {
   const { send } = connectionFixture();
   const held = await send(windows(0), open(1, ECHOES), fill(1, FRAMES_PER_WINDOW));
   assert.ok(held.every(({ type, id }) => type !== FRAME.windowUpdate || id === 0));
@@ -110,14 +110,14 @@ test("Connection gives a stream's window back only when the client takes its ans
   );
 });
 
-test("Call is refused when its connection has too many unread bytes, and they count no more after a reset", async () => {
+test("Call is refused if its connection has too many unread bytes, and a reset frees them", async () => {
   const { send } = connectionFixture();
   const data = frame(FRAME.data, 0, 0, FULL);
   const isRefused = async (id: number) => {
     data.writeUInt32BE(id, 5);
     return resetsOf(await send(open(id, DEAF), ...Array(FRAMES_PER_WINDOW).fill(data))).length > 0;
   };
-  // The largest message of this fixture is as long as two windows.
+  // This fixture's maximum message size is two windows.
   const count = UNREAD_BYTES_MAX / LIMITS.streamWindowBytes + 2;
   for (let id = 1; id < 2 * count; id += 2) assert.equal(await isRefused(id), false);
   assert.equal(await isRefused(2 * count + 1), true);
@@ -125,7 +125,7 @@ test("Call is refused when its connection has too many unread bytes, and they co
   assert.equal(await isRefused(2 * count + 3), false);
 });
 
-test("Call drops an answer that is unsent at its deadline", async ({ mock }) => {
+test("Call drops a response that is still unsent at its deadline", async ({ mock }) => {
   mock.timers.enable({ apis: ["setTimeout"] });
   const { send } = connectionFixture();
   await send(windows(0), request(1, Buffer.concat([ECHO, encodeHeaders({ "grpc-timeout": "2S" })])));
@@ -135,7 +135,7 @@ test("Call drops an answer that is unsent at its deadline", async ({ mock }) => 
   assert.deepEqual(resetsOf(await send()), [[1, ERROR.cancel]]);
 });
 
-test("Call sets no timer for a deadline that Node's timers would take for 1 ms", async ({ mock }) => {
+test("Call sets no timer for a deadline that would overflow setTimeout()", async ({ mock }) => {
   const timers = mock.method(globalThis, "setTimeout");
   const { send } = connectionFixture();
   const frames = await send(
@@ -144,7 +144,7 @@ test("Call sets no timer for a deadline that Node's timers would take for 1 ms",
   assert.deepEqual([bodyOf(frames, 1), timers.mock.callCount()], [message(TEXT), 0]);
 });
 
-test("Call does not take a request that ends inside a message for a whole one", async () => {
+test("Call rejects a request that ends in the middle of a message", async () => {
   for (const method of [ECHO, ECHOES]) {
     const { send, handled } = connectionFixture();
     const [answer] = await send(open(1, method), frame(FRAME.data, FLAG.endStream, 1, FULL.subarray(0, 9)));
@@ -153,7 +153,7 @@ test("Call does not take a request that ends inside a message for a whole one", 
   }
 });
 
-test("Connection refuses new streams of a client that takes none of many bytes, and later ends", async () => {
+test("Connection refuses new streams from a stalled client with a large backlog, then closes", async () => {
   const { send, connection } = connectionFixture();
   await send(windows(0), request(1, SIZED, uint32(LIMITS.stalledBytes + 10)));
   connection.tick(LIMITS.stalledRefuseMs);
@@ -164,7 +164,7 @@ test("Connection refuses new streams of a client that takes none of many bytes, 
   assert.throws(() => connection.tick(1), CALM);
 });
 
-test("Connection refuses new streams of a client that takes single bytes of far too many", async () => {
+test("Connection refuses new streams from a client that trickles through an oversized backlog", async () => {
   const { send, connection } = connectionFixture();
   const count = LIMITS.connectionUnsentBytes / LIMITS.stalledBytes;
   await send(
@@ -176,7 +176,7 @@ test("Connection refuses new streams of a client that takes single bytes of far 
   assert.deepEqual(resetsOf(await send(request(99, ECHO))), [[99, ERROR.refusedStream]]);
 });
 
-test("Connection ends when a client pings slowly and never reads", () => {
+test("Connection closes if a client pings slowly and never reads", () => {
   const { connection } = connectionFixture();
   for (let sent = 0; sent < LIMITS.controlFrames; sent += 1) {
     connection.receive(PING);
@@ -185,7 +185,7 @@ test("Connection ends when a client pings slowly and never reads", () => {
   assert.throws(() => connection.receive(PING), CALM);
 });
 
-test("Connection takes a ping for each answer, and the end of many old streams, for no flood", async () => {
+test("Connection does not mistake one ping per response, or resets of old streams, for a flood", async () => {
   const { send, connection, handled } = connectionFixture();
   const count = LIMITS.wastedFrames + 1_000;
   await send(repeated(count, (id) => open(id, ECHOES)));
@@ -196,14 +196,14 @@ test("Connection takes a ping for each answer, and the end of many old streams, 
   assert.equal(handled.length, 2 * count);
 });
 
-test("Connection stays open when a client gives up as many new calls as it may have open", async () => {
+test("Connection stays open if a client cancels as many new calls as the stream limit allows", async () => {
   const { send } = connectionFixture();
   await send(repeated(LIMITS.streams, (id) => Buffer.concat([open(id, DEAF), cancel(id)])));
   const id = 2 * LIMITS.streams + 1;
   assert.deepEqual(bodyOf(await send(request(id, ECHO, TEXT)), id), message(TEXT));
 });
 
-test("Connection lets a burst of requests put no more before a later call than one stream may send", async () => {
+test("Connection limits its receive window to one stream's, so that a burst cannot delay later calls for long", async () => {
   const { connection, send } = connectionFixture();
   connection.sendPreface();
   const frames = await send();
@@ -214,7 +214,7 @@ test("Connection lets a burst of requests put no more before a later call than o
   );
 });
 
-test("Connection pings a silent client, and ends only if it stays silent", async () => {
+test("Connection pings an idle client, and closes only if it does not respond", async () => {
   const { send, connection } = connectionFixture({ keepalive: { intervalMs: 3_000, timeoutMs: 2_000 } });
   const after = async (seconds: number) => {
     for (let second = 0; second < seconds; second += 1) connection.tick(1_000);
@@ -227,13 +227,13 @@ test("Connection pings a silent client, and ends only if it stays silent", async
   await assert.rejects(after(1), /did not answer a ping/);
 });
 
-test("Connection ends when the client never finishes its preface", () => {
+test("Connection closes if the client never finishes its preface", () => {
   const { connection } = connectionFixture({}, Buffer.from("PRI"));
   connection.tick(LIMITS.handshakeMs - 1);
   assert.throws(() => connection.tick(1), /sent no settings/);
 });
 
-test("Connection.drain() finishes an answer, and never runs a call that crosses the GOAWAY (grpc-go#1387)", async () => {
+test("Connection.drain() finishes a response, and never runs a call that crosses the GOAWAY (grpc-go#1387)", async () => {
   const { send, connection, handled } = connectionFixture();
   await send(windows(0), request(1, ECHO, TEXT));
   connection.drain();
@@ -249,7 +249,7 @@ test("Connection.drain() finishes an answer, and never runs a call that crosses 
   assert.deepEqual([handled, connection.isOver], [[GRPC_CODE.ok], true]);
 });
 
-test("Connection answers the ping behind an answer with its next write, and other pings at once", async () => {
+test("Connection defers the ack of a ping that follows a response to its next write, and acks other pings at once", async () => {
   const { send } = connectionFixture();
   const acks = async (bytes: Buffer) => (await send(bytes)).filter(({ type }) => type === FRAME.ping).length;
   const seen: number[] = [];

@@ -25,7 +25,7 @@ test("HpackDecoder caches a block only while the table stays the same", () => {
   const decoder = new HpackDecoder();
   decode(decoder, `${GET}4001610131`);
   assert.equal(decode(decoder, `${GET}be`), decode(decoder, `${GET}be`));
-  // The same bytes add a field each time.
+  // Decoding the same bytes adds a table entry each time.
   decode(decoder, `${GET}4001610132`);
   decode(decoder, `${GET}4001610132`);
   assert.deepEqual(
@@ -36,18 +36,18 @@ test("HpackDecoder caches a block only while the table stays the same", () => {
   assert.throws(() => decode(decoder, `${GET}be`), { code: ERROR.compression });
 });
 
-test("HpackDecoder refuses a short block that unpacks to long headers", () => {
+test("HpackDecoder rejects a short block that expands to oversized headers", () => {
   const hex = `${GET}40016164${"78".repeat(100)}${"be".repeat(500)}`;
   assert.throws(() => decode(new HpackDecoder(), hex), { code: ERROR.enhanceYourCalm });
 });
 
-test("HpackDecoder refuses a third table size, an endless number and a text beyond the block", () => {
+test("HpackDecoder rejects a third table size update, an overlong integer and a truncated string", () => {
   for (const hex of [`202020${GET}`, "ff808080808000", `${GET}0001610261`]) {
     assert.throws(() => decode(new HpackDecoder(), hex), { code: ERROR.compression });
   }
 });
 
-test("encodeHeaders() packs values at the edges of a length's bytes", () => {
+test("encodeHeaders() encodes values at the boundaries of the length prefix", () => {
   for (const length of [0, 126, 127, 128, 254, 255, 6000]) {
     const hex = encodeHeaders({ a: "x".repeat(length) }).toString("hex");
     assert.equal(decode(new HpackDecoder(), GET + hex).headers.get("a"), "x".repeat(length));

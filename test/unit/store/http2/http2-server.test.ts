@@ -10,7 +10,7 @@ const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 const EMPTY_SETTINGS = Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]);
 const POST_TO_ROOT = Buffer.from([0, 0, 3, 1, 4, 0, 0, 0, 1, 0x83, 0x86, 0x84]);
 
-test("Http2Server pings a connection that rests, and ends it when no answer comes", async (t) => {
+test("Http2Server pings an idle connection, and closes it if there is no ack", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const failures: string[] = [];
   const server = new Http2Server({
@@ -38,7 +38,7 @@ test("Http2Server pings a connection that rests, and ends it when no answer come
   server.destroy();
 });
 
-test("Http2Server does not count the rest of a connection against an answer that is about to leave", async (t) => {
+test("Http2Server does not count earlier idle time as a stall of a new response", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const failures: string[] = [];
   const opened = Promise.withResolvers<Stream>();

@@ -14,7 +14,7 @@ test("sharedBlock() shares common headers, and never a token", () => {
   assert.notEqual(headOf("/a", { token: "t" }), headOf("/a", { token: "t" }));
 });
 
-test("sharedBlock() forgets old headers, and mixes none up", () => {
+test("sharedBlock() evicts old headers, and never returns the wrong ones", () => {
   const first = headOf("/first");
   for (let i = 0; i < 1000; i += 1) assert.equal(headOf(`/${i}`).path, `/${i}`);
   assert.notEqual(headOf("/first"), first);

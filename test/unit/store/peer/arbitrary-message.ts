@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import type { EntryId, EntryKind, Message, SnapshotMessage } from "../../../../store/raft/types.ts";
 
-/** Plain objects, as the decoder makes them. */
+/** Generates objects with a normal prototype, as the decoder does. */
 function record<Fields extends object>(model: { [Name in keyof Fields]: fc.Arbitrary<Fields[Name]> }) {
   return fc.record<Fields>(model, { noNullPrototype: true });
 }
@@ -46,7 +46,7 @@ export const snapshotMessage: fc.Arbitrary<SnapshotMessage> = of("snapshot", {
   snapshot: record({ term: number, index: number, confState }),
 });
 
-/** Every kind that there is; the compiler sees to it that a new one is not forgotten. */
+/** Keyed by kind, so that the compiler flags a missing one. */
 const byKind: { readonly [Kind in Message["kind"]]: fc.Arbitrary<Message> } = {
   append,
   appendResponse: fc.oneof(

@@ -30,7 +30,7 @@ function encodeAll(frames: readonly Plain[]): Buffer {
   return target.take();
 }
 
-/** Cuts bytes into chunks of the given lengths, over and over. */
+/** Splits bytes into chunks, cycling through the given lengths. */
 function* chunksOf(bytes: Buffer, lengths: readonly number[]): Generator<Buffer> {
   for (let at = 0, turn = 0; at < bytes.length; turn += 1) {
     const length = lengths[turn % lengths.length] ?? 1;
@@ -39,7 +39,7 @@ function* chunksOf(bytes: Buffer, lengths: readonly number[]): Generator<Buffer>
   }
 }
 
-/** All frames that are found, and the code of the error behind them. */
+/** Returns the decoded frames, and the code of the error that stopped decoding. */
 function decodeAll(
   chunks: Iterable<Buffer>,
   bytesMax = BYTES_MAX,
@@ -59,7 +59,7 @@ function decodeAll(
 }
 
 suite("frames", () => {
-  test("FrameDecoder finds every frame, however its bytes are cut", () => {
+  test("FrameDecoder decodes every frame, however the bytes are split", () => {
     fc.assert(
       fc.property(
         fc.array(frame, { maxLength: 12 }),
@@ -92,12 +92,12 @@ suite("frames", () => {
     }
   });
 
-  test("FrameDecoder finds frames in single bytes", () => {
+  test("FrameDecoder decodes frames that arrive byte by byte", () => {
     const frames = types.map((type) => ({ type, body: Buffer.alloc(type * 50, type) }));
     assert.deepEqual(decodeAll(chunksOf(encodeAll(frames), [1])), { frames });
   });
 
-  test("FrameDecoder finds what is whole before the end of what is cut off", () => {
+  test("FrameDecoder decodes the complete frames of a truncated input", () => {
     fc.assert(
       fc.property(fc.array(frame, { minLength: 1, maxLength: 5 }), fc.nat(), (frames, cut) => {
         const bytes = encodeAll(frames);
@@ -112,7 +112,7 @@ suite("frames", () => {
     );
   });
 
-  test("FrameDecoder never gives out a frame in which a bit is flipped", () => {
+  test("FrameDecoder never returns a frame with a flipped bit", () => {
     fc.assert(
       fc.property(fc.array(frame, { minLength: 1, maxLength: 4 }), fc.nat(), (frames, flip) => {
         const bytes = encodeAll(frames);
@@ -125,7 +125,7 @@ suite("frames", () => {
     );
   });
 
-  test("FrameDecoder waits for more, or refuses, whatever garbage it is given", () => {
+  test("FrameDecoder waits for more input or throws EPEERFRAME on garbage", () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 8, maxLength: 200 }), (garbage) => {
         const { frames, error } = decodeAll([Buffer.from(garbage)]);
@@ -136,7 +136,7 @@ suite("frames", () => {
     );
   });
 
-  test("FrameDecoder refuses a length as soon as it is there, and holds no more than came", () => {
+  test("FrameDecoder rejects an excessive length immediately, without allocating for it", () => {
     const decoder = new FrameDecoder(BYTES_MAX);
     decoder.push(
       encodeFrame(FRAME_TYPE.message, (target) => target.bytes(Buffer.alloc(BYTES_MAX))).subarray(0, 8),
@@ -148,14 +148,14 @@ suite("frames", () => {
     assert.equal(decoder.bufferedBytes, 8);
   });
 
-  test("FrameDecoder takes longer frames once it is told to", () => {
+  test("FrameDecoder accepts longer frames once payloadBytesMax is raised", () => {
     const decoder = new FrameDecoder(BYTES_MAX);
     decoder.payloadBytesMax = 2 * BYTES_MAX;
     decoder.push(encodeFrame(FRAME_TYPE.message, (target) => target.bytes(Buffer.alloc(BYTES_MAX))));
     assert.equal(decoder.next()?.body.length, BYTES_MAX);
   });
 
-  test("FieldWriter.take() gives memory that later frames do not touch", () => {
+  test("FieldWriter.take() returns a buffer that later frames do not overwrite", () => {
     const target = new FieldWriter();
     const taken = [10, 70_000, 20].map((bytes) => {
       writeFrame(target, FRAME_TYPE.message, (fields) => fields.bytes(Buffer.alloc(bytes, bytes)));

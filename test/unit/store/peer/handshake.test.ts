@@ -43,7 +43,7 @@ function frameOf(bytes: Buffer): Frame {
 }
 
 suite("handshake", () => {
-  test("decodeHello() gives back an encoded hello", () => {
+  test("decodeHello() round-trips with encodeHello()", () => {
     const hello = fc.tuple(
       fc.constantFrom("messages" as const, "snapshot" as const),
       id,
@@ -68,7 +68,7 @@ suite("handshake", () => {
     });
   });
 
-  test("decodeHello() and decodeHelloResponse() take or refuse whatever they are given", () => {
+  test("decodeHello() and decodeHelloResponse() throw only PeerError on corrupted input", () => {
     const hello = encodeHello(HELLO);
     const answer = encodeHelloResponse({ refusal: "busy", clusterId: 1n, memberId: 2n });
     fc.assert(
@@ -90,7 +90,7 @@ suite("handshake", () => {
     );
   });
 
-  test("decodeHelloResponse() reads what it knows of a newer version's answer", () => {
+  test("decodeHelloResponse() reads the known fields of a newer version's response", () => {
     const frame = frameOf(encodeHelloResponse({ refusal: "version", clusterId: 5n, memberId: 6n }));
     const body = Buffer.concat([frame.body, Buffer.from("more")]);
     body.writeUInt16LE(2, 8);
@@ -100,7 +100,7 @@ suite("handshake", () => {
 });
 
 suite("refusals on both sides", () => {
-  test("a member of another cluster is refused with etcd's words", async () => {
+  test("a member of another cluster is refused with etcd's message", async () => {
     await using one = await TestMember.start(1n, { clusterId: 0xabcn });
     await using two = await TestMember.start(2n);
     two.knows(one);
@@ -122,7 +122,7 @@ suite("refusals on both sides", () => {
     assert.deepEqual(one.unreachables, [2n]);
   });
 
-  test("a member that answers at another one's URL is not taken for it", async () => {
+  test("a member that listens at another member's URL is refused", async () => {
     await using one = await TestMember.start(1n);
     await using two = await TestMember.start(2n);
     one.knows([3n, two.url]);
@@ -136,7 +136,7 @@ suite("refusals on both sides", () => {
     assert.equal(one.transport.isActive(3n), false);
   });
 
-  test("a removed member is told so, once", async () => {
+  test("a removed member is notified once", async () => {
     await using one = await TestMember.start(1n);
     await using two = await TestMember.start(2n, { limits: { rejectLogMs: 0 } });
     two.removed.add(1n);
@@ -148,7 +148,7 @@ suite("refusals on both sides", () => {
     assert.equal(two.logged("because it was removed")[0]?.peer, "1");
   });
 
-  test("a member that nobody knows is refused when it does not say where it listens", async () => {
+  test("an unknown member is refused if it advertises no peer URL", async () => {
     await using one = await TestMember.start(1n, { peerUrls: () => [] });
     await using two = await TestMember.start(2n);
     one.knows(two);
@@ -160,7 +160,7 @@ suite("refusals on both sides", () => {
     assert.equal(two.logged("failed to find remote peer in cluster").length, 1);
   });
 
-  test("a member that nobody knows is heard and answered when it says where it listens", async () => {
+  test("an unknown member can exchange messages if it advertises a peer URL", async () => {
     await using one = await TestMember.start(1n);
     await using two = await TestMember.start(2n);
     two.transport.setPeers(new Map());
@@ -170,14 +170,14 @@ suite("refusals on both sides", () => {
     two.transport.send([heartbeat(2n, 1n, 6)]);
     await until(() => one.received.length + two.received.length === 2, "both were heard");
     assert.deepEqual([one.received, two.received], [[heartbeat(2n, 1n, 6)], [heartbeat(1n, 2n, 5)]]);
-    // A change of others leaves it be; its own end does not.
+    // It survives changes to other peers, and is dropped when it disconnects.
     two.knows([3n, "http://127.0.0.1:9"]);
     assert.equal(two.transport.isActive(1n), true);
     await one.transport.close();
     await until(() => !two.transport.counters().has(1n), "it is forgotten");
   });
 
-  test("a member that nobody knows is refused when there are too many of them", async () => {
+  test("an unknown member is refused above remotesMax", async () => {
     await using one = await TestMember.start(1n);
     await using two = await TestMember.start(2n, { limits: { remotesMax: 0 } });
     one.knows(two);
@@ -185,7 +185,7 @@ suite("refusals on both sides", () => {
     assert.equal(one.transport.isActive(2n), false);
   });
 
-  test("an unknown member that is removed later is talked with no more", async () => {
+  test("an unknown member is disconnected once it is removed", async () => {
     await using one = await TestMember.start(1n);
     await using two = await TestMember.start(2n);
     one.knows(two);
@@ -196,7 +196,7 @@ suite("refusals on both sides", () => {
     assert.equal(two.transport.isActive(1n), false);
   });
 
-  test("a member with a newer format version is refused, and told what is expected", async () => {
+  test("a member with a newer format version is refused, and gets the supported version", async () => {
     await using two = await TestMember.start(2n);
     const hello = reframed(encodeHello(HELLO), (payload) => payload.writeUInt16LE(9, 1 + 8));
     const answer = decodeHelloResponse(frameOf(await exchange(two.port, hello)));
@@ -208,10 +208,10 @@ suite("refusals on both sides", () => {
   });
 });
 
-suite("strangers on the peer port", () => {
+suite("other clients on the peer port", () => {
   const LINE = "rejected connection on the peer port";
 
-  test("an HTTP request gets an answer that a person can read", async () => {
+  test("an HTTP request gets a human-readable response", async () => {
     await using member = await TestMember.start(2n);
     const response = await exchange(member.port, Buffer.from("GET /version HTTP/1.1\r\nhost: here\r\n\r\n"));
     assert.match(response.toString(), /^HTTP\/1\.1 400 Bad Request\r\n/);
@@ -220,7 +220,7 @@ suite("strangers on the peer port", () => {
     assert.match(String(member.logged(LINE)[0]?.remote), /^127\.0\.0\.1:\d+$/);
   });
 
-  test("what sends something else is closed, and the log says what it was", async () => {
+  test("another protocol's connection is closed, and the log names the protocol", async () => {
     const cases: [Buffer, RegExp][] = [
       [Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), /^an HTTP\/2 client/],
       [Buffer.from("16030102000100fc0303", "hex"), /^a TLS client/],
@@ -234,14 +234,14 @@ suite("strangers on the peer port", () => {
     }
   });
 
-  test("a frame that is no hello is refused", async () => {
+  test("a first frame that is not a hello is refused", async () => {
     await using member = await TestMember.start(2n);
     const answer = decodeHelloResponse(frameOf(await exchange(member.port, encodeFrame(FRAME_TYPE.ping))));
     assert.equal(answer.refusal, "malformed");
     assert.match(String(member.logged(LINE)[0]?.reason), /expected frame type 1, not 4/);
   });
 
-  test("what says nothing, or too little, is closed in time", async () => {
+  test("a connection without a complete hello times out", async () => {
     await using member = await TestMember.start(2n, { limits: { helloMs: 30, rejectLogMs: 0 } });
     await exchange(member.port, Buffer.alloc(0));
     await exchange(member.port, Buffer.from("half"));
@@ -255,7 +255,7 @@ suite("strangers on the peer port", () => {
     );
   });
 
-  test("many of them make one line of the log", async () => {
+  test("the log of rejected connections is rate limited", async () => {
     const clock = new ManualClock();
     await using member = await TestMember.start(2n, { clock });
     for (let round = 0; round < 20; round += 1)
@@ -269,7 +269,7 @@ suite("strangers on the peer port", () => {
     );
   });
 
-  test("more of them than the limit: the oldest is closed, and a member comes through", async () => {
+  test("above handshakesMax the oldest connection is closed, so that a member can connect", async () => {
     await using member = await TestMember.start(2n, { limits: { handshakesMax: 2, helloMs: 60_000 } });
     await using other = await TestMember.start(3n);
     const held = [connect(member.port, "127.0.0.1"), connect(member.port, "127.0.0.1")];
@@ -284,7 +284,7 @@ suite("strangers on the peer port", () => {
     for (const socket of held) socket.destroy();
   });
 
-  test("a port in use is Node's error, for the member to translate", async () => {
+  test("listen() passes Node's EADDRINUSE on to the caller", async () => {
     await using member = await TestMember.start(2n);
     await using other = new TestMember(3n);
     await assert.rejects(other.transport.listen({ host: "127.0.0.1", port: member.port }), {
@@ -293,7 +293,7 @@ suite("strangers on the peer port", () => {
   });
 });
 
-/** Sends bytes and gives back all that comes until the other side closes. */
+/** Sends bytes, and returns everything received until the server closes. */
 async function exchange(port: number, bytes: Buffer): Promise<Buffer> {
   const socket = connect(port, "127.0.0.1");
   const chunks: Buffer[] = [];
@@ -304,7 +304,7 @@ async function exchange(port: number, bytes: Buffer): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** A frame whose payload is changed, with the CRC that it has then. */
+/** Modifies a frame's payload in place, and updates its CRC. */
 function reframed(frame: Buffer, change: (payload: Buffer) => void): Buffer {
   const payload = frame.subarray(FRAME_HEADER_BYTES);
   change(payload);

@@ -10,13 +10,13 @@ const MIB = 1024 * 1024;
 const PONG_BYTES = FRAME_HEADER_BYTES + 1;
 const limits: Partial<PeerLimits> = { messageBytesMax: 65 * MIB, idleChecksMax: 1_000_000 };
 
-/** Its place in the order of arrival is what counts: data are compared where they matter. */
+/** A short label for checking the order of arrival. */
 function nameOf(message: Message): string {
   if (message.kind === "append") return `append ${message.prev.index + 1}`;
   return message.kind === "heartbeat" ? `heartbeat ${message.commit}` : message.kind;
 }
 
-/** An append behind entry `index` that carries none. */
+/** An empty append that follows entry `index`. */
 function probe(index: number): AppendMessage {
   return { ...append(1n, 2n, index + 1, 0), entries: [] };
 }
@@ -25,13 +25,13 @@ function sent(member: TestMember, mib: number): Promise<void> {
   return until(() => member.countersOf(2n).sentBytes > mib * MIB, `${mib} MiB have left`);
 }
 
-/** Both with these limits. */
+/** A proxied pair in which both members have these limits. */
 function wired(own: Partial<PeerLimits> = {}) {
   return wiredPair({ one: { ...limits, ...own }, two: { ...limits, ...own } });
 }
 
 suite("TcpTransport and large messages", () => {
-  test("heartbeats that are offered behind an append of 64 MiB arrive before it", async () => {
+  test("heartbeats overtake an append of 64 MiB", async () => {
     const [one, two] = await pair({ limits });
     await using _one = one;
     await using _two = two;
@@ -67,7 +67,7 @@ suite("TcpTransport and large messages", () => {
     assert.deepEqual(two.received, appends);
   });
 
-  test("pings are answered while a large message is under way", async () => {
+  test("pings are acknowledged during a large message", async () => {
     const [one, two] = await pair({ limits: { ...limits, pingIntervalMs: 1 } });
     await using _one = one;
     await using _two = two;
@@ -78,11 +78,11 @@ suite("TcpTransport and large messages", () => {
     };
     one.transport.send([append(1n, 2n, 1, 64 * MIB)]);
     await until(() => two.received.length === 1, "it arrived");
-    // One may have been under way before.
+    // One ping may already have been in flight.
     assert.ok(answered >= 2, `${answered} pings were answered`);
   });
 
-  test("no turn gives the socket more than its limit and one part, which is all that waits there", async () => {
+  test("each event loop iteration writes at most socketBytesMax plus one part", async () => {
     const turns: (() => void)[] = [];
     await using two = await TestMember.start(2n, { limits });
     await using one = await TestMember.start(1n, { limits, later: (work) => turns.push(work) });
@@ -100,7 +100,7 @@ suite("TcpTransport and large messages", () => {
     assert.ok(most >= socketBytesMax && most < socketBytesMax + partBytes, `${most} bytes left in a turn`);
   });
 
-  test("while a large message leaves, heartbeats and empty appends find room, other entries do not", async () => {
+  test("during a large message, heartbeats and empty appends are queued, and other appends are dropped", async () => {
     await using fixture = await wired({ outgoingBytesMax: 10 * MIB });
     const { one, two, wire } = fixture;
     wire.hang();
@@ -116,7 +116,7 @@ suite("TcpTransport and large messages", () => {
     await until(() => one.transport.waitingBytes(2n) === 0, "nothing waits");
   });
 
-  test("an append that waits is not sent twice", async () => {
+  test("a queued append is not sent twice", async () => {
     await using fixture = await wired({ outgoingBytesMax: 64 * MIB });
     const { one, two, wire } = fixture;
     wire.hang();
@@ -132,7 +132,7 @@ suite("TcpTransport and large messages", () => {
     assert.equal(one.countersOf(2n).droppedMessages, 0);
   });
 
-  test("a connection that breaks in the middle of a message takes all of it along; the next one works", async () => {
+  test("a connection that breaks mid-message drops the whole message, and the next connection works", async () => {
     await using fixture = await wired();
     const { one, two, wire } = fixture;
     const large = append(1n, 2n, 1, 60 * MIB);
@@ -156,7 +156,7 @@ suite("TcpTransport and large messages", () => {
     assert.deepEqual(two.received.slice(3), [large]);
   });
 
-  test("parts that do not follow each other end the connection, and nothing of them is taken", async () => {
+  test("out-of-order parts close the connection, and deliver nothing", async () => {
     await using two = await TestMember.start(2n);
     two.transport.setPeers(new Map([[1n, { peerUrls: ["http://127.0.0.1:9"] }]]));
     const parts = new MessageParts(append(1n, 2n, 1, 100_000), { partBytes: 20_000 });

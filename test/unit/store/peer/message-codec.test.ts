@@ -17,7 +17,7 @@ function encode(message: Message): Buffer {
   return target.take();
 }
 
-/** Decodes, or tells that the bytes were refused as they should be. */
+/** Returns the message, or "refused" after checking the error. */
 function decodeOrRefuse(bytes: Buffer): Message | "refused" {
   try {
     return decodeMessage(bytes);
@@ -31,7 +31,7 @@ function decodeOrRefuse(bytes: Buffer): Message | "refused" {
 
 suite("message codec", () => {
   for (const kind of messageKinds) {
-    test(`decodeMessage() gives back an encoded ${kind}`, () => {
+    test(`decodeMessage() round-trips a message of kind ${kind}`, () => {
       fc.assert(
         fc.property(messageOf(kind), (message) => {
           assert.deepEqual(decodeMessage(encode(message)), message);
@@ -41,7 +41,7 @@ suite("message codec", () => {
     });
   }
 
-  test("decodeMessage() gives entries whose data are parts of its input", () => {
+  test("decodeMessage() returns entry data as views of its input", () => {
     const entry = { kind: "normal", term: 2, index: 8, data: Buffer.from("value") } as const;
     const prev = { term: 1, index: 7 };
     const bytes = encode({ kind: "append", from: 1n, to: 2n, term: 2, prev, entries: [entry], commit: 7 });
@@ -49,11 +49,11 @@ suite("message codec", () => {
     assert.equal(message.kind === "append" && message.entries[0]?.data.buffer, bytes.buffer);
   });
 
-  test("decodeMessage() refuses a message that is cut off, at every length", () => {
+  test("decodeMessage() rejects a message truncated at any length", () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
         const bytes = encode(message);
-        // A proposal's data has no length of its own: cut off, it is another one; frames guard against that.
+        // A proposal's data has no length prefix, so only the framing detects its truncation.
         const least =
           message.kind === "propose" ? bytes.length - message.entry.data.byteLength : bytes.length;
         for (let length = 0; length < least; length += 1) {
@@ -64,7 +64,7 @@ suite("message codec", () => {
     );
   });
 
-  test("decodeMessage() refuses bytes behind the end", () => {
+  test("decodeMessage() rejects trailing bytes", () => {
     fc.assert(
       fc.property(
         anyMessage.filter(({ kind }) => kind !== "propose"),
@@ -77,7 +77,7 @@ suite("message codec", () => {
     );
   });
 
-  test("decodeMessage() takes or refuses what has bits flipped, and what it takes encodes to the same", () => {
+  test("decodeMessage() rejects a message with flipped bits, or decodes it losslessly", () => {
     fc.assert(
       fc.property(anyMessage, fc.array(fc.nat(), { minLength: 1, maxLength: 8 }), (message, flips) => {
         const bytes = encode(message);
@@ -89,7 +89,7 @@ suite("message codec", () => {
     );
   });
 
-  test("decodeMessage() takes or refuses garbage", () => {
+  test("decodeMessage() rejects garbage, or decodes it losslessly", () => {
     fc.assert(
       fc.property(fc.nat(20), fc.uint8Array({ maxLength: 400 }), (kind, garbage) => {
         const bytes = Buffer.concat([Buffer.of(kind), garbage]);
@@ -115,7 +115,7 @@ suite("message codec", () => {
     });
   });
 
-  test("encodeMessage() trips over entries that do not follow each other", () => {
+  test("encodeMessage() trips an invariant on non-consecutive entries", () => {
     const entry = { kind: "normal", term: 2, index: 9, data: Buffer.alloc(0) } as const;
     const prev = { term: 1, index: 7 };
     assert.throws(

@@ -17,7 +17,7 @@ import { append } from "./peer-fixture.ts";
 
 const MESSAGE_BYTES_MAX = 1_000_000;
 const PART_BYTES = 64;
-/** A failure prints seed and path of its own input. */
+/** fast-check prints the seed and path of a failure. */
 const RUNS = { seed: 11, numRuns: 300 };
 
 const entryMessage = fc.oneof(messageOf("append"), messageOf("propose")) as fc.Arbitrary<EntryMessage>;
@@ -28,7 +28,6 @@ function encode(message: EntryMessage): Buffer {
   return target.take();
 }
 
-/** All frames of a message. */
 function partsOf(message: EntryMessage, partBytes: number): Buffer[] {
   const parts = new MessageParts(message, { partBytes });
   const frames: Buffer[] = [];
@@ -40,7 +39,7 @@ function bodyOf(frame: Buffer): Buffer {
   return frame.subarray(FRAME_HEADER_BYTES + 1);
 }
 
-/** A part's body, as no sender would make it perhaps. */
+/** Builds a part's body, which may be invalid. */
 function part({ total, at, bytes }: { total: number; at: number; bytes: number }): Buffer {
   const target = new FieldWriter();
   target.safeUint64(total);
@@ -50,7 +49,7 @@ function part({ total, at, bytes }: { total: number; at: number; bytes: number }
 }
 
 suite("MessageParts", () => {
-  test("next() gives what encodeMessage() writes, for sizes around the parts' ends", () => {
+  test("next() matches encodeMessage() for sizes around the part boundaries", () => {
     for (let bytes = 0; bytes <= 3 * PART_BYTES; bytes += 1) {
       for (const message of [append(1n, 2n, 5, bytes), twoEntries(bytes)]) {
         const bodies = partsOf(message, PART_BYTES).map(bodyOf);
@@ -66,18 +65,18 @@ suite("MessageParts", () => {
     }
   });
 
-  test("next() gives memory that later parts do not touch", () => {
+  test("next() returns buffers that later parts do not overwrite", () => {
     const partBytes = 100_000;
     const frames = partsOf(append(1n, 2n, 1, 350_000), partBytes);
     const copies = frames.map((frame) => Buffer.from(frame));
     partsOf(append(1n, 2n, 2, 350_000), partBytes);
     assert.deepEqual(frames, copies);
     assert.equal(frames.length, 4);
-    // No more is held by a frame than what leaves.
+    // A full frame retains no spare memory.
     for (const frame of frames.slice(0, -1)) assert.equal(frame.buffer.byteLength, frame.length);
   });
 
-  test("encodedBytes() is what encodeMessage() writes", () => {
+  test("encodedBytes() is the length that encodeMessage() writes", () => {
     fc.assert(
       fc.property(entryMessage, (message) => {
         assert.equal(encodedBytes(message), encode(message).length);
@@ -86,7 +85,7 @@ suite("MessageParts", () => {
     );
   });
 
-  test("next() trips behind the last part", () => {
+  test("next() trips an invariant after the last part", () => {
     const parts = new MessageParts(append(1n, 2n, 1, 0), { partBytes: 1_000 });
     parts.next();
     assert.throws(() => parts.next(), InvariantError);
@@ -94,7 +93,7 @@ suite("MessageParts", () => {
 });
 
 suite("MessageAssembler", () => {
-  test("add() gives back every message, however it is parted and its frames are cut", () => {
+  test("add() reassembles every message, for any part and chunk sizes", () => {
     const lengths = fc.array(fc.integer({ min: 1, max: 900 }), { minLength: 1, maxLength: 10 });
     const partBytes = fc.integer({ min: PART_BYTES, max: 2_000 });
     fc.assert(
@@ -165,7 +164,7 @@ suite("MessageAssembler", () => {
     });
   }
 
-  test("add() takes or refuses garbage, and never holds more than the longest message", () => {
+  test("add() throws only PeerError on garbage, and never buffers more than messageBytesMax", () => {
     const numbers = fc.oneof(fc.nat(200), fc.maxSafeNat());
     const garbage = fc.oneof(
       fc.uint8Array({ maxLength: 60 }).map((bytes) => Buffer.from(bytes)),
@@ -190,7 +189,7 @@ suite("MessageAssembler", () => {
   });
 });
 
-/** The second entry's start falls everywhere around the end of a part. */
+/** An append with two entries. Varying `bytes` moves the second entry's header across a part boundary. */
 function twoEntries(bytes: number): EntryMessage {
   const first = append(1n, 2n, 5, bytes);
   const { entries } = append(1n, 2n, 6, 30);

@@ -8,7 +8,7 @@ import { TestMember } from "./peer-fixture.ts";
 const call = (method: string, body = "") => ({ method, body: Buffer.from(body) });
 const within = (timeoutMs: number, signal = new AbortController().signal) => ({ timeoutMs, signal });
 
-test("callPeer() asks whoever listens at a URL, and gives the answer", async () => {
+test("callPeer() calls the member at a URL, and returns its response", async () => {
   const asked: string[] = [];
   await using member = await TestMember.start(7n, {
     onCall: async ({ method, body }) => {
@@ -23,7 +23,7 @@ test("callPeer() asks whoever listens at a URL, and gives the answer", async () 
   assert.equal(asked.length, 21);
 });
 
-test("callPeer() rejects with the code and the words of the member", async () => {
+test("callPeer() rejects with the member's error code and message", async () => {
   await using member = await TestMember.start(7n, {
     onCall: () => Promise.reject(new StoreError("LearnerNotReady")),
   });
@@ -34,7 +34,7 @@ test("callPeer() rejects with the code and the words of the member", async () =>
   });
 });
 
-test("callPeer() is told nothing of a bug at the member, whose log has it", async () => {
+test("callPeer() gets no details of a bug in the handler, which the member logs", async () => {
   await using member = await TestMember.start(7n, {
     onCall: () => Promise.reject(new TypeError("a bug")),
   });
@@ -42,7 +42,7 @@ test("callPeer() is told nothing of a bug at the member, whose log has it", asyn
   assert.ok(member.lines.some(({ msg, reason }) => msg === "call of a peer failed" && reason === "a bug"));
 });
 
-test("callPeer() rejects when nobody listens, when no answer comes in time, and with its signal", async () => {
+test("callPeer() rejects on a refused connection, a timeout and an abort", async () => {
   await using member = await TestMember.start(7n, { onCall: () => new Promise(() => undefined) });
   await assert.rejects(callPeer("http://127.0.0.1:1", call("x"), within(5_000)), { code: "EPEERCLOSED" });
   await assert.rejects(callPeer(member.url, call("x"), within(50)), {
@@ -55,7 +55,7 @@ test("callPeer() rejects when nobody listens, when no answer comes in time, and 
   await assert.rejects(waiting, /^Error: stop$/);
 });
 
-test("callPeer() asks and answers as much as there may be, and says what is too much", async () => {
+test("callPeer() carries requests and responses up to the size limits, and rejects larger ones", async () => {
   await using member = await TestMember.start(7n, {
     onCall: ({ body }) => Promise.resolve(Buffer.alloc(Number(Buffer.from(body).toString().trim()), 1)),
   });
@@ -73,7 +73,7 @@ test("callPeer() asks and answers as much as there may be, and says what is too 
   assert.deepEqual(member.lines, []);
 });
 
-test("callPeer() gives the beginning of a refusal that is very long", async () => {
+test("callPeer() truncates a very long error message", async () => {
   await using member = await TestMember.start(7n, {
     onCall: () => Promise.reject(new CodedError("ELONG", "\u20ac".repeat(100_000))),
   });
@@ -83,7 +83,7 @@ test("callPeer() gives the beginning of a refusal that is very long", async () =
   });
 });
 
-test("A call ends at the member when the caller has gone", async () => {
+test("a handler's signal aborts when the caller disconnects", async () => {
   const ended = Promise.withResolvers<void>();
   await using member = await TestMember.start(7n, {
     onCall: (_, { signal }) =>
@@ -98,7 +98,7 @@ test("A call ends at the member when the caller has gone", async () => {
   await ended.promise;
 });
 
-test("A member without a handler refuses calls in words", async () => {
+test("a member without a handler rejects calls with EPEERREFUSED", async () => {
   await using member = await TestMember.start(7n);
   await assert.rejects(callPeer(member.url, call("x"), within(5_000)), {
     code: "EPEERREFUSED",

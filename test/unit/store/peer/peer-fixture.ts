@@ -17,7 +17,7 @@ import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 
 export const CLUSTER = 0xcdf818194e3a8c32n;
 
-/** Short waits, so that what takes seconds in a cluster takes none in a test. */
+/** Short timeouts, to keep the tests fast. */
 export const QUICK: Partial<PeerLimits> = {
   dialMs: 1_000,
   helloMs: 500,
@@ -26,7 +26,7 @@ export const QUICK: Partial<PeerLimits> = {
   closeMs: 200,
 };
 
-/** A member that only listens to what its transport tells it. */
+/** A real transport with a handler that records everything that it receives. */
 export class TestMember implements PeerHandler, AsyncDisposable {
   readonly id: bigint;
   readonly transport: TcpTransport;
@@ -62,7 +62,7 @@ export class TestMember implements PeerHandler, AsyncDisposable {
     });
   }
 
-  /** A member that listens on a free port, or on a given one. */
+  /** Starts a member on the given port, or on a free one. */
   static async start(
     id: bigint,
     options: Partial<TcpTransportOptions> & { readonly port?: number } = {},
@@ -86,7 +86,7 @@ export class TestMember implements PeerHandler, AsyncDisposable {
     this.unreachables.push(id);
   }
 
-  /** From now on it talks with these, at the URLs that are given or their own. */
+  /** Sets the peers, given as members or as [id, URL] pairs. */
   knows(...others: readonly (TestMember | readonly [bigint, string])[]): void {
     const pairs = others.map((other) =>
       other instanceof TestMember ? ([other.id, other.url] as const) : other,
@@ -109,7 +109,7 @@ export class TestMember implements PeerHandler, AsyncDisposable {
   }
 }
 
-/** Two members that know each other and are connected both ways. */
+/** Two members that are connected in both directions. */
 export async function pair(
   options: Partial<TcpTransportOptions> = {},
 ): Promise<readonly [TestMember, TestMember]> {
@@ -121,7 +121,7 @@ export async function pair(
   return [one, two];
 }
 
-/** One sends to two by way of a wire that can be held and cut; neither ends a connection because it is silent. */
+/** Member one reaches two through a proxy that can hang or drop connections. Idle timeouts are off. */
 export async function wiredPair(limits: {
   readonly one?: Partial<PeerLimits>;
   readonly two?: Partial<PeerLimits>;
@@ -141,7 +141,7 @@ export async function wiredPair(limits: {
   return { one, two, wire, [Symbol.asyncDispose]: close };
 }
 
-/** A connection like a peer's, to say on it what no peer would. */
+/** Opens a raw peer connection, for sending invalid frames. */
 export function dialAs(from: bigint, to: TestMember): Promise<FrameChannel> {
   return openChannel(
     to.url,
@@ -166,7 +166,7 @@ export function heartbeat(from: bigint, to: bigint, commit: number): HeartbeatMe
   return { kind: "heartbeat", from, to, term: 1, commit, readPosition: 0 };
 }
 
-/** Looks again and again; fails after 10 s, naming what it waited for. */
+/** Polls the condition for 10 s, then fails with `what` in the message. */
 export async function until(condition: () => boolean, what: string): Promise<void> {
   for (let looks = 0; looks < 2_000; looks += 1) {
     if (condition()) return;

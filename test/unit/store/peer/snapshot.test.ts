@@ -27,7 +27,7 @@ function snapshotTo(to: bigint): SnapshotMessage {
 
 const SNAPSHOT = snapshotTo(2n);
 
-/** Content that is made while it is read, and tells how much of it was asked for and whether it was closed. */
+/** Lazily generated content that records how much was read and whether it was closed. */
 class GeneratedContent implements SnapshotContent {
   readonly bytes: number;
   readonly body: AsyncIterable<Uint8Array>;
@@ -35,7 +35,7 @@ class GeneratedContent implements SnapshotContent {
   crc = 0;
   isClosed = false;
 
-  /** `claimed`: what it says of its length, where that is not true. */
+  /** `claimed` overrides the advertised length. */
   constructor(bytes: number, options: { readonly claimed?: number; readonly pieceBytes?: number } = {}) {
     this.bytes = options.claimed ?? bytes;
     this.body = this.#generate(bytes, options.pieceBytes ?? MIB);
@@ -55,7 +55,7 @@ class GeneratedContent implements SnapshotContent {
   }
 }
 
-/** Two connected members; what the second takes in is summed up. */
+/** Two connected members. `taken` summarizes the snapshots that the second receives. */
 async function fixture(options: Partial<TcpTransportOptions> = {}) {
   const [one, two] = await pair(options);
   const taken = { messages: [] as SnapshotMessage[], bytes: 0, crc: 0, errors: [] as unknown[] };
@@ -79,7 +79,7 @@ async function fixture(options: Partial<TcpTransportOptions> = {}) {
 }
 
 suite("sendSnapshot()", () => {
-  test("resolves when the receiver has taken all of it", async () => {
+  test("resolves when the receiver has accepted the whole snapshot", async () => {
     await using members = await fixture();
     const { one, two, taken } = members;
     for (const bytes of [0, 1, 5 * MIB + 17]) {
@@ -95,7 +95,7 @@ suite("sendSnapshot()", () => {
     assert.deepEqual([one.countersOf(2n).snapshotsSent, two.countersOf(1n).snapshotsReceived], [3, 3]);
   });
 
-  test("heartbeats flow while 200 MB are under way, and no more is read than the receiver takes", async () => {
+  test("heartbeats flow during a 200 MB transfer, and the receiver applies backpressure", async () => {
     await using members = await fixture();
     const { one, two } = members;
     const content = new GeneratedContent(200 * MIB);
@@ -107,7 +107,7 @@ suite("sendSnapshot()", () => {
         bytes += piece.byteLength;
         crc = crc32c(piece, crc);
         if (bytes < (held + 1) * 50 * MIB || held === 3) continue;
-        // The way is full of the snapshot by now, and stays so until the heartbeats have arrived.
+        // The snapshot's buffers are full by now, and stay full until the heartbeats have arrived.
         held += 1;
         two.received.length = 0;
         for (let commit = 0; commit < 20; commit += 1) {
@@ -125,7 +125,7 @@ suite("sendSnapshot()", () => {
     assert.deepEqual([one.countersOf(2n).disconnects, one.countersOf(2n).droppedMessages], [0, 0]);
   });
 
-  test("aborted half way rejects with the signal's reason, and the receiver's body throws", async () => {
+  test("rejects with the signal's reason if aborted midway, and the receiver's body throws", async () => {
     await using members = await fixture();
     const { one, two, taken } = members;
     const content = new GeneratedContent(100 * MIB);
@@ -145,7 +145,7 @@ suite("sendSnapshot()", () => {
     assert.equal(one.transport.isActive(2n), true);
   });
 
-  test("aborted before it began sends nothing and closes the body", async () => {
+  test("reads nothing if it is already aborted", async () => {
     await using members = await fixture();
     const content = new GeneratedContent(MIB);
     const reason = new Error("no longer wanted");
@@ -154,7 +154,7 @@ suite("sendSnapshot()", () => {
     assert.equal(content.pulledBytes, 0);
   });
 
-  test("rejects with the receiver's reason, at once, when it does not want any more", async () => {
+  test("rejects promptly with the receiver's error if the receiver fails midway", async () => {
     await using members = await fixture();
     const { one, two } = members;
     two.onSnapshot = async (_message, body) => {
@@ -171,7 +171,7 @@ suite("sendSnapshot()", () => {
     assert.match(String(two.logged("could not take a snapshot")[0]?.reason), /no space left/);
   });
 
-  test("rejects when the receiver refuses behind the last byte", async () => {
+  test("rejects if the receiver fails after the last byte", async () => {
     await using members = await fixture();
     const { one, two } = members;
     two.onSnapshot = async (_message, body) => {
@@ -183,7 +183,7 @@ suite("sendSnapshot()", () => {
     });
   });
 
-  test("rejects when the receiver goes away half way", async () => {
+  test("rejects if the receiver closes midway", async () => {
     await using members = await fixture();
     const { one, two, taken } = members;
     const content = new GeneratedContent(500 * MIB);
@@ -196,7 +196,7 @@ suite("sendSnapshot()", () => {
     assert.equal(taken.errors.length, 1);
   });
 
-  test("rejects when the peer leaves the cluster half way", async () => {
+  test("rejects if the peer is removed midway", async () => {
     await using members = await fixture();
     const { one, taken } = members;
     const sent = one.transport.sendSnapshot(SNAPSHOT, new GeneratedContent(500 * MIB), { signal: never });
@@ -207,7 +207,7 @@ suite("sendSnapshot()", () => {
     await until(() => taken.errors.length === 1, "the receiver knows");
   });
 
-  test("rejects, and closes the body, for a peer that is unknown or cannot be reached", async () => {
+  test("rejects without reading the body for an unknown or unreachable peer", async () => {
     await using one = await TestMember.start(1n);
     one.knows([2n, "http://127.0.0.1:9"]);
     for (const to of [2n, 3n]) {
@@ -219,7 +219,7 @@ suite("sendSnapshot()", () => {
     }
   });
 
-  test("rejects content that is not as long as it says", async () => {
+  test("rejects content whose length differs from the advertised one", async () => {
     await using members = await fixture();
     const { one, taken } = members;
     for (const claimed of [3 * MIB - 1, 3 * MIB + 1]) {
@@ -232,7 +232,7 @@ suite("sendSnapshot()", () => {
     assert.deepEqual(taken.messages, []);
   });
 
-  test("rejects when the source of the content fails", async () => {
+  test("rejects if reading the content fails", async () => {
     await using members = await fixture();
     const body = (async function* () {
       yield Buffer.alloc(MIB);
@@ -247,7 +247,7 @@ suite("sendSnapshot()", () => {
     await until(() => members.taken.errors.length === 1, "the receiver knows");
   });
 
-  test("a second one from the same peer is refused while the first is under way", async () => {
+  test("refuses a second concurrent snapshot from the same peer", async () => {
     await using members = await fixture();
     const { one, two, taken } = members;
     const go = Promise.withResolvers<void>();
@@ -266,8 +266,8 @@ suite("sendSnapshot()", () => {
   });
 });
 
-suite("a snapshot that does not move", () => {
-  test("is given up by the sender when the receiver does not take it", async () => {
+suite("a stalled snapshot", () => {
+  test("times out if the receiver does not read", async () => {
     await using members = await fixture({ limits: { snapshotStallMs: 100 } });
     const { one, two } = members;
     const end = Promise.withResolvers<void>();
@@ -277,7 +277,7 @@ suite("a snapshot that does not move", () => {
     end.reject(new Error("the test is over"));
   });
 
-  test("is given up when its source gives nothing more", async () => {
+  test("times out if its source stops producing", async () => {
     await using members = await fixture({ limits: { snapshotStallMs: 100 } });
     const { one, taken } = members;
     const end = Promise.withResolvers<void>();
@@ -291,7 +291,7 @@ suite("a snapshot that does not move", () => {
     end.resolve();
   });
 
-  test("is waited for while the receiver says that it is still at it", async () => {
+  test("does not time out while the receiver sends keepalives", async () => {
     await using members = await fixture({ limits: { snapshotStallMs: 50 } });
     const { one, two } = members;
     const go = Promise.withResolvers<void>();
@@ -301,13 +301,13 @@ suite("a snapshot that does not move", () => {
     };
     const sent = one.transport.sendSnapshot(SNAPSHOT, new GeneratedContent(MIB), { signal: never });
     const before = one.countersOf(2n).receivedBytes;
-    // Far more signs of life than there are looks in a stall.
+    // Wait for many more keepalives than STALL_CHECKS.
     await until(() => one.countersOf(2n).receivedBytes - before > 9 * 40, "it says so again and again");
     go.resolve();
     await sent;
   });
 
-  test("is not waited for without end", async () => {
+  test("times out after snapshotInstallMs despite keepalives", async () => {
     await using members = await fixture({ limits: { snapshotStallMs: 100, snapshotInstallMs: 150 } });
     const { one, two } = members;
     const end = Promise.withResolvers<void>();

@@ -43,7 +43,7 @@ suite("TcpTransport", () => {
     assert.ok(counters.sentBytes > 500 * 30);
   });
 
-  test("send() gives one write to all messages of a turn", async () => {
+  test("send() coalesces the messages of an event loop iteration into one write", async () => {
     const turns: (() => void)[] = [];
     const [one, two] = await pair();
     await using _two = two;
@@ -64,7 +64,7 @@ suite("TcpTransport", () => {
     await until(() => two.received.length === 4, "they arrived");
   });
 
-  test("send() drops what is for nobody it knows, and for one that is away, and tells that once", async () => {
+  test("send() drops messages for unknown and offline peers, and reports an offline peer once", async () => {
     await using one = await TestMember.start(1n);
     one.knows([2n, "http://127.0.0.1:9"]);
     for (let commit = 0; commit < 100; commit += 1) one.transport.send([heartbeat(1n, 2n, commit)]);
@@ -86,7 +86,7 @@ suite("TcpTransport", () => {
     await until(() => one.unreachables.length === 1, "it was told");
   });
 
-  test("a peer that restarts is reached again, and its loss is told each time", async () => {
+  test("reconnects to a restarted peer, and reports each disconnect", async () => {
     const [one, two] = await pair();
     await using _one = one;
     for (let round = 1; round <= 3; round += 1) {
@@ -104,7 +104,7 @@ suite("TcpTransport", () => {
     assert.ok(one.countersOf(2n).disconnects >= 3);
   });
 
-  test("a peer that shows up is dialled at once, however long the back-off was to be", async () => {
+  test("a peer that connects is dialled immediately, cutting the backoff short", async () => {
     const limits = { backoff: { baseMs: 3_600_000, maxMs: 3_600_000 } };
     await using one = await TestMember.start(1n, { limits, random: { next: () => 0.9, uint64: () => 1n } });
     const two = await TestMember.start(2n);
@@ -116,7 +116,7 @@ suite("TcpTransport", () => {
     await until(() => one.transport.isActive(2n), "it is reached");
   });
 
-  test("a peer is reached at the URL that answers", async () => {
+  test("tries a peer's URLs until one works", async () => {
     await using one = await TestMember.start(1n);
     await using two = await TestMember.start(2n);
     const peerUrls = ["https://127.0.0.1:1", "nonsense", "http://127.0.0.1:9", two.url];
@@ -128,7 +128,7 @@ suite("TcpTransport", () => {
     );
   });
 
-  test("setPeers() closes connections to those who have left, and follows those who move", async () => {
+  test("setPeers() disconnects removed peers, and redials peers with new URLs", async () => {
     const [one, two] = await pair();
     await using _one = one;
     await using _two = two;
@@ -162,7 +162,7 @@ suite("TcpTransport", () => {
     assert.deepEqual([...one.transport.counters().keys()], [2n]);
   });
 
-  test("close() lets out what was sent before it, and may be called again", async () => {
+  test("close() flushes queued messages, and is idempotent", async () => {
     const [one, two] = await pair();
     await using _two = two;
     await one.transport.close();
@@ -179,7 +179,7 @@ suite("TcpTransport", () => {
 });
 
 suite("TcpTransport under pressure", () => {
-  test("a buffer that is full of bytes drops what comes, and holds no more than its limit", async () => {
+  test("a buffer drops messages beyond outgoingBytesMax", async () => {
     const outgoingBytesMax = 1_000_000;
     await using fixture = await wiredPair({ one: { outgoingBytesMax } });
     const { one, two, wire } = fixture;
@@ -203,7 +203,7 @@ suite("TcpTransport under pressure", () => {
       indexes.toSorted((a, b) => a - b),
     );
     await until(() => one.transport.waitingBytes(2n) === 0, "the buffer is empty");
-    // It is reachable again: what is lost now is told again.
+    // The peer has recovered, so new drops are reported again.
     wire.hang();
     for (let index = 601; index <= 1_200; index += 1) {
       one.transport.send([append(1n, 2n, index, 50_000)]);
@@ -212,7 +212,7 @@ suite("TcpTransport under pressure", () => {
     assert.ok(one.unreachables.length > told);
   });
 
-  test("a buffer that is full of messages drops what comes", async () => {
+  test("a buffer drops messages beyond outgoingMessagesMax", async () => {
     await using fixture = await wiredPair({ one: { outgoingMessagesMax: 10 } });
     const { one, two } = fixture;
     one.transport.send(Array.from({ length: 25 }, (_, commit) => heartbeat(1n, 2n, commit)));
@@ -223,7 +223,7 @@ suite("TcpTransport under pressure", () => {
     assert.equal(one.countersOf(2n).droppedMessages, 15);
   });
 
-  test("a message larger than the buffer passes alone", async () => {
+  test("a message larger than the buffer is sent alone", async () => {
     await using fixture = await wiredPair({ one: { outgoingBytesMax: 1_000 } });
     const { one, two } = fixture;
     one.transport.send([append(1n, 2n, 1, 3_000_000), append(1n, 2n, 2, 10)]);
@@ -232,7 +232,7 @@ suite("TcpTransport under pressure", () => {
     assert.equal(one.countersOf(2n).droppedMessages, 1);
   });
 
-  test("a message larger than a peer takes is dropped, and an error in the log", async () => {
+  test("a message above messageBytesMax is dropped and logged as an error", async () => {
     await using fixture = await wiredPair({ one: { messageBytesMax: 1_000 } });
     const { one, two } = fixture;
     one.transport.send([heartbeat(1n, 2n, 1), append(1n, 2n, 1, 1_000), heartbeat(1n, 2n, 2)]);
@@ -242,7 +242,7 @@ suite("TcpTransport under pressure", () => {
     assert.deepEqual(one.unreachables, [2n]);
   });
 
-  test("a receiver gives way to others after so many bytes, and loses nothing", async () => {
+  test("a receiver yields after receiveBytesPerTurn, and loses nothing", async () => {
     let turns = 0;
     await using two = await TestMember.start(2n, {
       limits: { receiveBytesPerTurn: 1 },
@@ -264,18 +264,18 @@ suite("TcpTransport under pressure", () => {
   });
 });
 
-suite("TcpTransport and silence", () => {
-  test("an idle connection stays", async () => {
+suite("TcpTransport idle detection", () => {
+  test("pings keep an idle connection open", async () => {
     const [one, two] = await pair({ limits: { pingIntervalMs: 5, idleChecksMax: 20 } });
     await using _one = one;
     await using _two = two;
-    // Pings and their answers only: far more of them than the silent looks that would end it.
+    // Wait for many more pongs than idleChecksMax.
     await until(() => one.countersOf(2n).receivedBytes > 9 * 60, "many pings were answered");
     assert.deepEqual([one.countersOf(2n).disconnects, two.countersOf(1n).disconnects], [0, 0]);
     assert.ok(one.countersOf(2n).roundTripMs > 0);
   });
 
-  test("a connection that is open and silent is closed on both sides, and made anew", async () => {
+  test("an unresponsive connection is closed on both sides, and reopened", async () => {
     const limits = { pingIntervalMs: 10, idleChecksMax: 5, dialMs: 100 };
     await using one = await TestMember.start(1n, { limits });
     await using two = await TestMember.start(2n, { limits });
@@ -286,7 +286,7 @@ suite("TcpTransport and silence", () => {
     wire.hang();
     await until(() => !one.transport.isActive(2n), "the sender has noticed");
     await until(() => two.countersOf(1n).activeConnections === 0, "the receiver has noticed");
-    // Whoever notices first closes it for both.
+    // The side that notices first closes the connection for both.
     const reasons = [one.logged("lost connection")[0]?.reason, two.logged("closed connection")[0]?.reason];
     assert.match(reasons.join("\n"), /was silent for 50 ms$/m);
     await until(() => one.unreachables.length > 0, "it was told");
@@ -297,7 +297,7 @@ suite("TcpTransport and silence", () => {
     await until(() => two.received.length === 1, "it is heard again");
   });
 
-  test("a listener that takes connections and answers nothing is given up in time", async () => {
+  test("a dial times out if the listener accepts but never responds", async () => {
     await using two = await TestMember.start(2n);
     await using wire = await TcpProxy.start(two.url);
     wire.hang();
@@ -313,7 +313,7 @@ suite("TcpTransport and peers that misbehave", () => {
     return encodeFrame(FRAME_TYPE.message, (target) => encodeMessage(message, target));
   }
 
-  test("what a peer may not send ends its connection, and nothing of it is taken", async () => {
+  test("an invalid frame closes the connection, and delivers nothing", async () => {
     const confState = { voters: [1n], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
     const cases: [Buffer, RegExp][] = [
       [messageFrame(heartbeat(3n, 2n, 1)), /from 3 to 2: expected messages from 1 to 2/],
@@ -358,7 +358,7 @@ suite("TcpTransport and peers that misbehave", () => {
     assert.deepEqual(two.received, []);
   });
 
-  test("a second connection of a peer takes the place of the first", async () => {
+  test("a peer's second connection replaces the first", async () => {
     await using two = await TestMember.start(2n);
     two.transport.setPeers(new Map([[1n, { peerUrls: ["http://127.0.0.1:9"] }]]));
     const first = await dialAs(1n, two);
@@ -370,7 +370,7 @@ suite("TcpTransport and peers that misbehave", () => {
     second.destroy(new PeerError("EPEERCLOSED", "done"));
   });
 
-  test("bytes that were changed on the way never reach the member as a message", async () => {
+  test("bytes corrupted in transit are never delivered as a message", async () => {
     const [one, two] = await pair();
     await using _one = one;
     await using _two = two;

@@ -9,7 +9,7 @@ import { type RunningProxy, startProxy } from "../../../compat/proxy/proxy-fixtu
 import { startDnsServer } from "../../../support/fakes/dns-server.ts";
 import { freePort } from "../../../support/process.ts";
 
-/** Answers with its name and all that it got, when the client has ended its side. */
+/** A server that responds with its name and the client's bytes after the client half-closes. */
 async function startEcho(name: string, port = 0) {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     let got = "";
@@ -26,7 +26,7 @@ function talk({ address }: RunningProxy, words = ""): Promise<string> {
   return text(socket.end(words)).catch(() => "");
 }
 
-test("the gateway takes the members in turn, and carries all bytes also after one side has ended", async () => {
+test("the gateway picks members round-robin, and forwards all bytes after a half-close", async () => {
   using a = await startEcho("a");
   using b = await startEcho("b");
   await using gateway = await startProxy("gateway", [
@@ -39,7 +39,7 @@ test("the gateway takes the members in turn, and carries all bytes also after on
   assert.ok((await talk(gateway, long)) === `b${long}`);
 });
 
-test("the gateway passes over a member that failed for --retry-delay, unless no other is left", async () => {
+test("the gateway skips a failed member for --retry-delay, unless no other is left", async () => {
   const port = await freePort();
   using b = await startEcho("b");
   const endpoints = `--endpoints=127.0.0.1:${port},${b.address}`;
@@ -76,7 +76,7 @@ test("the gateway prefers the SRV records with the lowest priority", async () =>
   );
 });
 
-test("a proxy refuses to be its own member, and names a port that is in use", async () => {
+test("a proxy refuses its own address as an endpoint, and reports a port that is in use", async () => {
   using a = await startEcho("a");
   for (const kind of ["gateway", "grpc-proxy"] as const) {
     const listen = `--listen-addr=${a.address}`;

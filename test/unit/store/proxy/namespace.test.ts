@@ -5,14 +5,14 @@ import { Namespace } from "../../../../store/proxy/grpc/namespace.ts";
 const namespace = new Namespace("ns/");
 const of = (path: string) => namespace.translationOf(path) ?? assert.fail(path);
 
-/** A field with a length, of less than 16,384 bytes. */
+/** Encodes a length-delimited protobuf field of less than 16,384 bytes. */
 function field(number: number, ...parts: readonly (string | Buffer)[]): Buffer {
   const value = Buffer.concat(parts.map((part) => Buffer.from(part)));
   const length = value.length < 128 ? [value.length] : [(value.length & 127) | 128, value.length >> 7];
   return Buffer.concat([Buffer.of((number << 3) | 2, ...length), value]);
 }
 
-test("Namespace reaches the keys of nested transactions, and keeps fields that it does not know", () => {
+test("Namespace translates the keys of nested transactions, and preserves unknown fields", () => {
   const txn = (key: string, end: string) =>
     field(3, field(4, field(2, field(3, field(1, key), field(2, end), field(15, "new")))));
   assert.deepEqual(of("/etcdserverpb.KV/Txn").request(txn("a", "\0")), txn("ns/a", "ns0"));
@@ -21,7 +21,7 @@ test("Namespace reaches the keys of nested transactions, and keeps fields that i
   assert.deepEqual(of("/etcdserverpb.KV/Txn").response(answer("ns/a")), answer("a"));
 });
 
-test("Namespace puts elections inside, also one without a name", () => {
+test("Namespace prefixes election names, even an empty one", () => {
   const campaign = of("/v3electionpb.Election/Campaign");
   assert.deepEqual(campaign.request(field(3, "value")), Buffer.concat([field(1, "ns/"), field(3, "value")]));
   assert.deepEqual(

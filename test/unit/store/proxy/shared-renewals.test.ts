@@ -13,7 +13,7 @@ import { PROXY_LIMITS } from "../../../../store/proxy/proxy-limits.ts";
 import { CallError } from "../../../../store/server/rpc/service.ts";
 import { eventually } from "../../../support/process.ts";
 
-/** Renewals before a member that answers only when the test says so. */
+/** SharedRenewals with a fake member whose responses the test writes. */
 function fixture() {
   const streams: { readonly ids: bigint[]; readonly answers: PassThrough }[] = [];
   const call = async (_plan: unknown, _options: unknown, use: (call: object) => Promise<void>) => {
@@ -49,14 +49,14 @@ function fixture() {
   return { streams, time, renew, sent, [Symbol.dispose]: () => renewals.close() };
 }
 
-test("SharedRenewals joins what waits, drops it when its client is gone, and opens a stream when one is too slow", async () => {
+test("SharedRenewals coalesces queued renewals, drops aborted ones, and opens another stream if one is slow", async () => {
   using member = fixture();
   const first = Array.from({ length: PROXY_LIMITS.renewalsInFlight }, (_, id) => id);
   for (const id of first) void member.renew(id);
   await member.sent([first]);
   const gone = new AbortController();
   void member.renew(100, gone.signal);
-  // Lease 0 is on its way already. That renewal was made before this one was asked for, so it does not count.
+  // Lease 0's renewal in flight predates this request, so it cannot be shared.
   const answers = [member.renew(101), member.renew(101), member.renew(0)];
   gone.abort();
   member.time.ms += PROXY_LIMITS.renewalWaitMs;
@@ -65,7 +65,7 @@ test("SharedRenewals joins what waits, drops it when its client is gone, and ope
   assert.deepEqual(await Promise.all(answers), [7, 7, 8]);
 });
 
-test("SharedRenewals sends again after a break, blames a refusal on one renewal, and gives up in an outage", async () => {
+test("SharedRenewals resends after a disconnect, fails only the rejected renewal, and gives up after outageMs", async () => {
   using member = fixture();
   const answers = [member.renew(1), member.renew(2), member.renew(3)];
   await member.sent([[1, 2, 3]]);

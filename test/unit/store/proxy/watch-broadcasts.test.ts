@@ -10,13 +10,13 @@ import {
 
 const KEYS = ["a", "b", "quiet"];
 
-/** Each revision has two events of one key. */
+/** Each revision has two events for one key. */
 interface History {
   readonly keys: string[];
   compacted: number;
 }
 
-/** One stream of a member that is as awkward as etcd: events have the newest revision in their header, and answers overtake progress. */
+/** A watch stream with etcd's quirks: event headers have the newest revision, and control responses overtake progress. */
 class Member implements Upstream {
   readonly watchers = new Map<number, { key: string; start: number; next: number; isTold: boolean }>();
   readonly #history: History;
@@ -53,7 +53,7 @@ class Member implements Upstream {
     });
   }
 
-  /** Does a little, and may give a response. */
+  /** Takes one random step, which may produce a response. */
   step(random: Random): WatchResponse | undefined {
     const chance = random.next();
     if (chance < 0.2) this.#requests.shift()?.();
@@ -143,7 +143,7 @@ function play(seed: number): void {
       clients.push(new Client(KEYS[below(3)] ?? "", below(2) * (1 + below(revision + 5))));
       feeds.add(clients.at(-1) ?? assert.fail());
     } else if (chance < 0.1 && some?.hasEnded === false) {
-      // As for a slow client.
+      // Detach or reattach the subscriber, as happens to a slow client.
       if (some.broadcast === undefined) feeds.add(some);
       else feeds.remove(some);
     } else if (chance < 0.14) feeds.requestProgress();
@@ -176,6 +176,6 @@ function play(seed: number): void {
   assert.deepEqual([feeds.size, member.watchers.size], [kinds.size, kinds.size], `seed ${seed}`);
 }
 
-test("WatchFeeds gives each subscriber its events once and in order, and ends with one watcher for each key", () => {
+test("WatchBroadcasts delivers each subscriber's events once and in order, and converges to one watcher per key", () => {
   for (let seed = 1; seed <= Number(process.env.FEEDS_SEEDS ?? 100); seed++) play(seed);
 });

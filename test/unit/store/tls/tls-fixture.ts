@@ -12,7 +12,7 @@ import {
   temporaryFolder,
 } from "../../../support/process.ts";
 
-/** What `deploy/certificates` has made: the members m1 to m3, and the agent `web1`. */
+/** A CA from `deploy/certificates`, with certificates for the members m1 to m3 and the agent `web1`. */
 export class Authority {
   readonly folder = temporaryFolder("certificates");
 
@@ -33,7 +33,7 @@ export class Authority {
     return { cert: join(this.folder, `${holder}.pem`), key: join(this.folder, `${holder}.key`) };
   }
 
-  /** The options of a client of Node. */
+  /** TLS options for a Node client. */
   contents(holder: string): { readonly ca: Buffer; readonly cert: Buffer; readonly key: Buffer } {
     const { cert, key } = this.pair(holder);
     return { ca: readFileSync(this.ca), cert: readFileSync(cert), key: readFileSync(key) };
@@ -56,7 +56,7 @@ export class Authority {
     assert.equal(made.code, 0, made.stderr);
   }
 
-  /** Runs `openssl ca`, which can revoke and can choose dates. */
+  /** Runs `openssl ca`, which can revoke certificates and set their validity dates. */
   async opensslCa(args: readonly string[]): Promise<void> {
     const sections =
       "[ca]\ndefault_ca=c\n[c]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\npolicy=p\ndefault_md=sha256\ndefault_crl_days=1\n[p]\ncommonName=supplied\n";
@@ -97,7 +97,7 @@ export async function placeOf(name: string, peerScheme = "https"): Promise<Membe
   };
 }
 
-/** It does not wait until the member serves. */
+/** Spawns a member without waiting until it is ready. */
 export function startMember(
   { name, clientUrl, peerUrl, folder }: MemberPlace,
   flags: readonly string[],
