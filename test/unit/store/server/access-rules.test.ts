@@ -28,7 +28,7 @@ function contextOf({ commonName, metadata = {} }: Who): CallContext {
   };
 }
 
-/** Of a stream it gives the first answer. */
+/** Returns the response, or the first response of a stream. */
 async function call(fixture: MemberFixture, who: Who, name: string, request: object = {}): Promise<Message> {
   const { path, encode, decode } = method(name);
   const handler = fixture.services.table.get(path) ?? assert.fail(`no ${path}`);
@@ -41,7 +41,7 @@ async function call(fixture: MemberFixture, who: Who, name: string, request: obj
   return answers[0] ?? assert.fail("no answer");
 }
 
-/** Ann may read and write from "a" to "b". */
+/** Adds root, and ann, who may read and write the range from "a" to "b". */
 async function withUsers(options: Parameters<typeof MemberFixture.open>[0] = {}): Promise<MemberFixture> {
   const fixture = await MemberFixture.open({ authSetup, ...options });
   await call(fixture, {}, "UserAdd", { name: "root", options: { noPassword: true } });
@@ -75,7 +75,7 @@ async function watch(fixture: MemberFixture, who: Who): Promise<LiveStream<Watch
   return stream;
 }
 
-test("requireRights() refuses a table with a method that has no rule", () => {
+test("requirePermissions() refuses a table with a method that has no rule", () => {
   const handler: Handler = { kind: "unary", call: () => assert.fail() };
   assert.throws(
     () => requirePermissions(new Map([["/etcdserverpb.KV/New", handler]]), {} as Callers),
@@ -83,7 +83,7 @@ test("requireRights() refuses a table with a method that has no rule", () => {
   );
 });
 
-test("each method of rpc.proto is refused without a login, and without rights, but for those that are named here", async () => {
+test("every method of rpc.proto requires authentication and permissions, except those listed", async () => {
   await using fixture = await withUsers();
   await call(fixture, {}, "LeaseGrant", { ID: 7n, TTL: 600 });
   await call(fixture, {}, "Put", { ...keys("z"), lease: 7n });
@@ -119,7 +119,7 @@ test("each method of rpc.proto is refused without a login, and without rights, b
   ]);
 });
 
-test("a token goes before the certificate, and a gateway's certificate does not count", async () => {
+test("a token takes precedence over a certificate, and a gateway's certificate is ignored", async () => {
   await using fixture = await withUsers();
   await call(fixture, {}, "AuthEnable");
   const { metadata = {} } = await logIn(fixture);
@@ -151,7 +151,7 @@ const LOSSES: readonly (readonly [method: string, request: object, reason: strin
 ];
 
 for (const [name, request, reason] of LOSSES) {
-  test(`a watch ends at ${name}, and gets no later event`, async () => {
+  test(`a watch is cancelled by ${name}, and gets no later events`, async () => {
     await using fixture = await withUsers();
     await call(fixture, {}, "AuthEnable");
     const [losing, keeping] = [await watch(fixture, await logIn(fixture)), await watch(fixture, ROOT)];
@@ -168,7 +168,7 @@ for (const [name, request, reason] of LOSSES) {
   });
 }
 
-test("when logins become required, a watch without a name ends and one with a certificate goes on", async () => {
+test("enabling auth cancels an anonymous watch, but not one with a certificate", async () => {
   await using fixture = await withUsers();
   const [nameless, named] = [await watch(fixture, {}), await watch(fixture, ANN)];
   await call(fixture, {}, "AuthEnable");
@@ -182,8 +182,8 @@ test("when logins become required, a watch without a name ends and one with a ce
   await Promise.all([nameless.end(), named.end()]);
 });
 
-// etcd-io/etcd issues 11123 and 13975: leases never ran out, because the member's own token was refused.
-test("a lease runs out while logins are required", async () => {
+// etcd#11123 and etcd#13975: leases never expired, because the member's own token was rejected.
+test("a lease expires while auth is enabled", async () => {
   await using fixture = await withUsers();
   await call(fixture, {}, "AuthEnable");
   await call(fixture, ANN, "LeaseGrant", { ID: 7n, TTL: 1 });
@@ -192,14 +192,14 @@ test("a lease runs out while logins are required", async () => {
   });
 });
 
-test("a user who is no root raises the alarm of a full store", async () => {
+test("a non-root user's write can raise the NOSPACE alarm", async () => {
   await using fixture = await withUsers({ quotaBytes: 1 });
   await call(fixture, {}, "AuthEnable");
   await assert.rejects(call(fixture, await logIn(fixture), "Put", keys("a")), { code: "NoSpace" });
   assert.equal(fixture.member.replica.state.alarms.length, 1);
 });
 
-test("the log tells of a refused login, without the password or an unknown name", async () => {
+test("a failed login is logged without the password or an unknown user name", async () => {
   const { log, lines } = recordedLog();
   await using fixture = await withUsers({ logger: log });
   await call(fixture, {}, "AuthEnable");

@@ -10,7 +10,7 @@ import type {
 } from "../../../../store/server/transport/grpc-adapter.ts";
 import { GrpcJsAdapter } from "../../../../store/server/transport/grpc-js/grpc-js-adapter.ts";
 
-/** Each test of an adapter's behaviour runs on both. */
+/** Every adapter test runs against both implementations. */
 export const ADAPTERS = [OwnAdapter, GrpcJsAdapter].map((Adapter) => ({
   name: Adapter.name,
   withAdapter: withAdapterOf.bind(undefined, Adapter),
@@ -63,7 +63,7 @@ export const MIB = 1024 * 1024;
 
 export const identity = (bytes: Buffer) => bytes;
 
-/** `bytes` that differ everywhere. */
+/** A non-repeating pattern of the given length. */
 export function patterned(bytes: number): Buffer {
   const words = new Uint32Array(Math.ceil(bytes / 4)).map((_, index) => Math.imul(index, 2654435761));
   return Buffer.from(words.buffer, 0, bytes);

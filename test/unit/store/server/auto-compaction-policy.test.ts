@@ -6,7 +6,7 @@ import { autoCompactionPolicy } from "../../../../store/server/kv/auto-compactio
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 
-/** Runs a policy with one new revision a minute; gives [minute, revision] of each compaction. */
+/** Runs a policy with one new revision per minute. Returns [minute, revision] for each compaction. */
 function run(settings: AutoCompaction, minutes: number): (readonly [minute: number, revision: number])[] {
   const policy = autoCompactionPolicy(settings, 0);
   assert.ok(policy);
@@ -22,7 +22,7 @@ function run(settings: AutoCompaction, minutes: number): (readonly [minute: numb
   return compactions;
 }
 
-test("autoCompactionPolicy() is none when auto-compaction is off", () => {
+test("autoCompactionPolicy() returns undefined if auto-compaction is off", () => {
   assert.equal(autoCompactionPolicy({ kind: "off" }, 0), undefined);
 });
 
@@ -57,7 +57,7 @@ test("autoCompactionPolicy() periodic 10m compacts every ten minutes, sampling e
   );
 });
 
-test("autoCompactionPolicy() periodic does nothing while nothing was written, and tries again after a failure", () => {
+test("autoCompactionPolicy() periodic skips an unchanged revision, and retries after a failure", () => {
   const policy = autoCompactionPolicy({ kind: "periodic", retentionMs: 10 }, 0);
   assert.ok(policy);
   policy.sample(5);
@@ -71,7 +71,7 @@ test("autoCompactionPolicy() periodic does nothing while nothing was written, an
   assert.equal(policy.due(1_000, 5), undefined, "the same revision again");
 });
 
-test("autoCompactionPolicy() revision keeps that many, looking every five minutes", () => {
+test("autoCompactionPolicy() revision retains that many revisions, checking every five minutes", () => {
   assert.deepEqual(run({ kind: "revision", retention: 10 }, 20), [
     [10, 1],
     [15, 6],

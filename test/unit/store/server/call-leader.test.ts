@@ -14,7 +14,7 @@ const { signal } = new AbortController();
 const CALL = { method: "what", body: Buffer.from("ever") };
 const nobody = () => assert.fail("nobody else is asked");
 
-/** A member, 1n, whose leader the test names. */
+/** A fake replica for member 1n, whose leader the test sets. */
 function memberAmong(members = [started(1n), started(2n), started(3n)]) {
   const fixture = new ClusterFixture([started(1n)]);
   const listeners = new Set<(state: SoftState) => void>();
@@ -36,7 +36,7 @@ function memberAmong(members = [started(1n), started(2n), started(3n)]) {
   };
 }
 
-test("leaderAsker() asks the leader at its peer URLs, and gives what it says", async () => {
+test("createCallLeader() calls the leader at its peer URLs, and returns its response", async () => {
   const answer: CallHandler = async ({ method, body }) => {
     if (method === "refused") throw new StoreError("MemberNotFound");
     return Buffer.concat([body, Buffer.from(" and more")]);
@@ -52,7 +52,7 @@ test("leaderAsker() asks the leader at its peer URLs, and gives what it says", a
   assert.equal(replica.listeners.size, 0);
 });
 
-test("leaderAsker() answers itself where this member leads", async () => {
+test("createCallLeader() handles the call locally if this member is the leader", async () => {
   const replica = memberAmong();
   const answer: CallHandler = async () => Buffer.from("mine");
   const ask = createCallLeader({
@@ -65,7 +65,7 @@ test("leaderAsker() answers itself where this member leads", async () => {
   assert.equal((await ask(CALL, { signal })).toString(), "mine");
 });
 
-test("leaderAsker() asks again what a leader no longer, or not yet, answers", async () => {
+test("createCallLeader() retries errors caused by a leader change", async () => {
   for (const code of ["NotLeader", "NoLeader", "LeaderChanged", "Timeout", "Stopped"] as StoreErrorCode[]) {
     const replica = memberAmong();
     replica.follow(2n);
@@ -89,7 +89,7 @@ test("leaderAsker() asks again what a leader no longer, or not yet, answers", as
   }
 });
 
-test("leaderAsker() turns to the new leader at once, from one that does not answer and from none", async () => {
+test("createCallLeader() switches to a new leader immediately, abandoning a pending call", async () => {
   const replica = memberAmong();
   const clock = new SettlingClock();
   const asked: bigint[] = [];
@@ -119,7 +119,7 @@ test("leaderAsker() turns to the new leader at once, from one that does not answ
   assert.equal(replica.listeners.size, 0);
 });
 
-test("leaderAsker() gives up in etcd's words: no leader, or a leader that did not answer", async () => {
+test("createCallLeader() times out with etcd's errors: no leader, or request timed out", async () => {
   const replica = memberAmong();
   const clock = new SettlingClock();
   const ask = createCallLeader({
@@ -142,7 +142,7 @@ test("leaderAsker() gives up in etcd's words: no leader, or a leader that did no
   }
 });
 
-test("leaderAsker() ends with its signal", async () => {
+test("createCallLeader() rejects when its signal aborts", async () => {
   const replica = memberAmong();
   replica.follow(0n);
   const call = new AbortController();

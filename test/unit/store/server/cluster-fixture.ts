@@ -15,13 +15,13 @@ import { StateFixture } from "../apply/state-fixture.ts";
 
 export const CLUSTER = 0xc1n;
 
-/** A started member: 1n is "one", at http://one:2380. */
+/** A started member: 1n is "m1", at http://m1:2380. */
 export function started(id: bigint, isLearner = false): Member {
   const name = `m${id}`;
   return { ...unstartedMember(id, [`http://${name}:2380`], isLearner), name };
 }
 
-/** A real state behind a log that commits at once: what is proposed is applied. The member is 1n. */
+/** Member 1n with a real state machine and a fake replica that applies each proposal immediately. */
 export class ClusterFixture {
   readonly fixture = new StateFixture();
   readonly proposed: string[] = [];
@@ -30,7 +30,7 @@ export class ClusterFixture {
   reads = 0;
   leader = 1n;
   connected = new Set<bigint>();
-  /** For how long a member has been connected; without an entry, for ever. */
+  /** How long each member has been connected. The default is forever. */
   readonly connectedMs = new Map<bigint, number>();
   progress = new Map<bigint, ProgressView>();
   forwardPromote: ForwardPromote = () => Promise.reject(new Error("no leader is asked here"));
@@ -77,7 +77,7 @@ export class ClusterFixture {
     return this.fixture.applyEntry({ term: 2, index, kind: "confChange", data: encodeConfChange(change) });
   }
 
-  /** How far the leader knows each to be. */
+  /** Sets the match index of each member. */
   matches(of: Readonly<Record<string, number>>): void {
     const view = (match: number): ProgressView => ({
       state: "replicate",

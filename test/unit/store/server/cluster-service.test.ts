@@ -49,7 +49,7 @@ const notEnough = {
   message: "etcdserver: re-configuration failed due to not enough started members",
 };
 
-test("MemberAdd answers with the new member and the whole list, under a header without a revision", async () => {
+test("MemberAdd returns the new member and the full list, with no revision in the header", async () => {
   const fixture = three();
   const before = Math.floor(Date.now() / 1_000);
   const peerURLs = [" http://new:2382", "http://new:2380"];
@@ -63,7 +63,7 @@ test("MemberAdd answers with the new member and the whole list, under a header w
   assert.deepEqual(fixture.proposed, [`1 addVoter ${member?.ID}`]);
 });
 
-test("MemberAdd refuses URLs that are none", async () => {
+test("MemberAdd rejects invalid URLs", async () => {
   for (const peerURLs of [[], ["new:2380"], ["http://new"], ["http://new:2380/x"], ["ftp://new:1"], [""]]) {
     await assert.rejects(call(three().table(), "MemberAdd", ADD, { peerURLs }), {
       code: "MemberBadURLs",
@@ -72,7 +72,7 @@ test("MemberAdd refuses URLs that are none", async () => {
   }
 });
 
-test("MemberAdd refuses URLs that a member has, and more learners than there may be", async () => {
+test("MemberAdd rejects URLs that are in use, and learners above the limit", async () => {
   await assert.rejects(call(three().table(), "MemberAdd", ADD, { peerURLs: ["http://m2:2380"] }), {
     message: "etcdserver: Peer URLs already exists",
   });
@@ -94,7 +94,7 @@ test("MemberAdd refuses a voter while too few have started, unless the check is 
   assert.equal(fixture.proposed.length, 1);
 });
 
-test("MemberAdd counts the new member as one that is away: three of which one is down do not grow", async () => {
+test("MemberAdd counts the new member as offline, so three members with one offline cannot grow", async () => {
   const fixture = three();
   const fields = { peerURLs: ["http://new:2380"] };
   fixture.connected.delete(3n);
@@ -125,7 +125,7 @@ test("MemberAdd lets a sole member grow", async () => {
   assert.equal(members.length, 2);
 });
 
-test("MemberRemove removes a member that is away, and one that is there while the others are a quorum", async () => {
+test("MemberRemove removes an offline member, or an online one if the others form a quorum", async () => {
   const fixture = three();
   fixture.connected.delete(3n);
   const { header, members } = await call(fixture.table(), "MemberRemove", REMOVE, { ID: 3n });
@@ -137,7 +137,7 @@ test("MemberRemove removes a member that is away, and one that is there while th
   await call(three().table(), "MemberRemove", REMOVE, { ID: 1n });
 });
 
-test("MemberRemove refuses what would lose the quorum, and does not ask that of a learner", async () => {
+test("MemberRemove refuses to lose the quorum, but always allows removing a learner", async () => {
   const fixture = three();
   fixture.connected.delete(3n);
   await assert.rejects(call(fixture.table(), "MemberRemove", REMOVE, { ID: 2n }), unhealthy);
@@ -151,7 +151,7 @@ test("MemberRemove refuses what would lose the quorum, and does not ask that of 
   await call(half.table(), "MemberRemove", REMOVE, { ID: 4n });
 });
 
-test("MemberRemove refuses the last member, with the check and without it", async () => {
+test("MemberRemove refuses to remove the last member, even without the strict check", async () => {
   for (const isStrict of [true, false]) {
     const fixture = new ClusterFixture([started(1n)]);
     await assert.rejects(call(fixture.table({ isStrict }), "MemberRemove", REMOVE, { ID: 1n }), notEnough);
@@ -159,7 +159,7 @@ test("MemberRemove refuses the last member, with the check and without it", asyn
   }
 });
 
-test("MemberRemove and MemberUpdate refuse a member that is not there, and one that was", async () => {
+test("MemberRemove and MemberUpdate reject an unknown or removed member", async () => {
   const fixture = three();
   const notFound = { code: "MemberNotFound", message: "etcdserver: member not found" };
   await assert.rejects(call(fixture.table(), "MemberRemove", REMOVE, { ID: 9n }), notFound);
@@ -190,7 +190,7 @@ test("MemberPromote waits for a learner to hold 90 % of the leader's log", async
   assert.equal(members[3]?.isLearner, false);
 });
 
-test("MemberPromote refuses a voter, somebody unknown, and what too few members have started for", async () => {
+test("MemberPromote rejects a voter, an unknown member, and a cluster with too few started members", async () => {
   const fixture = three();
   fixture.matches({ 1: 10, 2: 10, 3: 10 });
   await assert.rejects(call(fixture.table(), "MemberPromote", PROMOTE, { ID: 2n }), {
@@ -209,7 +209,7 @@ test("MemberPromote refuses a voter, somebody unknown, and what too few members 
   await assert.rejects(call(few.table(), "MemberPromote", PROMOTE, { ID: 4n }), notEnough);
 });
 
-test("MemberPromote of a member that does not lead is the leader's to answer", async () => {
+test("MemberPromote on a follower is forwarded to the leader", async () => {
   const fixture = new ClusterFixture([started(1n), started(2n), started(4n, true)]);
   fixture.leader = 2n;
   const asked: bigint[] = [];
@@ -226,7 +226,7 @@ test("MemberPromote of a member that does not lead is the leader's to answer", a
   });
 });
 
-test("MemberList asks for a read index only when it is to be linearizable", async () => {
+test("MemberList uses a read index only if the request is linearizable", async () => {
   const fixture = three();
   const local = await call(fixture.table(), "MemberList", LIST, {});
   assert.deepEqual([local.members.length, fixture.reads], [3, 0]);

@@ -18,10 +18,10 @@ import { started } from "./cluster-fixture.ts";
 import { damage } from "./damage.ts";
 import { type FixtureMember, MembersFixture } from "./members-fixture.ts";
 
-/** By revision of a compaction: hash, and the compaction before it. */
+/** For each compaction revision: its hash, and the previous compaction's revision. */
 type Hashes = Readonly<Record<number, readonly [hash: number, compactRevision: number]>>;
 
-/** What a leader, 1n, makes of what others answer; a member without hashes is away. */
+/** Runs the check on leader 1n against fake peers. A member without hashes is offline. */
 class CheckFixture {
   readonly asked: string[] = [];
   readonly alarms: bigint[] = [];
@@ -101,7 +101,7 @@ suite("CompactionHashCheck.check()", () => {
     });
   }
 
-  test("asks for what was compared no more, and again while somebody is missing", async () => {
+  test("skips revisions that were fully compared, and retries while a member's hash is missing", async () => {
     const old: Hashes = { 4: [1, -1] };
     const both: Hashes = { ...old, 9: [5, 4] };
     const fixture = new CheckFixture(both, both, old);
@@ -117,7 +117,7 @@ suite("CompactionHashCheck.check()", () => {
   });
 });
 
-test("a member whose file was damaged is found by what its compaction hashed", async () => {
+test("the compaction hash check detects a member with a corrupted file", async () => {
   const flags = [
     "--corrupt-check-time=0",
     "--feature-gates=CompactHashCheck=true",

@@ -6,7 +6,7 @@ import { logctl } from "../../ctl/run-logctl.ts";
 import { damage } from "./damage.ts";
 import { type FixtureMember, MembersFixture } from "./members-fixture.ts";
 
-/** Runs logctl as docs/operations/store.md tells, with these members as its endpoints. */
+/** Runs logctl against these members, as docs/operations/store.md describes. */
 async function ctl(members: readonly FixtureMember[], ...args: string[]): Promise<string> {
   const endpoint = members.map((member) => member.endpoint).join(",");
   const { code, stdout, stderr } = await logctl(args, { endpoint });
@@ -20,13 +20,13 @@ function printedVariables(output: string): Record<string, string> {
   );
 }
 
-/** "A member has lost its disk" of docs/operations/store.md. */
+/** Follows the procedure "A member has lost its disk" in docs/operations/store.md. */
 async function replace(fixture: MembersFixture, member: FixtureMember): Promise<void> {
   const id = idText(member.id);
   await member.stop();
   const rest = fixture.members.filter((one) => one !== member);
   await fixture.leader();
-  // A member that was restarted counts after five seconds.
+  // A restarted member counts as healthy only after five seconds.
   const change = (...args: string[]) =>
     eventually(() => ctl(rest, "member", ...args), { timeoutMs: 30_000, intervalMs: 500 });
   await change("remove", id);
@@ -36,7 +36,7 @@ async function replace(fixture: MembersFixture, member: FixtureMember): Promise<
   await eventually(async () => assert.ok((await replacement.status()).leader !== 0n));
 }
 
-/** Stops members, changes what they have of a key, and starts them again. */
+/** Stops each member, corrupts its value of a key, and restarts it. */
 async function damageWhileStopped(members: readonly FixtureMember[], key: string): Promise<void> {
   for (const member of members) {
     await member.stop();
@@ -53,7 +53,7 @@ async function refused(fixture: MembersFixture): Promise<void> {
   }
 }
 
-/** A check that began before the last member was replaced may still raise the alarm again: one that began later ends first. */
+/** Waits for a check that started after the last replacement. An earlier one could raise the alarm again. */
 async function checked(fixture: MembersFixture): Promise<void> {
   const leader = await fixture.leader();
   const before = leader.logged.length;
@@ -61,7 +61,7 @@ async function checked(fixture: MembersFixture): Promise<void> {
   await eventually(() => assert.ok(checks().length >= 2));
 }
 
-/** Nobody is refused, and everybody is found to hold the same. */
+/** Asserts that every member serves requests and has the same data. */
 async function sound(fixture: MembersFixture): Promise<void> {
   const leader = await fixture.leader();
   const before = leader.logged.length;
@@ -83,7 +83,7 @@ async function corruptFixture(): Promise<MembersFixture> {
   return fixture;
 }
 
-test("CORRUPT that names a member goes away as the documentation says: the member is replaced, the alarm disarmed", async () => {
+test("the documented recovery clears a CORRUPT alarm for one member: replace it, then disarm", async () => {
   await using fixture = await corruptFixture();
   const [victim] = (await fixture.followers()) as [FixtureMember];
   const id = victim.id;
@@ -96,7 +96,7 @@ test("CORRUPT that names a member goes away as the documentation says: the membe
   await sound(fixture);
 });
 
-test("CORRUPT that names none goes away as the documentation says: all but the member that is right are replaced", async () => {
+test("the documented recovery clears a cluster-wide CORRUPT alarm: replace all but the healthy member", async () => {
   await using fixture = await corruptFixture();
   const right = await fixture.leader();
   const others = await fixture.followers();

@@ -14,7 +14,7 @@ import { type FixtureMember, MembersFixture } from "./members-fixture.ts";
 const held = (id: number, hash: number) => ({ id: BigInt(id), hash, compactRevision: 1 });
 
 suite("corruption check", () => {
-  test("corruptMembers() names those that differ from a quorum of all members, else the whole cluster", () => {
+  test("corruptMembers() names the members that differ from a quorum, or the whole cluster if there is none", () => {
     assert.deepEqual(corruptMembers([held(1, 5)], 3), []);
     assert.deepEqual(corruptMembers([held(1, 5), held(2, 5), held(3, 5)], 3), []);
     assert.deepEqual(corruptMembers([held(1, 5), held(2, 6), held(3, 5)], 3), [2n]);
@@ -28,7 +28,7 @@ suite("corruption check", () => {
   });
 
   for (const role of ["follower", "leader"] as const) {
-    test(`a ${role} whose file was damaged is found; then every member refuses, until the alarm is disarmed`, async () => {
+    test(`a ${role} with a corrupted file is detected, and every member rejects requests until the alarm is disarmed`, async () => {
       await using fixture = await MembersFixture.open({ flags: ["--corrupt-check-time=500ms"] });
       const leader = await fixture.leader();
       await leader.put("sound", "v");

@@ -2,7 +2,7 @@ import path from "node:path";
 import { LmdbBackend } from "../../../../store/backend/lmdb-backend.ts";
 import { KeyValue } from "../../../../store/proto/gen/kv.ts";
 
-/** Changes the value of a key in a stopped member's file, as a bit that flipped would; gives what it was. */
+/** Silently changes a key's value in a stopped member's backend. Returns the old value. */
 export async function damage(
   { dataFolder }: { readonly dataFolder: string },
   key: string,

@@ -14,7 +14,7 @@ const BYTES = patterned(300);
 const PLAIN = message(BYTES);
 const ECHOED = { status: GRPC_CODE.ok, body: PLAIN };
 
-/** A call by Node's HTTP/2 alone. No gRPC library mends the request or watches its deadline. */
+/** Calls with plain node:http2, so that no gRPC library corrects the request or enforces its deadline. */
 async function call(port: number, body: Buffer, headers: OutgoingHttpHeaders = {}, settings: Settings = {}) {
   const session = connect(`http://127.0.0.1:${port}`, { settings });
   try {
@@ -42,7 +42,7 @@ async function call(port: number, body: Buffer, headers: OutgoingHttpHeaders = {
 }
 
 for (const { name, withAdapter } of ADAPTERS) {
-  test(`${name} unpacks gzip and deflate, in order among plain messages`, async () => {
+  test(`${name} decompresses gzip and deflate, in order among uncompressed messages`, async () => {
     await withAdapter(HANDLERS, async ({ port }) => {
       assert.deepEqual(
         await call(port, message(deflateSync(BYTES), 1), { "grpc-encoding": "deflate" }),
@@ -58,7 +58,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} gives each wrong request its status, and runs no handler`, async () => {
+  test(`${name} returns the right status for each invalid request, and runs no handler`, async () => {
     const gzip = { "grpc-encoding": "gzip" };
     const cases = [
       [message(gzipSync(Buffer.alloc(MIB)), 1), gzip, GRPC_CODE.resourceExhausted],
@@ -76,7 +76,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} ends a call at its deadline, though the client does not cancel it`, async () => {
+  test(`${name} ends a call at its deadline, even if the client does not cancel it`, async () => {
     await withAdapter(HANDLERS, async ({ port, handled }) => {
       const { status } = await call(port, PLAIN, { ":path": "/deaf", "grpc-timeout": "20000u" });
       assert.equal(status, GRPC_CODE.deadlineExceeded);
@@ -84,7 +84,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} answers through a window of one byte, and with any size of the header table (grpc-go#1928)`, async () => {
+  test(`${name} responds through a one-byte window, and with any header table size (grpc-go#1928)`, async () => {
     await withAdapter(HANDLERS, async ({ port }) => {
       for (const settings of [
         { initialWindowSize: 1 },
@@ -95,7 +95,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} carries long metadata of every printable character, and a status in any script`, async () => {
+  test(`${name} carries long metadata of every printable character, and a non-ASCII status message`, async () => {
     const printable = String.fromCharCode(...Array.from({ length: 94 }, (_, index) => 33 + index));
     const token = `${printable} ${"e".repeat(30_000)}`;
     const details = "100 % größer\n键";
@@ -109,7 +109,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} names its limit of streams, and pings a silent client again and again`, async () => {
+  test(`${name} advertises its stream limit, and keeps pinging an idle client`, async () => {
     await withAdapter(
       {},
       async ({ port }) => {

@@ -40,7 +40,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} gives errors their status, and hides the inside of a bug, which it logs`, async () => {
+  test(`${name} maps errors to statuses, and logs a bug without exposing its details`, async () => {
     const throwing = (error: Error): Handler => ({ kind: "unary", call: () => Promise.reject(error) });
     const table = {
       "/s.S/Store": throwing(new StoreError("EmptyKey")),
@@ -175,7 +175,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} holds a handler back while its client does not read`, async () => {
+  test(`${name} applies backpressure to a handler while its client does not read`, async () => {
     const message = Buffer.alloc(64 * 1024);
     let sent = 0;
     const ended = Promise.withResolvers<unknown>();
@@ -197,7 +197,7 @@ for (const { name, withAdapter } of ADAPTERS) {
       const call = client.makeBidiStreamRequest("/s.S/Flood", identity, identity);
       call.on("error", () => undefined);
       call.write(Buffer.from("go"));
-      // It takes one message and no more: before its first read, grpc-js's client takes all there is.
+      // Read exactly one message: until its first read, the grpc-js client buffers without limit.
       call.once("data", () => call.pause());
       let before = -1;
       while (sent !== before || sent === 0) {
@@ -210,7 +210,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} carries answers of any size as they are`, async () => {
+  test(`${name} carries responses of any size unchanged`, async () => {
     const sized = (request: Uint8Array) => patterned(Buffer.from(request).readUInt32BE());
     const table: Record<string, Handler> = {
       "/s.S/One": { kind: "unary", call: async (request) => sized(request) },
@@ -244,7 +244,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} never lays a large answer out a second time`, async ({ mock }) => {
+  test(`${name} never copies a large response into a second buffer`, async ({ mock }) => {
     const answer = Buffer.alloc(32 * MIB);
     const table: Record<string, Handler> = { "/s.S/Large": { kind: "unary", call: async () => answer } };
     await withAdapter(table, async ({ port }) => {
@@ -264,7 +264,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} answers a ping behind an answer, though nothing else is to be written`, async () => {
+  test(`${name} acks a ping that follows a response, even with nothing else to write`, async () => {
     await withAdapter(
       { "/s.S/Echo": { kind: "unary", call: async (request) => request } },
       async ({ port }) => {
@@ -281,7 +281,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     );
   });
 
-  test(`${name} lets go of a large answer whose client has gone`, async () => {
+  test(`${name} drops a large response if its client disconnects`, async () => {
     const table: Record<string, Handler> = {
       "/s.S/Large": { kind: "unary", call: async () => Buffer.alloc(64 * MIB) },
       "/s.S/Small": { kind: "unary", call: async () => Buffer.from("small") },
@@ -315,7 +315,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name}.stop() ends though a client takes nothing any more, as one that stands still: it never did`, async () => {
+  test(`${name}.stop() completes even if a client has stopped reading`, async () => {
     const wire = Promise.withResolvers<TcpProxy>();
     const called = Promise.withResolvers<void>();
     const call = async () => {
@@ -326,7 +326,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     await withAdapter({ "/t/Big": { kind: "unary", call } }, async ({ adapter, port }) => {
       await using proxy = await TcpProxy.start(`http://127.0.0.1:${port}`);
       wire.resolve(proxy);
-      // With no window in its way, an answer is the socket's to hold.
+      // With unlimited windows, the response backs up in the socket.
       const session = connect(proxy.endpoint, { settings: { initialWindowSize: 2 ** 31 - 1 } });
       session.on("error", () => undefined);
       await once(session, "connect");

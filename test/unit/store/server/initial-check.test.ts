@@ -12,7 +12,7 @@ import { started } from "./cluster-fixture.ts";
 import { damage } from "./damage.ts";
 import { type FixtureMember, MembersFixture } from "./members-fixture.ts";
 
-/** Of a member 1n, to which 2n and 3n answer. */
+/** Runs the check on member 1n against fake peers 2n and 3n. Returns the log messages. */
 async function check(answers: Readonly<Record<string, (own: KvHash) => Partial<KvHash>>>): Promise<string[]> {
   const fixture = new StateFixture();
   fixture.put("a");
@@ -34,7 +34,7 @@ async function check(answers: Readonly<Record<string, (own: KvHash) => Partial<K
 
 const SAME = () => ({});
 
-test("checkInitialCorruption() passes where the others hold the same, are behind, or compacted elsewhere", async () => {
+test("checkInitialCorruption() passes if the peers match, are behind, or have another compact revision", async () => {
   assert.deepEqual(await check({ "http://m2:2380": SAME, "http://m3:2380": SAME }), [
     "starting initial corruption check",
     "initial corruption checking passed; no corruption",
@@ -51,7 +51,7 @@ test("checkInitialCorruption() passes where the others hold the same, are behind
   ]);
 });
 
-test("checkInitialCorruption() names revision, hashes and every member that holds something else", async () => {
+test("checkInitialCorruption() names the revision, the hashes and every member that differs", async () => {
   await assert.rejects(
     check({ "http://m2:2380": () => ({ hash: 5 }), "http://m3:2380": () => ({ hash: 6 }) }),
     {
@@ -62,7 +62,7 @@ test("checkInitialCorruption() names revision, hashes and every member that hold
   );
 });
 
-test("a member whose file was damaged does not start, and does when the file is as it was", async () => {
+test("a member with a corrupted file does not start until the file is repaired", async () => {
   await using fixture = await MembersFixture.open({ flags: ["--feature-gates=InitialCorruptCheck=true"] });
   const leader = await fixture.leader();
   await leader.put("k", "v");

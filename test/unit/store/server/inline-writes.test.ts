@@ -24,7 +24,7 @@ async function diskFixture({ isAlone } = { isAlone: true }) {
   return { clock, calls, disk, file };
 }
 
-test("withQuickWrites() leaves large writes, and the rest of a short one, to the thread pool", async () => {
+test("withInlineWrites() sends large writes, and the remainder of a short write, to the thread pool", async () => {
   const { calls, disk, file } = await diskFixture();
   await file.write([Buffer.alloc(4097)], 0);
   disk.bytesMax = 12;
@@ -33,7 +33,7 @@ test("withQuickWrites() leaves large writes, and the rest of a short one, to the
 });
 
 for (const slow of ["writeMs", "syncMs"] as const) {
-  test(`withQuickWrites() keeps this thread from the disk for a while after a high ${slow}`, async () => {
+  test(`withInlineWrites() uses the thread pool for a while after a high ${slow}`, async () => {
     const { clock, calls, disk, file } = await diskFixture();
     disk[slow] = 100;
     await file.write([Buffer.alloc(1)], 0);
@@ -45,7 +45,7 @@ for (const slow of ["writeMs", "syncMs"] as const) {
   });
 }
 
-test("withQuickWrites() leaves each write of a member with peers to the thread pool", async () => {
+test("withInlineWrites() always uses the thread pool if the member has peers", async () => {
   const { calls, file } = await diskFixture({ isAlone: false });
   await file.write([Buffer.alloc(1)], 0);
   assert.deepEqual(calls, ["pool 1 at 0"]);

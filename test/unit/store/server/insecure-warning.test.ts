@@ -16,7 +16,7 @@ function warnedOf(url: string, { flags = [] as readonly string[], hasLogins = fa
   return urls;
 }
 
-test("warnIfOpenToAll() names each URL beyond the loopback that lacks TLS or a login", () => {
+test("warnIfInsecure() names each non-loopback URL that lacks TLS or authentication", () => {
   const [plain, secure] = ["http://0.0.0.0:2379", "https://0.0.0.0:2379"];
   assert.deepEqual(warnedOf("http://localhost:2379"), []);
   assert.deepEqual(warnedOf(plain, { hasLogins: true }), [plain]);

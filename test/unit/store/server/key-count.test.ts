@@ -23,7 +23,7 @@ async function filled(keys: number): Promise<MemberFixture> {
 }
 
 suite("MemberServices.countKeys()", () => {
-  test("counts keys, none while a snapshot is installed, and those of the snapshot then", async () => {
+  test("returns undefined during a snapshot install, and the snapshot's count afterwards", async () => {
     await using sender = await filled(40);
     await using fixture = await filled(3);
     assert.equal(await fixture.services.countKeys(), 3);
@@ -41,7 +41,7 @@ suite("MemberServices.countKeys()", () => {
     assert.equal(await fixture.services.countKeys(), 40);
   });
 
-  test("has nothing to say of a corrupt state", async () => {
+  test("returns undefined under a CORRUPT alarm", async () => {
     await using fixture = await filled(3);
     const alarm = { action: 1, memberID: MEMBER_ID, alarm: AlarmType.CORRUPT };
     await fixture.call("etcdserverpb.Maintenance/Alarm", [AlarmRequest, AlarmResponse], alarm);
@@ -49,7 +49,7 @@ suite("MemberServices.countKeys()", () => {
   });
 });
 
-test("StoreMetrics leaves a gauge out of the scrapes at which it cannot be read, and no other", async () => {
+test("StoreMetrics omits a gauge only from the scrapes in which it is unavailable", async () => {
   await using fixture = await filled(1);
   const metrics = new StoreMetrics();
   const counts = [7, undefined, 8];

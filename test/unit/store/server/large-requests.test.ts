@@ -18,7 +18,7 @@ const VALUE_BYTES = 64 * 1024;
 const ROUNDS = 3;
 const TIMEOUT_MS = 60_000;
 
-test("transactions of 128 large puts, scans of them all and hashes change no term", async () => {
+test("transactions of 128 large puts, full scans and hashes cause no election", async () => {
   const addresses = await localAddresses({ size: 3, preferDefaults: false });
   const args = [`--max-request-bytes=${2 * OPS * VALUE_BYTES}`];
   const cluster = new LocalCluster({ folder: temporaryFolder("large"), addresses, args });

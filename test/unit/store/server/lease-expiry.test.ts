@@ -11,7 +11,7 @@ import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 
 const PAUSE_MS = 1_000;
 
-/** A member with real leases, whose place in the cluster the test decides. */
+/** A LeaseExpiry with a real lessor, on a fake replica whose role and term the test sets. */
 class ExpiryFixture {
   readonly clock = new SettlingClock();
   readonly lessor = new ReplicatedLessor(new MemBackend(), { minTtlSeconds: 1 });
@@ -19,7 +19,7 @@ class ExpiryFixture {
   readonly #listeners = new Set<(state: SoftState) => void>();
   #role: RaftStatus["role"] = "follower";
   #term = 1;
-  /** Resolves when a quorum says that this member leads. */
+  /** Resolves when a quorum confirms this member's leadership. */
   confirm: () => Promise<void> = () => Promise.resolve();
   propose: (id: bigint) => Promise<void> = () => Promise.resolve();
   readonly expiry: LeaseExpiry;
@@ -74,13 +74,13 @@ class ExpiryFixture {
     for (const listener of this.#listeners) listener(this.status);
   }
 
-  /** A TTL in seconds. */
+  /** `ttl` is in seconds. */
   grant(id: bigint, ttl: number): void {
     this.lessor.grant(id, ttl);
   }
 }
 
-test("LeaseExpiry revokes what expires, in its leader's term, from the moment it is told that it leads", async () => {
+test("LeaseExpiry starts the TTLs when it becomes leader, and revokes expired leases in that term", async () => {
   const fixture = new ExpiryFixture();
   await using expiry = fixture.expiry;
   fixture.grant(7n, 5);
@@ -94,7 +94,7 @@ test("LeaseExpiry revokes what expires, in its leader's term, from the moment it
   await expiry.close();
 });
 
-test("LeaseExpiry starts every deadline anew when the same member is elected again", async () => {
+test("LeaseExpiry resets every deadline when the same member is re-elected", async () => {
   const fixture = new ExpiryFixture();
   await using _ = fixture.expiry;
   fixture.grant(7n, 5);
@@ -109,7 +109,7 @@ test("LeaseExpiry starts every deadline anew when the same member is elected aga
   assert.deepEqual(fixture.proposed, [{ id: 7n, leaderTerm: 5 }]);
 });
 
-test("LeaseExpiry revokes nothing while no quorum confirms that this member leads, nor when that comes too late", async () => {
+test("LeaseExpiry revokes nothing until a quorum confirms its leadership in the current term", async () => {
   const fixture = new ExpiryFixture();
   await using _ = fixture.expiry;
   const confirmed = Promise.withResolvers<void>();
@@ -118,7 +118,7 @@ test("LeaseExpiry revokes nothing while no quorum confirms that this member lead
   fixture.become("leader", 3);
   await fixture.clock.advance(10_000);
   assert.deepEqual(fixture.proposed, []);
-  // Replaced, and elected again: the answer is of another reign.
+  // Deposed and re-elected, so the confirmation is from an earlier term.
   fixture.become("follower", 4);
   fixture.become("leader", 5);
   confirmed.resolve();
@@ -126,7 +126,7 @@ test("LeaseExpiry revokes nothing while no quorum confirms that this member lead
   assert.deepEqual(fixture.proposed, []);
 });
 
-test("LeaseExpiry asks again when it is not confirmed, and revokes again what failed", async () => {
+test("LeaseExpiry retries a failed confirmation and a failed revocation", async () => {
   const fixture = new ExpiryFixture();
   await using _ = fixture.expiry;
   let asked = 0;
@@ -143,7 +143,7 @@ test("LeaseExpiry asks again when it is not confirmed, and revokes again what fa
   assert.ok(fixture.proposed.length >= 2, `proposed ${fixture.proposed.length} times`);
 });
 
-test("LeaseExpiry extends every lease when the process stood still: renewals of that time were not heard", async () => {
+test("LeaseExpiry extends every lease after a process pause, during which renewals were missed", async () => {
   const fixture = new ExpiryFixture();
   await using _ = fixture.expiry;
   fixture.grant(7n, 5);

@@ -29,7 +29,7 @@ const grant = (member: FixtureMember, ID: bigint, TTL: number) =>
 const timeToLive = (member: FixtureMember, ID: bigint, keys = false) =>
   member.call("Lease/LeaseTimeToLive", TIME_TO_LIVE, { ID, keys });
 
-/** The TTL that one renewal is answered with. */
+/** Renews once, and returns the TTL of the response. */
 async function renew(member: FixtureMember, ID: bigint): Promise<number | undefined> {
   using stream = member.stream("Lease/LeaseKeepAlive", KEEP_ALIVE);
   stream.send({ ID });
@@ -41,7 +41,7 @@ async function putUnder(member: FixtureMember, key: string, lease: bigint): Prom
 }
 
 suite("leases", () => {
-  test("every member grants, renews, tells the time of and revokes a lease", async () => {
+  test("every member serves LeaseGrant, LeaseKeepAlive, LeaseTimeToLive and LeaseRevoke", async () => {
     await using fixture = await MembersFixture.open();
     for (const [index, member] of fixture.members.entries()) {
       const id = BigInt(index + 1);
@@ -82,7 +82,7 @@ suite("leases", () => {
     }
   });
 
-  test("a renewal where there is no leader ends with etcd's error, never with TTL 0", async () => {
+  test("a renewal without a leader fails with etcd's error, never with TTL 0", async () => {
     await using fixture = await MembersFixture.open();
     const leader = await fixture.leader();
     await grant(leader, 7n, 100);
@@ -100,18 +100,18 @@ suite("leases", () => {
     assert.equal(await stream.next(), undefined);
   });
 
-  test("leases that are renewed live over changes of the leader; those that are not end after their TTL", async () => {
+  test("renewed leases survive leader changes, and the others expire after their TTL", async () => {
     await using fixture = await MembersFixture.open();
     const first = await fixture.leader();
     await grant(first, 1n, 2);
     await putUnder(first, "kept", 1n);
     let renewals = 0;
     const stop = new AbortController();
-    // Each member has its own client. A renewal at a parted member waits for longer than the TTL.
+    // One client per member, because a renewal on a partitioned member blocks for longer than the TTL.
     const renewing = fixture.members.map(async (member) => {
       while (!stop.signal.aborted) {
         const ttl = await renew(member, 1n);
-        // None: this member has lost its leader, and says so.
+        // Undefined means that the member ended the stream because it has no leader.
         if (ttl !== undefined) {
           assert.equal(ttl, 2);
           renewals += 1;

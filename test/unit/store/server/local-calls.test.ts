@@ -30,7 +30,7 @@ test("LocalCalls writes, reads, renews and watches", async () => {
   assert.equal(getEventListeners(caller.signal, "abort").length, 0);
 });
 
-test("LocalCalls.watch() ends after a refusal, and throws when the caller leaves", async () => {
+test("LocalCalls.watch() ends after a rejection, and throws when the caller aborts", async () => {
   await using fixture = await MemberFixture.open();
   const leaving = new AbortController();
   const calls = new LocalCalls(fixture.services.table, callerWith(leaving.signal));
@@ -44,7 +44,7 @@ test("LocalCalls.watch() ends after a refusal, and throws when the caller leaves
   await assert.rejects(next, /left/);
 });
 
-test("answersOf() holds the handler back, and cancels it when the loop is left", async () => {
+test("responsesOf() applies backpressure, and cancels the handler when the loop exits", async () => {
   let sent = 0;
   const ended = Promise.withResolvers<void>();
   const endless: StreamHandler = async (_, respond) => {

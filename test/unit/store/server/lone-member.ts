@@ -22,7 +22,7 @@ const bootstrap: BootstrapConfig = {
   learnersMax: 1,
 };
 
-/** Of a member that is alone, on the machine's disk, and listens nowhere. */
+/** Options for a single-member cluster on the real disk, without listeners. */
 export function loneMember(dataFolder: string): MemberOptions {
   return {
     dataFolder,

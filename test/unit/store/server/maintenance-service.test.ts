@@ -21,7 +21,7 @@ function downgrade(fixture: MemberFixture, action: number, version = ""): Promis
   return fixture.call("etcdserverpb.Maintenance/Downgrade", types, { action, version });
 }
 
-test("Downgrade has no version to go to, and none under way", async () => {
+test("Downgrade rejects every target version, and accepts a cancel", async () => {
   await using fixture = await MemberFixture.open();
   for (const action of [VALIDATE, ENABLE]) {
     await assert.rejects(downgrade(fixture, action, "3.6"), {
@@ -40,7 +40,7 @@ test("Downgrade has no version to go to, and none under way", async () => {
   await assert.rejects(downgrade(fixture, 3), { grpcCode: 2, message: "etcdserver: unknown method" });
 });
 
-test("Hash is the same for the same requests, and another after a lease alone", async () => {
+test("Hash is equal for equal requests, and differs after a lease grant", async () => {
   await using one = await MemberFixture.open();
   await using other = await MemberFixture.open();
   const hash = (fixture: MemberFixture) =>

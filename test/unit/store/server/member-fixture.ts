@@ -15,7 +15,7 @@ interface ResponseType<Response> {
   decode(bytes: Uint8Array): Response;
 }
 
-/** A member on the machine's disk with its services, called over bytes as an adapter calls them, without a transport. */
+/** A member on the real disk. Its services are called with encoded requests, without a transport. */
 export class MemberFixture implements AsyncDisposable {
   readonly member: OpenedMember;
   readonly services: MemberServices;
@@ -69,7 +69,7 @@ export class MemberFixture implements AsyncDisposable {
     return responseType.decode(await handler.call(bytes, contextOf(signal)));
   }
 
-  /** Opens a stream method, sends these requests and ends the client's side, and gives what is answered until the end. */
+  /** Opens a stream, sends the requests and half-closes. Returns all responses. */
   async stream<Response>(
     method: string,
     types: readonly [RequestType, ResponseType<Response>],
@@ -90,7 +90,7 @@ export class MemberFixture implements AsyncDisposable {
     return responses;
   }
 
-  /** Opens a stream method that goes on until it is ended. */
+  /** Opens a stream that stays open until the test ends it. */
   open<Response>(
     method: string,
     types: readonly [RequestType, ResponseType<Response>],
@@ -106,9 +106,9 @@ export class MemberFixture implements AsyncDisposable {
   }
 }
 
-/** A stream as a client has it: requests when it likes, answers when it takes them. */
+/** The client side of a stream, on which the test controls sending and reading. */
 export class LiveStream<Response> {
-  /** All that was answered and not taken with next(). */
+  /** Responses that next() has not returned yet. */
   readonly waiting: Response[] = [];
   readonly #requestType: RequestType;
   readonly #requests: Uint8Array[] = [];
@@ -137,7 +137,7 @@ export class LiveStream<Response> {
     this.#wakeServer();
   }
 
-  /** The next answer; the test's time limit is the only one. */
+  /** Waits for the next response, limited only by the test's timeout. */
   async next(): Promise<Response> {
     for (;;) {
       const response = this.waiting.shift();
@@ -148,7 +148,7 @@ export class LiveStream<Response> {
     }
   }
 
-  /** From now on the client takes nothing, until resume(). */
+  /** Stops reading until resume(). */
   stall(): void {
     this.#gate ??= Promise.withResolvers();
   }
@@ -158,13 +158,13 @@ export class LiveStream<Response> {
     this.#gate = undefined;
   }
 
-  /** The client sends nothing more. */
+  /** Half-closes the stream. */
   endRequests(): void {
     this.#hasEnded = true;
     this.#wakeServer();
   }
 
-  /** The client ends its side and cancels the call; resolves when the server has ended its own. */
+  /** Half-closes and cancels the call. Resolves when the handler has returned. */
   async end(): Promise<void> {
     this.endRequests();
     const cancelled = new Error("the client has cancelled");

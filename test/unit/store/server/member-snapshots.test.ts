@@ -29,7 +29,7 @@ function grow(log: Log, count: number): Log {
   return log;
 }
 
-test("memberSnapshots() makes one of all that is applied, and installs what it received", async () => {
+test("memberSnapshots() creates a snapshot of the applied state, and installs a received one", async () => {
   const log = grow(new Log(), 60);
   const leader = new MemberFixture(new MemoryDisk());
   const member = new MemberFixture(new MemoryDisk());
@@ -46,7 +46,7 @@ test("memberSnapshots() makes one of all that is applied, and installs what it r
   for (const fixture of [leader, member]) assert.deepEqual(await fixture.disk.list(FOLDER), []);
 });
 
-test("memberSnapshots().receive() makes room of those that the state has passed", async () => {
+test("memberSnapshots().receive() removes snapshots that the state has overtaken", async () => {
   const log = grow(new Log(), 10);
   const leader = new MemberFixture(new MemoryDisk());
   const member = new MemberFixture(new MemoryDisk());
@@ -56,14 +56,14 @@ test("memberSnapshots().receive() makes room of those that the state has passed"
     const { meta, content, remove } = await leaders.create({ signal });
     await members.receive(meta, content.body);
     await remove();
-    // The log came first, so that the snapshot is of no use.
+    // The entries arrive before the install, which makes the snapshot obsolete.
     member.applyUpTo(log);
     grow(log, 10);
   }
   assert.equal((await member.disk.list(FOLDER)).length, 1);
 });
 
-test("memberSnapshots().install() of one that was not received says so", async () => {
+test("memberSnapshots().install() rejects a snapshot that was not received", async () => {
   const fixture = new MemberFixture(new MemoryDisk());
   fixture.applyUpTo(grow(new Log(), 3));
   const snapshots = await open(fixture);

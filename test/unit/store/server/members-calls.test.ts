@@ -31,7 +31,7 @@ function readTxn(key: string, serializable: boolean): object {
   return { success: [{ request: { $case: "requestRange", value } }] };
 }
 
-suite("calls at members of a cluster", () => {
+suite("requests to a cluster", () => {
   test("without a leader a member serves serializable reads, its status and its hash, and nothing else", async () => {
     await using fixture = await MembersFixture.open();
     await (await fixture.leader()).put("k", "v");
@@ -72,7 +72,7 @@ suite("calls at members of a cluster", () => {
     }
   });
 
-  test("writes at followers whose leader dies end with etcd's error, or happen once", async () => {
+  test("writes on a follower whose leader fails are applied at most once, or time out with etcd's error", async () => {
     await using fixture = await MembersFixture.open();
     const old = await fixture.leader();
     const [follower] = (await fixture.followers()) as [FixtureMember];
@@ -89,7 +89,7 @@ suite("calls at members of a cluster", () => {
       const put = (name: string) => ({
         request: { $case: "requestPut", value: { key: Buffer.from(name), value: Buffer.from("x") } },
       });
-      // Twice applied, it would leave the second key.
+      // A second application would create the second key.
       return { compare, success: [put(key)], failure: [put(`${key} twice`)] };
     };
     for (let index = 0; index < 40; index += 1) {
@@ -107,7 +107,7 @@ suite("calls at members of a cluster", () => {
     assert.ok(ends.includes("done"));
   });
 
-  test("maintenance: hashes are equal, alarms show everywhere, snapshots and defragmentation work on each", async () => {
+  test("maintenance: hashes match, alarms are replicated, and Snapshot and Defragment work on every member", async () => {
     await using fixture = await MembersFixture.open();
     const leader = await fixture.leader();
     for (let key = 0; key < 20; key += 1) await leader.put(`k${key}`);
@@ -141,7 +141,7 @@ suite("calls at members of a cluster", () => {
     }
   });
 
-  test("MoveLeader is the leader's to carry out, to a voter", async () => {
+  test("MoveLeader works only on the leader, and only to a voter", async () => {
     await using fixture = await MembersFixture.open();
     const leader = await fixture.leader();
     const [follower, other] = (await fixture.followers()) as [FixtureMember, FixtureMember];

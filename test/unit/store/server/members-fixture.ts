@@ -38,19 +38,19 @@ export interface MembersOptions {
   readonly size?: number;
   readonly heartbeatMs?: number;
   readonly electionMs?: number;
-  /** More of etcd's flags, for each member. */
+  /** Extra flags for every member. */
   readonly flags?: readonly string[];
-  /** Prints what the members log. */
+  /** Prints the members' logs. */
   readonly isLoud?: boolean;
 }
 
 const START_MS = 30_000;
 
-/** One member of a {@link MembersFixture}; its client port and its data stay the same over restarts. */
+/** One member of a {@link MembersFixture}. It keeps its client port and data across restarts. */
 export class FixtureMember {
   readonly name: string;
   readonly wires: PeerWires;
-  /** The messages of its log, over all its lives. */
+  /** Its log messages, across restarts. */
   readonly logged: string[] = [];
   readonly #argv: readonly string[];
   readonly #env: Readonly<Record<string, string>>;
@@ -75,7 +75,7 @@ export class FixtureMember {
     this.#isLoud = options.isLoud;
   }
 
-  /** What --data-dir names. */
+  /** The value of --data-dir. */
   get dataFolder(): string {
     const flag = "--data-dir=";
     return this.#argv.find((text) => text.startsWith(flag))?.slice(flag.length) ?? "";
@@ -127,10 +127,7 @@ export class FixtureMember {
     });
   }
 
-  /**
-   * Another member at the addresses of this one, which is over, without data; it is told of the cluster by the variables that
-   * `member add` prints.
-   */
+  /** Creates an empty member at this stopped member's addresses. `env` holds the variables that `member add` prints. */
   replacement(env: Readonly<Record<string, string>>): FixtureMember {
     const { name, wires } = this;
     const kept = this.#argv.filter((flag) => !/^--(data-dir|initial-cluster)=/.test(flag));
@@ -138,7 +135,7 @@ export class FixtureMember {
     return new FixtureMember({ name, wires, argv, env, clientPort: this.#clientPort, isLoud: this.#isLoud });
   }
 
-  /** In good order: a leader hands over first. */
+  /** Shuts down gracefully. A leader transfers leadership first. */
   async stop(): Promise<void> {
     const server = this.#server;
     this.#server = undefined;
@@ -146,7 +143,7 @@ export class FixtureMember {
     await server?.close();
   }
 
-  /** `method` is "KV/Put". Rejects with grpc-js's ServiceError. */
+  /** `method` is a name such as "KV/Put". Rejects with grpc-js's ServiceError. */
   call<Request, Response>(
     method: string,
     [requestType, responseType]: Types<Request, Response>,
@@ -166,7 +163,7 @@ export class FixtureMember {
     return promise;
   }
 
-  /** Opens a stream that goes on until either side ends it. */
+  /** Opens a bidirectional stream. */
   stream<Request, Response>(
     method: string,
     types: Types<Request, Response>,
@@ -180,7 +177,7 @@ export class FixtureMember {
     return this.call("KV/Put", [PutRequest, PutResponse], fields, options);
   }
 
-  /** The value; undefined when there is none. */
+  /** Returns the value, or undefined if the key does not exist. */
   async get(key: string, fields: object = {}, options: CallOptions = {}): Promise<string | undefined> {
     const request = { key: Buffer.from(key), ...fields };
     const { kvs } = await this.call("KV/Range", [RangeRequest, RangeResponse], request, options);
@@ -202,9 +199,9 @@ export class FixtureMember {
   }
 }
 
-/** A stream as a client has it. */
+/** The client side of a gRPC stream. */
 export class FixtureStream<Request, Response> implements Disposable {
-  /** The status with which the server ends it. */
+  /** Resolves with the final status. */
   readonly ended: Promise<{ readonly code: number; readonly details: string }>;
   readonly #call;
   readonly #request: RequestType<Request>;
@@ -225,7 +222,7 @@ export class FixtureStream<Request, Response> implements Disposable {
       this.#waiting.push(response);
       this.#wake();
     });
-    // The status comes with it, too.
+    // The "status" event reports the same error.
     this.#call.on("error", (_: ServiceError) => undefined);
     this.ended = new Promise((resolve) => {
       this.#call.on("status", ({ code, details }) => {
@@ -240,7 +237,7 @@ export class FixtureStream<Request, Response> implements Disposable {
     this.#call.write(this.#request.fromPartial(fields));
   }
 
-  /** The next answer; undefined when the stream is over. The test's time limit is the only one. */
+  /** Waits for the next response, limited only by the test's timeout. Returns undefined after the stream ends. */
   async next(): Promise<Response | undefined> {
     for (;;) {
       const response = this.#waiting.shift();
@@ -257,7 +254,7 @@ export class FixtureStream<Request, Response> implements Disposable {
   }
 }
 
-/** Members of one cluster in this process, on the machine's disk and over its loopback, which a test can stop and part. */
+/** An in-process cluster on the real disk and loopback, whose members a test can stop and partition. */
 export class MembersFixture implements AsyncDisposable {
   members: readonly FixtureMember[];
   readonly #apart = new Set<bigint>();
@@ -266,7 +263,7 @@ export class MembersFixture implements AsyncDisposable {
     this.members = members;
   }
 
-  /** Starts them and waits until one leads and all follow it. */
+  /** Starts the members, and waits until all follow one leader. */
   static async open(options: MembersOptions = {}): Promise<MembersFixture> {
     const { size = 3, heartbeatMs = 50, electionMs = 500, flags = [], isLoud = false } = options;
     const names = Array.from({ length: size }, (_, index) => `m${index + 1}`);
@@ -299,7 +296,7 @@ export class MembersFixture implements AsyncDisposable {
     return fixture;
   }
 
-  /** Starts another member where one was; see {@link FixtureMember.replacement}. */
+  /** Starts a replacement for a stopped member. See {@link FixtureMember.replacement}. */
   async replace(member: FixtureMember, env: Readonly<Record<string, string>>): Promise<FixtureMember> {
     const replacement = member.replacement(env);
     this.members = this.members.map((one) => (one === member ? replacement : one));
@@ -311,7 +308,7 @@ export class MembersFixture implements AsyncDisposable {
     return this.members.filter(({ isRunning }) => isRunning);
   }
 
-  /** The one that leads, once all that run and are not apart follow it. */
+  /** Returns the leader once every running member outside the partition follows it. */
   leader(): Promise<FixtureMember> {
     return eventually(
       () => {
@@ -336,8 +333,8 @@ export class MembersFixture implements AsyncDisposable {
   }
 
   /**
-   * From now on no message passes between these and the others, in no direction. What members ask each other beside the
-   * log does not name who asks: these are not asked, and may ask the others.
+   * Blocks Raft messages between these members and the others, in both directions. Peer calls do not identify the
+   * caller, so only calls to these members are blocked.
    */
   part(...members: readonly FixtureMember[]): void {
     for (const { id } of members) this.#apart.add(id);
@@ -360,7 +357,7 @@ export class MembersFixture implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // All at once: the last ones would wait in vain for somebody to take over.
+    // Stop concurrently, or the last members would wait for a leadership transfer that cannot succeed.
     await Promise.all(this.members.map((member) => member.stop()));
     await Promise.all(this.members.map(({ wires }) => wires[Symbol.asyncDispose]()));
   }

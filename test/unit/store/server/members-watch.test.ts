@@ -30,7 +30,7 @@ async function created(stream: WatchStream): Promise<number> {
   return response.header?.revision ?? 0;
 }
 
-/** Reads until `key` has come; the keys of all events, in order. */
+/** Reads up to the event for `key`. Returns the keys of all events, in order. */
 async function keysUntil(stream: WatchStream, key: string): Promise<string[]> {
   const keys: string[] = [];
   let revision = 0;
@@ -50,7 +50,7 @@ async function keysUntil(stream: WatchStream, key: string): Promise<string[]> {
 }
 
 suite("watches", () => {
-  test("watches on every member see every event once and in order, over changes of the leader", async () => {
+  test("watches on every member see every event once and in order, across leader changes", async () => {
     await using fixture = await MembersFixture.open();
     const streams = fixture.members.map((member) => watch(member));
     await Promise.all(streams.map(created));
@@ -77,7 +77,7 @@ suite("watches", () => {
     }
   });
 
-  test("a watch that requires a leader ends when it is lost; another goes on when it is back", async () => {
+  test("a watch that requires a leader ends when the leader is lost, and other watches resume later", async () => {
     await using fixture = await MembersFixture.open();
     const [follower, other] = (await fixture.followers()) as [FixtureMember, FixtureMember];
     using led = watch(follower, {}, { hasleader: "true" });
@@ -94,7 +94,7 @@ suite("watches", () => {
     assert.deepEqual(await keysUntil(elsewhere, "while it was away"), ["while it was away"]);
   });
 
-  test("progress tells a follower's own revision, and only when all before it was given", async () => {
+  test("progress notifications carry the follower's own revision, after all earlier events", async () => {
     await using fixture = await MembersFixture.open({ flags: ["--watch-progress-notify-interval=200ms"] });
     const [follower] = (await fixture.followers()) as [FixtureMember];
     using quiet = watch(follower, {
@@ -119,7 +119,7 @@ suite("watches", () => {
     assert.equal((await quiet.next())?.header?.revision, revision);
   });
 
-  test("watches on a member that takes a snapshot catch up, or are told of the compaction", async () => {
+  test("watches on a member that installs a snapshot catch up, or are cancelled as compacted", async () => {
     await using fixture = await MembersFixture.open({ flags: ["--snapshot-count=20"] });
     const [follower] = (await fixture.followers()) as [FixtureMember];
     using stream = watch(follower);
@@ -130,7 +130,7 @@ suite("watches", () => {
       const keys = Array.from({ length: 150 }, (_, index) => `${prefix}${index}`);
       await Promise.all(keys.map((key) => leader.put(key)));
       await leader.put(`${prefix} last`);
-      // Until then its log keeps them all.
+      // The log is not compacted until the state is flushed.
       const { state } = leader.replica;
       await eventually(() => assert.equal(state.flushedIndex, state.appliedIndex));
       expected.push(...keys, `${prefix} last`);

@@ -4,7 +4,7 @@ import { LeaseRevokeRequest } from "../../../../store/proto/gen/rpc.ts";
 import { encodeRaftRequest } from "../../../../store/server/rpc/raft-request.ts";
 import { MembersFixture } from "./members-fixture.ts";
 
-test("members serve writes and linearizable reads, whichever is asked, and go on when the leader is parted from them", async () => {
+test("every member serves writes and linearizable reads, and the cluster survives a partitioned leader", async () => {
   await using fixture = await MembersFixture.open();
   for (const { name } of fixture.members) {
     const member = fixture.members.find((one) => one.name === name);
@@ -23,7 +23,7 @@ test("members serve writes and linearizable reads, whichever is asked, and go on
   assert.equal(await old.get("after"), "the change");
 });
 
-test("a proposal for one leader's term goes into that leader's log, or nowhere", async () => {
+test("a proposal with leaderTerm is appended only by that leader in that term", async () => {
   await using fixture = await MembersFixture.open();
   const leader = await fixture.leader();
   const [follower] = await fixture.followers();
@@ -40,7 +40,7 @@ test("a proposal for one leader's term goes into that leader's log, or nowhere",
   await assert.rejects(propose(follower), { code: "NotLeader" });
   await assert.rejects(propose(leader, term - 1), { code: "NotLeader" });
   assert.equal(leader.replica.status.lastIndex, before);
-  // While it hands over, a proposal would wait for the next leader.
+  // During a transfer, an ordinary proposal would wait for the next leader.
   const moved = leader.replica.transferLeader(follower?.id ?? 0n, { signal });
   await assert.rejects(propose(), { code: "NotLeader" });
   await moved;

@@ -11,7 +11,7 @@ import { type FixtureMember, MembersFixture } from "./members-fixture.ts";
 
 const PATIENT = { timeoutMs: 30_000 };
 
-test("a leader that nobody can dial takes puts and renews leases for its followers", async () => {
+test("a leader that cannot be dialled still serves its followers' puts and lease renewals", async () => {
   await using fixture = await MembersFixture.open();
   const leader = await fixture.leader();
   const [follower] = (await fixture.followers()) as [FixtureMember];
@@ -30,14 +30,14 @@ test("a leader that nobody can dial takes puts and renews leases for its followe
   }, PATIENT);
 });
 
-test("a follower that nobody can dial catches up by a snapshot", async () => {
+test("a follower that cannot be dialled catches up from a snapshot", async () => {
   await using fixture = await MembersFixture.open({ flags: ["--snapshot-count=20"] });
   const [follower] = (await fixture.followers()) as [FixtureMember];
   await follower.stop();
   const leader = await fixture.leader();
   await Promise.all(Array.from({ length: 150 }, (_, index) => leader.put(`k${index}`)));
   await leader.put("last", "one");
-  // Until then the log keeps them all.
+  // The log is not compacted until the state is flushed.
   await eventually(() => {
     for (const { replica } of fixture.running)
       assert.equal(replica.state.flushedIndex, leader.replica.state.appliedIndex);

@@ -17,7 +17,7 @@ function open(dataFolder: string): Promise<OpenedMember> {
   return openMember({ ...loneMember(dataFolder), random: systemRandom });
 }
 
-/** A data folder, closed, in which this many keys were put. */
+/** Returns a closed data folder with `count` keys. */
 async function filledFolder(count: number): Promise<string> {
   const folder = temporaryFolder("member");
   await using member = await open(folder);
@@ -30,7 +30,7 @@ async function filledFolder(count: number): Promise<string> {
   return folder;
 }
 
-test("openMember() refuses the backend of another member of the same ids beside its log", async () => {
+test("openMember() refuses a backend from another WAL, even with the same member and cluster ids", async () => {
   const [own, other] = [await filledFolder(5), await filledFolder(4)];
   cpSync(join(other, "member/db"), join(own, "member/db"));
   rmSync(join(own, "member/db-lock"));
@@ -40,7 +40,7 @@ test("openMember() refuses the backend of another member of the same ids beside 
   });
 });
 
-test("openMember() makes a lost backend anew from a log that is whole, and keeps it to that log", async () => {
+test("openMember() rebuilds a lost backend from a complete WAL, and binds it to that WAL", async () => {
   const folder = await filledFolder(5);
   rmSync(join(folder, "member/db"));
   rmSync(join(folder, "member/db-lock"));
@@ -62,7 +62,7 @@ const JOIN: BootstrapPlan = {
   members: [unstartedMember(OTHER_ID, ["http://127.0.0.1:9"]), unstartedMember(MEMBER_ID, ["http://p:2380"])],
 };
 
-/** Opens one that joins a cluster, and closes it; gives whom it knows, and what its plan was asked. */
+/** Opens and closes a joining member. Returns its peers, and the `hasData` argument of each plan() call. */
 async function openJoining(
   dataFolder: string,
   whenJoining: () => BootstrapPlan = () => JOIN,
@@ -83,14 +83,14 @@ async function openJoining(
   return { known: [...member.transport.counters().keys()], asked };
 }
 
-test("openMember() asks anew for the others when it joined and was sent nothing", async () => {
+test("openMember() fetches the members again if it joined but received no entries", async () => {
   const folder = temporaryFolder("join");
   const expected = { known: [OTHER_ID], asked: [false] };
   assert.deepEqual(await openJoining(folder), expected);
   assert.deepEqual(await openJoining(folder), expected);
 });
 
-test("openMember() that joined and was sent nothing starts too when nobody answers, and says so", async () => {
+test("openMember() starts and logs the error if it joined, received no entries, and cannot reach the cluster", async () => {
   const folder = temporaryFolder("join");
   await openJoining(folder);
   const { log, lines } = recordedLog();
@@ -102,6 +102,6 @@ test("openMember() that joined and was sent nothing starts too when nobody answe
   assert.ok(
     lines.some(({ msg, reason }) => reason === "nobody is there" && /waiting to hear/.test(`${msg}`)),
   );
-  // The first time it is an error: there is nothing to start with.
+  // On the first start it is an error, because the member has no identity yet.
   await assert.rejects(openJoining(temporaryFolder("join"), nobody), { code: "EBOOTSTRAP" });
 });

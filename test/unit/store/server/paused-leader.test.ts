@@ -9,10 +9,10 @@ import { eventually, temporaryFolder } from "../../../support/process.ts";
 const TTL_SECONDS = 3;
 const PAUSE_MS = 5_000;
 const RENEW_MS = 500;
-/** A member that hangs is given up in time for the lease. */
+/** Short enough to fail over from a hung member before the lease expires. */
 const LIMITS = { dialTimeoutMs: 500, tryTimeoutMs: 1_000, callTimeoutMs: 2_000, backoffMaxMs: 200 };
 
-/** A lease with a key under it, at three `logstore` processes, renewed until `stop` at whoever answers. */
+/** Starts three `logstore` processes, and attaches a key to a lease that is renewed until `stop`. */
 async function leased() {
   const addresses = await localAddresses({ size: 3, preferDefaults: false });
   const cluster = new LocalCluster({ folder: temporaryFolder("paused"), addresses });
@@ -45,8 +45,8 @@ async function leased() {
   return { cluster, answers, isThere, stop, [Symbol.asyncDispose]: close };
 }
 
-suite("members that are paused", () => {
-  test("a lease that is renewed outlives its leader's pause, and what that leader does when it goes on", async () => {
+suite("paused members", () => {
+  test("a renewed lease survives the pause and resumption of its leader", async () => {
     await using lease = await leased();
     const leader = await lease.cluster.leader();
     assert.ok(leader !== undefined);
@@ -64,7 +64,7 @@ suite("members that are paused", () => {
     await eventually(async () => assert.equal(await lease.isThere(), false), { timeoutMs: 15_000 });
   });
 
-  test("a lease that is renewed outlives a pause of all members that is longer than its TTL", async () => {
+  test("a renewed lease survives a pause of all members that is longer than its TTL", async () => {
     await using lease = await leased();
     for (const member of lease.cluster.members) member.pause();
     await sleep(PAUSE_MS);

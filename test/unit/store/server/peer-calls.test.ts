@@ -23,7 +23,7 @@ const refuses = {
   },
 };
 
-test("fetchMembers() gives cluster and members as the one at the URL has them", async () => {
+test("fetchMembers() returns the cluster id and members from the peer at a URL", async () => {
   const fixture = new ClusterFixture([started(1n), started(2n), started(3n, true)]);
   const calls = new PeerCalls();
   await using member = await TestMember.start(1n, { onCall: calls.handle });
@@ -40,7 +40,7 @@ test("fetchMembers() gives cluster and members as the one at the URL has them", 
   assert.deepEqual(await ask(), { clusterId: CLUSTER, members: fixture.fixture.state.members });
 });
 
-test("PeerCalls.answer() tells a hash at a revision that it has without asking the leader, who may be away", async () => {
+test("PeerCalls.handle() hashes an applied revision without a read index, because the leader may be offline", async () => {
   const fixture = new ClusterFixture([started(1n), started(2n)]);
   fixture.fixture.put("a");
   const calls = new PeerCalls();

@@ -3,13 +3,13 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { FrameDecoder } from "../../../../store/peer/frame.ts";
 import { decodeHello, HANDSHAKE_BYTES_MAX, type Hello } from "../../../../store/peer/handshake.ts";
 
-/** Between the dialler of a connection and its listener; who dialled is read from the hello that passes. */
+/** A proxied connection. Its hello identifies the dialler. */
 interface Wire {
   readonly hello: Hello;
   readonly end: () => void;
 }
 
-/** What other members reach one member through, so that a test can part them. */
+/** A TCP proxy in front of a member's peer port, with which a test creates partitions. */
 export class PeerWires implements AsyncDisposable {
   readonly #server: Server;
   readonly #port: number;
@@ -22,7 +22,7 @@ export class PeerWires implements AsyncDisposable {
     this.#server = createServer((socket) => this.#join(socket));
   }
 
-  /** `port`: where the member listens. */
+  /** `port` is the member's real peer port. */
   static async start(port: number): Promise<PeerWires> {
     const wires = new PeerWires(port);
     wires.#server.listen(0, "127.0.0.1");
@@ -34,7 +34,7 @@ export class PeerWires implements AsyncDisposable {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** From now on only these connections; others are broken, and broken again. */
+  /** Closes every current and future connection that `mayPass` rejects. */
   allow(mayPass: (hello: Hello) => boolean): void {
     this.#mayPass = mayPass;
     for (const { hello, end } of this.#wires) if (!mayPass(hello)) end();

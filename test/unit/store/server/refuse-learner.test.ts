@@ -16,7 +16,7 @@ const UNARY = [
 ];
 const STREAMS = ["Watch/Watch", "Lease/LeaseKeepAlive", "Maintenance/Snapshot"];
 
-/** What a member answers, by method. */
+/** Returns the methods that the member serves. */
 async function answered(fixture: ClusterFixture, range: Partial<RangeRequest>): Promise<string[]> {
   const methods: [string, Handler][] = [
     ...UNARY.map((name): [string, Handler] => [
@@ -46,7 +46,7 @@ async function answered(fixture: ClusterFixture, range: Partial<RangeRequest>): 
   return names;
 }
 
-test("refuseLearner() lets a learner tell its status, its snapshot and what it has itself", async () => {
+test("refuseLearner() lets a learner serve only Status, Snapshot and serializable reads", async () => {
   const learner = new ClusterFixture([started(1n, true), started(2n)]);
   assert.deepEqual(await answered(learner, {}), ["Maintenance/Status", "Maintenance/Snapshot"]);
   assert.deepEqual(await answered(learner, { serializable: true }), [
@@ -56,7 +56,7 @@ test("refuseLearner() lets a learner tell its status, its snapshot and what it h
   ]);
 });
 
-test("refuseLearner() refuses nothing at a voter, nor at a member that does not know of itself yet", async () => {
+test("refuseLearner() refuses nothing on a voter, or on a member that is not in the member list yet", async () => {
   const all = [...UNARY, ...STREAMS];
   assert.deepEqual(await answered(new ClusterFixture([started(1n), started(2n, true)]), {}), all);
   assert.deepEqual(await answered(new ClusterFixture([started(2n)]), {}), all);

@@ -9,7 +9,7 @@ import { ClusterFixture, started } from "./cluster-fixture.ts";
 
 const ELECTION_MS = 1_000;
 
-/** A table behind requireLeader(), at a member whose leader the test names. */
+/** Handlers wrapped by requireLeader(), on a member whose leader the test sets. */
 class LeaderFixture {
   readonly clock = new SettlingClock();
   readonly #fixture = new ClusterFixture([started(1n)]);
@@ -73,7 +73,7 @@ function asking(required: boolean, signal = new AbortController().signal): CallC
   return { metadata, signal, peer: "test" };
 }
 
-/** One request, and then none until the call is over. */
+/** Yields one request, then waits until the call is aborted. */
 async function* silent(signal: AbortSignal): AsyncGenerator<Uint8Array> {
   yield Buffer.from("x");
   if (!signal.aborted) await once(signal, "abort");
@@ -84,7 +84,7 @@ async function* none(): AsyncGenerator<Uint8Array> {
   // No requests.
 }
 
-test("requireLeader() refuses calls that ask for a leader while there is none, and passes all others", async () => {
+test("requireLeader() rejects only hasleader calls while there is no leader", async () => {
   const fixture = new LeaderFixture(0n);
   await using _ = fixture.leaderLoss;
   await assert.rejects(fixture.unary(asking(true)), { code: "NoLeader" });
@@ -96,7 +96,7 @@ test("requireLeader() refuses calls that ask for a leader while there is none, a
   await fixture.stream(none(), asking(true));
 });
 
-test("requireLeader() ends streams that ask for a leader three election timeouts after it is lost, and only those", async () => {
+test("requireLeader() ends only hasleader streams, three election timeouts after the leader is lost", async () => {
   const fixture = new LeaderFixture(2n);
   await using _ = fixture.leaderLoss;
   const call = new AbortController();
@@ -122,7 +122,7 @@ test("requireLeader() ends streams that ask for a leader three election timeouts
   assert.deepEqual(ends, ["led: etcdserver: no leader", "free: gone"]);
 });
 
-test("requireLeader() ends a stream with its client", async () => {
+test("requireLeader() ends a stream when its client cancels", async () => {
   const fixture = new LeaderFixture(2n);
   await using _ = fixture.leaderLoss;
   const call = new AbortController();

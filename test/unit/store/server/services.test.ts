@@ -78,7 +78,7 @@ function refusedAs(code: StoreErrorCode): object {
 }
 
 suite("KV", () => {
-  test("Put, Range and DeleteRange answer with a whole header", async () => {
+  test("Put, Range and DeleteRange return a complete header", async () => {
     await using fixture = await MemberFixture.open();
     const { header } = await put(fixture, "a", "1");
     assert.equal(header?.clusterId, CLUSTER_ID);
@@ -117,7 +117,7 @@ suite("KV", () => {
     assert.deepEqual([header?.revision, String(kvs[0]?.value)], [3, "1"]);
   });
 
-  test("a large Range gives other work its turn and still is of one revision", async () => {
+  test("a large Range yields to other work, and still reads one revision", async () => {
     await using fixture = await MemberFixture.open();
     const value = Buffer.alloc(2_000);
     const keys = Array.from({ length: 3_000 }, (_, number) => `k${String(number).padStart(5, "0")}`);
@@ -133,7 +133,7 @@ suite("KV", () => {
     if (readAt === revision) assert.equal(kvs[0]?.value.length, value.length);
   });
 
-  test("RangeStream gives pieces that make up the Range, the header in the last", async () => {
+  test("RangeStream splits a Range into pieces, with the header in the last", async () => {
     await using fixture = await MemberFixture.open();
     for (let number = 0; number < 5; number += 1)
       await put(fixture, `k${number}`, Buffer.alloc(700_000, number));
@@ -182,7 +182,7 @@ suite("KV", () => {
     assert.equal(fixture.member.replica.status.commit, commit, "nothing went into the log");
   });
 
-  test("Compact drops history, physical waits for the records", async () => {
+  test("Compact drops history, and a physical one waits until the records are deleted", async () => {
     await using fixture = await MemberFixture.open();
     for (let number = 0; number < 20; number += 1) await put(fixture, "a", String(number));
     const types = [CompactionRequest, CompactionResponse] as const;
@@ -195,7 +195,7 @@ suite("KV", () => {
     await assert.rejects(fixture.call(`${KV}/Compact`, types, { revision: 99 }), refusedAs("FutureRev"));
   });
 
-  test("refuses bad requests in etcd's words", async () => {
+  test("rejects invalid requests with etcd's errors", async () => {
     await using fixture = await MemberFixture.open({ requestBytesMax: 1_000, txnOpsMax: 2 });
     await assert.rejects(put(fixture, ""), refusedAs("EmptyKey"));
     await assert.rejects(range(fixture, {}), refusedAs("EmptyKey"));
@@ -278,7 +278,7 @@ suite("Lease", () => {
 });
 
 suite("Maintenance, Cluster, Auth and Health", () => {
-  test("Status tells version, sizes, leader, term and indexes", async () => {
+  test("Status reports version, sizes, leader, term and indexes", async () => {
     await using fixture = await MemberFixture.open();
     await put(fixture, "a", "1");
     const status = await fixture.call(`${MAINTENANCE}/Status`, [StatusRequest, StatusResponse]);
@@ -292,7 +292,7 @@ suite("Maintenance, Cluster, Auth and Health", () => {
     assert.ok(status.raftIndex >= status.raftAppliedIndex && status.raftAppliedIndex > 0);
   });
 
-  test("Alarm lists none, one that was raised, and none when disarmed", async () => {
+  test("Alarm lists an alarm from its activation until it is disarmed", async () => {
     await using fixture = await MemberFixture.open();
     const types = [AlarmRequest, AlarmResponse] as const;
     const alarm = (request: object) => fixture.call(`${MAINTENANCE}/Alarm`, types, request);
@@ -315,7 +315,7 @@ suite("Maintenance, Cluster, Auth and Health", () => {
     assert.deepEqual(status.errors, ["alarm:NOSPACE"]);
   });
 
-  test("a write over the quota raises NOSPACE; reads and deletes go on; disarmed with room, writes do too", async () => {
+  test("a write over the quota raises NOSPACE, which still allows reads and deletes", async () => {
     await using fixture = await MemberFixture.open({ quotaBytes: 2 * 1024 * 1024 });
     const write = async () => {
       for (let number = 0; number < 20; number += 1) await put(fixture, `k${number}`, Buffer.alloc(400_000));
@@ -357,7 +357,7 @@ suite("Maintenance, Cluster, Auth and Health", () => {
     assert.ok(file.includes(Buffer.alloc(4_000, 7)), "the value is in it");
   });
 
-  test("MoveLeader moves nothing to itself, and refuses another member", async () => {
+  test("MoveLeader to itself is a no-op, and an unknown member is rejected", async () => {
     await using fixture = await MemberFixture.open();
     const types = [MoveLeaderRequest, MoveLeaderResponse] as const;
     await fixture.call(`${MAINTENANCE}/MoveLeader`, types, { targetID: MEMBER_ID });
@@ -367,7 +367,7 @@ suite("Maintenance, Cluster, Auth and Health", () => {
     });
   });
 
-  test("MemberList tells this member, with its client URLs once it has published them", async () => {
+  test("MemberList returns this member, with its client URLs once it has published them", async () => {
     await using fixture = await MemberFixture.open();
     const types = [MemberListRequest, MemberListResponse] as const;
     const list = () => fixture.call("etcdserverpb.Cluster/MemberList", types, { linearizable: true });
@@ -391,7 +391,7 @@ suite("Maintenance, Cluster, Auth and Health", () => {
     );
   });
 
-  test("AuthStatus is off, and Authenticate says so", async () => {
+  test("AuthStatus and Authenticate report that auth is disabled", async () => {
     await using fixture = await MemberFixture.open();
     const status = await fixture.call("etcdserverpb.Auth/AuthStatus", [
       AuthStatusRequest,
@@ -404,7 +404,7 @@ suite("Maintenance, Cluster, Auth and Health", () => {
     );
   });
 
-  test("Health checks the server as a whole, and its Watch tells when it stops", async () => {
+  test("Health checks the server as a whole, and its Watch reports the shutdown", async () => {
     await using fixture = await MemberFixture.open();
     const types = [HealthCheckRequest, HealthCheckResponse] as const;
     const { SERVING, NOT_SERVING, SERVICE_UNKNOWN } = HealthCheckResponse_ServingStatus;

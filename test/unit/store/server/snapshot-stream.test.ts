@@ -10,7 +10,7 @@ import { eventually, temporaryFolder } from "../../../support/process.ts";
 
 const { copies, waiting, stalledMs } = SNAPSHOT_LIMITS;
 
-test("streamSnapshot() limits copies and waiting calls, and a client that reads nothing loses its place", async () => {
+test("streamSnapshot() limits copies and waiting calls, and a stalled client loses its slot", async () => {
   const backend = await LmdbBackend.open(join(temporaryFolder("backend"), "db"));
   const clock = new ManualClock();
   const source = {

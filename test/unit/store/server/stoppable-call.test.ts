@@ -7,7 +7,7 @@ function silentCall({ signal } = new AbortController()): StoppableCall {
   return new StoppableCall(requests, { metadata: new Map(), peer: "test", signal });
 }
 
-test("StoppableCall.stop() ends the wait for a request, later ones, and a signal that is asked for afterwards", async () => {
+test("StoppableCall.stop() rejects pending and later reads, and aborts a signal that is accessed afterwards", async () => {
   const call = silentCall();
   const waiting = call.next();
   call.stop(new Error("first"));
@@ -17,7 +17,7 @@ test("StoppableCall.stop() ends the wait for a request, later ones, and a signal
   assert.throws(() => call.signal.throwIfAborted(), /first/);
 });
 
-test("StoppableCall.signal follows the client's, whenever it is asked for", () => {
+test("StoppableCall.signal follows the client's signal, whenever it is first accessed", () => {
   const client = new AbortController();
   const [early, late] = [silentCall(client).signal, silentCall(client)];
   assert.equal(early.aborted, false);

@@ -6,7 +6,7 @@ import { StepPump } from "../../../../store/server/watch/step-pump.ts";
 
 const never = new AbortController().signal;
 
-/** A clock on which each look takes `lookMs`. */
+/** A clock that advances by `readMs` on each read. */
 function tickingClock(lookMs: number): Clock {
   let nowMs = 0;
   return {
@@ -31,14 +31,14 @@ function* steps(count: number, log: string[], name: string): Generator<undefined
   }
 }
 
-test("Turns.run() runs short work in one go and gives its result", async () => {
+test("TimeSlicer.run() runs short work synchronously, and returns its result", async () => {
   const log: string[] = [];
   const running = new TimeSlicer(tickingClock(0)).run(steps(3, log, "a"), { signal: never });
   assert.deepEqual(log, ["a0", "a1", "a2", "a closed"], "before anything is awaited");
   assert.equal(await running, "a");
 });
 
-test("Turns.run() gives one slice a turn of the event loop, first come first served", async () => {
+test("TimeSlicer.run() runs one slice per event loop iteration, in FIFO order", async () => {
   const log: string[] = [];
   const slicer = new TimeSlicer(tickingClock(20));
   let isDone = false;
@@ -64,7 +64,7 @@ test("Turns.run() gives one slice a turn of the event loop, first come first ser
   assert.deepEqual(order, ["a0", "b0", "a1", "b1", "a2", "b2"]);
 });
 
-test("Turns.run() closes the generator when it is aborted between slices, and when it throws", async () => {
+test("TimeSlicer.run() closes the generator when it is aborted between slices, and when it throws", async () => {
   const log: string[] = [];
   const slicer = new TimeSlicer(tickingClock(20));
   const controller = new AbortController();
@@ -79,7 +79,7 @@ test("Turns.run() closes the generator when it is aborted between slices, and wh
   await assert.rejects(slicer.run(failing(), { signal: never }), { message: "broken" });
 });
 
-test("StepPump runs until a step says that nothing is left, and again when kicked", async () => {
+test("StepPump runs until a step returns false, and again when kicked", async () => {
   let left = 0;
   let ran = 0;
   const slicer = new TimeSlicer(tickingClock(20));
@@ -113,7 +113,7 @@ test("StepPump runs until a step says that nothing is left, and again when kicke
   assert.ok(ran > before);
 });
 
-test("StepPump tells what a step threw, and stops", async () => {
+test("StepPump reports an error from a step, and stops", async () => {
   const errors: unknown[] = [];
   const pump = new StepPump({
     slicer: new TimeSlicer(tickingClock(0)),

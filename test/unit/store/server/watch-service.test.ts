@@ -43,7 +43,7 @@ async function take(stream: LiveStream<WatchResponse>, count: number): Promise<s
   return events;
 }
 
-test("Watch gives history from a revision, then what comes, each event once", async () => {
+test("Watch delivers history from a revision, then live events, each once", async () => {
   await using fixture = await MemberFixture.open();
   for (const value of ["1", "2"]) await put(fixture, "k", value);
   await put(fixture, "other");
@@ -58,7 +58,7 @@ test("Watch gives history from a revision, then what comes, each event once", as
   await stream.end();
 });
 
-test("Watch goes on for a client that has ended its side, until it cancels", async () => {
+test("Watch continues after the client half-closes, until it cancels", async () => {
   await using fixture = await MemberFixture.open();
   const stream = open(fixture);
   stream.send(create({ key: text("k") }));
@@ -91,7 +91,7 @@ test("Watch serves several ranges on one stream, with filters", async () => {
   await stream.end();
 });
 
-test("Watch gives the events of one transaction in one response", async () => {
+test("Watch delivers the events of one transaction in one response", async () => {
   await using fixture = await MemberFixture.open();
   const stream = open(fixture);
   stream.send(create({ key: text("k"), rangeEnd: text("l") }));
@@ -112,7 +112,7 @@ test("Watch from a future revision is silent until then", async () => {
   await stream.end();
 });
 
-test("Watch from a compacted revision is told the oldest that is kept", async () => {
+test("Watch from a compacted revision is cancelled with the compact revision", async () => {
   await using fixture = await MemberFixture.open();
   for (const value of ["1", "2", "3"]) await put(fixture, "k", value);
   await fixture.call(`${KV}/Compact`, [CompactionRequest, CompactionResponse], { revision: 3 });
@@ -124,7 +124,7 @@ test("Watch from a compacted revision is told the oldest that is kept", async ()
   await stream.end();
 });
 
-test("Watch answers a progress request with the store's revision, after all events up to it", async () => {
+test("Watch responds to a progress request with the current revision, after all earlier events", async () => {
   await using fixture = await MemberFixture.open();
   const stream = open(fixture);
   stream.send(create({ key: text("k") }));
@@ -136,7 +136,7 @@ test("Watch answers a progress request with the store's revision, after all even
   await stream.end();
 });
 
-test("Watch sets a slow client aside, holds little for it, and gives it all in order when it reads again", async () => {
+test("Watch marks a stalled client as slow, and delivers everything in order when it resumes", async () => {
   await using fixture = await MemberFixture.open();
   const slow = open(fixture);
   const quick = open(fixture);
@@ -168,7 +168,7 @@ test("Watch sets a slow client aside, holds little for it, and gives it all in o
   assert.deepEqual(fixture.member.watchHub.counts, { synced: 0, unsynced: 0, slow: 0 });
 });
 
-test("Watch tells a slow client that what it missed is compacted", async () => {
+test("Watch cancels a slow client whose pending events are compacted", async () => {
   await using fixture = await MemberFixture.open();
   const slow = open(fixture);
   slow.send(create({ key: text("k"), rangeEnd: text("l") }));

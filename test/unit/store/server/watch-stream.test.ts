@@ -21,7 +21,7 @@ const RESPONSE_BYTES_MAX = 500;
 const PROGRESS_MS = 1_000;
 const STORE_REVISION = 7;
 
-/** A watcher as the hub of these tests has it: the test plays the hub. */
+/** A watcher of the fake hub, which the test controls. */
 interface HeldWatcher {
   readonly spec: WatchSpec;
   readonly outlet: WatchSubscriber;
@@ -40,7 +40,7 @@ class Fixture {
   readonly clock = new ManualClock();
   readonly watchers: HeldWatcher[] = [];
   readonly received: WatchResponse[] = [];
-  /** While it is set, the client does not take anything. */
+  /** The client reads nothing until this resolves. */
   stalled: Promise<void> | undefined;
   catchUpSteps = 0;
   readonly served: Promise<void>;
@@ -167,7 +167,7 @@ function event(revision: number, valueBytes = 1): Uint8Array {
 
 const batch = (revision: number, ...events: Uint8Array[]) => ({ revision, events });
 
-test("WatchStream answers a create, then gives events with the revision they are of", async () => {
+test("WatchStream acknowledges a create, then sends events with their revision in the header", async () => {
   const fixture = new Fixture();
   await fixture.send(create({ startRevision: 3, prevKv: true, filters: [1] }));
   assert.deepEqual(
@@ -190,7 +190,7 @@ test("WatchStream answers a create, then gives events with the revision they are
   assert.ok(fixture.watcher(0).cancelled, "the end of the stream ends its watchers");
 });
 
-test("WatchStream takes a client's watch ids and gives free ones itself", async () => {
+test("WatchStream accepts a client's watch ids, and otherwise assigns free ones", async () => {
   const fixture = new Fixture();
   await fixture.send(create({}), create({ watchId: 1 }), create({}), create({ watchId: 1 }));
   await fixture.end();
@@ -210,7 +210,7 @@ test("WatchStream takes a client's watch ids and gives free ones itself", async 
   );
 });
 
-test("WatchStream refuses an empty range and a negative revision, in etcd's words", async () => {
+test("WatchStream rejects an empty range and a negative revision with etcd's errors", async () => {
   const fixture = new Fixture();
   await fixture.send(
     create({ rangeEnd: Buffer.from("a") }),
@@ -231,7 +231,7 @@ test("WatchStream refuses an empty range and a negative revision, in etcd's word
   assert.deepEqual([...fixture.watcher(1).spec.key], [0], "an empty key is the smallest one");
 });
 
-test("WatchStream answers a cancel once, and nothing for a watcher it does not have", async () => {
+test("WatchStream acknowledges a cancel once, and ignores an unknown watch id", async () => {
   const fixture = new Fixture();
   await fixture.send(create({}), cancel(0), cancel(0), cancel(9));
   await fixture.end();
@@ -245,7 +245,7 @@ test("WatchStream answers a cancel once, and nothing for a watcher it does not h
   );
 });
 
-test("WatchStream tells a compacted watcher the oldest revision that is kept, and keeps its id until a cancel", async () => {
+test("WatchStream sends a compacted watcher the compact revision, and reserves its id until a cancel", async () => {
   const fixture = new Fixture();
   await fixture.send(create({ startRevision: 1, watchId: 4 }));
   assert.ok(fixture.watcher(0).outlet.offer({ kind: "compacted", compactRevision: 6 }));
@@ -261,7 +261,7 @@ test("WatchStream tells a compacted watcher the oldest revision that is kept, an
   assert.deepEqual([again?.watchId, again?.created, again?.canceled], [4, true, false]);
 });
 
-test("WatchStream names the revision up to which history was read in the header", async () => {
+test("WatchStream sets the header's revision to the end of the history that was read", async () => {
   const fixture = new Fixture();
   await fixture.send(create({ startRevision: 3 }));
   assert.ok(fixture.watcher(0).outlet.offer({ kind: "events", batches: [batch(3, event(3))], through: 6 }));
@@ -269,7 +269,7 @@ test("WatchStream names the revision up to which history was read in the header"
   assert.equal(fixture.received[1]?.header?.revision, 6);
 });
 
-test("WatchStream sets watchers aside while its client does not read, and resumes them when it does", async () => {
+test("WatchStream refuses outputs while its client does not read, and then resumes the watchers", async () => {
   const fixture = new Fixture();
   await fixture.send(create({}), create({}));
   const gate = Promise.withResolvers<void>();
@@ -296,14 +296,14 @@ test("WatchStream sets watchers aside while its client does not read, and resume
   await fixture.end();
 });
 
-test("WatchStream does not read requests of a client that does not take the answers", async () => {
+test("WatchStream stops reading requests from a client that does not read responses", async () => {
   const fixture = new Fixture();
   fixture.stalled = Promise.withResolvers<void>().promise;
   await fixture.send(...Array.from({ length: 200 }, () => create({})));
   assert.ok(fixture.watchers.length < 30, `${fixture.watchers.length} creates were read`);
 });
 
-test("WatchStream cuts large outputs between revisions, and inside one only when asked to fragment", async () => {
+test("WatchStream splits large outputs between revisions, and within one only if fragment is set", async () => {
   const fixture = new Fixture();
   await fixture.send(create({}), create({ fragment: true }));
   const batches = [batch(8, event(8, 200), event(8, 200), event(8, 200)), batch(9, event(9, 200))];
@@ -323,7 +323,7 @@ test("WatchStream cuts large outputs between revisions, and inside one only when
   ]);
 });
 
-test("WatchStream answers a manual progress request for the whole stream when every watcher is synced", async () => {
+test("WatchStream responds to a progress request only when every watcher is synced", async () => {
   const fixture = new Fixture();
   await fixture.send(progress);
   await fixture.send(create({}), create({}));
@@ -337,7 +337,7 @@ test("WatchStream answers a manual progress request for the whole stream when ev
   assert.deepEqual([last?.watchId, last?.header?.revision, last?.events], [-1, STORE_REVISION, []]);
 });
 
-test("WatchStream tells progress of its own to silent watchers that asked for it, each interval", async () => {
+test("WatchStream sends periodic progress to idle watchers with progressNotify", async () => {
   const fixture = new Fixture();
   await fixture.send(create({ progressNotify: true }), create({}));
   const count = () => fixture.received.length - 2;

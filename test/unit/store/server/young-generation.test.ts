@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { YoungGeneration } from "../../../../store/server/young-generation.ts";
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 
-test("YoungGeneration grows except while a crowd comes in", async () => {
+test("YoungGeneration grows, except during a burst of new watches", async () => {
   const clock = new ManualClock();
   let flag = "=2";
   const young = new YoungGeneration({

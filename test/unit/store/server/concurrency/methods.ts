@@ -2,7 +2,7 @@ import { ElectionDefinition } from "../../../../../store/proto/gen/election.ts";
 import { LockDefinition } from "../../../../../store/proto/gen/lock.ts";
 import { type Message, type Method, method as methodOfRpc } from "../../auth/methods.ts";
 
-/** A method of Lock, of Election or of rpc.proto, by its name without the service: "Campaign". */
+/** Looks up a method of Lock, Election or rpc.proto by unqualified name, such as "Campaign". */
 export function method(name: string): Method {
   for (const { fullName, methods } of [LockDefinition, ElectionDefinition]) {
     const found = Object.values(methods).find((candidate) => candidate.name === name);

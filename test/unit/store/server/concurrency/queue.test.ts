@@ -25,7 +25,7 @@ async function call(
   return decode(await handler.call(encode(request), context));
 }
 
-/** It has the leases 1 to 9. */
+/** Opens a member with leases 1 to 9. */
 async function open(): Promise<MemberFixture> {
   const fixture = await MemberFixture.open({ authSetup: { bcryptCost: 4, simpleTokenTtlMs: 300_000 } });
   const ids = Array.from({ length: 9 }, (_, index) => BigInt(index + 1));
@@ -46,8 +46,8 @@ for (const [what, lost] of [
   ["Lock", "mutex: session is expired"],
   ["Campaign", "election: not leader"],
 ] as const) {
-  // etcd-io/etcd issues 9921 and 12334, etcd-io/jetcd issue 833.
-  test(`${what} fails when the waiter's lease ends, and the next one still waits for the holder`, async () => {
+  // etcd#9921, etcd#12334 and jetcd#833.
+  test(`${what} fails when the waiter's lease is revoked, and the next waiter still waits for the holder`, async () => {
     await using fixture = await open();
     await call(fixture, what, { name, lease: 1n });
     const losing = assert.rejects(call(fixture, what, { name, lease: 2n }), { message: lost });
@@ -65,7 +65,7 @@ for (const [what, lost] of [
     await winning;
   });
 
-  test(`${what} leaves no key, at whichever moment its caller leaves`, async () => {
+  test(`${what} leaves no key, whenever it is cancelled`, async () => {
     await using fixture = await open();
     await call(fixture, what, { name, lease: 1n });
     for (let turns = 0; turns < 20; turns++) {
@@ -81,7 +81,7 @@ for (const [what, lost] of [
     }
   });
 
-  test(`${what} of the holder does not lose the key when its caller leaves`, async () => {
+  test(`${what} by the current holder keeps the key when it is cancelled`, async () => {
     await using fixture = await open();
     await call(fixture, what, { name, lease: 1n });
     const leaving = new AbortController();
@@ -119,7 +119,7 @@ test("Lock has one holder at a time, in the order of the queue", async () => {
   );
 });
 
-test("a waiter whose token has ended does not get the lock, and leaves no key", async () => {
+test("a waiter whose token is revoked does not get the lock, and leaves no key", async () => {
   await using fixture = await open();
   await call(fixture, "UserAdd", { name: "root", password: "secret" });
   await call(fixture, "UserGrantRole", { user: "root", role: "root" });
@@ -145,7 +145,7 @@ test("a waiter whose token has ended does not get the lock, and leaves no key", 
   );
 });
 
-test("Observe goes on when the history is compacted while its client does not read", async () => {
+test("Observe continues if history is compacted while its client is stalled", async () => {
   await using fixture = await open();
   const { leader } = await call(fixture, "Campaign", { name, lease: 1n, value: Buffer.from("first") });
   const observer = fixture.open("v3electionpb.Election/Observe", [LeaderRequest, LeaderResponse]);

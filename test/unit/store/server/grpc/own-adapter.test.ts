@@ -42,7 +42,9 @@ const FLOODS: Readonly<Record<string, () => Buffer[]>> = {
 };
 
 for (const [name, flood] of Object.entries(FLOODS)) {
-  test(`OwnAdapter ends a flood of ${name}, says why, and serves the next client`, async ({ mock }) => {
+  test(`OwnAdapter closes a connection on a flood of ${name}, logs why, and serves the next client`, async ({
+    mock,
+  }) => {
     // Without ticks the budget does not refill, however slow the machine is.
     mock.timers.enable({ apis: ["setInterval"] });
     await withAdapterOf(OwnAdapter, HANDLERS, async ({ port, client, logs, handled }) => {
@@ -60,7 +62,7 @@ for (const [name, flood] of Object.entries(FLOODS)) {
   });
 }
 
-test("OwnAdapter holds a handler back while a client with huge windows does not read its socket", async () => {
+test("OwnAdapter applies backpressure while a client with huge windows does not read its socket", async () => {
   const piece = Buffer.alloc(MIB);
   const count = 96;
   let sent = 0;
@@ -81,7 +83,7 @@ test("OwnAdapter holds a handler back while a client with huge windows does not 
       ]),
     );
     await once(socket, "readable");
-    // Each call takes a turn or more. These turns would be enough for all pieces.
+    // Each call takes at least one event loop iteration, so these would suffice to send every piece.
     for (let turn = 0; turn < (count * MIB) / HTTP2_LIMITS.writeBytes; turn += 1)
       await unary(client, "/echo", PING);
     assert.ok(sent < count / 2, `${sent} MiB were taken`);
@@ -91,7 +93,7 @@ test("OwnAdapter holds a handler back while a client with huge windows does not 
   });
 });
 
-test("OwnAdapter ends the calls of a client that answers no ping, and closes a socket that the client leaves open", async ({
+test("OwnAdapter cancels the calls of a client that ignores pings, and destroys its half-open socket", async ({
   mock,
 }) => {
   mock.timers.enable({ apis: ["setInterval"] });
@@ -115,7 +117,7 @@ test("OwnAdapter ends the calls of a client that answers no ping, and closes a s
   );
 });
 
-test("OwnAdapter hands on what is not gRPC, in HTTP/1 and HTTP/2", async () => {
+test("OwnAdapter passes non-gRPC requests to the HTTP handler, in HTTP/1 and HTTP/2", async () => {
   await withAdapterOf(OwnAdapter, {}, async ({ port }) => {
     const response = await fetch(`http://127.0.0.1:${port}/health`);
     const text = await response.text();

@@ -71,20 +71,20 @@ for (const [version, ask] of Object.entries(VERSIONS)) {
         );
       }));
 
-    test("answers a body above the limit before it has ended", () =>
+    test("rejects an oversized body before the upload ends", () =>
       asking(measure, async ({ upload, answer }) => {
         upload.write(Buffer.alloc(2 * MIB));
         assert.equal((await answer).status, 413);
       }));
 
-    test("takes the rest of a request that it refuses, so that the client can finish it", () =>
+    test("drains a rejected request, so that the client can finish sending", () =>
       asking(measure, async ({ upload, answer }) => {
         const sent = once(upload.end(Buffer.alloc(2 * MIB)), "finish");
         assert.equal((await answer).status, 413);
         await sent;
       }));
 
-    test("streams both ways, and tells the handler when the client has left", () => {
+    test("streams both ways, and aborts the handler's signal when the client disconnects", () => {
       let signal: AbortSignal | undefined;
       const echo: HttpHandler = async (request) => {
         signal = request.signal;
@@ -105,7 +105,7 @@ for (const [version, ask] of Object.entries(VERSIONS)) {
       });
     });
 
-    test("takes no more from a stream than the client has room for, and lets go of it at the end", () => {
+    test("applies backpressure to a response stream, and closes it when the client disconnects", () => {
       let pieces = 0;
       let hasEnded = false;
       const endless = async function* () {
@@ -129,7 +129,7 @@ for (const [version, ask] of Object.entries(VERSIONS)) {
   });
 }
 
-test("an answer in HTTP/2 whose headers do not fit into a frame fails, and its connection goes on", () =>
+test("an HTTP/2 response whose headers exceed a frame fails without closing the connection", () =>
   withAdapterOf(
     OwnAdapter,
     {},

@@ -13,7 +13,7 @@ import { withAdapterOf } from "../adapter-fixture.ts";
 
 const REQUEST = "GET /wait HTTP/1.1\r\nHost: store\r\n\r\n";
 
-/** Each request waits until its signal is aborted, as one for a lock does. */
+/** Each request waits until its signal aborts, like a request for a lock. */
 function withWaiters(use: (socket: Socket, signals: readonly AbortSignal[]) => Promise<void>): Promise<void> {
   const signals: AbortSignal[] = [];
   const httpHandler: HttpHandler = async ({ signal }) => {
@@ -25,7 +25,7 @@ function withWaiters(use: (socket: Socket, signals: readonly AbortSignal[]) => P
   return withAdapterOf(OwnAdapter, {}, ({ port }) => use(dial(port).resume(), signals), { httpHandler });
 }
 
-test("Http1Server tells each pipelined request that its client has left", () =>
+test("Http1Server aborts every pipelined request when the client disconnects", () =>
   withWaiters(async (socket, signals) => {
     socket.write(REQUEST.repeat(3));
     await eventually(() => assert.equal(signals.length, 3));
@@ -33,14 +33,14 @@ test("Http1Server tells each pipelined request that its client has left", () =>
     await eventually(() => assert.ok(signals.every(({ aborted }) => aborted)));
   }));
 
-test("Http1Server ends a connection with too many requests that wait for their answers", () =>
+test("Http1Server closes a connection with too many pipelined requests", () =>
   withWaiters(async (socket, signals) => {
     socket.write(REQUEST.repeat(PIPELINED_REQUESTS_MAX + 10));
     await eventually(() => assert.ok(socket.destroyed && signals.every(({ aborted }) => aborted)));
     assert.equal(signals.length, PIPELINED_REQUESTS_MAX);
   }));
 
-test("Http1Server ends a connection whose headers trickle in without end", async () => {
+test("Http1Server closes a connection whose headers trickle in forever", async () => {
   const http = new Http1Server(async () => textResponse(200, "ok"), { headersMs: 100 });
   await using listener = createServer((socket) => http.accept(socket, { peer: "test", isSecure: false }));
   await once(listener.listen(0, "127.0.0.1"), "listening");

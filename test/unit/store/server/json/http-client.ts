@@ -10,10 +10,10 @@ export interface Answer {
 
 export const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
-/** A request on a connection of its own. The caller writes the body, and ends it. */
+/** Starts a request on a new connection. The caller writes and ends the body. */
 function open(url: string, options: RequestOptions = {}): ClientRequest {
   const begin = url.startsWith("https:") ? secureRequest : request;
-  // A write may fail after the answer has come.
+  // A write may fail after the response has arrived.
   return begin(url, { method: "POST", agent: false, ...options }).on("error", () => undefined);
 }
 
@@ -23,7 +23,7 @@ export async function send(url: string, body: string | Buffer, options?: Request
   return { status: response.statusCode, headers: response.headers, body: bytes.toString() };
 }
 
-/** A request whose answer goes on. */
+/** A request with a streaming response. */
 export class Following implements Disposable {
   readonly request: ClientRequest;
   #text = "";
@@ -39,7 +39,7 @@ export class Following implements Disposable {
     );
   }
 
-  /** The whole lines so far. */
+  /** The complete lines received so far. */
   get lines(): string[] {
     return this.#text.split("\n").slice(0, -1);
   }

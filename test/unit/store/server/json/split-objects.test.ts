@@ -17,7 +17,7 @@ function* inPieces(text: string, size: number): Generator<Buffer> {
   for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
 }
 
-test("splitObjects() finds the objects wherever the body is cut", async () => {
+test("splitObjects() finds the objects however the body is chunked", async () => {
   const text = fc.string({ unit: fc.constantFrom("{", "}", '"', "\\", "ä", "\n") });
   const object = fc
     .dictionary(text, fc.oneof(text, fc.dictionary(text, text, { maxKeys: 2 })))
@@ -48,7 +48,7 @@ test("splitObjects() limits the objects in each request", async () => {
   await assert.rejects(split([request(NESTED_OBJECTS_MAX + 1)]), /100000 objects at most/);
 });
 
-test("splitObjects() refuses what is no object, and an object without its end", async () => {
+test("splitObjects() rejects non-objects and a truncated object", async () => {
   await assert.rejects(split(inPieces("{},{}", 9)), /begins with "\{"/);
   await assert.rejects(split(inPieces('{}{"a":"}', 9)), /unexpected EOF/);
 });

@@ -26,7 +26,7 @@ const SCALARS: Readonly<Record<number, fc.Arbitrary<JsonValue>>> = {
   [ScalarType.BYTES]: fc.base64String(),
 };
 
-/** It has every field, and one member of a oneof. */
+/** Generates a message with every field set, and one member of each oneof. */
 function anyMessage(type: DescMessage, depth = 0): fc.Arbitrary<JsonObject> {
   if (depth === DEPTH_MAX) return fc.constant({});
   const withField = (field: DescField) => anyValue(field, depth).map((value) => ({ [field.name]: value }));
@@ -43,7 +43,7 @@ function anyValue(field: DescField, depth: number): fc.Arbitrary<JsonValue> {
   return field.fieldKind === "list" ? fc.array<JsonValue>(one, { minLength: 1, maxLength: 3 }) : one;
 }
 
-test("writeAnswer() writes each type of answer as @bufbuild/protobuf does", () => {
+test("writeResponse() writes every response type as @bufbuild/protobuf does", () => {
   for (const { output } of ROUTES.values()) {
     const check = (json: JsonObject) => {
       const message = fromJson(output, json);
@@ -54,7 +54,7 @@ test("writeAnswer() writes each type of answer as @bufbuild/protobuf does", () =
   }
 });
 
-test("writeAnswer() leaves out a zero that is on the wire, and can pause after each key", () => {
+test("writeResponse() omits an explicitly encoded zero, and yields after each key", () => {
   const type = ROUTES.get("/v3/kv/range")?.output ?? assert.fail();
   assert.equal(runAtOnce(writeResponse(type, Buffer.from([3 << 3, 0, 4 << 3, 0]))), "{}");
   const threeKeys = RangeResponse.encode(RangeResponse.fromPartial({ kvs: [{}, {}, {}] })).finish();

@@ -7,7 +7,7 @@ import type { Handler } from "../../../../../store/server/rpc/service.ts";
 
 const CONTEXT = { metadata: new Map(), signal: new AbortController().signal, peer: "test" };
 
-/** The samples of a metric that are not 0, from their last label on. */
+/** Returns a metric's non-zero samples, each from its last label on. */
 async function scrape(registry: Registry, name: string): Promise<readonly string[]> {
   return (await registry.getSingleMetricAsString(name)).match(/\w+="[^"]*"\} [1-9].*/g) ?? [];
 }
@@ -25,7 +25,7 @@ test("CallMetrics.handled() counts each call once under its code, however often 
   ]);
 });
 
-test("CallMetrics counts and times a call that fails, and leaves its error as it is", async () => {
+test("CallMetrics counts and times a failed call, and rethrows its error", async () => {
   const registry = new Registry();
   const metrics = new CallMetrics(registry);
   const error = new Error("no");

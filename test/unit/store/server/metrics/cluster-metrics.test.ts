@@ -57,7 +57,7 @@ async function scrape(http: string): Promise<ReadonlyMap<string, number>> {
   return new Map(lines.map((line) => [line.slice(0, line.lastIndexOf(" ")), Number(line.split(" ").at(-1))]));
 }
 
-test("/metrics of each of two members tells who leads, and of the other", async () => {
+test("/metrics on each of two members reports leadership and peer traffic", async () => {
   const url = async () => `http://127.0.0.1:${await freePort()}`;
   const places: Place[] = [];
   for (const name of ["a", "b"]) places.push({ name, peer: await url(), http: await url() });
@@ -84,7 +84,7 @@ test("/metrics of each of two members tells who leads, and of the other", async 
     assert.equal(values.get(`etcd_network_snapshot_send_success{To="${other}"}`), 0);
     assert.ok(values.has(`etcd_network_peer_sent_failures_total{To="${other}"}`));
     assert.ok((values.get("logstore_raft_term") ?? 0) >= 2);
-    // An entry for each member, one of the leader's, and what each has published.
+    // Two bootstrap entries, the leader's empty entry, and each member's published attributes.
     assert.ok((values.get("logstore_raft_last_index") ?? 0) >= 5);
     const [last, max] = ["logstore_loop_delay_seconds", "logstore_loop_delay_max_seconds"].map((name) => {
       return values.get(name) ?? Number.NaN;
@@ -106,7 +106,7 @@ for (const transport of ["own", "grpc-js"]) {
     );
     using client = StoreClient.create({ endpoints: [endpoint] });
     const { signal } = new AbortController();
-    // So large a message leaves in slices. All else in the messages is less than the unit of the comparison.
+    // A message this large is sent in slices. The protobuf overhead is below the comparison's unit of 100,000 bytes.
     const key = Buffer.alloc(100_000, "k");
     await client.put(key, Buffer.alloc(1_100_000), { signal });
     await client.get(key, { signal });

@@ -9,7 +9,7 @@ async function samples(registry: Registry): Promise<readonly string[]> {
   return (await registry.metrics()).split("\n").filter((line) => line !== "" && !line.startsWith("#"));
 }
 
-test("registerPeerMetrics() tells of each peer what was counted, as of the scrape, until it is gone", async () => {
+test("registerPeerMetrics() reports each peer's counters at scrape time, until the peer is removed", async () => {
   const peers = new Map<bigint, PeerCounters>();
   const registry = new Registry();
   const transport = { isActive: (id: bigint) => id === 0xb2n, counters: () => peers };
@@ -39,7 +39,7 @@ test("registerPeerMetrics() tells of each peer what was counted, as of the scrap
     'etcd_network_snapshot_receive_failures{From="b2"} 8',
   ];
   assert.deepEqual(await samples(registry), expected);
-  // The counters are read, not added up.
+  // A second scrape does not add the counters again.
   assert.deepEqual(await samples(registry), expected);
   counters.roundTripMs = 250;
   counters.sentBytes = 11;

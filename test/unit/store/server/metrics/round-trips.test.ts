@@ -4,7 +4,7 @@ import { Registry } from "prom-client";
 import { newPeerCounters } from "../../../../../store/peer/peer-context.ts";
 import { sampleRoundTrips } from "../../../../../store/server/metrics/round-trips.ts";
 
-test("sampleRoundTrips() counts each ping once, also between scrapes, and forgets a member that has left", async () => {
+test("sampleRoundTrips() counts each ping once, even between scrapes, and drops a removed member", async () => {
   const counters = newPeerCounters();
   const peers = new Map([[0xb2n, counters]]);
   const registry = new Registry();

@@ -28,7 +28,7 @@ const WRITES = [
   "EXPIRE /x",
 ];
 
-/** Gives the answer. An expiry has none. */
+/** Runs a request, and returns its response or error code. An expiry returns "". */
 async function carryOut(line: string, asUser: AsUser): Promise<string> {
   const [method, path = "", query = ""] = line.split(" ");
   const tree = new Tree(asUser, OPTIONS);
@@ -47,7 +47,7 @@ async function carryOut(line: string, asUser: AsUser): Promise<string> {
   }
 }
 
-test("Tree.write() with another write between its read and its transaction does what it does after that write", async () => {
+test("Tree.write() is serializable with a write that lands between its read and its transaction", async () => {
   await using fixture = await MemberFixture.open();
   const calls = new LocalCalls(fixture.services.table, {
     metadata: new Map(),
@@ -55,7 +55,7 @@ test("Tree.write() with another write between its read and its transaction does 
     signal: new AbortController().signal,
   });
   const plain: AsUser = (call) => call(calls);
-  /** The answer and the tree after it, with indexes that count from the start. */
+  /** Returns the response and the resulting tree, with indexes relative to the start. */
   const outcomeOf = async (start: string, play: () => Promise<string>) => {
     const base = (await calls.deleteRange(WHOLE_PREFIX)).header?.revision ?? 0;
     await carryOut(start, plain);
@@ -80,7 +80,7 @@ test("Tree.write() with another write between its read and its transaction does 
         return call(calls);
       };
       const raced = await outcomeOf(start, () => carryOut(slow, overtaken));
-      // It was refused after its read, and never came to a transaction.
+      // The write was rejected after its read, so there was no race.
       if (count === 1) continue;
       races += 1;
       const serial = await outcomeOf(start, () => carryOut(quick, plain).then(() => carryOut(slow, plain)));

@@ -30,8 +30,8 @@ test("parseKeyRequest() refuses a key that is too long, and counts the name that
   assert.throws(() => parseKeyRequest("POST", longest.slice(0, -1), new Map()), { code: "BadField" });
 });
 
-// Any v3 client with rights to the prefix can write such an entry.
-test("deadlineOf() takes no path that the API can't have written", () => {
+// Any v3 client with write permission on the prefix can create such an entry.
+test("deadlineOf() ignores paths that the API cannot have written", () => {
   const pathOf = (path: string) => deadlineOf(deadlineKey({ path, expiresMs: 1 }))?.path;
   for (const path of ["/a", "/a\n/b", "/a".repeat(DEPTH_MAX), "/".padEnd(PATH_BYTES_MAX, "a")])
     assert.equal(pathOf(path), path);
