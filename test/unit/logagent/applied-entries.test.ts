@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { APPLIED_ENTRIES_MAX, AppliedEntries } from "../../../logagent/state/checkpoints/applied-entries.ts";
 
 suite("AppliedEntries", () => {
-  test("mark() forgets the entry that was applied longest ago, when there are too many", () => {
+  test("mark() evicts the least recently applied entry at the limit", () => {
     const applied = new AppliedEntries(new Map());
     for (let i = 0; i < APPLIED_ENTRIES_MAX; i += 1) applied.mark(`/${i}`, i);
     applied.mark("/0", APPLIED_ENTRIES_MAX);
@@ -16,7 +16,7 @@ suite("AppliedEntries", () => {
     );
   });
 
-  test("the oldest are forgotten first, in whatever order they were kept", () => {
+  test("evicts the oldest first, regardless of the order in which they were loaded", () => {
     const applied = new AppliedEntries(
       new Map(Array.from({ length: APPLIED_ENTRIES_MAX }, (_, i) => [`/${i}`, APPLIED_ENTRIES_MAX - i])),
     );
@@ -25,7 +25,7 @@ suite("AppliedEntries", () => {
     assert.equal(applied.has("/0"), true);
   });
 
-  test("all() stays as it was when an entry is applied later", () => {
+  test("all() returns a snapshot that a later mark() does not change", () => {
     const applied = new AppliedEntries(new Map([["/a", 1]]));
     const before = applied.all();
     applied.mark("/a", 2);

@@ -30,7 +30,7 @@ async function auditOf(fixture: SourceFixture, hasAgent = true): Promise<Audit> 
   return audited(await accountsOf(fixture), hasAgent);
 }
 
-/** 12 bytes acknowledged, 6 lost with a truncation, 4 of the new content held. */
+/** A file with 12 bytes acknowledged, 6 lost to a truncation, and 4 bytes of new content held. */
 async function truncatedFile(): Promise<SourceFixture> {
   const fixture = await SourceFixture.open();
   const file = fixture.path("a.log");
@@ -49,7 +49,7 @@ async function truncatedFile(): Promise<SourceFixture> {
 }
 
 suite("audit()", () => {
-  test("adds up over growth, dropped lines, a truncation, and bytes in flight", async () => {
+  test("balances across growth, dropped lines, a truncation, and bytes in flight", async () => {
     await using fixture = await truncatedFile();
     const { rows, totals, problems, removed, unaccounted } = await auditOf(fixture);
     assert.deepEqual(problems, []);
@@ -64,7 +64,7 @@ suite("audit()", () => {
     assert.deepEqual([current?.state, current?.size, current?.held], ["at its path", 4, 4]);
   });
 
-  test("says which files moved, are gone, or ship no more", async () => {
+  test("reports whether each file is at its path, moved or gone", async () => {
     await using fixture = await SourceFixture.open();
     for (const name of ["a.log", "b.log", "c.log"]) writeFileSync(fixture.path(name), "line\n");
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -85,7 +85,7 @@ suite("audit()", () => {
     assert.deepEqual(problems, []);
   });
 
-  test("does not add up with bytes that nobody holds of a file that is gone, until a start enters them", async () => {
+  test("reports the unshipped bytes of a deleted file until the next start records them as lost", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     writeFileSync(fixture.path("a.log"), "line 1\n");
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -107,7 +107,7 @@ suite("audit()", () => {
     assert.deepEqual([after.problems, after.totals.lost], [[], 7]);
   });
 
-  test("does not add up with bytes that nobody holds of a content that was replaced", async () => {
+  test("reports the unshipped bytes of replaced content until the next start records them as lost", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     writeFileSync(fixture.path("a.log"), "line 1\n");
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -130,7 +130,7 @@ suite("audit()", () => {
     assert.deepEqual([after.problems, after.totals.lost], [[], 7]);
   });
 
-  test("takes a compressed file that nobody saw before for what is in it, not for a file cut short", async () => {
+  test("counts a new compressed file by its uncompressed size, not as a truncated file", async () => {
     await using fixture = await SourceFixture.open();
     fixture.clock.wallMs = Date.now;
     writeFileSync(fixture.path("a.log"), "1\n");
@@ -179,7 +179,7 @@ suite("audit()", () => {
     assert.match(lines.at(-1) ?? "", /^total of 2 +- +22 +\d+ +\d+ +12 +4 +6 +1 +1 +0 +0$/);
   });
 
-  test("shows apart what was truncated, and what the dead letters keep", async () => {
+  test("shows truncated and dead-lettered bytes separately", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     writeFileSync(fixture.path("a.log"), `${"x".repeat(3_000)}\nrefused\n`);
     const entry = entrySchema.parse({
@@ -267,7 +267,7 @@ suite("audit()", () => {
     ["damage", (written) => ({ ...written, damaged: ["Cannot read line 3"] }), /^Cannot read line 3$/],
   ];
   for (const [what, tamper, message] of cases) {
-    test(`does not add up with ${what}`, async () => {
+    test(`detects ${what}`, async () => {
       await using fixture = await truncatedFile();
       await fixture.checkpoints.persisted();
       const written = await accountsOf(fixture);
@@ -282,7 +282,7 @@ suite("audit()", () => {
     });
   }
 
-  test("does not add up with a file shorter than what is acknowledged, and no loss record", async () => {
+  test("detects a file that is shorter than its acknowledged offset without a loss record", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "line 1\nline 2\n");
     const running = fixture.start({ path: fixture.path("a.log") });
@@ -302,7 +302,7 @@ suite("audit()", () => {
     assert.deepEqual((await auditOf(fixture)).problems, []);
   });
 
-  test("names each file of checkpoints once when both are damaged", async () => {
+  test("names each checkpoint file once when both are damaged", async () => {
     await using fixture = await truncatedFile();
     await fixture.checkpoints.close();
     const folder = join(fixture.folder, "checkpoints");
@@ -316,7 +316,7 @@ suite("audit()", () => {
     });
   });
 
-  test("leaves out what an agent noticed right before it died, and says so", async () => {
+  test("reports losses recorded just before a crash separately from the totals", async () => {
     await using fixture = await truncatedFile();
     await fixture.checkpoints.persisted();
     const written = await accountsOf(fixture);

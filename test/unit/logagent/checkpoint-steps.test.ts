@@ -51,7 +51,7 @@ function fields(file: number): Omit<Checkpoint, "id" | "account"> {
   };
 }
 
-/** All of a file is acknowledged, as its ledger does it. */
+/** Acknowledges the whole file, as its ledger would. */
 function ackAll(one: Checkpoint): void {
   one.account.acked += SIZE - one.offset;
   one.offset = SIZE;
@@ -66,7 +66,7 @@ const contentOf = (files: Iterable<Checkpoint>) => ({
 });
 
 suite("encodeInSteps()", () => {
-  test("gives what one go gives, and yields between bounded steps", () => {
+  test("encodes every checkpoint, and yields between bounded steps", () => {
     const steps = encodeInSteps(snapshotOf(contentOf(Array.from({ length: FILES }, (_, i) => record(i)))));
     let turns = 0;
     let step = steps.next();
@@ -79,7 +79,7 @@ suite("encodeInSteps()", () => {
     );
   });
 
-  test("of a snapshot shows one moment, whatever changes between the steps", () => {
+  test("encodes a consistent snapshot, whatever changes between the steps", () => {
     const records = Array.from({ length: FILES }, (_, i) => record(i));
     const content = contentOf(records);
     const steps = encodeInSteps(snapshotOf(content));
@@ -101,7 +101,7 @@ suite("encodeInSteps()", () => {
 });
 
 suite("WriteRateLimiter", () => {
-  test("lets small checkpoints be written each second, and large ones within its bytes a second", async () => {
+  test("allows small checkpoint files every second, and limits large ones by bytes per second", async () => {
     const clock = new ManualClock();
     const pace = new WriteRateLimiter(clock);
     pace.wrote(1_000);
@@ -113,7 +113,7 @@ suite("WriteRateLimiter", () => {
     assert.equal(pace.intervalMs, CHECKPOINT_INTERVAL_MAX_MS);
   });
 
-  test("rest() keeps writes for new ids apart, and ends with its signal", async () => {
+  test("wait() spaces out the writes for new ids, and returns on abort", async () => {
     const clock = new ManualClock();
     const pace = new WriteRateLimiter(clock);
     pace.wrote(NEW_ID_BYTES_PER_SECOND_MAX);
@@ -131,7 +131,7 @@ suite("WriteRateLimiter", () => {
   });
 });
 
-suite("CheckpointStore with thousands of records", () => {
+suite("CheckpointStore with thousands of checkpoints", () => {
   let folder: string;
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), "logagent-checkpoints-"));
@@ -148,7 +148,7 @@ suite("CheckpointStore with thousands of records", () => {
       logger: pino({ enabled: false }),
     });
 
-  test("leaves the event loop to others while it encodes, and what it writes then is of one moment", async () => {
+  test("yields to the event loop while it encodes, and still writes a consistent snapshot", async () => {
     let turns = 0;
     let turnsUntilWritten = 0;
     const rename = (from: string, to: string) => {
@@ -157,7 +157,7 @@ suite("CheckpointStore with thousands of records", () => {
     };
     const store = await open({ clock: new HurriedClock(), disk: { ...nodeDisk, rename } });
     const records = Array.from({ length: FILES }, (_, file) => store.create(fields(file)));
-    // Something happens to all files whenever others have their turn.
+    // Change every checkpoint in each turn of the event loop.
     const loop = () => {
       turns += 1;
       for (const one of records) Object.assign(one, { seenAtMs: turns });
@@ -172,7 +172,7 @@ suite("CheckpointStore with thousands of records", () => {
     await store.close();
   });
 
-  test("persisted(record) needs no second write when others have changed during the first", async () => {
+  test("persisted(checkpoint) needs no second write if only other checkpoints changed during the first", async () => {
     const gate = Promise.withResolvers<void>();
     let writes = 0;
     const rename: Disk["rename"] = async (from, to) => {
@@ -191,7 +191,7 @@ suite("CheckpointStore with thousands of records", () => {
     await store.close();
   });
 
-  test("durable() waits for a first fingerprint that came while the record's id was being written", async () => {
+  test("persisted() waits for a first fingerprint that was set while the id was being written", async () => {
     const gate = Promise.withResolvers<void>();
     let syncs = 0;
     const slow: Disk = {
@@ -216,7 +216,7 @@ suite("CheckpointStore with thousands of records", () => {
   });
 });
 
-/** Each look at it finds so much time gone that nobody may go on in the same turn. */
+/** Advances on every read, far enough that any time slice has expired. */
 class HurriedClock extends ManualClock {
   override monotonicMs(): number {
     this.advance(20);

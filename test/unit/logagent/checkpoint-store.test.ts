@@ -64,13 +64,13 @@ function fields(path: string, ino = 7n): Omit<Checkpoint, "id" | "account"> {
   };
 }
 
-/** Until what was begun on the disk has ended. */
+/** Waits until no disk operation is pending. */
 async function quiet(disk: MortalDisk): Promise<void> {
   do await nextTurn();
   while (disk.pending > 0);
 }
 
-suite("the checkpoints in a folder", () => {
+suite("checkpoints on disk", () => {
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), "logagent-checkpoints-"));
     clock = new ManualClock();
@@ -79,7 +79,7 @@ suite("the checkpoints in a folder", () => {
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
   suite("CheckpointStore", () => {
-    test("durable() resolves when the id is on disk, one write for all minted together", async () => {
+    test("persisted() resolves when the ids are on disk, with one write for all that were created together", async () => {
       const store = await open();
       const records = Array.from({ length: 100 }, (_, i) => store.create(fields(`/var/log/${i}`, BigInt(i))));
       assert.equal(new Set(records.map((record) => record.id)).size, 100);
@@ -96,7 +96,7 @@ suite("the checkpoints in a folder", () => {
       assert.deepEqual(again.find(records[5] as Checkpoint), [{ ...records[5], isUnsure: true }]);
     });
 
-    test("touch() writes at most once in an interval", async () => {
+    test("touch() writes at most once per interval", async () => {
       const disk = new MortalDisk();
       const store = await open({ disk });
       const record = store.create(fields("/var/log/a"));
@@ -114,7 +114,7 @@ suite("the checkpoints in a folder", () => {
       assert.equal([...(await open()).all()][0]?.offset, 49);
     });
 
-    test("close() writes what is not written", async () => {
+    test("close() writes pending changes", async () => {
       const store = await open();
       store.create(fields("/var/log/a"));
       store.markApplied("/var/log/*.log");
@@ -161,7 +161,7 @@ suite("the checkpoints in a folder", () => {
       }
     });
 
-    test("open() uses the previous checkpoints when a crash came between the renames", async () => {
+    test("open() uses the previous checkpoints after a crash between the renames", async () => {
       const store = await open();
       store.create(fields("/var/log/a"));
       await store.close();
@@ -170,7 +170,7 @@ suite("the checkpoints in a folder", () => {
       assert.deepEqual(logged, []);
     });
 
-    test("open() without any usable checkpoints counts every entry as applied, so that nothing is skipped", async () => {
+    test("open() without usable checkpoints treats every entry as applied, so nothing is skipped", async () => {
       writeFileSync(current(), "rubbish");
       const store = await open();
       assert.ok(store.lostEverything);
@@ -180,7 +180,7 @@ suite("the checkpoints in a folder", () => {
       assert.ok(!(await open()).wasApplied("/var/log/*.log"));
     });
 
-    test("open() refuses a newer version, naming both", async () => {
+    test("open() rejects a newer format version, naming both versions", async () => {
       writeFileSync(current(), '{"format":"logagent checkpoints","version":3,"crc32":0}\n');
       await assert.rejects(open(), {
         code: "ECHECKPOINT_VERSION",
@@ -208,7 +208,7 @@ suite("the checkpoints in a folder", () => {
       }
     });
 
-    test("a failed write is shown, stops nothing, and is tried again", async () => {
+    test("a failed write is reported, blocks nothing, and is retried", async () => {
       let isFull = true;
       const disk = new MortalDisk();
       const full: Disk = {
@@ -239,7 +239,7 @@ suite("the checkpoints in a folder", () => {
       assert.equal([...(await open()).all()].length, 1);
     });
 
-    test("a folder that is removed under a running agent is made again", async () => {
+    test("recreates a folder that is removed while the agent runs", async () => {
       const disk = new MortalDisk();
       const store = await open({ disk });
       rmSync(folder, { recursive: true });
@@ -253,7 +253,7 @@ suite("the checkpoints in a folder", () => {
       await store.close();
     });
 
-    test("an agent ended in peace also where files of one that was killed were never held again: those alone stay unsure", async () => {
+    test("after a kill and then a clean shutdown, only the files that were never reopened stay unsure", async () => {
       const killed = await open();
       await Promise.all(
         ["gone", "held"].map((name, ino) => {
@@ -265,7 +265,7 @@ suite("the checkpoints in a folder", () => {
         [...store.all()].filter(({ isUnsure }) => isUnsure).map(({ path }) => path);
       const second = await open({ seed: 2 });
       assert.deepEqual(unsure(second), ["/var/log/gone", "/var/log/held"]);
-      // What whoever opens a file does.
+      // The file input clears this flag when it opens a file.
       for (const record of second.all()) record.isUnsure = record.path === "/var/log/gone";
       second.create(fields("/var/log/new", 9n));
       await second.close();
@@ -278,12 +278,12 @@ suite("the checkpoints in a folder", () => {
       }
     });
 
-    test("a file that waits for its turn is on disk at once, for it may be rotated while no agent runs", async () => {
+    test("writes a new checkpoint immediately, because its file may be rotated while the agent is offline", async () => {
       const disk = new MortalDisk();
       const store = await open({ disk });
       store.create(fields("/var/log/a"));
       await quiet(disk);
-      // No time has passed, and nobody asked.
+      // No time has passed, and nothing has called persisted().
       assert.deepEqual(
         [...(await open()).all()].map(({ path }) => path),
         ["/var/log/a"],
@@ -291,7 +291,7 @@ suite("the checkpoints in a folder", () => {
       await store.close();
     });
 
-    test("records of an agent that was away for long are kept until its entries had time to find their files", async () => {
+    test("after a long downtime, keeps checkpoints until the entries have had time to find their files", async () => {
       let store = await open();
       const { id } = store.create(fields(join(folder, "moved.log")));
       await store.close();
@@ -310,7 +310,7 @@ suite("the checkpoints in a folder", () => {
       await store.close();
     });
 
-    test("records are removed when their file has long been gone, and only then", async () => {
+    test("prunes a checkpoint only after its file has been gone for the retention period", async () => {
       const store = await open();
       const stays = join(folder, "stays.log");
       const goes = join(folder, "goes.log");

@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { findLines, NEWLINE_BYTES_MAX } from "../../../logagent/pipeline/framing/find-lines.ts";
 
-/** Searches as the reader does: in a buffer of `capacity`, from where the last search ended. */
+/** Calls findLines() as the reader does: with a buffer of `capacity` bytes, resuming where the last call ended. */
 function frame(
   text: string,
   options: {
@@ -34,7 +34,7 @@ function frame(
 }
 
 suite("findLines()", () => {
-  test("finds lines without their \\n or \\r\\n, and leaves an unfinished one", () => {
+  test("finds lines without their \\n or \\r\\n, and leaves an unterminated one", () => {
     assert.deepEqual(frame("one\ntwo\r\n\n\r\nrest"), {
       lines: ["one", "two", "", ""],
       offsets: [0, 4, 9, 10],
@@ -43,22 +43,22 @@ suite("findLines()", () => {
     });
   });
 
-  test("keeps a \\r that no \\n follows", () => {
+  test("keeps a \\r that is not followed by \\n", () => {
     assert.deepEqual(frame("a\rb\nc\r", { final: true }).lines, ["a\rb", "c\r"]);
   });
 
-  test("ships what is left as a line when the file is final", () => {
+  test("returns the unterminated remainder as a line when the file is final", () => {
     assert.deepEqual(frame("one\ntwo", { final: true }).lines, ["one", "two"]);
     assert.deepEqual(frame("one\n", { final: true }).lines, ["one"]);
     assert.deepEqual(frame("", { final: true }).lines, []);
   });
 
-  test("stops when the spans are full, and goes on from there", () => {
+  test("stops when the spans are full, and resumes from there", () => {
     const text = "a\nb\nc\nd\ne\n";
     assert.deepEqual(frame(text, { room: 2 }).lines, ["a", "b", "c", "d", "e"]);
   });
 
-  test("cuts a line longer than lineBytesMax, also before its newline is there", () => {
+  test("splits a line longer than lineBytesMax, even before its newline arrives", () => {
     assert.deepEqual(frame("abcdefghij\nk\n", { max: 4 }), {
       lines: ["abcd", "efgh", "ij", "k"],
       offsets: [0, 4, 8, 11],
@@ -69,7 +69,7 @@ suite("findLines()", () => {
     assert.deepEqual(frame("abcdefghij", { max: 4, final: true }).lines, ["abcd", "efgh", "ij"]);
   });
 
-  test("does not cut a line of lineBytesMax with either newline", () => {
+  test("does not split a line of exactly lineBytesMax, with LF or CRLF", () => {
     assert.deepEqual(frame("abcd\nabcd\r\nabcd", { max: 4 }), {
       lines: ["abcd", "abcd"],
       offsets: [0, 5],
@@ -80,7 +80,7 @@ suite("findLines()", () => {
     assert.deepEqual(frame("abcd\rx", { max: 4 }).lines, ["abcd"]);
   });
 
-  test("finds the same lines however the file comes in", () => {
+  test("finds the same lines for any buffer size", () => {
     const piece = fc.constantFrom("a", "bc", "\n", "\r\n", "\r", "\0", "\n\n", "defghijk");
     const property = fc.property(
       fc.array(piece, { maxLength: 40 }),
@@ -93,7 +93,7 @@ suite("findLines()", () => {
         const whole = frame(text, { max, final, room: 100 });
         const capacity = max + NEWLINE_BYTES_MAX + extra;
         assert.deepEqual(frame(text, { max, capacity, room, final }), whole);
-        // Nothing is left out: every byte is in a line or in a newline behind one.
+        // Every byte belongs to a line or to its terminator.
         const ends = whole.offsets.map((offset, i) => offset + (whole.lines[i]?.length ?? 0));
         const between = [...ends.keys()].map((i) => text.slice(ends[i], whole.offsets[i + 1] ?? whole.to));
         assert.ok(between.every((gap) => gap === "" || gap === "\n" || gap === "\r\n"));

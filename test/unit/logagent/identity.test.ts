@@ -70,7 +70,7 @@ suite("chooseIdentity()", () => {
 });
 
 suite("findAddresses()", () => {
-  /** Each endpoint is named after the address that reaches it. */
+  /** Each endpoint's name is the local address that routes to it. */
   const machine: Machine = {
     fingerprint: () => ({ cards: [] }),
     addresses: () => ["10.0.0.5", "10.8.0.5"],
@@ -80,23 +80,23 @@ suite("findAddresses()", () => {
   const addressBy = async (endpoints: readonly string[], known?: string) =>
     (await findAddresses(machine, endpoints, known)).address;
 
-  test("takes the first route from an address of its own", async () => {
+  test("uses the first route with a source address that is unique to the machine", async () => {
     assert.equal(await addressBy(["gone", "127.0.0.1", "10.8.0.5"]), "10.8.0.5");
     assert.equal(await addressBy(["gone", "127.0.0.1"]), undefined);
   });
 
-  test("takes the main address in place of one that many machines have", async () => {
+  test("uses the main address instead of a loopback, link-local or wildcard one", async () => {
     for (const shared of ["0.0.0.0", "127.0.1.1", "::1", "::ffff:127.0.0.1", "169.254.3.4", "fe80::1"])
       assert.equal(await addressBy([shared]), "10.0.0.5");
   });
 
-  test("stays with an address that the machine still has when a VPN takes the route", async () => {
+  test("keeps an address that the machine still has when a VPN takes over the route", async () => {
     assert.equal(await addressBy(["10.8.0.5"], "10.0.0.5"), "10.0.0.5");
     assert.equal(await addressBy(["10.8.0.5"], "10.0.0.4"), "10.8.0.5");
   });
 });
 
-test("isOtherMachine() goes by any mark that differs, and not by one that is missing", () => {
+test("isOtherMachine() compares every fingerprint field, and ignores missing ones", () => {
   const kept = { machineId: "m", hardwareId: "h", cards: ["a", "b"] };
   for (const change of [{ machineId: "x" }, { hardwareId: "x" }, { cards: ["x"] }])
     assert.equal(isOtherMachine(kept, { ...kept, ...change }), true);
@@ -105,14 +105,14 @@ test("isOtherMachine() goes by any mark that differs, and not by one that is mis
   assert.deepEqual(mergeFingerprints(kept, { cards: ["a"] }), kept);
 });
 
-suite("KeptIdentity", () => {
+suite("StoredIdentity", () => {
   const open = (text: string) => {
     const dataDir = temporaryFolder("identity");
     writeFileSync(join(dataDir, "identity.json"), text);
     return StoredIdentity.open({ disk: nodeDisk, dataDir }, recordedLog().log);
   };
 
-  test("keeps the partitions of the address that an older agent has kept", async () => {
+  test("keeps the partitions of the address that an older agent stored", async () => {
     const sender = (await open('{"version":1,"ip":"10.0.0.7"}')).adopt("10.0.0.8");
     const file = { id: "a", path: "/a.log", acked: () => undefined, rejected: () => undefined };
     assert.equal(
@@ -121,7 +121,7 @@ suite("KeptIdentity", () => {
     );
   });
 
-  test("starts anew from a damaged file, and refuses a newer one", async () => {
+  test("starts empty after a damaged file, and rejects a newer version", async () => {
     assert.deepEqual((await open('{"version":1,')).content, {});
     await assert.rejects(open('{"version":2}'), { code: "EVERSION" });
   });

@@ -17,7 +17,7 @@ import { SourceFixture } from "../../support/source-fixture.ts";
 
 const { signal } = new AbortController();
 const MIB = 1024 * 1024;
-/** What does not happen by then hangs. */
+/** Anything that takes longer counts as a hang. */
 const HANGS_MS = 60_000;
 
 async function until(what: string, isTrue: () => boolean): Promise<void> {
@@ -28,8 +28,8 @@ async function until(what: string, isTrue: () => boolean): Promise<void> {
 }
 
 suite("reading is fair by bytes", () => {
-  test("fifty files that grow a little wait for two chunks of a huge one at most, whatever it still has", async () => {
-    // Room for one large chunk, so that everybody waits for everybody.
+  test("fifty slowly growing files wait for at most two chunks of a huge backlog", async () => {
+    // The pool holds one large chunk, so all files compete for it.
     await using fixture = await SourceFixture.open({ chunkPoolBytes: LARGE_CHUNK_BYTES });
     const small = Array.from({ length: 50 }, (_, i) => fixture.path(`small-${i}.log`));
     for (const path of small) writeFileSync(path, "");
@@ -66,7 +66,7 @@ suite("reading is fair by bytes", () => {
 });
 
 suite("a sink is shared fairly", () => {
-  test("a topic that is answered once for twenty answers of another keeps it from nothing", async () => {
+  test("a topic that responds twenty times more slowly does not block another", async () => {
     const fixture = new SinkFixture();
     const slow = fixture.destination.holdBack("wait");
     const slowPump = fixture.pump("wait", 1_000);
@@ -88,7 +88,7 @@ suite("a sink is shared fairly", () => {
     await fixture.sink.close();
   });
 
-  test("a line that is refused for good costs its own partition a few requests, and another topic none", async () => {
+  test("a permanently rejected line costs its own partition a few requests, and other topics none", async () => {
     const fixture = new SinkFixture();
     fixture.destination.poison = "poison";
     const lines = Array.from({ length: 1_000 }, (_, i) => (i === 617 ? "poison" : `line ${i}`));
@@ -108,7 +108,7 @@ suite("a sink is shared fairly", () => {
   });
 });
 
-/** A destination that answers at once, but for topics that are held back and lines that are poisoned. */
+/** A destination that responds immediately, except for topics that are held back and for poison lines. */
 class CountingDestination implements Destination {
   poison: string | undefined;
   onSent: (topic: string) => void = () => undefined;
@@ -155,7 +155,7 @@ class CountingDestination implements Destination {
   }
 
   async close(): Promise<void> {
-    // Nothing is open.
+    // Nothing to close.
   }
 }
 
@@ -174,7 +174,7 @@ class SinkFixture {
     return this.#acked.get(topic) ?? 0;
   }
 
-  /** So many lines of 64 KiB, one after another, as fast as they are taken. */
+  /** Delivers `count` lines of 64 KiB, as fast as the sink accepts them. */
   async pump(topic: string, count: number): Promise<void> {
     for (let i = 0; i < count; i++) await this.deliver(topic, ["x".repeat(64 * 1024)]);
   }

@@ -70,7 +70,7 @@ const auditedHere = async () =>
   audit(await readAccounts(folder), { locations: new Map(), hasAgent: true }).problems;
 const losses = (path = current()) => decodeLosses(readFileSync(path), path).losses;
 
-suite("the loss journal in a folder", () => {
+suite("the loss journal on disk", () => {
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), "logagent-losses-"));
     logged = [];
@@ -78,7 +78,7 @@ suite("the loss journal in a folder", () => {
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
   suite("LossJournal", () => {
-    test("open() says that the last record is gone; the audit adds up again with the next one", async () => {
+    test("open() warns that the last record is missing, and the audit balances again after the next one", async () => {
       const store = await open();
       const record = mint(store, 100);
       store.recordLoss(record, { from: 40, to: 100, reason: "rewritten in place" });
@@ -122,7 +122,7 @@ suite("the loss journal in a folder", () => {
       await assert.rejects(readAccounts(folder), expected);
     });
 
-    test("a loss is on disk before the checkpoint that passes over it, wherever the process dies", async () => {
+    test("a loss is on disk before the checkpoint that skips it, wherever the process crashes", async () => {
       let died = 0;
       for (let operations = 0; operations < 30; operations += 1) {
         rmSync(folder, { recursive: true });
@@ -150,7 +150,7 @@ suite("the loss journal in a folder", () => {
       assert.ok(died > 3, `${died}`);
     });
 
-    test("a later life goes on behind the loss that its checkpoint knows", async () => {
+    test("a later run continues from the last loss that its checkpoint refers to", async () => {
       const store = await open();
       const record = mint(store, 100);
       store.recordLoss(record, { from: 90, to: 100, reason: "shortened before it was read" });
@@ -160,7 +160,7 @@ suite("the loss journal in a folder", () => {
       const same = [...second.all()][0] as Checkpoint;
       second.recordLoss(same, { from: 80, to: 90, reason: "shortened before it was read" });
       await second.close();
-      // It died before it had written them.
+      // Simulate a crash before the second run wrote its checkpoints.
       writeFileSync(join(folder, "checkpoints"), checkpoint);
       const third = await open();
       third.recordLoss([...third.all()][0] as Checkpoint, {
@@ -182,7 +182,7 @@ suite("the loss journal in a folder", () => {
       assert.equal((await open()).newestLosses[0]?.from, 70);
     });
 
-    test("a full journal becomes the previous one; numbers and sums go on", async () => {
+    test("a full journal is rotated, and numbers and totals continue", async () => {
       const store = await open();
       const record = mint(store, 10_000);
       await store.persisted();
@@ -205,7 +205,7 @@ suite("the loss journal in a folder", () => {
       assert.equal(journal.newest.length, LOSSES_NEWEST_MAX);
     });
 
-    test("what is noted while others are written is written next", async () => {
+    test("a record appended during a flush is written by the next one", async () => {
       const record = mint(await open(), 10_000);
       const removed = { ...record.account, seen: 0, files: 0 };
       const nothing = { files: [], entries: new Map(), losses: 0, isClosed: true, removed };
@@ -223,7 +223,7 @@ suite("the loss journal in a folder", () => {
       );
     });
 
-    test("what cannot be written is kept up to a limit, and summed up beyond it", async () => {
+    test("records that cannot be written are buffered up to a limit, and aggregated beyond it", async () => {
       let isFull = true;
       const disk: Disk = {
         ...nodeDisk,
@@ -248,7 +248,7 @@ suite("the loss journal in a folder", () => {
       assert.deepEqual(all.at(-1)?.totals, { bytes: LOSSES_PENDING_MAX + 5, unknown: 0 });
     });
 
-    test("a last line that is torn is cut off, a damaged one is said, a newer version refused", async () => {
+    test("truncates a torn last line, reports a damaged line, and rejects a newer version", async () => {
       const store = await open();
       const record = mint(store, 100);
       store.recordLoss(record, { from: 90, to: 100, reason: "rewritten in place" });
@@ -279,7 +279,7 @@ suite("the loss journal in a folder", () => {
       assert.ok(!existsSync(previous()));
     });
 
-    test("what a power cut left of a write, its blocks in any order, is no damage, also when lines follow it", async () => {
+    test("blocks written out of order before a power loss are not damage, even if complete lines follow", async () => {
       const store = await open();
       const record = mint(store, 100);
       store.recordLoss(record, { from: 90, to: 100, reason: "rewritten in place" });
@@ -287,7 +287,7 @@ suite("the loss journal in a folder", () => {
       const whole = readFileSync(current());
       const [first] = losses();
       assert.ok(first !== undefined);
-      // Of two lines of a later write the first never came to the disk, and no checkpoint knows of them.
+      // A later write had two lines. The first never reached the disk, and no checkpoint refers to either.
       const later = encodeLoss({ ...first, number: 3, after: 1 });
       appendFileSync(current(), Buffer.concat([Buffer.from("\0".repeat(200)), Buffer.from("\n"), later]));
       const { damaged, losses: read } = await readAccounts(folder);
@@ -299,7 +299,7 @@ suite("the loss journal in a folder", () => {
       assert.ok(!logged.some(({ msg }) => msg === "loss records are damaged"));
     });
 
-    test("a file that is gone for long with bytes nobody has shipped is in a loss record", async () => {
+    test("pruning a file with unshipped bytes writes a loss record", async () => {
       const { PRUNE_INTERVAL_MS, CHECKPOINT_RETENTION_MS } = await import(
         "../../../logagent/state/checkpoints/pruner.ts"
       );
@@ -323,7 +323,7 @@ suite("the loss journal in a folder", () => {
       assert.deepEqual([removed.files, removed.seen, removed.lost, removed.lossesUnknown], [1, 100, 100, 1]);
     });
 
-    test("checkpoints of version 1 are read, as if each file had been read from its start", async () => {
+    test("reads version 1 checkpoints as if each file had been read from its start", async () => {
       const { crc32 } = await import("node:zlib");
       const record = { id: "a", path: "/a", dev: "1", ino: "2", birthtimeNs: "3", offset: 7, seen: 9 };
       const body = `{"/a":5}\n${JSON.stringify(record)}\n`;

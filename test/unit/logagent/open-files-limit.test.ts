@@ -4,7 +4,7 @@ import { OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent/config.ts";
 import { openFilesLimit, softLimitIn } from "../../../logagent/runtime/open-files-limit.ts";
 
 suite("openFilesLimit()", () => {
-  test("leaves 256 descriptors to the rest of the agent, or half of few, and takes no more than its default", () => {
+  test("reserves 256 descriptors, or half of a small limit, and does not exceed its default maximum", () => {
     const limitOf = (descriptors: number) => openFilesLimit(undefined, descriptors);
     assert.deepEqual(limitOf(1_024), { limit: 768, warning: undefined });
     assert.deepEqual(limitOf(100), { limit: 50, warning: undefined });
@@ -12,12 +12,12 @@ suite("openFilesLimit()", () => {
     assert.deepEqual(limitOf(1_048_576), { limit: OPEN_FILES_DEFAULT_MAX, warning: undefined });
   });
 
-  test("takes what the config says, also above the default", () => {
+  test("uses the configured value, even above the default", () => {
     assert.deepEqual(openFilesLimit(3, 1_024), { limit: 3, warning: undefined });
     assert.deepEqual(openFilesLimit(50_000, 65_536), { limit: 50_000, warning: undefined });
   });
 
-  test("warns of more than the process may open, names both numbers, and goes on with what there is", () => {
+  test("warns if the configured value exceeds the process limit, and uses what is available", () => {
     const { limit, warning } = openFilesLimit(2_000, 1_024);
     assert.equal(limit, 768);
     assert.equal(
@@ -26,7 +26,7 @@ suite("openFilesLimit()", () => {
     );
   });
 
-  test("finds the limit of the process it runs in", () => {
+  test("reads the limit of the current process", () => {
     assert.ok(openFilesLimit(undefined).limit >= 1);
   });
 });
@@ -40,7 +40,7 @@ suite("softLimitIn()", () => {
     assert.equal(softLimitIn(limits("unlimited")), Number.MAX_SAFE_INTEGER);
   });
 
-  test("says nothing where there is no such line", () => {
+  test("returns undefined if the line is missing", () => {
     assert.equal(softLimitIn("Max processes 1 1 processes\n"), undefined);
     assert.equal(softLimitIn(""), undefined);
   });

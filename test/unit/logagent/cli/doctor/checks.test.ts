@@ -55,13 +55,13 @@ test("checkAgent() fails a unit that is masked, or enabled and not started", () 
   assert.equal(masked.commands?.[0], "systemctl unmask logagent.service");
 });
 
-test("checkAgent() does not have root run the agent of another user", () => {
+test("checkAgent() suggests running the agent as its own user, not as root", () => {
   const of = (user: string) => checkAgent({ ...TARGET, user }, FACTS)[0]?.commands?.join() ?? "";
   assert.match(of("logagent"), /^runuser -u logagent -- logagent run /);
   assert.match(of("999"), /^setpriv --reuid=999 .* logagent run /);
 });
 
-test("checkAgent() offers no restart into a config that cannot be loaded", () => {
+test("checkAgent() does not suggest a restart with a config that cannot be loaded", () => {
   const running = {
     pid: 7,
     ownPid: 7,
@@ -80,7 +80,7 @@ test("checkAgent() offers no restart into a config that cannot be loaded", () =>
   assert.deepEqual([of(true), of(false)], [["systemctl restart logagent.service"], []]);
 });
 
-test("connectionMend() names the place where the address is set", () => {
+test("connectionFix() names the file or variable that sets the address", () => {
   const peer = { section: "sink", address: { host: "127.0.0.1", port: 9092 } } as const;
   assert.match(
     connectionFix({ code: "ECONNREFUSED" }, peer, TARGET).advice ?? "",
@@ -97,14 +97,14 @@ test("connectionMend() names the place where the address is set", () => {
   );
 });
 
-test("command() keeps each word one word, and one line", () => {
+test("command() quotes each argument as one shell word on one line", () => {
   assert.equal(
     command("ls", "/var/log/a.log", "", "a b", "$(id)'", "~", "a\n\x1b'\\"),
     String.raw`ls /var/log/a.log '' 'a b' '$(id)'\''' '~' $'a\x0a\x1b\'\\'`,
   );
 });
 
-test("letReadFile() offers a group only if it is one for logs, and installs setfacl where it lacks", () => {
+test("grantReadFile() suggests only log groups, and installs setfacl if it is missing", () => {
   const obstacle = { wanted: "/var/log/a/b/c.log", path: "/var/log/a", owner: "root", mode: 0o750 };
   assert.deepEqual(grantReadFile(TARGET, { ...obstacle, group: "adm" }).commands, [
     "usermod -aG adm logagent",
@@ -116,7 +116,7 @@ test("letReadFile() offers a group only if it is one for logs, and installs setf
   ]);
 });
 
-test("checkClock() blames the clock only for what a slow answer cannot explain", () => {
+test("checkClock() reports only skew that the round-trip time cannot explain", () => {
   const of = (ms: number, errorMs: number) =>
     statuses(checkClock({ isSynchronized: true, skew: { ms, errorMs, endpoint: "store" } }, TARGET));
   assert.equal(of(9_000, 4_500), "ok,ok");
@@ -128,7 +128,7 @@ test("checkClock() blames the clock only for what a slow answer cannot explain",
   );
 });
 
-test("checkCertificates() warns a month ahead, and later for one that lasts only days", () => {
+test("checkCertificates() warns a month before expiry, or later for a short-lived certificate", () => {
   const of = (fromDay: number, toDay: number) =>
     statuses(
       checkCertificates(
@@ -142,7 +142,7 @@ test("checkCertificates() warns a month ahead, and later for one that lasts only
   );
 });
 
-test("checkTopic() does not pass a right that the broker has not told", () => {
+test("checkTopic() skips the permission check if the broker does not report permissions", () => {
   const partitions = [{ index: 0, leader: "reachable", replicas: 1, inSync: 1 } as const];
   const topic = {
     name: "app",
@@ -157,7 +157,7 @@ test("checkTopic() does not pass a right that the broker has not told", () => {
   assert.doesNotMatch(findings[0]?.text ?? "", /written/);
 });
 
-test("checkSyslog() minds only the listeners whose addresses overlap", () => {
+test("checkSyslog() fails only for listeners whose addresses overlap", () => {
   const of = (host: string, other: string) => {
     const address = { protocol: "tcp", host, port: 5514 } as const;
     const facts = {
@@ -175,7 +175,7 @@ test("checkSyslog() minds only the listeners whose addresses overlap", () => {
   );
 });
 
-test("reportText() orders the checks, folds many of a kind, and lets no text steer the terminal", () => {
+test("reportText() orders the checks, collapses long lists, and escapes terminal control characters", () => {
   const many = Array.from({ length: 11 }, (_, number) => ok(`topic ${number}`));
   const results = [
     { check: "topics", findings: many },
@@ -196,7 +196,7 @@ test("reportText() orders the checks, folds many of a kind, and lets no text ste
   });
 });
 
-test("checkIdentity() advises another identity only when the holder of the key has shown life", () => {
+test("checkIdentity() advises a new identity only if the key's holder is known to be alive", () => {
   const context = { store: agentConfigSchema.parse({}).store, target: TARGET };
   const adviceAt = (flag: string) => {
     const claimants = [

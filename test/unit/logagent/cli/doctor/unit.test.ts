@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ignoredInFile, unitIn, variablesInFile } from "../../../../../logagent/cli/doctor/facts/unit.ts";
 
-test("variablesInFile() reads quotes, escapes and comments as systemd.exec(5) says", () => {
+test("variablesInFile() parses quotes, escapes and comments as systemd.exec(5) specifies", () => {
   const lines = [
     "# A=comment",
     "  ; B=comment",
@@ -27,12 +27,12 @@ test("variablesInFile() reads quotes, escapes and comments as systemd.exec(5) sa
   });
 });
 
-test("ignoredInFile() names the variables that are written as for a shell or as YAML", () => {
+test("ignoredInFile() lists the variables that are written in shell or YAML syntax", () => {
   const lines = ["export LOGAGENT_IP=a", "LOGAGENT_ALLOW: b", "# LOGAGENT_HTTP=off", "LOGAGENT_DATA_DIR = c"];
   assert.deepEqual(ignoredInFile(lines.join("\n")), ["LOGAGENT_IP", "LOGAGENT_ALLOW"]);
 });
 
-test("unitIn() takes the file, the rights and the variables from what systemctl shows", () => {
+test("unitIn() parses the config file, capabilities and variables from systemctl show", () => {
   const unit = unitIn(
     [
       "MainPID=0",

@@ -13,7 +13,7 @@ const parse = (text: string, env: Record<string, string> = {}) =>
 const PREFIX = "Cannot use config file agent.yaml: ";
 
 suite("parseAgentConfig()", () => {
-  test("gives the documented defaults for an empty file", () => {
+  test("returns the documented defaults for an empty file", () => {
     const { config, warnings } = parse("");
     assert.equal(config.ip, "auto");
     assert.deepEqual(config.store.endpoints, ["http://127.0.0.1:2379"]);
@@ -109,7 +109,7 @@ suite("parseAgentConfig()", () => {
     ],
   ];
   for (const [what, text, env, message] of refused) {
-    test(`refuses ${what}`, () => {
+    test(`rejects ${what}`, () => {
       assert.throws(
         () => parse(text, env),
         (error: Error & { code?: string }) => {
@@ -122,7 +122,7 @@ suite("parseAgentConfig()", () => {
     });
   }
 
-  test("takes variables over the file", () => {
+  test("lets variables override the file", () => {
     const { config } = parse("ip: a\nsink: { type: kafka, brokers: [x:1] }\n", {
       LOGAGENT_IP: "b",
       LOGAGENT_SINK_TYPE: "file",
@@ -139,7 +139,7 @@ suite("parseAgentConfig()", () => {
     assert.equal(config.memory.maxInFlightBytes, 8_388_608);
   });
 
-  test("warns of a variable that no option has, and goes on", () => {
+  test("warns about a variable that matches no option, and continues", () => {
     assert.deepEqual(parse("", { LOGAGENT_PORT: "tcp://1", LOGAGENT_CONFIG: "a", HOME: "/" }).warnings, [
       "Variable LOGAGENT_PORT is ignored: no option has it",
     ]);
@@ -149,7 +149,7 @@ suite("parseAgentConfig()", () => {
     ["LOGAGENT_SINK_CREATE_TOPICS", "maybe", 'field "sink.createTopics" is "maybe", expected true or false'],
     ["LOGAGENT_SHUTDOWN_DRAIN_MS", "soon", 'field "shutdown.drainMs" is "soon", expected a number'],
   ] as const) {
-    test(`refuses ${variable}=${value}`, () => {
+    test(`rejects ${variable}=${value}`, () => {
       assert.throws(() => parse("", { [variable]: value }), {
         code: "EBADCONFIG",
         message: `${PREFIX}variable ${variable}: ${expected}`,
@@ -157,7 +157,7 @@ suite("parseAgentConfig()", () => {
     });
   }
 
-  test("shows no password in a message", () => {
+  test("never includes a password in a message", () => {
     assert.throws(
       () => parse("sink: { sasl: { password: [123456789] } }\n"),
       (error: Error) => {
@@ -179,14 +179,14 @@ suite("variableName()", () => {
 });
 
 suite("loadAgentConfig()", () => {
-  test("says that a file is not there", async () => {
+  test("reports a missing file", async () => {
     await assert.rejects(loadAgentConfig("/nowhere/agent.yaml", {}), {
       code: "EBADCONFIG",
       message: "Cannot read config file /nowhere/agent.yaml: there is no such file",
     });
   });
 
-  test("says that a file is a folder, or has no text in it", async () => {
+  test("reports a folder, or a file that is not UTF-8", async () => {
     const folder = await mkdtemp(path.join(os.tmpdir(), "logagent-load-"));
     try {
       await assert.rejects(

@@ -94,7 +94,7 @@ const lineRulesRefused: readonly (readonly [fields: string, clause: string])[] =
 ];
 
 suite("parseCollectConfig()", () => {
-  test("takes an entry with every field, and gives encodings their own names", () => {
+  test("accepts an entry with every field, and normalizes the encoding name", () => {
     const [entry] = parse(
       JSON.stringify([
         {
@@ -150,7 +150,7 @@ suite("parseCollectConfig()", () => {
     assert.equal(parse('[{"path":"/a","topic":"t","schema":"ecs"}]')[0]?.format, "json");
   });
 
-  test("takes an empty list, and one with a byte order mark", () => {
+  test("accepts an empty list, with or without a byte order mark", () => {
     assert.deepEqual(parse("[]"), []);
     assert.deepEqual(parse("\ufeff [ ]\n"), []);
   });
@@ -266,7 +266,7 @@ suite("parseCollectConfig()", () => {
     ],
   ];
   for (const [what, value, message] of refused) {
-    test(`refuses ${what}`, () => {
+    test(`rejects ${what}`, () => {
       assert.throws(() => parseCollectConfig(Buffer.from(value)), {
         code: "EBADCONFIG",
         message: PREFIX + message,
@@ -274,11 +274,11 @@ suite("parseCollectConfig()", () => {
     });
   }
 
-  test("names ten mistakes and counts the rest", () => {
+  test("lists ten issues and counts the rest", () => {
     assert.throws(() => parse(`[${Array(25).fill("1").join()}]`), /entry 10: .*; and 15 more mistakes$/);
   });
 
-  test("takes thousands of entries", () => {
+  test("accepts thousands of entries", () => {
     const list = Array.from({ length: ENTRIES_MAX }, (_, n) => ({ path: `/var/log/${n}.log`, topic: "t" }));
     assert.equal(parse(JSON.stringify(list)).length, ENTRIES_MAX);
   });
@@ -301,7 +301,7 @@ suite("findJsonError()", () => {
     fc.assert(fc.property(fc.json(), agrees));
   });
 
-  test("agrees with JSON.parse on JSON with a character changed, left out or put in", () => {
+  test("agrees with JSON.parse on JSON with a character replaced, deleted or inserted", () => {
     const mutated = fc
       .tuple(
         fc.json(),
@@ -316,7 +316,7 @@ suite("findJsonError()", () => {
     fc.assert(fc.property(mutated, agrees), { numRuns: 2000 });
   });
 
-  test("refuses brackets nested by the hundred thousand, at the nesting limit", () => {
+  test("rejects 100,000 nested brackets at the nesting limit", () => {
     const depth = 100_000;
     assert.equal(findJsonError("[".repeat(depth) + "]".repeat(depth))?.offset, 64);
     assert.equal(findJsonError("[".repeat(depth))?.offset, 64);
@@ -365,13 +365,13 @@ suite("insideAllow()", () => {
     [["/**/logs/*"], "/a/**/logs/*", true],
   ];
   for (const [allow, path, isInside] of cases) {
-    test(`${isInside ? "takes" : "refuses"} ${path} with allow ${allow.join(", ")}`, () => {
+    test(`${isInside ? "accepts" : "rejects"} ${path} with allow ${allow.join(", ")}`, () => {
       const message = `the path is not inside allow, expected a path inside ${allow.join(" or ")}`;
       assert.equal(check(allow, path), isInside ? undefined : message);
     });
   }
 
-  test("says how all that is in a folder is allowed", () => {
+  test("shows how to allow a whole folder", () => {
     assert.equal(
       check(["/srv/a.log", "/var/log/"], "/var/log/*.log"),
       "the path is not inside allow, expected a path inside /srv/a.log or /var/log/ " +
@@ -379,14 +379,14 @@ suite("insideAllow()", () => {
     );
   });
 
-  test("says why a pattern cannot be used, without the path, which its entry has named", () => {
+  test("explains an invalid pattern without repeating the path", () => {
     assert.equal(
       check(["/var/log/**"], "/var/log/../../etc/passwd"),
       'the path cannot be used: it has a ".." segment, expected none',
     );
   });
 
-  test("never takes a pattern that matches a path outside of allow", () => {
+  test("never accepts a pattern that matches a path outside allow", () => {
     const part = fc.constantFrom("a", "b", "ab", "*", "?", "a*", "*b", "**", "[ab]", "{a,b}");
     const pattern = fc.array(part, { minLength: 1, maxLength: 4 }).map((parts) => `/${parts.join("/")}`);
     const name = fc.constantFrom("a", "b", "ab", "ba", "c", ".a");

@@ -13,7 +13,7 @@ const folder = path.resolve(import.meta.dirname, "../../../../../conf/examples")
 const read = (name: string): string => readFileSync(path.join(folder, name), "utf8");
 
 suite("conf/examples", () => {
-  test("agent.yaml is written from the schema: exampleAgentConfig() gives it", () => {
+  test("agent.yaml matches what exampleAgentConfig() generates from the schema", () => {
     assert.equal(read("agent.yaml"), exampleAgentConfig());
   });
 

@@ -13,7 +13,7 @@ const CONFIG = {
 };
 const IP = "10.0.0.7";
 
-/** `#env` is a variable here: a dollar and a brace in plain text are taken for a slip. */
+/** Turns `#env` into a config variable. The linter flags a dollar and a brace in a plain string. */
 const v = (text: string) => text.replaceAll(/#(\w+)/g, (_, name: string) => `$\{${name}}`);
 
 function read(...entries: readonly Record<string, unknown>[]) {
@@ -31,7 +31,7 @@ const refusal = (...entries: readonly Record<string, unknown>[]) => {
 };
 
 suite("the variables of a collect config", () => {
-  test("stand for the host's name, the identity, and what the agent's config lists, whatever their case", () => {
+  test("expand to the host name, the identity and the agent's variables, case-insensitively", () => {
     const [entry] = read({
       path: "/var/log/#HOSTNAME/#env.log",
       excludePaths: ["/var/log/#hostname/#{x,y}.log", "/**/#ENV.gz"],
@@ -47,20 +47,20 @@ suite("the variables of a collect config", () => {
     assert.deepEqual(entry.fields, { env: "prod" });
   });
 
-  test("are said to be no environment variables where they are written like one", () => {
+  test("get a warning if they are written like an environment variable", () => {
     assert.deepEqual(read({ topic: "#IP" }).warnings, [
       v(`entry 1 ("/var/log/a"): the variable #IP is #ip, "${IP}" here`),
     ]);
     assert.deepEqual(read({ topic: "#ip-#ENV" }).warnings, []);
   });
 
-  test("are text: no pattern in a path, and no further variables", () => {
+  test("are literal text: not a glob in a path, and not expanded recursively", () => {
     const [entry] = read({ path: "/var/log/#star", format: "json", fields: { a: "#nested" } }).entries;
     assert.equal(entry?.path, "/var/log/a\\*\\{b");
     assert.equal(entry.fields.a, v("<#ip>"));
   });
 
-  test("that nobody knows stop no list that ran before an upgrade", () => {
+  test("do not stop a last good config if they are unknown after an upgrade", () => {
     const list = [
       { path: "/var/log/#nosuch/a", topic: "t" },
       { path: "/var/log/b", topic: "t" },
@@ -75,13 +75,13 @@ suite("the variables of a collect config", () => {
     assert.match(warnings.join(), /^entry 1 .*has the unknown variable/);
   });
 
-  test("may be the folder that a path begins with, inside allow", () => {
+  test("may supply the leading folder of a path, within allow", () => {
     assert.equal(read({ path: "#shop/*.log" }).entries[0]?.path, "/var/log/shop/*.log");
     assert.match(refusal({ path: "/srv/#env/a" }), /not inside allow, .*\(it is "\/srv\/prod\/a"\)$/);
     assert.match(refusal({ path: "#env/a" }), /the path cannot be used: it does not start with \//);
   });
 
-  test("are refused by name where nobody knows them, in all but fields", () => {
+  test("are rejected by name if unknown, except in fields", () => {
     const known = "known are #hostname, #ip, #env, #star, #shop, #nested, #word";
     const unknown = (field: string) => v(`field "${field}" has the unknown variable #hostnam, ${known}`);
     const path = "/var/log/#hostnam/a";
@@ -94,13 +94,13 @@ suite("the variables of a collect config", () => {
     assert.deepEqual(warnings, [`entry 1 ("/var/log/a"): ${unknown("fields.a")}; it stays as it is written`]);
   });
 
-  test("are none behind a second dollar", () => {
+  test("are escaped by a second dollar sign", () => {
     const [entry] = read({ path: "/var/log/$#env", format: "json", fields: { a: "$#hostnam" } }).entries;
     assert.equal(entry?.path, v("/var/log/#env"));
     assert.equal(entry.fields.a, v("#hostnam"));
   });
 
-  test("are refused where they make a topic that Kafka refuses, a character's choice, or one path of two", () => {
+  test("are rejected if they yield an invalid topic or a duplicate path, or appear in a character class", () => {
     assert.match(refusal({ topic: "#star" }), /with its variables the topic is "a\*\{b", expected 1 to 249/);
     assert.match(refusal({ path: "/var/log/[#env]" }), /in brackets, which stand for one character/);
     assert.match(
@@ -109,7 +109,7 @@ suite("the variables of a collect config", () => {
     );
   });
 
-  test("are known to a check that knows no identity yet", () => {
+  test("pass a check that runs before the identity is known", () => {
     const [check] = entryChecks(CONFIG);
     const [entry] = read({}).entries;
     assert.ok(entry);
@@ -120,7 +120,7 @@ suite("the variables of a collect config", () => {
 suite("pathPattern of a collect config", () => {
   const pathPattern = "/pods/(?P<Namespace>[^_]+)_(?P<env>[^_]+)_";
 
-  test("makes its groups variables of topic, key and fields, before those of the agent", () => {
+  test("makes its groups variables for topic, key and fields, overriding the agent's", () => {
     const fields = { namespace: "#namespace", all: "#env #ip $#ip #nested" };
     const [entry] = read({
       pathPattern,
@@ -140,7 +140,7 @@ suite("pathPattern of a collect config", () => {
     assert.equal(keyOfAll(recordKeys(entry), origin).keys?.toString(), `test/${IP}`);
   });
 
-  test("has at least one group, and no two that differ by case alone", () => {
+  test("needs a named group, and names that differ by more than case", () => {
     assert.match(refusal({ pathPattern: "/pods/([^_]+)" }), /expected a pattern with a named group, as in/);
     assert.match(
       refusal({ pathPattern: "(?P<a>.)(?P<A>.)" }),
@@ -149,7 +149,7 @@ suite("pathPattern of a collect config", () => {
     assert.match(refusal({ pathPattern: "(?P<a>." }), /expected a pattern that compiles: missing closing \)/);
   });
 
-  test("gives nothing to the path itself", () => {
+  test("does not define variables for the path itself", () => {
     const path = "/var/log/#namespace";
     assert.match(
       refusal({ path, pathPattern }),
@@ -157,7 +157,7 @@ suite("pathPattern of a collect config", () => {
     );
   });
 
-  test("is refused with a topic that no part of a path makes right", () => {
+  test("is rejected with a topic that is invalid for every path", () => {
     assert.match(
       refusal({ pathPattern, topic: "#star-#namespace" }),
       /with its variables the topic is "a\*\{b-/,
@@ -166,11 +166,11 @@ suite("pathPattern of a collect config", () => {
 });
 
 suite("the key of a collect config", () => {
-  test("may have a blank behind field:", () => {
+  test("may have a space after field:", () => {
     assert.equal(read({ key: "field: user " }).entries[0]?.key, "field:user");
   });
 
-  test("is the text of its variables, also where that is a word that means something else", () => {
+  test("is the literal value of its variables, even if that is a keyword", () => {
     const origin = { ip: IP, path: "/var/log/a", readAt: "", fields: {} };
     const keyOf = (key: string) => {
       const [entry] = read({ key }).entries;
@@ -182,7 +182,7 @@ suite("the key of a collect config", () => {
     assert.equal(keyOf("path"), "/var/log/a");
   });
 
-  test("is no text without a variable, which would be one key for all", () => {
+  test("cannot be a constant, which would give every record the same key", () => {
     assert.match(
       refusal({ key: "user" }),
       /expected "none", "path", "field:<name>", or a text with variables/,

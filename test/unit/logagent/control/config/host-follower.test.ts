@@ -29,7 +29,7 @@ const PLACE = rolloutPercentile(HOST, { id: "r1" });
 const SHORT_OF_HOST = JSON.stringify({ id: "r1", percent: PLACE / 2 });
 const ALL_HOSTS = JSON.stringify({ id: "r1", percent: 100 });
 
-/** A change is in the keys at once. Its event comes when the test tells it. */
+/** A store that applies a change immediately, but delivers its watch event only when the test emits it. */
 class LateStore {
   readonly clock = new SettlingClock();
   readMs = 0;
@@ -38,7 +38,7 @@ class LateStore {
   readonly #stream = new EventEmitter();
   #revision = 1;
 
-  /** Without a value the key is deleted. */
+  /** Deletes the key if there is no value. */
   change(key: string, value?: string): WatchEvent {
     this.#revision += 1;
     const revisions = { createRevision: 1, modRevision: this.#revision, version: 1 };
@@ -71,7 +71,7 @@ class LateStore {
   }
 }
 
-/** `reads`: those after the first. */
+/** `reads` omits the initial read. */
 async function withFollower(
   act: (store: LateStore, reads: readonly HostRead[], wishes: readonly unknown[]) => Promise<void>,
 ) {
@@ -99,7 +99,7 @@ async function withFollower(
 }
 
 suite("HostFollower", () => {
-  test("tells of a console's wish without a read, and passes over an event that a read has overtaken", () =>
+  test("reports a stats request without a read, and ignores an event older than the last read", () =>
     withFollower(async (store, reads, wishes) => {
       const key = statsRequestKey("/logagent");
       await store.tell(store.change(key, '{"everyMs":1}'));
@@ -113,7 +113,7 @@ suite("HostFollower", () => {
       assert.deepEqual(wishes.slice(3), [30_000]);
     }));
 
-  test("asks for nothing when the stream has told all, and knows the events that it had passed over", () =>
+  test("sends no request if the watch stream is complete, and includes the events that it had skipped", () =>
     withFollower(async (store, reads) => {
       await store.tell(store.change(stagedKey(LIST), "{}"));
       await store.tell(store.change(SWITCH, ALL_HOSTS), { isComplete: true });
@@ -125,7 +125,7 @@ suite("HostFollower", () => {
       assert.equal(store.transactions, 1);
     }));
 
-  test("reads nothing of a rollout until the switch reaches its host, and reads again when the switch goes", () =>
+  test("does not read during a rollout until the switch reaches its host, and reads again when it is deleted", () =>
     withFollower(async (store, reads) => {
       await store.tell(store.change(stagedKey(LIST), "{}"));
       await store.tell(store.change(SWITCH, SHORT_OF_HOST));
@@ -153,7 +153,7 @@ suite("HostFollower", () => {
       assert.equal(reads[0]?.keys.size, 2);
     }));
 
-  test("yields after a slow read of a group's key, within a limit, and never for a key of its own", () =>
+  test("defers after a slow read of a group key, up to a limit, and never for its own key", () =>
     withFollower(async (store, reads) => {
       const deferMs = async (key: string, readMs: number) => {
         store.readMs = readMs;
@@ -167,7 +167,7 @@ suite("HostFollower", () => {
     }));
 });
 
-test("LastGoodWriter.save() writes after its delay, or at the close", async () => {
+test("LastGoodWriter.save() writes after its delay, or on close", async () => {
   const clock = new SettlingClock();
   const written: number[] = [];
   const writer = new LastGoodWriter({

@@ -8,7 +8,7 @@ import { History } from "../../../../simulation/fleet/store/history.ts";
 const host = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [] };
 const KEPT = { key: host.keys.list, revision: 70, value: '[{"path":"/a","topic":"t"}]', isStaged: false };
 
-/** For an agent that has read no key at that revision, and now asks this store. */
+/** Calls lostKeys() on this store, for an agent that found no keys at `revision`. */
 function lostIn(history: History, revision: number): ReturnType<typeof lostKeys> {
   const store = {
     get: async (key: string | Uint8Array, options: RangeOptions) => {
@@ -23,7 +23,7 @@ function lostIn(history: History, revision: number): ReturnType<typeof lostKeys>
 }
 
 suite("lostKeys()", () => {
-  test("takes no key for deleted that was put, and marked by another host, after the read", async () => {
+  test("does not report a key as deleted if it was put, and marked as seen by another host, after the read", async () => {
     const history = new History();
     history.put(KEPT.key, KEPT.value);
     history.put(seenKey(KEPT.key), "");
@@ -32,11 +32,11 @@ suite("lostKeys()", () => {
     assert.deepEqual(await lostIn(history, history.header.revision), []);
   });
 
-  test("takes no key for lost on the word of a store that has replaced the one of the read", async () => {
+  test("does not report a key as lost if the store was replaced after the read", async () => {
     await assert.rejects(lostIn(new History(), 90), { code: "FutureRev" });
   });
 
-  test("takes no key for deleted that a restore has brought back since the read", async () => {
+  test("does not report a key as deleted if a restore brought it back after the read", async () => {
     const restored = new History();
     restored.put(KEPT.key, KEPT.value);
     restored.put(seenKey(KEPT.key), "");

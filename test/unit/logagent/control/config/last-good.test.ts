@@ -13,9 +13,10 @@ suite("lastGoodFile()", () => {
   const file = path.join(temporaryFolder("last-good"), "last-good.json");
   const lastGood = lastGoodFile(nodeDisk, file);
 
-  test("has nothing at first", async () => assert.equal(await lastGood.read(), undefined));
+  test("read() returns undefined if there is no file", async () =>
+    assert.equal(await lastGood.read(), undefined));
 
-  test("read() gives what write() was given", async () => {
+  test("read() returns what write() stored", async () => {
     for (const value of ["[]", '[{"path":"/ä","topic":"t"}]']) {
       await lastGood.write({ key: "/k", revision: 12, value });
       assert.deepEqual(await lastGood.read(), { key: "/k", revision: 12, value });
@@ -28,7 +29,7 @@ suite("lastGoodFile()", () => {
     ["with other fields", '{"version":1}', "", "EDAMAGED"],
     ["without a version", "[]", "format version undefined, expected 1", "EDAMAGED"],
   ] as const) {
-    test(`read() refuses a file ${what}`, async () => {
+    test(`read() rejects a file ${what}`, async () => {
       await writeFile(file, content);
       await assert.rejects(lastGood.read(), (error: Error & { code?: string }) => {
         assert.equal(error.code, code);
@@ -47,12 +48,12 @@ suite("lastGoodOf()", () => {
     return lastGoodOf({ key: keys.list, revision: 3 }, lists, parseLists(lists.lists).merged);
   };
 
-  test("keeps an own list alone as the store gave it", () => {
+  test("stores a host's only list verbatim", () => {
     const value = '[ {"path": "/a", "topic": "t"} ]';
     assert.deepEqual(keptOf(value), { key: keys.list, revision: 3, value });
   });
 
-  test("has entries for the journal and for syslog only where an older agent does not look", () => {
+  test("stores journal and syslog entries only in fields that an older agent ignores", () => {
     const files = '[{"path":"/a","topic":"t"}]';
     const value = `[{"journal":{},"topic":"j"},${files.slice(1, -1)},{"syslog":{"listen":"udp://[::]:514"},"off":true}]`;
     const kept = keptOf(value);

@@ -1,6 +1,6 @@
 import type { readLists } from "../../../../../logagent/control/config/entry-checks.ts";
 
-/** Of a host that has this list and no other. */
+/** The lists of a host that has only its own. */
 export function ownList(value: Uint8Array): Parameters<typeof readLists>[0] {
   return { lists: [{ group: undefined, value }], refusal: undefined };
 }

@@ -34,8 +34,8 @@ test("the variable hostname is the agent's machineName, if it has one", () => {
   assert.equal(readLists(ownList(listOf({ topic: "#hostname" })), config, AGENT).entries[0]?.topic, "node-7");
 });
 
-suite("the variables of a pod", () => {
-  test("stand in topic, key and fields, in any letter case", () => {
+suite("pod variables", () => {
+  test("are interpolated in topic, key and fields, case-insensitively", () => {
     const written = { topic: "logs-#Namespace", key: "#ip/#POD", ...ALL };
     assert.deepEqual(textsOf(written, FILE), { topic: "logs-shop", all: "shop web-7d9f-x2 nginx" });
     const { entry, warnings } = read(written);
@@ -43,7 +43,7 @@ suite("the variables of a pod", () => {
     assert.deepEqual(warnings, []);
   });
 
-  test("are found in each name that the kubelet gives", () => {
+  test("are parsed from every file name that the kubelet uses", () => {
     const long = "p".repeat(200);
     const cases = [
       [PODS, `${FILE}.20300102-030405`, "shop web-7d9f-x2 nginx"],
@@ -61,7 +61,7 @@ suite("the variables of a pod", () => {
       assert.deepEqual(textsOf({ path, ...ALL }, file), { topic: "t", all }, file);
   });
 
-  test("hold a stray file back only if its topic needs them", () => {
+  test("hold back a non-pod file only if its topic needs them", () => {
     const stray = "/var/log/pods/notes/old/a.log";
     assert.deepEqual(textsOf(ALL, stray), { topic: "t", all: v(ALL.fields.all) });
     assert.deepEqual(textsOf({ topic: "#namespace" }, stray), {
@@ -69,7 +69,7 @@ suite("the variables of a pod", () => {
     });
   });
 
-  test("give way to a variable of the agent with the same name", () => {
+  test("are overridden by an agent variable of the same name", () => {
     assert.deepEqual(textsOf(ALL, FILE, { Namespace: "prod" }), {
       topic: "t",
       all: "prod web-7d9f-x2 nginx",
@@ -77,7 +77,7 @@ suite("the variables of a pod", () => {
     assert.equal(read({ topic: "#pod" }, { pod: "eu1" }).entry.pathPattern, undefined);
   });
 
-  test("leave an entry alone that has a pathPattern, or other files, or does not name them", () => {
+  test("do not affect an entry that has a pathPattern, matches other files, or does not use them", () => {
     const own = { ...ALL, pathPattern: "/pods/[^_]+_(?P<pod>[a-z]+)" };
     assert.deepEqual(textsOf(own, FILE), { topic: "t", all: v("#namespace web #container") });
     const other = read({ ...ALL, path: "/var/log/**" });
@@ -87,7 +87,7 @@ suite("the variables of a pod", () => {
     assert.equal(read({ key: "field:#pod" }).entry.pathPattern, undefined);
   });
 
-  test("leave unknown variables and escaped ones in fields as they were", () => {
+  test("leave unknown and escaped variables in fields unchanged", () => {
     const fields = { a: "#pod #other $#pod" };
     assert.deepEqual(textsOf({ format: "json", fields }, FILE), {
       topic: "t",
@@ -95,7 +95,7 @@ suite("the variables of a pod", () => {
     });
   });
 
-  test("are refused in a path, and in the topic of other files", () => {
+  test("are rejected in a path, and in the topic of other files", () => {
     assert.throws(
       () => read({ path: "/var/log/pods/#namespace/*" }),
       /field "path" has the unknown variable/,
@@ -106,7 +106,7 @@ suite("the variables of a pod", () => {
     );
   });
 
-  test("pass logctl's check for this agent, and not for an older one", () => {
+  test("pass logctl's check for this agent, but not for an older one", () => {
     const older = { allow: AGENT.allow, variables: { hostname: "a", ip: "a" } };
     for (const entry of [{ topic: "#pod" }, { key: "#pod" }, ALL]) {
       assert.deepEqual(checkConfig(listOf(entry), publishedRules(listRules(AGENT))), []);
@@ -116,7 +116,7 @@ suite("the variables of a pod", () => {
     assert.deepEqual(checkConfig(listOf({ topic: "#pod" }), withOwn), []);
   });
 
-  test("make a plan name the hosts that are too old", () => {
+  test("make a plan list the hosts that are too old for them", () => {
     const keys = { ...alive("new", { accepts: publishedRules(listRules(AGENT)) }), ...alive("older") };
     const file = { groups: { all: { collect: [{ path: PODS, topic: "logs-#namespace" }] } } };
     const { refusals } = planOf(v(JSON.stringify(file)), keys);

@@ -72,17 +72,17 @@ function applies(value: string, revision: number, origin: string) {
   return { revision, entries: 1, origin, paths, digest: digestOfOwn(value), groups: ["all"] };
 }
 
-/** A store that gives the answers of a script, then hangs. */
+/** A store that returns scripted responses, then hangs. */
 class ScriptedStore {
   readonly gets: (GetResult | Error)[] = [];
   readonly watchedFrom: (number | undefined)[] = [];
   #items: WatchItem[] = [];
   #more = Promise.withResolvers<void>();
 
-  /** What the key held at earlier revisions, and other keys. */
+  /** The key's values at earlier revisions, and other keys by name. */
   readonly past = new Map<number | string, GetResult>();
 
-  /** What the newest event has left, until it is read. */
+  /** The state after the newest event, until it is read. */
   #changed: GetResult | undefined;
 
   async txn({ success = [] }: Transaction, { signal }: CallOptions): Promise<TxnResult> {
@@ -197,7 +197,7 @@ async function withConfig(
 }
 
 suite("RemoteConfig", () => {
-  test("watches from now on, and applies what it reads then", () =>
+  test("watches from the current revision, then reads and applies the config", () =>
     withConfig({ gets: [found(GOOD, 5)] }, async ({ remote, store, applied, file }) => {
       assert.deepEqual(applied, [["/a"]]);
       assert.deepEqual(store.watchedFrom, [undefined]);
@@ -220,7 +220,7 @@ suite("RemoteConfig", () => {
       assert.equal(remote.state.applied?.revision, 5);
     }));
 
-  test("keeps what runs when a value does not validate, and says which revision and why", () =>
+  test("keeps the running config when a value is invalid, and reports the revision and the reason", () =>
     withConfig({ gets: [found(GOOD, 5)] }, async ({ store, clock, applied, remote, file }) => {
       store.push(put("nonsense", 6));
       await clock.advance(0);
@@ -240,7 +240,7 @@ suite("RemoteConfig", () => {
       assert.equal(remote.state.failed, undefined);
     }));
 
-  test("refuses a value once, however often it is read", () =>
+  test("rejects a value once, however often it is read", () =>
     withConfig({ gets: [found("{", 6), found("{", 6)] }, async ({ store, clock, messages }) => {
       store.push({ kind: "compacted", compactRevision: 9, header: header(9) });
       await clock.advance(1_000);
@@ -260,7 +260,7 @@ suite("RemoteConfig", () => {
       },
     ));
 
-  test("uses the last good config when the store is away at the start, and goes on when it is back", () =>
+  test("uses the last good config if the store is unavailable at startup, and switches when it returns", () =>
     withConfig(
       {
         gets: [new Error("store is away"), found(OTHER, 9)],
@@ -284,7 +284,7 @@ suite("RemoteConfig", () => {
       },
     ));
 
-  test("uses the last good config when the store's value is refused at the start", () =>
+  test("uses the last good config if the store's value is rejected at startup", () =>
     withConfig(
       { gets: [found("[1]", 9)], lastGood: { key: KEY, revision: 7, value: GOOD } },
       async ({ applied, remote }) => {
@@ -304,7 +304,7 @@ suite("RemoteConfig", () => {
       },
     ));
 
-  test("starts without a last good config that cannot be read, and says so", () =>
+  test("starts without an unreadable last good config, and logs an error", () =>
     withConfig(
       {
         gets: [],
@@ -335,7 +335,7 @@ suite("RemoteConfig", () => {
       },
     ));
 
-  test("writes the newest config that came while the disk was full once it has room, and is behind until then", () =>
+  test("reports a save failure while the disk is full, then saves the newest config", () =>
     withConfig({ gets: [found(GOOD, 5)] }, async ({ store, clock, applied, remote, file, messages }) => {
       file.isDiskFull = true;
       const written = file.writes;
@@ -361,7 +361,7 @@ suite("RemoteConfig", () => {
       ]);
     }));
 
-  test("says that the store is away when the connection stays broken, though the watch says nothing", () =>
+  test("reports an outage if the connection stays down, even though the watch reports no error", () =>
     withConfig({ gets: [found(GOOD, 5)] }, async ({ clock, remote, applied, messages }) => {
       const endpoint = "http://10.0.0.1:2379";
       const sinceMs = clock.wallMs();
@@ -378,7 +378,7 @@ suite("RemoteConfig", () => {
       ]);
     }));
 
-  test("says that the store is away while it is reached, and does not let the config be read", () =>
+  test("reports an outage if the store is reachable but the config cannot be read", () =>
     withConfig({ gets: Array(9).fill(new Error("permission denied")) }, async ({ store, clock, remote }) => {
       await clock.advance(STORE_OUTAGE_AFTER_MS);
       assert.equal(remote.state.storeAway?.reason, "permission denied");
@@ -390,7 +390,7 @@ suite("RemoteConfig", () => {
     }));
 
   for (const staysFull of [false, true]) {
-    test(`tries once more to write the config when it ends${staysFull ? ", and ends although that fails" : ""}`, async () => {
+    test(`retries saving the config at shutdown${staysFull ? ", and stops even if that fails" : ""}`, async () => {
       const files: FakeFile[] = [];
       await withConfig({ gets: [found(GOOD, 5)] }, async ({ store, clock, file }) => {
         file.isDiskFull = true;

@@ -6,7 +6,7 @@ import { History } from "../../../../simulation/fleet/store/history.ts";
 import { StoreLink } from "../../../../simulation/fleet/store/store-link.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 
-test("HostFollower holds no deletion against a store that has replaced the one which told of it", async () => {
+test("HostFollower discards a deletion if the store that reported it has been replaced", async () => {
   const host = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [], hasFleet: true };
   const ports = { clock: new SettlingClock(), random: { next: () => 0, uint64: () => 0n } };
   let history = new History();

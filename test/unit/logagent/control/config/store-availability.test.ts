@@ -15,8 +15,8 @@ function storeContact() {
   return { clock, contact, said: () => lines.map((line) => line.msg), changes: () => changes };
 }
 
-suite("StoreContact", () => {
-  test("says once that the store is away, since the first failure, and once that it is back", async () => {
+suite("StoreAvailability", () => {
+  test("logs an outage once, dated from the first failure, and logs the recovery once", async () => {
     const { clock, contact, said, changes } = storeContact();
     const sinceMs = clock.wallMs();
     for (const reason of ["the connection broke", "refused", "refused"]) {
@@ -39,7 +39,7 @@ suite("StoreContact", () => {
     assert.equal(changes(), 2);
   });
 
-  test("says nothing of an election, or of the way to the next member", async () => {
+  test("ignores brief failures, such as an election or a failover", async () => {
     const { clock, contact, said } = storeContact();
     for (let time = 0; time < 5; time += 1) {
       contact.failed("the connection broke");
@@ -50,7 +50,7 @@ suite("StoreContact", () => {
     assert.deepEqual(said(), []);
   });
 
-  test("says nothing once it is closed", async () => {
+  test("logs nothing after close()", async () => {
     const { clock, contact, said } = storeContact();
     contact.failed("refused");
     contact.close();

@@ -15,7 +15,7 @@ const KEYS = hostKeys("/logagent", "a");
 const list = (topic: string) => JSON.stringify([{ path: "/a", topic }]);
 
 for (const restarts of [false, true]) {
-  test(`a host that refuses the plain keys leaves a rollout that is taken back${restarts ? ", also after a restart" : ""}`, async () => {
+  test(`a host that rejects the plain keys reverts when the rollout is rolled back${restarts ? ", even after a restart" : ""}`, async () => {
     const ports = { clock: new SettlingClock(), random: seededRandom(1) };
     const history = new History();
     let onDisk: LastGood | undefined;

@@ -7,16 +7,16 @@ const variablesOf = (text: string, env: Record<string, string> = {}) =>
 const AN_OBJECT = "names with their texts ({env: prod}, or env=prod,region=eu)";
 
 suite("variables of the agent's config", () => {
-  test("are none unless they are given", () => {
+  test("are empty by default", () => {
     assert.deepEqual(variablesOf(""), {});
     assert.deepEqual(variablesOf("variables:\n  # env: prod\n"), {});
   });
 
-  test("are names with texts", () => {
+  test("map names to strings", () => {
     assert.deepEqual(variablesOf("variables: {env: prod, shard: 007}"), { env: "prod", shard: "007" });
   });
 
-  test("can be set by LOGAGENT_VARIABLES, which counts more than the file", () => {
+  test("can be set by LOGAGENT_VARIABLES, which overrides the file", () => {
     const env = { LOGAGENT_VARIABLES: "env=test, region = eu=1" };
     assert.deepEqual(variablesOf("variables: {env: prod}", env), { env: "test", region: "eu=1" });
     assert.deepEqual(variablesOf("variables: {env: prod}", { LOGAGENT_VARIABLES: "" }), {});
@@ -36,7 +36,7 @@ suite("variables of the agent's config", () => {
     ],
   ];
   for (const [what, text, sentence] of refused) {
-    test(`refuse ${what}`, () => {
+    test(`reject ${what}`, () => {
       assert.throws(
         () => variablesOf(`variables: ${text}`),
         (error: Error) => error.message.includes(sentence),

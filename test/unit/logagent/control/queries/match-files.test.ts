@@ -16,7 +16,7 @@ linkSync(path.join(logs, "a.log"), path.join(logs, "z.log"));
 writeFileSync(path.join(secrets, "key"), "secret");
 symlinkSync(secrets, path.join(logs, "out"));
 
-/** Time is never up. */
+/** A clock whose timeouts never expire. */
 const clock: Clock = {
   monotonicMs: () => 0,
   wallMs: () => 0,
@@ -35,7 +35,7 @@ const nothing = (...notes: string[]) => ({ files: 0, bytes: 0, names: [], notes 
 const inLogs = (...names: string[]) => names.map((name) => path.join(logs, name));
 
 suite("matchFiles()", () => {
-  test("counts each file once, names a few, and knows variables and excludePaths", async () => {
+  test("counts each file once, lists a few names, and applies variables and excludePaths", async () => {
     const match = [
       { path: `${logs}/*.log` },
       { path: `${logs}/[bc].log`, excludePaths: [`${logs}/\${app}.log`] },
@@ -48,7 +48,7 @@ suite("matchFiles()", () => {
     ]);
   });
 
-  test("tells nothing of files outside allow", async () => {
+  test("reveals nothing about files outside allow", async () => {
     const paths = [`${secrets}/*`, `${logs}/../${path.basename(secrets)}/*`, "a.log", `${logs}/out/*`];
     const refused = nothing("the agent would refuse this entry");
     assert.deepEqual(await ask(paths.map((one) => ({ path: one }))), [
@@ -59,7 +59,7 @@ suite("matchFiles()", () => {
     ]);
   });
 
-  test("does not tell whether a file outside allow is there", async () => {
+  test("does not reveal whether a file outside allow exists", async () => {
     const [there, absent] = (await ask([{ path: `${logs}/out/key` }, { path: `${logs}/out/none` }])) ?? [];
     assert.deepEqual(there, absent);
     const [some, none] = (await ask([{ path: `${logs}/out/k*` }, { path: `${logs}/out/n*` }])) ?? [];
@@ -73,14 +73,14 @@ suite("matchFiles()", () => {
     ]);
   });
 
-  test("answers when time is up, and says so", async () => {
+  test("responds with a note on a timeout", async () => {
     const late = await ask([{ path: `${logs}/*.log` }], {
       clock: { ...clock, sleep: async () => undefined },
     });
     assert.deepEqual(late, [nothing("the agent has stopped looking, because time was up")]);
   });
 
-  test("leaves the names out of an answer that would be too large", async () => {
+  test("omits the names from a response that would be too large", async () => {
     const deep = path.join(logs, "deep", "d".repeat(250), "e".repeat(250));
     mkdirSync(deep, { recursive: true });
     for (const name of ["1", "2", "3"]) writeFileSync(path.join(deep, name), "");
@@ -88,7 +88,7 @@ suite("matchFiles()", () => {
     assert.deepEqual(matches, Array(50).fill({ ...nothing(), files: 3 }));
   });
 
-  test("has no answer to what is no question", async () => {
+  test("does not respond to an invalid query", async () => {
     const large = JSON.stringify({ match: [{ path: "/".repeat(QUERY_BYTES_MAX) }] });
     for (const value of ["", "{", '{"matches":[]}', large])
       assert.equal(await matchFiles(Buffer.from(value), deps), undefined);

@@ -9,7 +9,7 @@ const folder = "/logagent/a/questions/";
 const question = (revision: number) => keyValue(folder + revision, String(revision), revision);
 const read = (...kvs: KeyValue[]) => new Map(kvs.map((kv) => [kv.key.toString(), kv]));
 
-/** Its store takes no answer. */
+/** A responder whose store rejects every response. */
 function harness() {
   const asked: number[] = [];
   const sent: Transaction[] = [];
@@ -28,8 +28,8 @@ function harness() {
   };
 }
 
-suite("Answerer", () => {
-  test("overwrites a question under its lease, and does not try again after a failure", async () => {
+suite("QueryResponder", () => {
+  test("overwrites a query with its response, keeping the lease, and does not retry after a failure", async () => {
     const { answerer, sent } = harness();
     const keys = read(question(5), { ...question(6), version: 2 }, keyValue("/logagent/a/groups", "", 7));
     for (let round = 0; round < 2; round++) {
@@ -45,7 +45,7 @@ suite("Answerer", () => {
     ]);
   });
 
-  test("takes one question at a time, and none that has gone meanwhile", async () => {
+  test("handles one query at a time, and skips deleted ones", async () => {
     const { answerer, asked } = harness();
     answerer.update(read(question(1), question(2), question(3)));
     answerer.update(read(question(1), question(3)));
@@ -54,7 +54,7 @@ suite("Answerer", () => {
     assert.deepEqual(asked, [1, 3]);
   });
 
-  test("keeps the newest of a flood, and stops with its session", async () => {
+  test("keeps only the newest queries of a flood, and stops with its session", async () => {
     const { answerer, asked, closing } = harness();
     answerer.update(read(...Array.from({ length: 100 }, (_, index) => question(index + 1))));
     closing.abort();

@@ -70,13 +70,13 @@ suite("buildStatus()", () => {
     assert.deepEqual(status.flags, []);
   });
 
-  test("names the revision that was refused, and why", () => {
+  test("includes the rejected revision and the reason", () => {
     const failed = { revision: 9, reason: "Cannot use collect config: the value is empty" };
     const status = buildStatus(agentView({ config: () => ({ ...APPLIED, failed }) }));
     assert.deepEqual(status.config, { applied: 7, failed });
   });
 
-  test("tells the slips of the config that runs, the first few of many", () => {
+  test("includes the first few warnings of the running config", () => {
     const shown = (warnings: readonly string[]) => {
       const applied = { revision: 7, entries: 1, origin: "store", warnings } as const;
       const status = buildStatus(agentView({ config: () => ({ ...APPLIED, applied }) }));
@@ -93,7 +93,7 @@ suite("buildStatus()", () => {
     ]);
   });
 
-  test("says which entry of the config a task is from, and how old its oldest byte is", () => {
+  test("includes each task's entry number and the age of its oldest unacknowledged byte", () => {
     const applied = { revision: 7, entries: 2, origin: "store", paths: ["/a", "/b"] } as const;
     const tasks = () => [
       taskStatus({ path: "/b", bytesBehind: 2, oldestUnackedAgeMs: 7.2 }),
@@ -109,7 +109,7 @@ suite("buildStatus()", () => {
     );
   });
 
-  test("leaves out no topic that waits for flags of those that take lines", () => {
+  test("keeps the flags of waiting topics ahead of warnings about ready ones", () => {
     const names = Array.from({ length: 30 }, (_, n) => `t${n}`);
     const status = buildStatus(
       agentView({
@@ -122,7 +122,7 @@ suite("buildStatus()", () => {
     assert.equal(status.flags.at(-1), "more-topic-flags:10");
   });
 
-  test("lists tasks with problems first, then those furthest behind, and none that is well", () => {
+  test("lists tasks with problems first, then those furthest behind, and omits healthy ones", () => {
     const status = buildStatus(
       agentView({
         tasks: () => [
@@ -148,7 +148,7 @@ suite("buildStatus()", () => {
     );
   });
 
-  test("names a task without a file, behind those in trouble", () => {
+  test("lists a task without a file after the lagging ones", () => {
     const status = buildStatus(
       agentView({
         tasks: () => [
@@ -166,19 +166,19 @@ suite("buildStatus()", () => {
     );
   });
 
-  test("gives whole milliseconds", () => {
+  test("reports whole milliseconds", () => {
     const status = buildStatus(agentView({ tasks: () => [taskStatus({ oldestUnackedAgeMs: 7.25 })] }));
     assert.equal(status.totals.oldestUnackedAgeMs, 7);
   });
 
-  test("gives a task the reason for which its topic waits", () => {
+  test("adds the problem of a waiting topic to its task", () => {
     const waiting: TopicStatus = waitingTopic("Cannot deliver to topic t: no such topic");
     const status = buildStatus(agentView({ tasks: () => [taskStatus()], topic: () => waiting }));
     assert.deepEqual(status.worst[0]?.problems, [waiting.problem.message]);
     assert.deepEqual(status.flags, ["topic-waiting:t"]);
   });
 
-  test("raises a flag for each condition of the whole agent", () => {
+  test("raises a flag for each agent-wide condition", () => {
     const status = buildStatus(
       agentView({
         config: () => ({
@@ -210,7 +210,7 @@ suite("buildStatus()", () => {
 suite("encodeStatus()", () => {
   const long = "x".repeat(4000);
 
-  test("stays below 16 KiB whatever the tasks are, and says that it left some out", () => {
+  test("stays below 16 KiB for any tasks, and flags the truncation", () => {
     const tasks = Array.from({ length: 5000 }, (_, n) =>
       taskStatus({
         path: `/var/log/${long}${n}`,
@@ -237,8 +237,8 @@ suite("encodeStatus()", () => {
     assert.equal(status.losses?.length, 5);
   });
 
-  test("leaves out the losses when there is no room for them either", () => {
-    // Six bytes each, as JSON.
+  test("omits the losses if they do not fit either", () => {
+    // Each character takes six bytes in JSON.
     const loss = { ...LOSS, path: "\u0001".repeat(4000) };
     const failed = { revision: 9, reason: "\u0001".repeat(4000) };
     const view = agentView({
@@ -252,7 +252,7 @@ suite("encodeStatus()", () => {
     assert.deepEqual(losses, []);
   });
 
-  test("leaves out slips of the config that are too long, and says that there are some", () => {
+  test("replaces oversized config warnings with a notice", () => {
     const applied = { revision: 7, entries: 1, origin: "store" as const };
     const warnings = Array(5).fill("\u0001".repeat(4000));
     const view = agentView({
@@ -265,7 +265,7 @@ suite("encodeStatus()", () => {
     assert.match(config.warnings?.join() ?? "", /^The config has warnings/);
   });
 
-  test("shows what was lost last", () => {
+  test("includes the most recent losses", () => {
     const status = buildStatus(agentView({ newestLosses: () => Array(9).fill(LOSS) }));
     const { path, from, to, reason } = LOSS;
     assert.deepEqual(
@@ -275,7 +275,7 @@ suite("encodeStatus()", () => {
     assert.deepEqual(agentStatusSchema.parse(status), status);
   });
 
-  test("leaves a small status as it is", () => {
+  test("leaves a small status unchanged", () => {
     const status = buildStatus(agentView({ tasks: () => [taskStatus({ bytesBehind: 1 })] }));
     assert.deepEqual(JSON.parse(encodeStatus(status).toString()), status);
   });
@@ -284,7 +284,7 @@ suite("encodeStatus()", () => {
 suite("unreadyReasons()", () => {
   const nothing = { ...APPLIED, applied: undefined };
 
-  test("has none for an agent in good health, also without tasks", () => {
+  test("is empty for a healthy agent, even without tasks", () => {
     assert.deepEqual(unreadyReasons(agentView()), []);
   });
 
@@ -308,7 +308,7 @@ suite("unreadyReasons()", () => {
     ]);
   });
 
-  test("counts the sink as reachable while one topic of several takes lines", () => {
+  test("treats the sink as reachable while any topic accepts lines", () => {
     const waiting: TopicStatus = waitingTopic("no such topic");
     const tasks = () => [taskStatus({ topic: "a" }), taskStatus({ topic: "b" })];
     const topic = (name: string): TopicStatus => (name === "a" ? waiting : { kind: "ready", warnings: [] });
@@ -318,7 +318,7 @@ suite("unreadyReasons()", () => {
     ]);
   });
 
-  test("says that the sink is not reachable while nothing was sent to the other topics", () => {
+  test("treats the sink as unreachable if one topic waits and the others are unused", () => {
     const tasks = () => ["asked", "quiet"].map((topic) => taskStatus({ topic }));
     const topic = (name: string): TopicStatus =>
       name === "asked" ? waitingTopic("refused") : { kind: "unknown" };

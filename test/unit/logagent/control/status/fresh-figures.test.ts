@@ -8,7 +8,7 @@ import {
 } from "../../../../../conf/fleet/stats-request.ts";
 import { LineRate, RequestedSchedule } from "../../../../../logagent/control/status/status-writer.ts";
 
-test("LineRate.look() tells the recent rate, forgets a burst, and is not misled by a task that ends", () => {
+test("LineRate.sample() reports the recent rate, forgets a burst, and ignores the drop when a task ends", () => {
   const rate = new LineRate();
   const counts = [0, 500, 1_000, 1_000, 1_000, 200, 200, 700];
   assert.deepEqual(
@@ -17,7 +17,7 @@ test("LineRate.look() tells the recent rate, forgets a burst, and is not misled 
   );
 });
 
-test("WishedTurns spread 10,000 agents, which then write 20 statuses a second", () => {
+test("RequestedSchedule spreads 10,000 agents evenly, at 20 statuses a second", () => {
   const [random, everyMs] = [seededRandom(1), statsIntervalMs(10_000)];
   const writes = Array.from({ length: (2 * everyMs) / 1000 }, () => 0);
   for (let agent = 0; agent < 10_000; agent += 1) {
@@ -35,7 +35,7 @@ test("WishedTurns spread 10,000 agents, which then write 20 statuses a second", 
   assert.ok(Math.max(...writes) < 45, `${Math.max(...writes)} in one second`);
 });
 
-test("wishedEveryMs() passes over a key that has no lease, or cannot be read", () => {
+test("requestedStatsIntervalMs() ignores a key that has no lease or is unreadable", () => {
   const kv = (value: string, lease: bigint) => ({ value: Buffer.from(value), lease });
   assert.equal(requestedStatsIntervalMs(kv(encodeStatsRequest(20_000), 1n)), 20_000);
   assert.equal(requestedStatsIntervalMs(kv(encodeStatsRequest(20_000), 0n)), undefined);

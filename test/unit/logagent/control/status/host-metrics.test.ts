@@ -20,7 +20,7 @@ const running = (fields: Partial<AppliedConfig>): Partial<AgentView> => ({
 });
 
 suite("hostMetricsText()", () => {
-  test("adds up the tasks that run and those that have ended", () => {
+  test("sums running and finished tasks", () => {
     const counts = {
       bytesAcked: 1000,
       linesAcked: 100,
@@ -43,7 +43,7 @@ suite("hostMetricsText()", () => {
     ]);
   });
 
-  test("counts transactions only if the agent makes some", () => {
+  test("exports transaction metrics only if the agent uses transactions", () => {
     assert.deepEqual(seriesOf(/^transactions/, {}), []);
     const transactions = () => ({ committed: 9, aborted: 2, fenced: 1, commitSeconds: 0.5 });
     assert.deepEqual(seriesOf(/^transactions/, { transactions }), [
@@ -65,7 +65,7 @@ suite("hostMetricsText()", () => {
     );
   });
 
-  test("tells the revision of each list, and how many are staged", () => {
+  test("exports the revision of each list, and the number of staged lists", () => {
     const sources = [{ revision: 3 }, { group: "web", revision: 7, staged: true as const }];
     assert.deepEqual(seriesOf(/list/, running({ sources })), [
       'config_list_revision{list="(own)"} 3',
@@ -76,7 +76,7 @@ suite("hostMetricsText()", () => {
     assert.deepEqual(seriesOf(/list_revision/, running({ digest: digestOfLists([]) })), []);
   });
 
-  test("counts an agent without a config among all", () => {
+  test("counts an agent without a config as a member of `all`", () => {
     assert.deepEqual(seriesOf(/^group/, { config: () => NO_CONFIG }), ['group_member{agent_group="all"} 1']);
   });
 });

@@ -26,7 +26,7 @@ suite("startStatusServer()", () => {
       assert.equal(await ready.text(), "ok\n");
     }));
 
-  test("answers 503 with the reasons while the agent is not ready", () =>
+  test("responds 503 with the reasons while the agent is not ready", () =>
     withServer(agentView({ checkpointFailure: () => "disk full" }), async (get) => {
       const ready = await get("/readyz");
       assert.equal(ready.status, 503);
@@ -34,7 +34,7 @@ suite("startStatusServer()", () => {
       assert.equal((await get("/healthz")).status, 200);
     }));
 
-  test("stays ready while the store is away, and says since when and what runs", () => {
+  test("stays ready during a store outage, and reports its start and the running revision", () => {
     const storeAway = { sinceMs: Date.UTC(2030, 0, 1, 23, 59), reason: "connect ECONNREFUSED 10.0.0.1:2379" };
     const note =
       "store not reached since 2030-01-01T23:59:00.000Z, revision 7 runs on: connect ECONNREFUSED 10.0.0.1:2379\n";
@@ -47,7 +47,7 @@ suite("startStatusServer()", () => {
     });
   });
 
-  test("is not ready without a config, and says that the store is away", () => {
+  test("is not ready without a config, and reports the store outage", () => {
     const storeAway = { sinceMs: Date.UTC(2030, 0, 1), reason: "timeout" };
     const config = () => ({ ...APPLIED, applied: undefined, storeAway });
     return withServer(agentView({ config }), async (get) => {
@@ -157,14 +157,14 @@ suite("startStatusServer()", () => {
     });
   });
 
-  test("answers 404 and 405 to what it does not serve", () =>
+  test("responds 404 to an unknown path and 405 to an unsupported method", () =>
     withServer(agentView(), async (get) => {
       assert.equal((await get("/")).status, 404);
       assert.equal((await get("/healthz", { method: "POST" })).status, 405);
       assert.equal((await get("/healthz", { method: "HEAD" })).status, 200);
     }));
 
-  test("says that its port is in use", () =>
+  test("reports that its port is in use", () =>
     withServer(agentView(), async (_, address) => {
       const view = agentView();
       const { log } = recordedLog();
@@ -174,7 +174,7 @@ suite("startStatusServer()", () => {
       });
     }));
 
-  test("says why an address cannot be listened on", async () => {
+  test("reports why it cannot listen on an address", async () => {
     const view = agentView();
     const { log } = recordedLog();
     await assert.rejects(

@@ -8,8 +8,8 @@ import {
 } from "../../../../../logagent/control/status/build-status.ts";
 import { APPLIED, agentView } from "./task-status.ts";
 
-suite("shownRules()", () => {
-  test("tells the patterns of allow, and names and values of variables", () => {
+suite("publishedRules()", () => {
+  test("publishes the allow patterns, and the names and values of variables", () => {
     const variables = new Map([
       ["ip", "web1"],
       ["env", "x".repeat(100)],
@@ -20,7 +20,7 @@ suite("shownRules()", () => {
     });
   });
 
-  test("tells the name alone where the value is long, or a secret by its name", () => {
+  test("publishes only the name if the value is long or the name suggests a secret", () => {
     const variables = new Map([
       ["long", "x".repeat(101)],
       ["db_password", "hunter2"],
@@ -33,14 +33,14 @@ suite("shownRules()", () => {
     });
   });
 
-  test("tells nothing when all of it takes more than 4 KiB", () => {
+  test("publishes nothing if the total exceeds 4 KiB", () => {
     const allowOf = (bytes: number) => ["x".repeat(bytes - '{"allow":[""],"variables":{}}'.length)];
     assert.notEqual(publishedRules({ allow: allowOf(4096), variables: new Map() }), undefined);
     assert.equal(publishedRules({ allow: allowOf(4097), variables: new Map() }), undefined);
   });
 });
 
-test("encodeStatus() leaves out what lists are held against before the slips of the config", () => {
+test("encodeStatus() drops the published rules before the config warnings", () => {
   const warnings = Array(5).fill("€".repeat(400));
   const applied = { revision: 7, entries: 1, origin: "store" as const, warnings };
   const view = agentView({

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SilenceDetector } from "../../../../../logagent/control/status/silence-detector.ts";
 
-/** Seconds from the start. */
+/** Times are in seconds from the start. */
 interface Life {
   readonly ships: (second: number) => boolean;
   readonly changes: readonly number[];
 }
 
-/** Looks every 5 s for three hours. Returns the seconds at which the flag comes or goes. */
+/** Samples every 5 s for three hours. Returns the seconds at which the flag is raised or cleared. */
 function turnsOf({ ships, changes }: Life): number[] {
   const silence = new SilenceDetector();
   const turns: number[] = [];
@@ -44,4 +44,4 @@ const CASES: readonly (readonly [string, Life, readonly number[]])[] = [
 ];
 
 for (const [name, life, expected] of CASES)
-  test(`Silence.look() with ${name}`, () => assert.deepEqual(turnsOf(life), expected));
+  test(`SilenceDetector.sample() with ${name}`, () => assert.deepEqual(turnsOf(life), expected));

@@ -10,7 +10,7 @@ test("statusLine() sums up the tasks", () => {
   assert.equal(statusLine(agentView({ tasks })), "10.0.0.1: revision 7, entries 1, files 3, bytes behind 34");
 });
 
-test("statusLine() names a sink that is away, a refused config, and the first problem of a task", () => {
+test("statusLine() includes an unreachable sink, a rejected config, and the first task problem", () => {
   const view = agentView({
     config: () => ({ ...APPLIED, failed: { revision: 8, reason: "no topic" } }),
     tasks: () => [

@@ -27,16 +27,16 @@ const MINUTE_MS = 60_000;
 const STILL_HELD = "warn the status key is still held, perhaps by a former run; waiting for its lease to end";
 const SAME_IDENTITY = "error another agent has the same identity, set ip: on one of them";
 
-/** A store of the status key, which counts what is written to it, and of the keys below it. */
+/** A fake store for the status key and the keys below it. It counts writes. */
 class OneKeyStore {
   kv: KeyValue | undefined;
   readonly below = new Map<string, { readonly value: string; readonly lease: bigint }>();
   puts = 0;
   transactions = 0;
   failure: Error | undefined;
-  /** Others write the key between any two transactions. */
+  /** Whether another client writes the key before each transaction. */
   isContended = false;
-  /** The seconds that the lease of another holder has left. By default it is renewed all the time. */
+  /** The remaining TTL of another holder's lease. By default, the lease is renewed continuously. */
   leftSeconds = () => 30;
   raftTerm = 1;
   #revision = 1;
@@ -165,7 +165,7 @@ async function withWriter(
 }
 
 suite("StatusWriter", () => {
-  test("writes under its lease at once, and hardly anything more while nothing changes", () =>
+  test("writes under its lease immediately, then rarely while nothing changes", () =>
     withWriter(async ({ store, clock }) => {
       assert.equal(store.kv?.lease, 0xan);
       assert.equal(store.status().config.applied, 7);
@@ -176,7 +176,7 @@ suite("StatusWriter", () => {
       assert.ok(Date.parse(store.status().asOf ?? "") >= clock.wallMs() - 2 * MINUTE_MS);
     }));
 
-  test("writes as often as a console asks, with its rate of lines, and is calm again afterwards", () =>
+  test("writes at the interval that a console requests, with the line rate, then returns to normal", () =>
     withWriter(async ({ store, clock, writer }) => {
       await clock.advance(MINUTE_MS);
       writer.setRequestedInterval(10_000);
@@ -189,7 +189,7 @@ suite("StatusWriter", () => {
       assert.equal(store.puts, 0);
     }));
 
-  test("notes its lease once while another agent holds the key", () =>
+  test("saves its lease once while another agent holds the key", () =>
     withWriter(
       async ({ clock, lease, messages }) => {
         await clock.advance(MINUTE_MS);
@@ -202,7 +202,7 @@ suite("StatusWriter", () => {
       { kv: { lease: 0xcn } },
     ));
 
-  test("takes a key that changes under each try for no other agent", () =>
+  test("does not mistake contention on the key for another agent", () =>
     withWriter(async ({ store, clock, writer, view, lease, messages }) => {
       lease.id = 0xbn;
       store.isContended = true;
@@ -216,7 +216,7 @@ suite("StatusWriter", () => {
       assert.equal(store.status().config.applied, 8);
     }));
 
-  test("writes a change of the config at once", () =>
+  test("writes a config change immediately", () =>
     withWriter(async ({ store, clock, writer, view }) => {
       view.config = { ...APPLIED, failed: { revision: 9, reason: "no" } };
       writer.changed();
@@ -225,7 +225,7 @@ suite("StatusWriter", () => {
       assert.deepEqual(store.status().config.failed, { revision: 9, reason: "no" });
     }));
 
-  test("needs one transaction for a key that it holds, and leaves it alone when another agent has taken it", () =>
+  test("needs one transaction for a key that it holds, and leaves it alone once another agent has taken it", () =>
     withWriter(async ({ store, clock, writer, view }) => {
       view.config = { ...APPLIED, failed: { revision: 9, reason: "no" } };
       writer.changed();
@@ -238,7 +238,7 @@ suite("StatusWriter", () => {
       assert.deepEqual([store.kv?.lease, writer.hasConflict], [0xcn, true]);
     }));
 
-  test("holds a change back for its delay, no longer for further ones, and not when an urgent one follows", () =>
+  test("delays a change without extending the delay for later ones, unless an urgent one follows", () =>
     withWriter(async ({ store, clock, writer, view }) => {
       const change = (revision: number, delayMs: number) => {
         view.config = { ...APPLIED, applied: { revision, entries: 1, origin: "store" } };
@@ -258,7 +258,7 @@ suite("StatusWriter", () => {
       assert.equal(store.status().config.applied, 10);
     }));
 
-  test("writes the figures again when a change has settled, not beside the old ones for a minute", () =>
+  test("rewrites the stats soon after a config change has settled", () =>
     withWriter(async ({ store, clock, writer, view }) => {
       view.config = { ...APPLIED, applied: { revision: 8, entries: 1, origin: "store" } };
       writer.changed();
@@ -270,7 +270,7 @@ suite("StatusWriter", () => {
       assert.equal(store.puts, 3);
     }));
 
-  test("never waits for less than nothing, however long the store took to write", () =>
+  test("never sleeps for a negative time, however slow the store's write is", () =>
     withWriter(async ({ store, clock, writer, view }) => {
       const waits: number[] = [];
       const sleep = clock.sleep.bind(clock);
@@ -290,7 +290,7 @@ suite("StatusWriter", () => {
       assert.ok(waits.length > 0 && Math.min(...waits) >= 0, `waits of ${waits.join(", ")} ms`);
     }));
 
-  test("writes the figures of changes that follow one another once, when the last has settled", () =>
+  test("writes the stats once after a series of changes has settled", () =>
     withWriter(async ({ store, clock, writer, view }) => {
       for (let revision = 8; revision < 18; revision += 1) {
         view.config = { ...APPLIED, applied: { revision, entries: 1, origin: "store" } };
@@ -305,7 +305,7 @@ suite("StatusWriter", () => {
       assert.equal(store.status().totals.bytesRead, 11);
     }));
 
-  test("writes figures that change within a quarter of a minute, and in the long run every ten minutes", () =>
+  test("writes changed stats within 15 s, and every ten minutes in the long run", () =>
     withWriter(async ({ store, clock, view }) => {
       await clock.advance(MINUTE_MS);
       view.bytes += 1;
@@ -320,7 +320,7 @@ suite("StatusWriter", () => {
       assert.ok(puts >= 4 && puts <= 4 + 6, `${puts} writes in forty minutes`);
     }));
 
-  test("writes a backlog soon also after a busy hour, and in the long run once a minute", () =>
+  test("writes a backlog promptly even after a busy hour, and once a minute in the long run", () =>
     withWriter(async ({ store, clock, view }) => {
       const pass = async (seconds: number, figure: "bytes" | "behind") => {
         for (let second = 0; second < seconds; second += 5) {
@@ -337,7 +337,7 @@ suite("StatusWriter", () => {
       assert.ok(puts >= 20 && puts <= 20 + 6, `${puts} writes in twenty minutes`);
     }));
 
-  test("writes figures at whole seconds of the wall clock, where a fleet's writes share a sync", () =>
+  test("writes stats on whole wall-clock seconds, so that a fleet's writes share an fsync", () =>
     withWriter(async ({ store, clock, view }) => {
       await clock.advance(MINUTE_MS);
       const wallMs = clock.wallMs.bind(clock);
@@ -347,7 +347,7 @@ suite("StatusWriter", () => {
       assert.equal(store.status().asOf, "2030-01-01T00:01:06.000Z");
     }));
 
-  test("writes a flag soon, also one that comes and goes, but not at each change", () =>
+  test("writes a flag promptly, but rate-limits one that flaps", () =>
     withWriter(async ({ store, clock, view }) => {
       for (let second = 0; second < 60; second += 1) {
         view.flags = second % 2 === 0;
@@ -359,7 +359,7 @@ suite("StatusWriter", () => {
       assert.equal(store.status().flags.includes("checkpoints-not-written"), view.flags);
     }));
 
-  test("writes the first flag after a change of the config within a second, and the next one at the usual pace", () =>
+  test("writes the first flag after a config change within a second, and later ones at the usual rate", () =>
     withWriter(async ({ store, clock, writer, view }) => {
       view.config = { ...APPLIED, applied: { revision: 8, entries: 1, origin: "store" } };
       writer.changed();
@@ -390,7 +390,7 @@ suite("StatusWriter", () => {
       { kv: { lease: 0x9n }, previous: 0x9n },
     ));
 
-  test("takes over a key that a restore has brought back under a lease of long ago", () =>
+  test("takes over a key that a restore brought back under one of its old leases", () =>
     withWriter(async ({ store, clock, writer, lease, messages }) => {
       for (const id of [0xbn, 0xcn]) {
         lease.id = id;
@@ -402,7 +402,7 @@ suite("StatusWriter", () => {
       assert.deepEqual(messages(), []);
     }));
 
-  test("leaves another agent's key alone, says so once, and takes it when it is gone", () =>
+  test("leaves another agent's key alone, logs that once, and takes the key when it is gone", () =>
     withWriter(
       async ({ store, clock, writer, messages }) => {
         await clock.advance(MINUTE_MS);
@@ -419,7 +419,7 @@ suite("StatusWriter", () => {
       { kv: { lease: 0x9n }, previous: 0x8n },
     ));
 
-  test("takes a holder whose lease runs out for no other agent, also when a new leader has renewed it", () =>
+  test("reports no conflict while the holder's lease is expiring, even if a new leader has extended it", () =>
     withWriter(
       async ({ store, clock, writer, messages }) => {
         for (const raftTerm of [1, 2]) {
@@ -436,7 +436,7 @@ suite("StatusWriter", () => {
       { kv: { lease: 0x9n } },
     ));
 
-  test("takes a holder that writes the key for another agent, before its lease is renewed", () =>
+  test("reports a conflict as soon as the holder writes the key, without waiting for a lease renewal", () =>
     withWriter(
       async ({ store, clock, messages }) => {
         store.leftSeconds = () => 20;
@@ -448,7 +448,7 @@ suite("StatusWriter", () => {
       { kv: { lease: 0x9n } },
     ));
 
-  test("shows itself below the key that another agent holds, under its own lease, until it has the key", () =>
+  test("writes a subkey under its own lease while another agent holds the key", () =>
     withWriter(
       async ({ store, clock }) => {
         const rival = `${KEY}/00000000000000a1`;
@@ -465,7 +465,7 @@ suite("StatusWriter", () => {
       { kv: { lease: 0x9n } },
     ));
 
-  test("tries again when the store does not answer, with one WARN", () =>
+  test("retries when the store does not respond, with one WARN", () =>
     withWriter(async ({ store, clock, writer, view, messages }) => {
       store.failure = new ClientError("Unreachable", "Cannot run a transaction", {
         detail: "",
@@ -480,14 +480,14 @@ suite("StatusWriter", () => {
       assert.equal(store.status().config.failed?.revision, 9);
     }));
 
-  test("writes again after a write without an answer, also if the config is by then the one before it", () =>
+  test("rewrites after a write of unknown outcome, even if the config has since reverted", () =>
     withWriter(async ({ store, clock, writer, view }) => {
       await clock.advance(MINUTE_MS);
       store.failure = new ClientError("DeadlineExceeded", "no answer", { detail: "", retryable: false });
       view.config = { ...APPLIED, failed: { revision: 9, reason: "no" } };
       writer.changed();
       await clock.advance(0);
-      // The store has carried it out.
+      // The store did apply the write.
       store.put(JSON.stringify({ config: view.config }), 0xan);
       store.failure = undefined;
       view.config = APPLIED;
@@ -511,7 +511,7 @@ suite("StatusWriter", () => {
 suite("PreviousLease", () => {
   const file = path.join(temporaryFolder("lease"), "status-lease.json");
 
-  test("read() gives what write() was given; nothing, with a WARN, for what it cannot read", async () => {
+  test("read() returns what write() stored, or undefined with a WARN for an unreadable file", async () => {
     const { log, lines } = recordedLog();
     const previous = new PreviousLease({ disk: nodeDisk, path: file, log });
     assert.equal(await previous.read(KEY), undefined);
@@ -523,7 +523,7 @@ suite("PreviousLease", () => {
     assert.equal(lines[0]?.msg, "previous lease not readable");
   });
 
-  test("wasOurs() knows the newest leases of earlier runs with the same key, also one that the release has noted", async () => {
+  test("wasOurs() recognizes recent leases of earlier runs with the same key, including the released file format", async () => {
     const nextRun = async (key: string) => {
       const previous = new PreviousLease({ disk: nodeDisk, path: file, log: recordedLog().log });
       await previous.read(key);

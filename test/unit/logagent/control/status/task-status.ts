@@ -2,7 +2,7 @@ import type { AgentView } from "../../../../../logagent/control/status/agent-vie
 import type { ConfigState } from "../../../../../logagent/control/status/config-state.ts";
 import type { TaskStatus } from "../../../../../logagent/runtime/task.ts";
 
-/** The status of a task at which nothing happens. */
+/** The status of an idle task, with overrides. */
 export function taskStatus(fields: Partial<TaskStatus> = {}): TaskStatus {
   const { topic = "t" } = fields;
   return {
@@ -40,7 +40,7 @@ export const APPLIED: ConfigState = {
   saveFailure: undefined,
 };
 
-/** An agent in good health, but for what the test says. */
+/** The view of a healthy agent, with overrides. */
 export function agentView(fields: Partial<AgentView> = {}): AgentView {
   return {
     version: "1.2.3",

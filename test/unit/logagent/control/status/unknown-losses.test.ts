@@ -6,7 +6,7 @@ import { tailStatus } from "../../../../../logagent/inputs/file/tail-status.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 import { agentView } from "./task-status.ts";
 
-test("the counter that alerts counts a truncation without a copy, and no copytruncate rotation", async () => {
+test("the alerting counter counts a truncation without a copy, but not a copytruncate rotation", async () => {
   await using fixture = await SourceFixture.open();
   fixture.clock.wallOffsetMs = Date.now();
   const log = fixture.path("app.log");
