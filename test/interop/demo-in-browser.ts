@@ -1,4 +1,7 @@
-/** `node test/interop/demo-in-browser.ts`: the whole of `npm start` as a person has it. `npm test` runs it as a script does, which costs a third. */
+/**
+ * Runs the whole `npm start` demo as a user sees it. The system suite runs it non-interactively, which takes a third of
+ * the time.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stripVTControlCharacters } from "node:util";
@@ -9,7 +12,7 @@ import { onTerminal } from "../unit/ctl/on-terminal.ts";
 
 const LAST_LINE = /The console is at (http:\S+)\s*$/;
 
-test("npm start -- --keep ends with the address of a console that shows what it has told", async () => {
+test("npm start -- --keep ends with the URL of a console that matches the tour's output", async () => {
   const { args, env } = tourCommand("--keep");
   await using tour = await startProcess(process.execPath, args, {
     env,
@@ -62,7 +65,7 @@ test("npm start -- --keep ends with the address of a console that shows what it 
 });
 
 for (const [name, keys] of Object.entries({ Enter: "\r", "Ctrl-C": "\x03" }))
-  test(`npm start stays at a terminal until ${name}, and takes its console along`, async () => {
+  test(`at a terminal, npm start runs until ${name} and then stops its console`, async () => {
     const { args, env } = tourCommand();
     const turns = [{ ready: "The console is at", keys }];
     const { code, output } = await onTerminal([process.execPath, ...args], turns, {

@@ -1,4 +1,4 @@
-// Started by run-cures.ts, in a network that has nothing yet.
+// Started by run.ts in an empty network namespace.
 import { must } from "../../support/namespace.ts";
 import { fileCures } from "./files.ts";
 import { kafkaCures } from "./kafka.ts";

@@ -10,8 +10,8 @@ import { must } from "../../support/namespace.ts";
 const AS_NOBODY = ["--user", "nobody"];
 
 export function fileCures(): void {
-  suite("files, for another user", () => {
-    test("a closed config, a closed folder with an odd name, and a link into one", async () => {
+  suite("file access as another user", () => {
+    test("fixes access to a config, a folder with shell metacharacters in its name, and a symlink target", async () => {
       await using store = await startLogstore();
       const practice = new Practice(store.endpoint);
       const odd = "it's $(touch hit) `touch hit`; a\nb";
@@ -36,7 +36,7 @@ export function fileCures(): void {
         closed.has("sources", "failed", /outer: it has owner root:root and mode 0700/).commands,
       );
       await practice.sh(closed.has("sources", "failed", /link.log: .*hidden has owner/).commands);
-      // Nobody could see what lay behind the first folder.
+      // The inner folder was not visible until the outer one was fixed.
       await practice.sh((await practice.doctor(...AS_NOBODY)).has("sources", "failed", /touch hit/).commands);
       practice.log(`outer/${odd}/rotated-in.log`, 0o640);
       const mended = await practice.doctor(...AS_NOBODY);
@@ -46,7 +46,7 @@ export function fileCures(): void {
       assert.deepEqual(readdirSync(practice.dataDir), []);
     });
 
-    test("a data folder that an agent has used as root, a damaged file in it, and a full disk", async () => {
+    test("diagnoses a root-owned data folder, a corrupt file in it, and a full disk", async () => {
       await using store = await startLogstore();
       const practice = new Practice(store.endpoint);
       await practice.put([{ path: practice.log("app.log"), topic: "app" }]);
@@ -68,7 +68,7 @@ export function fileCures(): void {
       (await practice.doctor(...AS_NOBODY)).all("ok", "data");
     });
 
-    test("a file that hangs whoever opens it", async () => {
+    test("times out on a file that blocks in open()", async () => {
       const practice = new Practice("http://127.0.0.1:1");
       const ca = path.join(practice.folder, "ca.pem");
       must("mkfifo", ca);
@@ -78,7 +78,7 @@ export function fileCures(): void {
       report.all("skipped", "config", "store", "sources");
     });
 
-    test("an agent in a container of its own", async () => {
+    test("diagnoses an agent in another PID namespace", async () => {
       await using store = await startLogstore();
       const practice = new Practice(store.endpoint);
       await practice.put([]);
@@ -97,7 +97,7 @@ export function fileCures(): void {
       );
     });
 
-    test("an agent that a signal has stopped, and a file that was edited since its start", async () => {
+    test("detects an agent stopped by SIGSTOP, and a config edited since the agent started", async () => {
       await using store = await startLogstore();
       const practice = new Practice(store.endpoint);
       await practice.put([]);

@@ -12,7 +12,7 @@ import { QUICK_JVM, writeProperties } from "../../support/kafka/node.ts";
 import { startOldestKafka } from "../../support/kafka/oldest-broker.ts";
 import { eventually, freePort } from "../../support/process.ts";
 
-/** The classes behind Kafka's scripts. */
+/** The main classes of Kafka's shell scripts. */
 const TOOLS = {
   "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",
   "kafka-acls.sh": "org.apache.kafka.tools.AclCommand",
@@ -22,7 +22,7 @@ const PLAIN_LOGIN = "org.apache.kafka.common.security.plain.PlainLoginModule req
 
 export function kafkaCures(): void {
   suite("Kafka", () => {
-    test("with TLS, SASL and rights: the login, the topic, the right to write, the advertised address, the cluster", async () => {
+    test("diagnoses TLS, SASL, ACLs, topic settings, the advertised address and the cluster ID", async () => {
       await using store = await startLogstore();
       const practice = await practiceWithTools(store.endpoint);
       const { kafka, sink, astray } = await startGuardedKafka(practice);
@@ -77,7 +77,7 @@ export function kafkaCures(): void {
       (await withSink()).all("ok", "sink");
     });
 
-    test("Kafka 2.1, which tells no rights", async () => {
+    test("skips the ACL check on Kafka 2.1, which does not report authorized operations", async () => {
       await using store = await startLogstore();
       await using kafka = await startOldestKafka();
       const practice = new Practice(store.endpoint);
@@ -89,7 +89,7 @@ export function kafkaCures(): void {
       report.has("topics", "skipped", /the right to write app/);
     });
 
-    test("three brokers, of which one dies", async () => {
+    test("reports leaderless and under-replicated partitions when one of three brokers dies", async () => {
       await using store = await startLogstore();
       await using cluster = await startKafkaCluster();
       const practice = await practiceWithTools(store.endpoint);
@@ -125,7 +125,7 @@ async function practiceWithTools(endpoint: string): Promise<Practice> {
   return practice;
 }
 
-/** `astray` is a port whose listener advertises an address at which nobody listens. */
+/** Starts a broker with TLS, SASL and ACLs. `misadvertised` is a listener that advertises an unreachable address. */
 async function startGuardedKafka({ folder }: Practice) {
   const certificates = new Certificates(folder);
   const own = certificates.sign("broker");
@@ -157,7 +157,7 @@ async function startGuardedKafka({ folder }: Practice) {
       "listener.name.secure.ssl.keystore.location": keystore,
       "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
       "super.users": "User:ANONYMOUS;User:admin",
-      // A question about a topic must not make it.
+      // Enabled to prove that the doctor's metadata requests do not create topics.
       "auto.create.topics.enable": "true",
     },
   });

@@ -1,5 +1,5 @@
-// node test/install/doctor-fixes/run.ts: breaks what an agent needs, runs the commands that `logagent doctor` prints, and sees it mended.
-//   node test/install/doctor-fixes/run.ts --match 'Kafka'         the suites and tests whose names match
+// Breaks what an agent needs, runs the commands that `logagent doctor` prints, and checks that they fix it.
+//   node test/install/doctor-fixes/run.ts --match 'Kafka'         run only matching suites and tests
 import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { parseArgs } from "node:util";
@@ -20,7 +20,7 @@ if (lack === undefined) {
     path.join(import.meta.dirname, "all-cases.ts"),
   ];
   const env = { ...process.env, [PROGRAMS_VARIABLE]: await builtPackage() };
-  // In a network of their own the programs reach nothing else. No mount outlives the run.
+  // The namespaces keep the programs off the real network, and discard all mounts after the run.
   process.exitCode =
     spawnSync("unshare", ["--net", "--mount", ...node], { stdio: "inherit", env }).status ?? 1;
 } else {

@@ -10,7 +10,7 @@ import { freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
 
 export function storeCures(): void {
   suite("the store", () => {
-    test("TLS: an unknown authority, a missing certificate, an expired one", async () => {
+    test("diagnoses an unknown CA, and a missing or expired client certificate", async () => {
       const folder = temporaryFolder("tls");
       const certificates = new Certificates(folder);
       const [server, agent, old] = [
@@ -68,7 +68,7 @@ export function storeCures(): void {
       });
     });
 
-    test("a member that is away, one without a leader, and one of another store", async () => {
+    test("diagnoses an offline member, a member without a leader, and a member of another cluster", async () => {
       await using store = await startLogstore();
       const other = `http://127.0.0.1:${await freePort()}`;
       await using _other = await startStore(other, ["--initial-cluster-token=other"]);
@@ -93,7 +93,7 @@ export function storeCures(): void {
       (await practice.doctor()).has("store", "failed", /different stores/);
     });
 
-    test("a store whose clock is two hours behind, and one that is full", async () => {
+    test("diagnoses two hours of clock skew, and an exceeded quota", async () => {
       const endpoint = `http://127.0.0.1:${await freePort()}`;
       const late = path.join(temporaryFolder("clock"), "late.cjs");
       writeFileSync(
@@ -111,7 +111,7 @@ export function storeCures(): void {
       report.all("skipped", "login");
     });
 
-    test("etcd: no login, a lost password, keys of another shape, and a refused group", async () => {
+    test("on etcd, fixes a missing login, a lost password, an invalid group config and missing key permissions", async () => {
       await using etcd = await startEtcd();
       const practice = new Practice(etcd.endpoint);
       const root = { types: "of-root", EDITOR: "sed -i s/topik/topic/" };

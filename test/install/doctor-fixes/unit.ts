@@ -10,9 +10,9 @@ import { PATIENCE, System } from "../packages/system.ts";
 const PACKING = path.resolve(import.meta.dirname, "../../../scripts/package/main.ts");
 const DROP_INS = "/etc/systemd/system/logagent.service.d";
 
-/** The installed package, on a system that systemd has booted. */
+/** Tests the installed package on a system booted with systemd. */
 export function unitCures(): void {
-  suite("under the unit", () => {
+  suite("under the systemd unit", () => {
     let system: System;
     before(async () => {
       system = await System.create();
@@ -49,7 +49,7 @@ export function unitCures(): void {
     const isWell = (...checks: readonly Check[]) =>
       eventually(async () => (await doctor()).all("ok", ...checks), PATIENCE);
 
-    test("it finds the file, the variables and the capability, before the start and after it", async () => {
+    test("finds the unit's config file, environment and capability, whether or not it is running", async () => {
       await system.sh(
         "install -d -m 700 /var/log/closed && install -m 600 /etc/hosts /var/log/closed/app.log",
       );
@@ -78,7 +78,7 @@ export function unitCures(): void {
       stranger.all("skipped", "data", "sources");
     });
 
-    test("without the capability: the groups of logs and of the journal, and a low port", async () => {
+    test("without the capability, fixes access to logs, the journal and a privileged port", async () => {
       await dropIn("AmbientCapabilities=", "CapabilityBoundingSet=");
       await system.sh("usermod --groups '' logagent");
       await system.sh(
@@ -110,7 +110,7 @@ export function unitCures(): void {
     });
 
     for (const runs of [false, true]) {
-      test(`the sandbox and the limit of a unit that ${runs ? "runs" : "does not run"}`, async () => {
+      test(`fixes the sandbox and the open files limit of a ${runs ? "running" : "stopped"} unit`, async () => {
         await dropIn("PrivateTmp=yes", "InaccessiblePaths=/var/log/many /mnt", "LimitNOFILE=100");
         await system.sh(
           "rm -rf '/srv/the out' && mkdir -p /var/log/many && touch /tmp/app.log /var/log/many/{1..60}.log",
@@ -130,7 +130,7 @@ export function unitCures(): void {
       });
     }
 
-    test("a unit that fails for its file", async () => {
+    test("fixes a unit that fails because of an invalid config", async () => {
       configure({ sinc: {} });
       await system.try("systemctl start logagent");
       const report = await doctor();

@@ -1,4 +1,4 @@
-// Started by run-installs.ts, in a network that has nothing yet.
+// Started by run.ts in an empty network namespace.
 import { after } from "node:test";
 import { startKafka } from "../../support/kafka/broker.ts";
 import { must } from "../../support/namespace.ts";
@@ -15,7 +15,7 @@ must("ip", "link", "add", "card0", "up", "type", "veth", "peer", "name", "card1"
 must("ip", "link", "set", "card1", "up");
 must("ip", "address", "add", `${ADDRESS}/24`, "dev", "card0");
 
-/** The manual calls it kafka1:9092. */
+/** docs/install.md refers to this broker as kafka1:9092. */
 const kafka = await startKafka({ own: true, port: 9092 });
 after(() => kafka.stop());
 

@@ -7,13 +7,13 @@ import { unpackPackages } from "../../support/deps/debian-packages.js";
 const SUITE = "bookworm";
 const recipes = path.join(import.meta.dirname, "parts");
 
-/** A root file system of Debian with systemd and rpm, and without Node. It is made once. Copy it, and leave it as it is. */
+/** A cached Debian root file system with systemd and rpm, but no Node. Copy it before making changes. */
 export async function ensureDebianRoot(): Promise<string> {
   const recipe = path.join(recipes, "debian");
   const part = await ensureDependency(`debian-${SUITE}`, recipe, async (target) => {
     const packages = (await readFile(path.join(recipe, "packages.txt"), "utf8")).trim().split("\n");
     await runWithProgress(`Debian ${SUITE}: making a root file system`, "unshare", [
-      // Its mounts end with it, also if it is killed.
+      // A mount namespace discards mmdebstrap's mounts, even if it is killed.
       "--mount",
       await ensureMmdebstrap(),
       "--mode=root",

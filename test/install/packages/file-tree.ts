@@ -1,13 +1,13 @@
 import type { System } from "./system.ts";
 
-/** What a system and its package managers write by themselves. */
+/** Paths that the system and its package managers write to on their own. */
 const SYSTEMS_OWN =
   /^\/(?:home\/admin|tmp|var\/(?:tmp|log|cache|backups)|var\/lib\/(?:dpkg|apt|rpm|dbus|systemd\/(?:timers|catalog|random-seed)))(?:\/|$)|^\/etc\/(?:\.pwd\.lock|(?:passwd|group|g?shadow|sub[ug]id)-)$/;
 
-/** The files that change when a user is made. */
+/** The files that change when a user is created. */
 export const USERS = ["/etc/group", "/etc/gshadow", "/etc/passwd", "/etc/shadow"];
 
-/** Each path of the disk, with its type, rights, owners, and for a file its size and time. */
+/** Maps each path to its type, permissions and owners, plus size and mtime for non-directories. */
 export type FileTree = ReadonlyMap<string, string>;
 
 export async function fileTree(system: System): Promise<FileTree> {
@@ -18,7 +18,7 @@ export async function fileTree(system: System): Promise<FileTree> {
   return new Map(rows.filter(([file]) => !SYSTEMS_OWN.test(file)));
 }
 
-/** The paths that are new, changed or gone. A new folder stands for all that is in it, unless it is in /etc. */
+/** The added, changed and removed paths. The contents of a new folder are listed only under /etc. */
 export function differences({
   before,
   after,

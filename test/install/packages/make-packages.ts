@@ -16,7 +16,7 @@ import { temporaryFolder } from "../../support/process.ts";
 import { checkOut } from "../../support/release.ts";
 import { OLD } from "./packages.ts";
 
-/** Fills `folder` with what the systems install. They have no network. */
+/** Builds everything that the systems install into `folder`, because they have no network. */
 export async function makePackages(folder: string): Promise<void> {
   for (const [name, make] of Object.entries({ new: makeNew, old: makeOld, npm: makeNpm })) {
     const target = path.join(folder, name);
@@ -33,7 +33,7 @@ function makeNew(out: string): Promise<void> {
   return runWithProgress("Packing this tree", process.execPath, packing(out));
 }
 
-/** Today's packing, around the old programs and their own units. */
+/** Packages the old programs and their units with the current packaging scripts. */
 async function makeOld(out: string): Promise<void> {
   const source = await checkOut(OLD.commit);
   const SOURCE_DATE_EPOCH = git("show", "--no-patch", "--format=%ct", OLD.commit).trim();
@@ -43,7 +43,7 @@ async function makeOld(out: string): Promise<void> {
   });
 }
 
-/** The file of `npm pack`, and npm itself with a cache that has what the file depends on. */
+/** Prepares the `npm pack` tarball, a copy of npm, and an npm cache with the tarball's dependencies. */
 async function makeNpm(out: string): Promise<void> {
   await runWithProgress("npm pack", "npm", ["pack", "--pack-destination", out], { cwd: copyOfTree() });
   const flags = ["--global", "--prefix", temporaryFolder("npm"), "--cache", path.join(out, "cache")];
@@ -56,7 +56,7 @@ function packing(out: string): string[] {
   return [path.join(root, "scripts/package/main.ts"), "--fast", "--arch", process.arch, "--out", out];
 }
 
-/** With what is not committed yet. */
+/** Includes uncommitted changes. */
 function copyOfTree(): string {
   const tree = temporaryFolder("tree");
   for (const file of git("ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0"))

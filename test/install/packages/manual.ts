@@ -4,7 +4,7 @@ import { read } from "../../packaging/deploy/deployed-files.ts";
 export const INSTALL = "docs/install.md";
 export const SYSTEMD = "docs/operations/systemd.md";
 
-/** The command blocks under a heading of a document, as they are written. */
+/** The `sh` code blocks under a heading of a document. */
 function blocksOf(file: string, heading: string): readonly string[] {
   const section = read(file)
     .split(/^##+ /m)
@@ -13,7 +13,7 @@ function blocksOf(file: string, heading: string): readonly string[] {
   return [...section.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text = ""]) => text);
 }
 
-/** The blocks of a section under these names. It fails if the section has a block more, which nobody would type. */
+/** A section's code blocks, by name. Fails if their number differs, so that no documented block goes untested. */
 export function namedBlocks<const Name extends string>(
   file: string,
   heading: string,

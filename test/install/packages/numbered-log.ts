@@ -6,21 +6,21 @@ import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { PATIENCE } from "./system.ts";
 
-/** 2,000 lines a second. */
+/** 2,000 lines per second. */
 const TICK_MS = 20;
 const LINES_PER_TICK = 40;
 const LINES_MAX = 2_000_000;
 
-/** In lines. */
+/** Line counts. */
 export interface Account {
   readonly written: number;
   readonly lost: number;
   readonly twice: number;
-  /** The lowest number that came twice; infinity if none did. */
+  /** The lowest duplicated line number, or Infinity if there is none. */
   readonly firstTwice: number;
 }
 
-/** A program that logs numbered lines all the time, into a file that only root may read. */
+/** Continuously writes numbered lines to a file that only root can read. */
 export class NumberedLog implements Disposable {
   readonly #topic: { readonly brokers: readonly string[]; readonly topic: string };
   readonly #timer: NodeJS.Timeout;
@@ -37,7 +37,7 @@ export class NumberedLog implements Disposable {
     }, TICK_MS).unref();
   }
 
-  /** Resolves when Kafka has as many records as there were lines at the call, with that number. */
+  /** Waits until Kafka has as many records as there are lines now, and returns that number. */
   async flows(): Promise<number> {
     const { brokers, topic } = this.#topic;
     const written = this.#written;

@@ -21,11 +21,11 @@ export const RPM_MANUAL = namedBlocks(INSTALL, "RHEL, Fedora and SUSE", [
 
 export interface PackageManager {
   readonly ending: "deb" | "rpm";
-  /** What the manual says to type. */
+  /** The commands from docs/install.md. */
   readonly manual: Readonly<Record<"install" | "update" | "back" | "remove" | "purge", string>>;
-  /** Removes one package, and all that the manager can remove of it. */
+  /** The command that removes one package as completely as the manager can. */
   readonly drop: string;
-  /** What stays after `remove` beside the users and the data, if agent.yaml was edited and the units were enabled. */
+  /** What `remove` leaves besides the users and the data, if agent.yaml was edited and the units were enabled. */
   readonly leftByRemove: readonly string[];
   createSystem(): Promise<System>;
 }
@@ -45,8 +45,8 @@ export const DPKG: PackageManager = {
 };
 
 /**
- * rpm does not know what Debian has installed. So a package without files tells it, and only what is really there. Then it checks
- * our dependencies as on a system of its own. This builds that package, in /tmp/base/RPMS.
+ * rpm cannot see what Debian has installed. This script builds an empty package in /tmp/base/RPMS that provides exactly
+ * what is present, so that rpm checks our dependencies as it would on an RPM-based system.
  */
 export const BUILD_BASE = String.raw`
 mkdir /tmp/base && cd /tmp/base
@@ -67,7 +67,7 @@ export const RPM: PackageManager = {
   async createSystem() {
     const system = await System.create();
     await system.sh(`${BUILD_BASE}rpm --install RPMS/*/base-*.rpm\nrm -r /tmp/base`);
-    // SUSE has no such group. Debian's systemd would make it again at the boot.
+    // SUSE has no adm group. The sysusers entry must go too, or systemd recreates the group at boot.
     await system.sh("groupdel adm && sed -i '/^g adm /d' /usr/lib/sysusers.d/*.conf");
     return system;
   },

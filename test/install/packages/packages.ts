@@ -3,9 +3,9 @@ import { copyFileSync, globSync, rmSync } from "node:fs";
 import path from "node:path";
 import { HOME, type System } from "./system.ts";
 
-/** Names the folder that has `old/`, `new/` and `npm/`. It is set by run-installs.ts. */
+/** The folder that holds `old/`, `new/` and `npm/`. Set by run.ts. */
 export const PACKAGES_VARIABLE = "INSTALLS_PACKAGES";
-/** The last commit without packages and without sd_notify, and the version that its packages get. */
+/** The last commit before packages and sd_notify were added, and the version to package it as. */
 export const OLD = { commit: "2ed16deb", version: "0.0.9" } as const;
 
 export function packagesFolder(name: "old" | "new" | "npm"): string {
@@ -14,7 +14,7 @@ export function packagesFolder(name: "old" | "new" | "npm"): string {
   return path.join(folder, name);
 }
 
-/** Puts the packages of one version into HOME, as a person who has downloaded them. Those of another version go. */
+/** Copies one version's packages into HOME, as if downloaded, replacing any others of that format. */
 export function download(system: System, version: "old" | "new", ending: string): void {
   for (const file of globSync(system.at(`${HOME}/*.${ending}`))) rmSync(file);
   const files = globSync(path.join(packagesFolder(version), `*.${ending}`));

@@ -1,6 +1,6 @@
-// node test/install/packages/run.ts: the packages on booted systems, by the commands of docs/install.md.
-//   node test/install/packages/run.ts --match 'rpm'         the suites and tests whose names match
-//   node test/install/packages/run.ts --packages FOLDER     keeps the packages there, and makes only those of old/, new/ and npm/ that are missing
+// Tests the packages on booted systems, using the commands in docs/install.md.
+//   node test/install/packages/run.ts --match 'rpm'         run only matching suites and tests
+//   node test/install/packages/run.ts --packages FOLDER     keep the packages there, and reuse old/, new/ and npm/
 import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { parseArgs } from "node:util";
@@ -23,7 +23,7 @@ try {
   await ensureDebianRoot();
   const packages = path.resolve(values.packages ?? temporaryFolder("packages"));
   await makePackages(packages);
-  // In a network of their own the programs have their default ports, and reach nothing else. No mount outlives the run.
+  // The namespaces let the programs use their default ports, isolate them, and discard all mounts after the run.
   const filter = values.match === undefined ? [] : [`--test-name-pattern=${values.match}`];
   const node = [
     process.execPath,
@@ -32,7 +32,7 @@ try {
     path.join(import.meta.dirname, "all-cases.ts"),
   ];
   const env = { ...process.env, [PACKAGES_VARIABLE]: packages, TMPDIR: temporaryFolder("installs") };
-  // Ctrl-C ends the tests. This process stays to delete their systems.
+  // Ctrl-C stops the tests. This process survives it to delete their systems.
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => undefined);
   const { status, error } = spawnSync("unshare", ["--net", "--mount", ...node], { stdio: "inherit", env });
   if (error !== undefined) throw error;

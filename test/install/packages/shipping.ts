@@ -9,7 +9,7 @@ import { HOME, PATIENCE, type System } from "./system.ts";
 const START = namedBlocks(INSTALL, "Start it", ["store", "agent", "list"]);
 export const BOTH = ["logagent", "logstore"] as const;
 
-/** Types "Start it" on a system that has both programs, and sees a line arrive. */
+/** Runs the "Start it" commands on a system with both programs, and checks that a line arrives. */
 export async function startAsManualSays(system: System, kafka: KafkaServer): Promise<void> {
   const topic = "demo";
   if (!(await withAdmin(kafka.brokers, (admin) => admin.listTopics())).includes(topic))
@@ -28,7 +28,7 @@ export async function startAsManualSays(system: System, kafka: KafkaServer): Pro
   );
 }
 
-/** Gives every agent this list. */
+/** Sets the collect config of all agents. */
 export async function collect(system: System, entries: readonly object[]): Promise<void> {
   system.write(`${HOME}/list.json`, JSON.stringify(entries));
   await eventually(
@@ -37,7 +37,7 @@ export async function collect(system: System, entries: readonly object[]): Promi
   );
 }
 
-/** Resolves when the agent ships a log that is being written, and nothing else. */
+/** Starts writing a log, makes it the agent's only entry, and waits until it is being shipped. */
 export async function startLoad(system: System, kafka: KafkaServer): Promise<NumberedLog> {
   const topic = uniqueTopic("load");
   await kafka.createTopic(topic);
@@ -48,7 +48,7 @@ export async function startLoad(system: System, kafka: KafkaServer): Promise<Num
   return log;
 }
 
-/** Of the agent and the store. It is 0 for one that does not run. */
+/** The PIDs of the agent and the store, or "0" for one that is not running. */
 export function processIds(system: System): Promise<string[]> {
   return Promise.all(BOTH.map((unit) => system.show(unit, "MainPID")));
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 
-/** Defines tests that build on each other. After one has failed, the later ones fail at once, and wait for nothing. */
+/** Defines tests that depend on each other. After a failure, the remaining ones fail immediately. */
 export function steps(): (name: string, body: (context: TestContext) => Promise<void>) => void {
   let unfinished: string | undefined;
   return (name, body) =>

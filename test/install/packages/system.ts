@@ -11,15 +11,15 @@ import {
 } from "../../support/process.ts";
 import { ensureDebianRoot } from "./debian-root.ts";
 
-/** Of a command, a boot, or a wait for something to happen, on a busy machine. */
+/** The timeout for a command, a boot or a condition, allowing for a busy machine. */
 export const PATIENCE = { timeoutMs: 120_000, intervalMs: 250 } as const;
-/** The hierarchies that systemd keeps its units in: cgroup v2, or the two of a mixed machine. */
+/** systemd's cgroup hierarchies: one with cgroup v2, or two in hybrid mode. */
 const CGROUPS = ["", "unified", "systemd"]
   .map((name) => path.join("/sys/fs/cgroup", name))
   .filter((folder) => existsSync(path.join(folder, "cgroup.procs")));
-/** Where commands are typed, and where downloads lie. */
+/** The working directory of commands, which also holds the downloads. */
 export const HOME = "/home/admin";
-/** Nothing of this machine's environment goes in, least of all its Node. */
+/** Keeps this machine's environment out, especially its Node. */
 const CLEAN = [
   "/usr/bin/env",
   "-i",
@@ -28,7 +28,7 @@ const CLEAN = [
   "DEBIAN_FRONTEND=noninteractive",
 ];
 
-/** A fresh copy of the Debian root. It is a chroot until it is booted. It has the network of this process. */
+/** A fresh copy of the Debian root. It is a chroot until booted, and shares this process's network. */
 export class System implements AsyncDisposable {
   readonly root: string;
   #booted: { readonly nspawn: RunningProcess; readonly initPid: string } | undefined;
@@ -48,7 +48,7 @@ export class System implements AsyncDisposable {
     return system;
   }
 
-  /** Boots it with its own systemd-nspawn, so that this machine needs none. */
+  /** Boots with the system's own systemd-nspawn, so that this machine does not need one. */
   async boot(): Promise<void> {
     const [loader = ""] = globSync(path.join(this.root, "usr/lib/*-linux-gnu/ld-linux-*"));
     const libraries = [path.dirname(loader), path.join(path.dirname(loader), "systemd")].join(":");
@@ -85,7 +85,7 @@ export class System implements AsyncDisposable {
     rmSync(this.root, { recursive: true, force: true });
   }
 
-  /** Runs a script as root in HOME. It ends at the first command that fails. */
+  /** Runs a script as root in HOME, stopping at the first failed command. */
   try(script: string): Promise<RunResult> {
     const bash = [...CLEAN, "bash", "-e", "-o", "pipefail", "-c", `cd\n${script}`];
     if (this.#booted !== undefined)
@@ -97,7 +97,7 @@ export class System implements AsyncDisposable {
     );
   }
 
-  /** Resolves with what the script has printed. Throws if it fails, with the end of the programs' logs. */
+  /** Like try(), but returns the output. On failure, throws with the tail of the programs' logs. */
   async sh(script: string): Promise<string> {
     const { code, stdout, stderr } = await this.try(`exec 2>&1\n${script}`);
     if (code === 0) return stdout.trim();
@@ -105,12 +105,12 @@ export class System implements AsyncDisposable {
     assert.fail(`${script}\nended with ${code}:\n${stdout}${stderr}\n${journal.stdout}`);
   }
 
-  /** One property of a unit, as systemd has it now. */
+  /** The current value of a unit property. */
   show(unit: string, property: string): Promise<string> {
     return this.sh(`systemctl show --value --property ${property} ${unit}`);
   }
 
-  /** Where a file of its disk is for this process. */
+  /** Translates a path inside the system to a path on this machine. */
   at(file: string): string {
     return path.join(this.root, file);
   }

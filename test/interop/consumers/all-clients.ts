@@ -24,14 +24,14 @@ for (const { title, entry, clients } of CASES) {
         const { records } = topic;
         const output = await outputOf(program, topic, records.length);
         if (name !== "Connect") return assertSameLines(output, printed(records));
-        // Its file sink prints values only, as text.
+        // Connect's file sink prints only values, as text.
         assertSameLines(withOneMark(output), withOneMark(fileOf(records.map(({ value }) => value))));
       });
     }
   });
 }
 
-/** Java and Node put different numbers of U+FFFD for the same bad bytes. */
+/** Java and Node decode the same invalid bytes to different numbers of U+FFFD. */
 function withOneMark(bytes: Buffer): Buffer {
   return Buffer.from(bytes.toString().replaceAll(/\uFFFD+/g, "\uFFFD"));
 }

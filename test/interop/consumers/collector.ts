@@ -6,7 +6,7 @@ import { type Place, pointedAt, snippet } from "./page.ts";
 import { here } from "./programs.ts";
 import { PATIENCE } from "./topics.ts";
 
-/** Starts OpenTelemetry's Collector with the config under a heading of the page. It sends to `port` of this machine. */
+/** Starts the OpenTelemetry Collector with the config under `heading` in the docs, exporting to local `port`. */
 export async function startCollector(heading: string, place: Place, port: number): Promise<RunningProcess> {
   const folder = temporaryFolder("collector");
   const config = pointedAt(snippet(heading), place).replace(
@@ -14,7 +14,7 @@ export async function startCollector(heading: string, place: Place, port: number
     `127.0.0.1:${port}`,
   );
   writeFileSync(path.join(folder, "read.yaml"), config);
-  // Its own metrics would take a fixed port.
+  // The Collector's own metrics would bind a fixed port.
   writeFileSync(path.join(folder, "no-metrics.yaml"), "service: { telemetry: { metrics: { level: none } } }");
   return startProcess(
     await ensureGoProgram(here("collector")),

@@ -19,7 +19,7 @@ const SETTINGS = {
   "cluster.routing.allocation.disk.threshold_enabled": false,
 };
 
-/** Starts an empty node. It runs in a copy of its files, because it writes among them. */
+/** Starts an empty node from a copy of the distribution, because Elasticsearch writes to its home folder. */
 export async function startElasticsearch(port: number): Promise<AsyncDisposable> {
   const [files] = globSync(path.join(await ensureMavenArchives(here("elasticsearch")), "elasticsearch-*"));
   const home = temporaryFolder("elasticsearch");
@@ -48,7 +48,7 @@ export async function startElasticsearch(port: number): Promise<AsyncDisposable>
   };
 }
 
-/** Elasticsearch must not run as root. Root hands the folder to `nobody`, and gets the words that start a command as that user. */
+/** Elasticsearch refuses to run as root. As root, gives `home` to `nobody` and returns a setpriv command prefix. */
 async function withoutRoot(home: string): Promise<string[]> {
   if (process.getuid?.() !== 0) return [];
   const { code, stderr } = await run("chown", ["-R", `${NOBODY}`, home]);

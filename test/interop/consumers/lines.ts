@@ -9,7 +9,7 @@ export const JSON_LINE =
   '{"level":"info","id":12345678901234567890,"price":1.50,"user":{"name":"Zoë \\"Z\\""}}';
 export const LAST_LINE = "the last line";
 
-/** The lines that readers stumble over, among enough plain ones to be packed. */
+/** Lines that tend to break consumers, with enough ordinary ones to trigger compression. */
 export const LINES: readonly Buffer[] = [
   DATED_LINE,
   "",
@@ -19,7 +19,7 @@ export const LINES: readonly Buffer[] = [
   JSON_LINE,
   '{"cut off":',
   ...Array.from({ length: 200 }, (_, number) => `request ${number} was served`),
-  // The first one packs badly, the second one very well.
+  // The first compresses poorly, the second very well.
   createHash("shake256", { outputLength: MIB }).update("").digest("base64").slice(0, MIB),
   "€".repeat(MIB / 3 + 1),
   "",
@@ -30,7 +30,7 @@ export function fileOf(lines: readonly (Buffer | string)[]): Buffer {
   return Buffer.concat(lines.flatMap((line) => [Buffer.from(line), Buffer.from("\n")]));
 }
 
-/** What is no UTF-8 becomes U+FFFD. */
+/** Replaces invalid UTF-8 with U+FFFD. */
 export function asText(bytes: Buffer): Buffer {
   return Buffer.from(bytes.toString());
 }
@@ -40,18 +40,18 @@ export interface Piece {
   readonly part: string | undefined;
 }
 
-/** The file that lines and parts of lines make up. */
+/** Reassembles a file from whole lines and parts of split lines. */
 export function joined(pieces: readonly Piece[]): Buffer {
   const endOf = (part: string | undefined) => (!part || part.includes("/") ? "\n" : "");
   return Buffer.concat(pieces.flatMap(({ text, part }) => [Buffer.from(text), Buffer.from(endOf(part))]));
 }
 
-/** What the programs print for these records. */
+/** What the consumer programs should print for these records. */
 export function printed(records: readonly ConsumedRecord[]): Buffer {
   return fileOf(records.map(({ headers, value }) => Buffer.concat([Buffer.from(`${headers.pos} `), value])));
 }
 
-/** Compares byte for byte. A long line is shown by its beginning and its hash. */
+/** Compares byte for byte. Long lines are shown as a prefix and a hash. */
 export function assertSameLines(actual: Buffer, expected: Buffer): void {
   const short = (line: string) =>
     line.length < 300 ? line : `${line.slice(0, 200)}… ${createHash("sha256").update(line).digest("hex")}`;

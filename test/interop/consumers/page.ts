@@ -10,14 +10,14 @@ export interface Place {
   readonly topic: string;
 }
 
-/** The block of code under a heading of docs/read-the-topics.md. */
+/** The code block under a heading of docs/read-the-topics.md. */
 export function snippet(heading: string): string {
   const sections = readFileSync(PAGE, "utf8").split(/^## /m);
   const section = sections.find((text) => text.startsWith(`${heading}\n`));
   return section?.match(/^```\w+\n(.*?)^```/ms)?.[1] ?? assert.fail(`The page has no snippet for ${heading}`);
 }
 
-/** Changes what a user would change in a program: broker, topic and group. */
+/** Substitutes the broker, topic and consumer group in a program, as a user would. */
 export function pointedAt(program: string, { brokers, topic }: Place): string {
   return program
     .replaceAll("localhost:9092", brokers[0] ?? assert.fail("There is no broker"))

@@ -10,10 +10,10 @@ import { PATIENCE } from "./topics.ts";
 const BUILD_MS = 600_000;
 const JAVA = ["java", "-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8"];
 
-/** Fetches what a reader needs, lays its files into `folder`, and gives the command that runs there. */
+/** Fetches a consumer's dependencies, writes its files to `folder`, and returns the command to run there. */
 export type Program = (job: Place & { readonly folder: string }) => Promise<readonly string[]>;
 
-/** The eight clients. Four programs stand on the page, and four in the folders here. */
+/** Eight clients. Four programs come from the docs, and four from the folders here. */
 export const CLIENTS = {
   Java: java(["java"], { files: { "Read.java": snippet("Java") } }),
   Connect: java(["connect"], {
@@ -31,7 +31,7 @@ export const CLIENTS = {
   "@platformatic/kafka": node(text("platformatic/read.js")),
 } satisfies Record<string, Program>;
 
-/** The same, with what the page says they need for zstd. */
+/** The same clients, with the zstd support that the docs prescribe. */
 export const ZSTD_CLIENTS: typeof CLIENTS = {
   ...CLIENTS,
   "kafka-python": python(["kafka-python", "python-zstd"], snippet("Python")),
@@ -48,13 +48,13 @@ const FLINK_JOB = { main: "RunSql", files: { "read.sql": snippet("Flink") } };
 export const FLINK = java(["flink"], FLINK_JOB);
 export const ZSTD_FLINK = java(["flink", "flink-zstd"], FLINK_JOB);
 
-/** Runs a reader until it has printed so many lines, and gives all that it printed. */
+/** Runs a consumer until it has printed `lines` lines, and returns its output. */
 export async function outputOf(program: Program, place: Place, lines: number): Promise<Buffer> {
   const folder = temporaryFolder("reader");
   const command = await program({ ...place, folder });
   const output = path.join(folder, "output");
   writeFileSync(output, "");
-  // The client's own log goes to stderr, and must not get between the records.
+  // Keep the client's log, on stderr, out of the records.
   await using reader = await startProcess("sh", ["-c", 'exec "$@" > output', "sh", ...command], {
     cwd: folder,
   });
@@ -75,7 +75,7 @@ export async function outputOf(program: Program, place: Place, lines: number): P
   return readFileSync(output);
 }
 
-/** A file or folder beside this one. */
+/** A path in this folder. */
 export function here(name: string): string {
   return path.join(import.meta.dirname, name);
 }
@@ -84,7 +84,7 @@ function text(name: string): string {
   return readFileSync(here(name), "utf8");
 }
 
-/** The files are the arguments of the class `main`. Without one, Java runs the first file. */
+/** The files are passed as arguments to class `main`. Without `main`, Java runs the first file as source. */
 function java(
   recipes: readonly string[],
   { main, files }: { main?: string; files: Record<string, string> },
@@ -110,7 +110,7 @@ function python(recipes: readonly string[], source: string): Program {
   return async (job) => {
     writeFileSync(path.join(job.folder, "read.py"), pointedAt(source, job));
     const packages = await Promise.all(recipes.map((recipe) => ensurePythonPackages(here(recipe))));
-    // -S hides the machine's own packages: a codec among them would help the client.
+    // -S hides the system's site packages, which might include a codec.
     return ["env", `PYTHONPATH=${packages.join(path.delimiter)}`, "python3", "-S", "read.py"];
   };
 }
@@ -130,7 +130,7 @@ function go(source: string): Program {
   };
 }
 
-/** Both clients are among the project's own packages. */
+/** Both Node clients are dependencies of this project. */
 function node(source: string): Program {
   return async (job) => {
     symlinkSync(path.join(root, "node_modules"), path.join(job.folder, "node_modules"));

@@ -15,11 +15,11 @@ const ENTRIES: readonly Entry[] = [
   { headers: false, key: "path" },
   { format: "json" },
   { format: "json", key: "field:level", fields: { env: "test" } },
-  // These names were free in the release.
+  // These field names were not reserved in the release.
   { format: "json", fields: { pos: "till 3", host: "shop", part: "front", lineTime: "never" } },
 ];
 
-test(`a reader of the topics of release ${RELEASED} finds the same keys, headers and values`, async () => {
+test(`consumers see the same keys, headers and values as with release ${RELEASED}`, async () => {
   const logs = temporaryFolder("logs");
   for (const n of ENTRIES.keys()) writeFileSync(`${logs}/${n}.log`, fileOf(LINES));
   const released = await shippedBy({ project: await checkOutRelease(), logs });
@@ -35,13 +35,13 @@ test(`a reader of the topics of release ${RELEASED} finds the same keys, headers
   }
 });
 
-/** Each agent gives a file an id of its own, so only the form of the id counts. */
+/** Each agent assigns its own file IDs, so only their format is compared. */
 function envelopeOf({ key, headers }: ConsumedRecord): unknown {
   const pos = headers.pos?.replace(/^[\w-]+/, (id) => "x".repeat(id.length));
   return { key, headers: Object.entries({ ...headers, pos }) };
 }
 
-/** The first fields of a JSON value, as many as the release had. Only the form of `time` counts. */
+/** The leading fields of a JSON value, as many as the release had. Only the format of `time` is compared. */
 function knownFields(value: Buffer, released: ConsumedRecord | undefined): string {
   const count = Object.keys(JSON.parse(String(released?.value))).length;
   const fields = JSON.parse(value.toString()) as { time: string };
@@ -50,7 +50,7 @@ function knownFields(value: Buffer, released: ConsumedRecord | undefined): strin
   );
 }
 
-/** The records of each of ENTRIES, from the agent in the folder `project`. */
+/** Ships ENTRIES with the agent of the checkout `project`, and returns the records of each. */
 async function shippedBy({ project, logs }: { project: string; logs: string }): Promise<ConsumedRecord[][]> {
   const places = await Promise.all(ENTRIES.map(newTopic));
   await using store = await startLogstore();

@@ -1,4 +1,4 @@
-// `node test/interop/consumers/run.ts`: all readers, one after the other, on one broker. They fetch too much for `npm test`.
+// Runs all consumer tests in sequence on one broker. They download too much for `npm test`.
 import "./all-clients.ts";
 import "./tables.ts";
 import "./schemas.ts";

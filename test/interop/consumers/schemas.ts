@@ -29,10 +29,10 @@ const FITS_ECS_TYPE: Readonly<Record<string, (value: unknown) => boolean>> = {
   ip: (value) => [value].flat().every((address) => isIP(String(address)) !== 0),
   date: (value) => isText(value) && /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3,9}Z$/.test(value),
 };
-/** ECS allows further fields. `log.offset` is Filebeat's name. */
+/** ECS allows custom fields. `log.offset` is the name that Filebeat uses. */
 const BESIDE_ECS: Readonly<Record<string, string>> = { "log.offset": "long", "logagent.part": "keyword" };
 
-test("schema: otel passes the parser of OpenTelemetry's Collector, which refuses unknown fields", async () => {
+test("schema: otel passes the OpenTelemetry Collector's parser, which rejects unknown fields", async () => {
   const parser = await ensureGoProgram(here("otel"));
   const misspelled = await run(parser, [], {
     stdin: '{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"bodi":{}}]}]}]}',
@@ -95,7 +95,7 @@ test("schema: ecs has the names and types that Elastic publishes", async () => {
   assertSameLines(joined(pieces), asText(fileOf(LINES)));
 });
 
-/** The values within nested objects, by their dotted names. */
+/** Flattens nested objects to pairs of dotted name and value. */
 function leaves(value: unknown, names: readonly string[] = []): [string, unknown][] {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return [[names.join("."), value]];
   return Object.entries(value).flatMap(([name, inner]) => leaves(inner, [...names, name]));

@@ -11,13 +11,13 @@ import { PATIENCE, ship, shipWithRepeats, type Topic, type TopicWithRepeats } fr
 
 type Row = Readonly<Record<"pos" | "time" | "host" | "part" | "line", string>>;
 
-suite("after a rotation and a kill of the agent", () => {
+suite("after a log rotation and an agent kill", () => {
   let topic: TopicWithRepeats;
   before(async () => {
     topic = await shipWithRepeats({ format: "json" });
   });
 
-  test("ClickHouse drops the repeats and no line", async (t) => {
+  test("ClickHouse drops the duplicates and keeps every line", async (t) => {
     t.diagnostic(`${topic.records.length} records, ${topic.records.length - topic.firsts.length} repeats`);
     const rows = await clickHouseRows(topic);
     assertSameLines(linesOf(rows), topic.written);
@@ -25,9 +25,9 @@ suite("after a rotation and a kill of the agent", () => {
     assert.equal(rows[0]?.host, os.hostname());
   });
 
-  test("Flink drops the repeats and no line", () => assertFlinkReads(FLINK, topic, topic.firsts));
+  test("Flink drops the duplicates and keeps every line", () => assertFlinkReads(FLINK, topic, topic.firsts));
 
-  test("the five lines of Python drop the repeats and no line", async () => {
+  test("the Python snippet drops the duplicates and keeps every line", async () => {
     assertSameLines(await outputOf(ONLY_ONCE, topic, topic.firsts.length), printed(topic.firsts));
   });
 });
@@ -37,12 +37,12 @@ test("ClickHouse reads zstd, and keeps all digits of a jsonField", async () => {
   assertSameLines(linesOf(rows), asText(fileOf(LINES)));
 });
 
-test("Flink reads zstd with the jar that the page names", async () => {
+test("Flink reads zstd with the documented jar", async () => {
   const topic = await ship([{ format: "json", compression: "zstd" }]);
   await assertFlinkReads(ZSTD_FLINK, topic, topic.records);
 });
 
-/** The answer to the page's query, in the order of the topic. */
+/** The result of the documented query, in topic order. */
 async function clickHouseRows(topic: Topic): Promise<Row[]> {
   const order = topic.records.map(({ headers }) => headers.pos);
   const { code, stdout, stderr } = await run(

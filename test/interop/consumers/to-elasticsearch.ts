@@ -11,7 +11,7 @@ interface Hit {
   readonly _source: { readonly message: string; readonly logagent?: { readonly part: string } };
 }
 
-test("Elasticsearch finds each line once, though it starts after the Collector", async (t) => {
+test("Elasticsearch indexes each line once, even if it starts after the Collector", async (t) => {
   const topic = await shipWithRepeats({ schema: "ecs" });
   t.diagnostic(`${topic.records.length} records, ${topic.records.length - topic.firsts.length} repeats`);
   const port = await freePort();
@@ -30,7 +30,7 @@ test("Elasticsearch finds each line once, though it starts after the Collector",
     },
     { ...PATIENCE, intervalMs: 500 },
   );
-  // The Collector sends the rest of its queue when it stops. No repeat can come after that.
+  // The Collector flushes its queue on shutdown, so no duplicate can arrive later.
   await collector.stop();
 
   const hits = await search(index, { match_all: {} });

@@ -1,4 +1,4 @@
-// Loki itself does not run here. This shows what the real Collector sends to it, and not what Loki keeps.
+// Loki itself is not run. This checks what the real Collector sends, not what Loki stores.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
@@ -15,7 +15,7 @@ import { PATIENCE, shipWithRepeats } from "./topics.ts";
 
 const LOKI_ROUTE = "/otlp/v1/logs";
 const LOKI_LINE_BYTES_MAX = 256_000;
-/** The numbers of the fields that lead to something in OTLP's protobuf. */
+/** Paths of protobuf field numbers in an OTLP logs request. */
 const WAY_TO = {
   resourceLogs: [1],
   resourceAttributes: [1, 1],
@@ -31,7 +31,7 @@ interface Log {
   readonly attributes: Readonly<Record<string, string>>;
 }
 
-test("a stand-in for Loki gets each record in order, though it refuses the first request", async () => {
+test("a fake Loki receives every record in order, even after rejecting the first request", async () => {
   const topic = await shipWithRepeats({
     schema: "otel",
     maxLineBytes: 250_000,
@@ -67,7 +67,7 @@ test("a stand-in for Loki gets each record in order, though it refuses the first
   }
 });
 
-/** It adds what it takes to `logs`. Its first answer is that of a rate limit. */
+/** Appends what it receives to `logs`. It rate-limits the first request. */
 function standIn(logs: Log[]): Server {
   let requests = 0;
   return createServer(async (request, response) => {
@@ -102,7 +102,7 @@ function textAt(message: Uint8Array, way: readonly number[]): string {
 
 function fieldsAt(message: Uint8Array, [wanted, ...further]: readonly number[]): Uint8Array[] {
   if (wanted === undefined) return [message];
-  // To a message without fields, each field is unknown.
+  // Parsing as an empty message exposes every field as an unknown field.
   return (fromBinary(EmptySchema, message).$unknown ?? [])
     .filter(({ no }) => no === wanted)
     .flatMap(({ data }) => fieldsAt(new BinaryReader(data).bytes(), further));

@@ -8,7 +8,7 @@ import { eventually } from "../../support/process.ts";
 import { assertSameLines, asText, fileOf, joined, LAST_LINE, LINES } from "./lines.ts";
 import type { Place } from "./page.ts";
 
-/** On a busy machine. */
+/** Allows for a busy machine. */
 export const PATIENCE = { timeoutMs: 120_000 };
 const KILLS_MAX = 20;
 
@@ -19,7 +19,7 @@ export interface Topic extends Place {
   readonly records: readonly ConsumedRecord[];
 }
 
-/** It has one partition, so that all readers see one order. It takes a line of 1 MiB in one piece. */
+/** Creates a topic with one partition, so that all consumers see the same order. It accepts a 1 MiB line unsplit. */
 export async function newTopic(): Promise<Place> {
   const kafka = await sharedKafka();
   const topic = uniqueTopic("readers");
@@ -27,7 +27,7 @@ export async function newTopic(): Promise<Place> {
   return { brokers: kafka.brokers, topic };
 }
 
-/** An agent with default settings ships one file of LINES for each entry: `0.log`, `1.log` and so on. */
+/** Ships one file of LINES per entry (`0.log`, `1.log` and so on), using an agent with default settings. */
 export async function ship(entries: readonly Entry[]): Promise<Topic> {
   const place = await newTopic();
   await using store = await startLogstore();
@@ -39,14 +39,14 @@ export async function ship(entries: readonly Entry[]): Promise<Topic> {
   return { ...place, records: await recordsOf(place, entries.length) };
 }
 
-/** Waits until the last line of so many files is there. */
+/** Waits until the last lines of `files` files have arrived. */
 export function recordsOf(place: Place, files: number): Promise<ConsumedRecord[]> {
   const until = (records: readonly ConsumedRecord[]) =>
     records.filter(({ value }) => value.includes(LAST_LINE)).length >= files;
   return consumeAll({ ...place, ...PATIENCE, until });
 }
 
-/** LINES four times: raw with parts, raw with whole lines of 1 MiB, as text, and as JSON. It is checked against the files. */
+/** Ships LINES four ways (raw and split, raw and unsplit, as text, as JSON), and verifies the records. */
 export async function shipMixed(more: Entry = {}): Promise<Topic> {
   const entries = [{}, { maxLineBytes: 2_097_152 }, { invalidUtf8: "replace" }, { format: "json" }];
   const topic = await ship(entries.map((entry) => ({ ...entry, ...more })));
@@ -69,11 +69,11 @@ export async function shipMixed(more: Entry = {}): Promise<Topic> {
 export interface TopicWithRepeats extends Topic {
   /** The first record of each `pos`. */
   readonly firsts: readonly ConsumedRecord[];
-  /** All that was written to the log, as text. */
+  /** Everything written to the log, as text. */
   readonly written: Buffer;
 }
 
-/** The log is rotated and the agent is killed, until a kill came before a checkpoint and left repeats. */
+/** Rotates the log and kills the agent until a kill lands before a checkpoint and causes duplicates. */
 export async function shipWithRepeats(entry: Entry): Promise<TopicWithRepeats> {
   const place = await newTopic();
   await using store = await startLogstore();

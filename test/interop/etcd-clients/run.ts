@@ -1,5 +1,5 @@
-// `node test/interop/etcd-clients/run.ts`: public clients of etcd do their usual work, with TLS and a login, on the real etcd and on logstore. Each must print
-// the same on both. They fetch too much for `npm test`.
+// Runs typical workloads of public etcd clients, with TLS and authentication, against real etcd and logstore. Each must
+// print the same on both. They download too much for `npm test`.
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, symlinkSync } from "node:fs";
 import path from "node:path";
@@ -16,10 +16,10 @@ import { type Login, type StoreName, startSecuredStore } from "./secured-store.t
 const RUN_MS = 120_000;
 
 interface Client {
-  /** Of its folder here, which has the program and what pins its libraries. printed/ has what it must print. */
+  /** The folder with the program and its pinned libraries. The expected output is in printed/. */
   readonly name: string;
   readonly logins: readonly Login[];
-  /** Fetches and builds, and gives the command. */
+  /** Fetches and builds the client, and returns its command. */
   readonly command: (recipe: string) => Promise<readonly string[]>;
 }
 
@@ -27,7 +27,7 @@ const BOTH = ["password", "certificate"] as const;
 const CLIENTS: readonly Client[] = [
   { name: "clientv3", logins: BOTH, command: async (recipe) => [await ensureGoProgram(recipe)] },
   { name: "pyetcd", logins: BOTH, command: python },
-  // etcd's gateway takes no login by a certificate.
+  // etcd's gateway does not support certificate authentication.
   { name: "etcd3gw", logins: ["password"], command: python },
   { name: "jetcd", logins: BOTH, command: java },
   { name: "etcd3", logins: BOTH, command: node },
@@ -36,7 +36,7 @@ const CLIENTS: readonly Client[] = [
 for (const client of CLIENTS) {
   suite(client.name, () => {
     for (const login of client.logins) {
-      test(`${client.name} prints the same on etcd and on logstore, with a login by ${login}`, async () => {
+      test(`${client.name} prints the same on etcd and on logstore, with ${login} authentication`, async () => {
         const command = await client.command(path.join(import.meta.dirname, client.name));
         const expected = readFileSync(
           path.join(import.meta.dirname, "printed", `${client.name}.txt`),
@@ -61,7 +61,7 @@ async function printedOn(
 
 async function python(recipe: string): Promise<string[]> {
   const packages = await ensurePythonPackages(recipe);
-  // -S hides the machine's own packages.
+  // -S hides the system's site packages.
   return ["env", `PYTHONPATH=${packages}`, "python3", "-S", "-u", path.join(recipe, "work.py")];
 }
 

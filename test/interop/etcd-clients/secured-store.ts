@@ -7,13 +7,13 @@ export type StoreName = "etcd" | "logstore";
 export type Login = "password" | "certificate";
 
 export interface SecuredStore extends AsyncDisposable {
-  /** What a client's program reads: `STORE_PORT`, `STORE_CA`, and `STORE_PASSWORD` or `STORE_CERT` with `STORE_KEY`. */
+  /** The client's environment: `STORE_PORT`, `STORE_CA`, and `STORE_PASSWORD` or `STORE_CERT` with `STORE_KEY`. */
   readonly variables: Readonly<Record<string, string>>;
 }
 
 const PASSWORD = "secret";
 
-/** A new store on localhost, with TLS. It requires logins, and its user `app` has the keys under /app/ only. */
+/** Starts a local store with TLS and authentication. Its user `app` can access only the keys under /app/. */
 export async function startSecuredStore(name: StoreName, login: Login): Promise<SecuredStore> {
   const cwd = temporaryFolder("secured-store");
   const certificates = new Certificates(cwd);

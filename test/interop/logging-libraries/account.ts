@@ -1,40 +1,40 @@
 import { type Format, numberIn } from "./lines.ts";
 
-/** A record as it came out of the agent, in the order of the topic. */
+/** A record that the agent delivered. */
 export interface Arrival {
-  /** Where the agent found the file. */
+  /** The path of the source file. */
   readonly path: string;
   readonly offset: number;
   readonly text: string;
-  /** Which run of the agent delivered it, from 0 on. */
+  /** The zero-based run of the agent that delivered it. */
   readonly run: number;
 }
 
-/** What became of the lines of one writer by way of one entry. */
+/** The delivery result for one writer and one entry. */
 export interface Account {
   readonly written: number;
-  /** Numbers of lines that never came. */
+  /** The numbers of the lines that never arrived. */
   readonly missing: readonly number[];
-  /** Repeats, without those that a kill allows. */
+  /** Duplicates that a kill does not explain. */
   readonly twice: readonly Arrival[];
-  /** Lines whose first arrival was behind that of a later line. */
+  /** Lines that first arrived after a later line. */
   readonly late: readonly Arrival[];
-  /** Records that nobody wrote: parts of lines, zeros, compressed bytes. */
+  /** Records that were never written: partial lines, NUL bytes or compressed data. */
   readonly strange: readonly Arrival[];
-  /** Repeats that a kill allows. */
+  /** The number of duplicates that a kill explains. */
   readonly again: number;
 }
 
-/** Tells whether the agent had to send a line again that a run before had delivered. */
+/** Whether the agent had to resend a line that an earlier run had delivered. */
 export type MayRepeat = (repeat: Arrival, number: number, first: Arrival) => boolean;
 
-/** Holds what arrived against lines 1 to `written`. */
+/** Compares the arrivals with lines 1 to `written`. */
 export function accountOf(
   written: number,
   arrivals: readonly Arrival[],
   { format, mayRepeat }: { readonly format: Format; readonly mayRepeat: MayRepeat },
 ): Account {
-  /** Where each line came from, the last time that it was right to come. */
+  /** The last legitimate arrival of each line. */
   const known = new Map<number, Arrival>();
   const twice: Arrival[] = [];
   const late: Arrival[] = [];

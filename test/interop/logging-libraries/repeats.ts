@@ -2,10 +2,7 @@ import type { Arrival, MayRepeat } from "./account.ts";
 import { type Format, headHash } from "./lines.ts";
 import type { Killed } from "./watched-agent.ts";
 
-/**
- * May this line come again? After a kill it may when its acknowledgement was not yet in the checkpoints, which are a second old at
- * most.
- */
+/** A line may be resent after a kill if it was not checkpointed yet. Checkpoints lag by up to a second. */
 export function mayRepeat(killed: readonly Killed[], format: Format): MayRepeat {
   return (repeat, number, first) => {
     const kill = killed.find(({ run }) => first.run <= run && repeat.run > run);
@@ -13,11 +10,11 @@ export function mayRepeat(killed: readonly Killed[], format: Format): MayRepeat 
   };
 }
 
-/** Up to where the checkpoints had the file that a line came from. */
+/** The checkpointed offset of the file that a line came from. */
 function durableOffset({ records }: Killed, arrival: Arrival, number: number, format: Format): number {
   const rowBytes = Buffer.byteLength(format.row(number));
   const firstNumber = number - arrival.offset / rowBytes;
-  // No line begins there: it is another file than the writer's.
+  // The offset is not at a row boundary, so this is not one of the writer's files.
   if (!Number.isInteger(firstNumber)) return Number.POSITIVE_INFINITY;
   const ofFile = records.filter(
     ({ fingerprint: { length, hash } }) => length > 0 && headHash(format, firstNumber, length) === hash,

@@ -16,12 +16,11 @@ const TEXT_SHOWN = 60;
 
 export const HEADING = row(COLUMNS);
 
-/** Is everything as it should be? */
 export function isRight(outcome: Outcome): boolean {
   return figuresOf(outcome).every((figure) => figure === 0);
 }
 
-/** A row of the table, and below it a line for each thing that went wrong, with the first example. */
+/** A table row, followed by the first example of each kind of failure. */
 export function describe(outcome: Outcome): string {
   const { writer, entry, account, complaints, auditFailure } = outcome;
   const { missing, twice, late, strange } = account;
@@ -36,7 +35,7 @@ export function describe(outcome: Outcome): string {
   return lines.join("\n    ");
 }
 
-/** Reports are false when nothing is missing. */
+/** A warning or audit failure counts as a false report if no line is missing. */
 function figuresOf({ account, complaints, auditFailure }: Outcome): readonly number[] {
   const { missing, twice, late, strange } = account;
   const reports = complaints.length + (auditFailure === undefined ? 0 : 1);
@@ -58,7 +57,7 @@ function place(arrival: Arrival | undefined): string {
   return `${text} from ${arrival.path}, byte ${arrival.offset}, run ${arrival.run + 1} of the agent`;
 }
 
-/** `1–50, 101–150`, of ascending numbers. */
+/** Formats ascending numbers as `1–50, 101–150`. */
 function rangesOf(numbers: readonly number[]): string {
   const ranges: [number, number][] = [];
   for (const number of numbers) {

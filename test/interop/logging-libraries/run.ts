@@ -9,12 +9,12 @@ import { type Place, tryWriter } from "./trial.ts";
 import { WRITERS } from "./writers.ts";
 
 /**
- * Runs programs that rotate their logs by themselves, one after another, beside the real agent, which is stopped and killed meanwhile.
- * It exits with 1 when a line is missing, comes twice or out of order, when the agent reports what is not so, and when a writer could
- * not be run.
+ * Runs logging libraries that rotate their own files against a real agent, which is stopped and killed meanwhile. Exits
+ * with 1 if a line is missing, duplicated or out of order, if the agent reports a false problem, or if a writer cannot
+ * run.
  *
- *   node test/interop/logging-libraries/run.ts                            all of them
- *   node test/interop/logging-libraries/run.ts --only logback,pino     those whose names begin like this
+ *   node test/interop/logging-libraries/run.ts                         all writers
+ *   node test/interop/logging-libraries/run.ts --only logback,pino     writers with these name prefixes
  *   node test/interop/logging-libraries/run.ts --list
  */
 const ONLY = "only";
@@ -24,7 +24,7 @@ const { values } = parseArgs({
     list: { type: "boolean", default: false },
     /** Keeps logs, output and data folders here. */
     keep: { type: "string" },
-    /** The first of three ports of 127.0.0.1; free ones, if not given. */
+    /** The first of three consecutive ports on 127.0.0.1. Defaults to free ports. */
     port: { type: "string" },
   },
 });

@@ -12,16 +12,16 @@ import { ensureLogrotate } from "../../support/deps/programs.js";
 import type { Command } from "./writer-process.ts";
 import type { Writer } from "./writers.ts";
 
-/** What runs a writer's program, or where that comes from. */
+/** The runtime or package source of a writer's program. */
 export type Runtime = "python" | "pypi" | "java" | "npm" | "cargo" | "go" | "debian" | "logrotate";
 
-/** Small heaps and quick starts: a writer is a small program. */
+/** A small heap and a fast start. */
 const JAVA_OPTIONS = ["-Xmx64m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 
 /**
- * The command of a writer, after everything that it needs was fetched.
+ * Fetches a writer's dependencies and returns its command.
  *
- * @throws DependencyError when that cannot be had; the message names what is missing
+ * @throws DependencyError if a dependency is unavailable
  */
 export async function commandOf(writer: Writer): Promise<Command> {
   const folder = path.join(import.meta.dirname, writer.folder);

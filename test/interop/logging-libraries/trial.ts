@@ -9,21 +9,20 @@ import { WatchedAgent } from "./watched-agent.ts";
 import { type Command, WriterProcess } from "./writer-process.ts";
 import type { Writer } from "./writers.ts";
 
-/** At which size writers rotate: every 50 lines, five times a second. */
+/** Writers rotate at this size: every 50 lines, five times a second. */
 const ROTATE_BYTES = 5_000;
-/** Generations that writers keep beside the live file. */
+/** The number of rotated files that writers keep. */
 const KEPT = 20;
 
-/** Lines that are written while the agents run, while they are away, and at most while they start: together, fewer than are kept. */
+/** Lines written while the agents are running, offline and starting. Together they fit in the kept files. */
 const LINES = { running: 300, away: 150, starting: 250 };
 const PUT_MS = 15_000;
-/** What has not arrived when nothing new came for so long is missing: an agent looks for what it missed every 10 s. */
+/** Stop waiting after this long without new lines. It exceeds the agent's 10 s rescan interval. */
 const QUIET_MS = 12_000;
 const POLL_MS = 100;
 
-/** Where a trial takes place. */
 export interface Place {
-  /** For everything that it writes. */
+  /** Holds everything that the trial writes. */
   readonly folder: string;
   readonly client: StoreClient;
   readonly endpoint: string;
@@ -37,13 +36,13 @@ export interface Outcome {
   readonly account: Account;
   /** Warnings and errors in the agent's log. */
   readonly complaints: readonly string[];
-  /** Why `logagent audit` failed; undefined when it did not. */
+  /** Why `logagent audit` failed, or undefined if it passed. */
   readonly auditFailure: string | undefined;
 }
 
 /**
- * Runs a writer once, beside one agent for each entry: both see the same files. In the middle the agents are stopped, and killed later,
- * while the writer goes on.
+ * Runs a writer once, with one agent per entry on the same files. The agents are stopped, and later killed, while the
+ * writer continues.
  */
 export async function tryWriter(writer: Writer, command: Command, place: Place): Promise<readonly Outcome[]> {
   const format = writer.format ?? PLAIN;
@@ -65,7 +64,7 @@ export async function tryWriter(writer: Writer, command: Command, place: Place):
     await running.write(LINES.running);
     await writeWithout(agents, running, (agent) => agent.kill());
     await arrived(agents, isWhole(running.written, format));
-    // Generations that were delivered long ago are deleted now.
+    // Write enough that the writer deletes rotated files that were delivered long ago.
     for (let i = 0; i < 3; i += 1) {
       await running.write(LINES.running);
       await arrived(agents, isLast(running.written, format));
@@ -106,7 +105,7 @@ async function newAgent(options: {
   return new WatchedAgent({ ip, folder: path.join(folder, ip), logs, endpoint, port: ports[index] ?? 0 });
 }
 
-/** Ends the agents, goes on writing, and starts them again while lines are written. */
+/** Ends the agents, keeps writing, and restarts them while lines are being written. */
 async function writeWithout(
   agents: readonly WatchedAgent[],
   running: WriterProcess,
@@ -131,7 +130,7 @@ function isWhole(written: number, format: Format): Condition {
   };
 }
 
-/** Waits until this is so of what each agent has delivered, or until nothing new comes any more. */
+/** Waits until each agent's output meets the condition, or has been quiet for QUIET_MS. */
 async function arrived(agents: readonly WatchedAgent[], condition: Condition): Promise<void> {
   await all(agents, async (agent) => {
     let delivered = -1;

@@ -8,34 +8,34 @@ import { type RunningProcess, runBin, spawnBin } from "../../support/process.ts"
 import type { Arrival } from "./account.ts";
 
 const TOPIC = "lines";
-/** On a busy machine. */
+/** Allows for a busy machine. */
 const START_MS = 60_000;
-/** Level of a warning in the agent's log; errors are above it. */
+/** pino's level for warnings. Errors are higher. */
 const WARN = 40;
 
 export interface AgentOptions {
-  /** Identity, and the store's key of its config. */
+  /** The agent's identity, which also selects its config key. */
   readonly ip: string;
-  /** Everything that it keeps and prints. */
+  /** Holds the agent's data, output and logs. */
   readonly folder: string;
   readonly logs: string;
   readonly endpoint: string;
   readonly port: number;
 }
 
-/** How far files were durably shipped when a run of the agent was killed. */
+/** The checkpoints on disk when a run of the agent was killed. */
 export interface Killed {
   readonly run: number;
   readonly records: readonly Checkpoint[];
 }
 
-/** A real agent that is stopped, killed and started again, with all that its runs delivered and said. */
+/** A real agent that can be stopped, killed and restarted. It collects the output and logs of all its runs. */
 export class WatchedAgent {
   readonly #options: AgentOptions;
   readonly #configFile: string;
   readonly #runs: RunningProcess[] = [];
   readonly #arrivals: Arrival[] = [];
-  /** Of the output. */
+  /** How much of the output file has been read. */
   #readBytes = 0;
   readonly killed: Killed[] = [];
 
@@ -92,19 +92,19 @@ export class WatchedAgent {
     return this.#arrivals;
   }
 
-  /** Warnings and errors of all runs, as they are in the log. */
+  /** The warnings and errors logged by all runs. */
   complaints(): readonly string[] {
     const lines = this.#runs.flatMap((run) => run.output().split("\n"));
     return lines.flatMap(complaintIn);
   }
 
-  /** What `logagent audit` has to say when it does not end with 0; for an agent that is stopped. */
+  /** The error output of `logagent audit`, if it fails. The agent must be stopped. */
   async auditFailure(): Promise<string | undefined> {
     const { code, stderr } = await runBin("logagent", ["audit", "--config", this.#configFile]);
     return code === 0 ? undefined : `logagent audit ended with ${code}: ${stderr.trim()}`;
   }
 
-  /** Whole ones: a kill may leave a part of one, which the next run cuts off. */
+  /** Complete rows only. A kill may leave a partial row, which the next run truncates. */
   #newRows(): readonly string[] {
     const file = path.join(this.#options.folder, "out", `${TOPIC}.log`);
     if (!existsSync(file)) return [];
@@ -128,7 +128,7 @@ interface LogLine {
   };
 }
 
-/** In a few words. A line that is no JSON is the message of a crash. */
+/** Summarizes a warning or error. A line that is not JSON is crash output. */
 function complaintIn(line: string): readonly string[] {
   if (!line.startsWith("{")) return line === "" ? [] : [line];
   const { level, msg, problem, loss } = JSON.parse(line) as LogLine;

@@ -9,9 +9,9 @@ const LINES_PER_SECOND = 250;
 const TICK_MS = 20;
 /** Java takes a while on a busy machine. */
 const START_MS = 60_000;
-/** How long a writer may take to end when its input has. */
+/** How long a writer may take to exit after its input is closed. */
 const END_MS = 20_000;
-/** Characters of its output that are shown when it fails. */
+/** How many characters of output to show on failure. */
 const PRINTED_SHOWN = 500;
 
 export interface Command {
@@ -22,11 +22,11 @@ export interface Command {
 
 interface WriterOptions {
   readonly logs: string;
-  /** For everything that it prints. */
+  /** Receives its stdout and stderr. */
   readonly logFile: string;
 }
 
-/** A program that logs each line of its input by its library, and ends when the input does. */
+/** A program that logs each input line with its library, and exits at the end of input. */
 export class WriterProcess {
   readonly #child: ChildProcess;
   readonly #logFile: string;
@@ -42,7 +42,7 @@ export class WriterProcess {
       stdio: ["pipe", log, log],
     });
     closeSync(log);
-    // One that has ended reads no more: its exit tells.
+    // Ignore EPIPE. The exit status reports the failure.
     child.stdin?.on("error", () => undefined);
     this.#child = child;
     this.#logFile = logFile;
@@ -58,7 +58,7 @@ export class WriterProcess {
     });
   }
 
-  /** Starts one, and waits until it has made a file for the first line. Throws when it does not. */
+  /** Starts a writer, and waits until it has created a file for the first line. */
   static async start(command: Command, options: WriterOptions): Promise<WriterProcess> {
     const writer = new WriterProcess(command, options);
     await writer.write(1);
@@ -74,12 +74,12 @@ export class WriterProcess {
     return writer;
   }
 
-  /** Lines that were given to it so far. */
+  /** The number of lines sent to the writer so far. */
   get written(): number {
     return this.#written;
   }
 
-  /** Gives it so many lines more, at the usual pace. */
+  /** Sends more lines, at LINES_PER_SECOND. */
   async write(lines: number): Promise<void> {
     const last = this.#written + lines;
     for (let owed = 1; this.#written < last; ) {
@@ -93,7 +93,7 @@ export class WriterProcess {
     }
   }
 
-  /** Ends its input and waits until it has written everything. Throws when it fails. */
+  /** Closes the writer's input and waits for it to exit. Throws if it fails. */
   async end(): Promise<void> {
     this.#child.stdin?.end();
     const timer = setTimeout(() => this.#child.kill("SIGKILL"), END_MS);

@@ -1,27 +1,27 @@
 import { type Format, lineOf } from "./lines.ts";
 import type { Runtime } from "./runtimes.ts";
 
-/** A way to log with rotation, as people have it. */
+/** A common setup for logging with rotation. */
 export interface Writer {
   readonly name: string;
-  /** Below this folder: its program, and the list of what that needs. */
+  /** The subfolder with its program and pinned dependencies. */
   readonly folder: string;
   readonly runtime: Runtime;
-  /** For programs that know several ways. */
+  /** Selects a rotation scheme, if the program has several. */
   readonly mode?: string;
-  /** The two entries that are tried, in the folder of logs: the path of the live file, and the pattern that people write. */
+  /** The two entry paths to test, relative to the logs folder: the live file, and a typical glob. */
   readonly live: string;
   readonly pattern: string;
-  /** What it makes of a line; nothing, if not given. */
+  /** Defaults to PLAIN. */
   readonly format?: Format;
-  /** Further fields of the entries. */
+  /** Extra fields for the entries. */
   readonly fields?: Readonly<Record<string, unknown>>;
 }
 
 const pinoRow = (number: number) => JSON.stringify({ level: 30, msg: lineOf(number) });
 const pino: Format = { row: (number) => `${pinoRow(number)}\n`, text: pinoRow };
 
-/** As test/interop/logging-libraries/containers/write.py has it. */
+/** Must match containers/write.py. */
 const rowTime = (number: number) => `2026-01-01T00:00:00.${String(number * 10 + 1).padStart(9, "0")}Z`;
 const docker: Format = {
   row: (number) =>

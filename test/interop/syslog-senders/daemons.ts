@@ -7,7 +7,7 @@ import { type RunningProcess, startProcess, temporaryFolder } from "../../suppor
 const NAME = "syslog-daemons";
 const RECIPE = path.join(import.meta.dirname, "../../support/deps/recipes", NAME);
 
-/** Debian's rsyslog. It reads the lines of `input`, and `rules` say what becomes of them. */
+/** Starts Debian's rsyslog. It reads the lines of `input` and routes them by `rules`. */
 export async function startRsyslog({
   input,
   rules,

@@ -10,7 +10,7 @@ import { eventually, run, temporaryFolder } from "../../support/process.ts";
 import { startRsyslog, startSyslogNg } from "./daemons.ts";
 import { eachOnce, type HarnessPort, SLOW, startSyslogHarness } from "./syslog-harness.ts";
 
-/** Real senders of syslog, a real agent and a real Kafka: `node test/interop/syslog-senders/run.ts`. */
+/** Tests real syslog senders against a real agent and a real Kafka. */
 const certificates = new Certificates(temporaryFolder("senders"));
 const ca = certificates.ca.cert;
 const [server, client] = [certificates.sign("agent"), certificates.sign("sender")];
@@ -30,7 +30,7 @@ function fileOf(lines: readonly string[]): string {
   return file;
 }
 
-/** All of `lines` arrive in their order, each from the program `shop` with the priority `err`. */
+/** Asserts that all `lines` arrive in order, from the program `shop` and with severity `err`. */
 async function assertArrived(port: HarnessPort, lines: readonly string[]): Promise<void> {
   const records = eachOnce(await port.records((all) => all.length >= lines.length)).map((value) =>
     JSON.parse(value),
@@ -112,7 +112,7 @@ for (const [driver, protocol] of [
   });
 }
 
-test("a sender that closes TLS without ever reading loses nothing", async () => {
+test("a sender that closes TLS without ever reading loses no messages", async () => {
   const port = await harness.listen("tls");
   const script = `
 import socket, ssl
@@ -127,7 +127,7 @@ for number in range(5):
 });
 
 for (const daemon of ["syslog-ng", "rsyslog"])
-  test(`restarts of the agent lose nothing of ${daemon}`, async () => {
+  test(`agent restarts lose no messages from ${daemon}`, async () => {
     const port = await harness.listen("tcp", { format: "json" });
     const lines = numbered(1_000);
     const input = fileOf(lines);
@@ -157,7 +157,7 @@ for (const daemon of ["syslog-ng", "rsyslog"])
     await assertArrived(port, lines);
   });
 
-test("kill -9 of the agent and an outage of Kafka lose nothing that was on disk", async (t) => {
+test("kill -9 of the agent and a Kafka outage lose nothing that was on disk", async (t) => {
   const port = await harness.listen("tcp");
   const rounds = ["kill", "outage", "kill", "back", "kill", "kill"];
   const messagesOf = (round: number) => numbered(20_000).map((line) => `<13>round${round} ${line}`);

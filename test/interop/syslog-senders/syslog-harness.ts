@@ -16,13 +16,13 @@ export const SLOW = { timeoutMs: 120_000 };
 /** `freePort()` holds the UDP port of 127.0.0.1 as its lock. */
 const HOSTS = { tcp: "127.0.0.1", tls: "127.0.0.1", udp: "127.0.0.2" };
 
-/** A port of the agent, with a topic of its own. */
+/** A syslog port of the agent, with its own topic. */
 export interface HarnessPort {
   readonly host: string;
   readonly port: number;
   /** Waits until the records in the topic satisfy `until`. */
   records(until: (records: readonly ConsumedRecord[]) => boolean): Promise<ConsumedRecord[]>;
-  /** Is this text in the buffer's files? */
+  /** Whether the disk buffer contains this text. */
   isOnDisk(text: string): boolean;
 }
 
@@ -30,7 +30,7 @@ export interface SyslogHarness extends AsyncDisposable {
   readonly agent: HarnessAgent;
   /** Adds an entry, and resolves when its task runs. */
   listen(protocol: keyof typeof HOSTS, fields?: object): Promise<HarnessPort>;
-  /** Resolves when all tasks run without a problem of their port. */
+  /** Resolves when all tasks are running and listening. */
   listening(): Promise<void>;
 }
 
@@ -81,7 +81,7 @@ export async function startSyslogHarness(
   };
 }
 
-/** The values as a reader has them who drops a `pos` that it has seen. A repeat must equal the first. */
+/** The values after deduplication by `pos`. Asserts that each duplicate equals the original. */
 export function eachOnce(records: readonly ConsumedRecord[]): string[] {
   const byPos = new Map<string | undefined, string>();
   for (const { headers, value } of records) {

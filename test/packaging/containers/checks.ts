@@ -20,7 +20,7 @@ export interface Harness {
 export const BROKER: string = `${BRIDGE_ADDRESS}:9092`;
 export const STOPPED = { code: 0, signal: null } as const;
 
-/** The JSON records of a topic, once `count` of them differ in their `pos`. */
+/** The topic's JSON records, once there are `count` distinct `pos` headers. */
 export async function shipped(topic: string, count: number): Promise<Record<string, string>[]> {
   const records = await consumeAll({
     brokers: [BROKER],
@@ -48,7 +48,7 @@ export async function answers(pod: Pod, probe: ProbeName, expected: RegExp): Pro
   }, PATIENCE);
 }
 
-/** What the kernel says of the container's first process: it is Node itself, as process 1, without rights, on a read-only root. */
+/** Asserts that Node is PID 1, runs as `uid` without capabilities, and has a read-only root file system. */
 export function assertConfined({ pid }: Container, uid: number): void {
   const status = fs.readFileSync(`/proc/${pid}/status`, "utf8");
   for (const line of [

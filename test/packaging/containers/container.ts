@@ -1,4 +1,4 @@
-/** What a container runtime does, with the tools of util-linux. It sets no limits of cgroups and no seccomp filter. */
+/** A minimal container runtime built on util-linux. It applies no cgroup limits and no seccomp filter. */
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync } from "node:fs";
 import path from "node:path";
@@ -8,7 +8,7 @@ import type { Image } from "./image.ts";
 import type { Host } from "./network.ts";
 
 export interface Mount {
-  /** A folder of this machine. */
+  /** A folder on this machine. */
   readonly source: string;
   readonly target: string;
   readonly isReadOnly: boolean;
@@ -22,25 +22,25 @@ export interface ContainerSpec {
   readonly uid: number;
   readonly gid: number;
   readonly groups: readonly number[];
-  /** The bounding set, without `CAP_`. Only root gets them: runtimes set no ambient capabilities. */
+  /** The bounding set, without the `CAP_` prefix. Only root gets these, because runtimes set no ambient capabilities. */
   readonly capabilities: readonly string[];
   readonly isRootReadOnly: boolean;
   readonly mounts: readonly Mount[];
 }
 
 export interface Container {
-  /** Of its first process, as this machine counts. NaN: it has ended at once. */
+  /** The host PID of its first process, or NaN if it exited immediately. */
   readonly pid: number;
   output(): string;
-  /** Runs a further command in it, with the same rights. */
+  /** Runs another command in the container, with the same privileges. */
   exec(command: readonly string[], stdin?: string): Promise<RunResult>;
-  /** Waits for the end, after a signal to its first process. */
+  /** Waits for the container to exit, after sending `signal` to its first process if given. */
   end(signal?: "SIGTERM" | "SIGKILL"): Promise<Exit>;
 }
 
 export const PATIENCE = { timeoutMs: 120_000, intervalMs: 100 };
 
-/** The command is process 1 of its namespace, as in a container. */
+/** The command runs as PID 1 of its namespace. */
 export async function startContainer(spec: ContainerSpec): Promise<Container> {
   const running = await startProcess("nsenter", launchOf(spec));
   const pid = await eventually(() => {
@@ -57,14 +57,14 @@ export async function startContainer(spec: ContainerSpec): Promise<Container> {
     exec: (command, stdin = "") => run("nsenter", [...enter, ...asUser(spec), ...command], { stdin }),
     end: (signal) => {
       if (signal !== undefined) process.kill(pid, signal);
-      // The handle does not keep this process alive.
+      // The child's handle is unreferenced, so keep the event loop alive.
       const alive = setInterval(() => undefined, PATIENCE.intervalMs);
       return running.exited.finally(() => clearInterval(alive));
     },
   };
 }
 
-/** Runs a container to its end. */
+/** Runs a container to completion. */
 export function runContainer(spec: ContainerSpec): Promise<RunResult> {
   return run("nsenter", launchOf(spec));
 }
@@ -91,7 +91,7 @@ function launchOf(spec: ContainerSpec): string[] {
   return [`--net=${host.namespace}`, "unshare", ...namespaces, "sh", "-ec", script];
 }
 
-/** Both programs are the image's. */
+/** setpriv and env come from the image. */
 function asUser({ image, env, uid, gid, groups, capabilities }: ContainerSpec): string[] {
   const bounding = ["-all", ...capabilities.map((name) => `+${name.toLowerCase()}`)];
   return [

@@ -1,4 +1,4 @@
-/** The suites share one file, because the image and Kafka cost more than all that runs on them. */
+/** The suites share one file, because building the image and starting Kafka take longer than the tests. */
 import { after, before, suite } from "node:test";
 import { ensureKafka } from "../../support/deps/programs.js";
 import { startKafka } from "../../support/kafka/broker.ts";
@@ -11,7 +11,7 @@ import { testContainerSection, testKubernetesSection } from "./manual-suite.ts";
 import { BRIDGE_ADDRESS, Network } from "./network.ts";
 import { testPods } from "./pods-suite.ts";
 
-// The namespaces have no way out. So all is fetched and built before, and the run inside finds it.
+// The namespaces have no network access, so fetch and build everything before entering them.
 await ensureKafka();
 await ensureKustomize();
 const base = await ensureBase();

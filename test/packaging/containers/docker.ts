@@ -1,4 +1,4 @@
-/** Stands in for Docker. It knows the verbs and flags of the manual, and refuses all others. */
+/** A fake Docker. It supports the documented commands and flags, and rejects all others. */
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
@@ -24,7 +24,7 @@ const RUN_FLAGS = {
 
 export class Docker implements StandIn {
   readonly name = "docker";
-  /** Stands for the machine's `/`. */
+  /** Acts as the host's `/`. */
   readonly hostRoot: string = temporaryFolder("host");
   readonly #harness: Harness;
   readonly #tags = new Set<string>();
@@ -53,7 +53,7 @@ export class Docker implements StandIn {
     return this.#containers.get(name) ?? assert.fail(`no container ${name}`);
   }
 
-  /** Of a service as Compose has it, in which `$$` is `$`. */
+  /** The container spec of a Compose service. Compose unescapes `$$` to `$`. */
   specOf(name: string, service: Partial<Service>): ContainerSpec {
     const { image, network } = this.#harness;
     const host = network.addHost(name);
@@ -72,7 +72,7 @@ export class Docker implements StandIn {
     };
   }
 
-  /** The harness has followed one Dockerfile in one context. Only that build gets a tag. */
+  /** The harness has already built one Dockerfile in one context. Only that build can be tagged. */
   #build(args: string[], cwd: string): string {
     const options = { file: { type: "string", short: "f" }, tag: { type: "string", short: "t" } } as const;
     const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
@@ -91,7 +91,7 @@ export class Docker implements StandIn {
     assert.ok(!this.#containers.has(name), `the name ${name} is in use`);
     assert.match(values.restart ?? "no", /^(no|always|unless-stopped|on-failure)$/);
     assert.match(values["stop-timeout"] ?? "10", /^\d+$/);
-    // The runtime of this test knows no other case.
+    // The test runtime supports only this configuration.
     assert.deepEqual(
       [values.detach, values["cap-drop"], values["security-opt"]],
       [true, "ALL", "no-new-privileges"],

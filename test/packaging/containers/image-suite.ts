@@ -16,7 +16,7 @@ export function testImage(harness: () => Harness): void {
     docker = new Docker(harness());
   });
 
-  test("has the user of earlier images, who owns nothing but the two volumes", async () => {
+  test("keeps the UID and GID of earlier images, and that user owns only the two volumes", async () => {
     const script =
       "id; stat -c '%u:%g %a' /var/lib/logagent /var/lib/logstore; touch /usr/local/bin/x /etc/logagent/x";
     const { stdout, stderr } = await runContainer(specOf("shell", { command: ["sh", "-c", script] }));
@@ -40,7 +40,7 @@ export function testImage(harness: () => Harness): void {
     assert.deepEqual(await store.end("SIGTERM"), STOPPED);
   });
 
-  test("is built by docker-compose.yml, which asks no registry for it", () => {
+  test("is built by docker-compose.yml and never pulled", () => {
     const services = Object.values(compose.services).filter(({ image }) => image === "logagent");
     assert.equal(services.filter(({ build }) => build !== undefined).length, 1);
     for (const service of services) assert.equal("pull_policy" in service && service.pull_policy, "never");
@@ -62,7 +62,7 @@ export function testImage(harness: () => Harness): void {
     assertConfined(inside("agent"), 999);
     assertConfined(inside("store1"), 999);
     for (const name of ["writer", "agent"]) {
-      // The handler is asked for first: without one, the wait would never end.
+      // Check for the handler first. PID 1 ignores SIGTERM without one, and the wait would never end.
       assert.ok(catchesSigterm(inside(name)), `${name} ignores docker compose stop`);
       assert.deepEqual(await inside(name).end("SIGTERM"), STOPPED);
       running.delete(name);

@@ -1,6 +1,6 @@
 /**
- * Follows deploy/Dockerfile step by step, without Docker. Two things stand in for the real ones. The build stage runs on this machine,
- * with the clone's node_modules in place of `npm ci`. The base is a few of the packages that Debian's slim image has.
+ * Interprets deploy/Dockerfile without Docker, with two substitutions. The build stage runs on this machine, using the
+ * clone's node_modules instead of `npm ci`. The base image is a subset of the packages in Debian's slim image.
  */
 import assert from "node:assert/strict";
 import fs from "node:fs";
@@ -33,7 +33,7 @@ const [BUILD_STAGE = [], LAST_STAGE = []] = dockerfile
   .split(/^(?=FROM )/m)
   .map((stage) => [...stage.matchAll(/^(\w+) (.*)$/gm)].map(([, verb = "", text = ""]) => ({ verb, text })));
 
-/** It may need the network, and needs no rights. Returns the folder that stands for the stage's `/`. */
+/** May need the network, but no privileges. Returns the folder that acts as the stage's `/`. */
 export async function runBuildStage(): Promise<string> {
   const stage = temporaryFolder("build");
   const env = {
@@ -58,13 +58,13 @@ export async function runBuildStage(): Promise<string> {
   return stage;
 }
 
-/** The unpacked packages of the base. */
+/** The unpacked packages of the base image. */
 export function ensureBase(): Promise<string> {
   const recipe = path.join(root, "test/support/deps/recipes/debian-slim");
   return ensureDependency("debian-slim", recipe, (target) => unpackPackages("Debian's base", recipe, target));
 }
 
-/** It needs root, or a namespace with users. */
+/** Needs root, or a user namespace with subordinate UIDs. */
 export function runLastStage({ base, built }: { readonly base: string; readonly built: string }): Image {
   let image: Image = { root: temporaryFolder("image"), uid: 0, gid: 0, command: [], env: ENV };
   for (const step of LAST_STAGE) {
@@ -87,7 +87,7 @@ export function runLastStage({ base, built }: { readonly base: string; readonly 
   return image;
 }
 
-/** Adds what the packages' scripts and a runtime would make. Names are looked up in /etc/hosts alone. */
+/** Adds the files that maintainer scripts and a runtime would create. Host names resolve only through /etc/hosts. */
 function layBase(base: string, folder: string): void {
   must("cp", "-dR", "--preserve=mode", `${base}/.`, folder);
   fs.chmodSync(folder, 0o755);

@@ -1,4 +1,4 @@
-/** Stands in for kubectl and a cluster of one node. It knows the verbs and flags of the manual, and refuses all others. */
+/** A fake kubectl with a single-node cluster. It supports the documented commands and flags, and rejects all others. */
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
@@ -26,7 +26,7 @@ export class Kubectl implements StandIn {
   readonly name = "kubectl";
   readonly #kubelet: Kubelet;
   readonly #pushedImage: string;
-  /** By `namespace/kind/name`, as the next one is. */
+  /** Keyed by `namespace/kind/name`. Pods are keyed by `namespace/name`. */
   readonly #resources = new Map<string, Resource>();
   readonly #pods = new Map<string, Pod>();
 
@@ -77,7 +77,7 @@ export class Kubectl implements StandIn {
     for (const workload of this.#resources.values()) await this.#startPods(workload);
   }
 
-  /** Pods wait for the Secrets of their own namespace. */
+  /** Pods do not start until their Secrets exist in their namespace. */
   async #startPods(workload: Resource): Promise<void> {
     const { kind, metadata, spec } = workload;
     if (spec?.template === undefined) return;

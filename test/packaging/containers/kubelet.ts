@@ -1,4 +1,4 @@
-/** Makes containers of a pod's template, as the kubelet of one node does: its variables, volumes, users and probes. */
+/** A fake kubelet. It runs a pod template with its environment, volumes, users and probes. */
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
@@ -13,17 +13,17 @@ export const NODE_NAME = "ip-10-0-1-7.eu-west-1.compute.internal";
 export interface Pod extends Container {
   readonly address: string;
   readonly containerName: string;
-  /** The status, a blank, and the body. */
+  /** Returns the HTTP status, a space, and the body. */
   probe(name: ProbeName): Promise<string>;
 }
 
 export class Kubelet {
-  /** Stands for the node's `/`. */
+  /** Acts as the node's `/`. */
   readonly nodeRoot: string = temporaryFolder("node");
   readonly #image: Image;
   readonly #network: Network;
   readonly #resources = new Map<string, Resource>();
-  /** The volumes of running pods that show a Secret or a ConfigMap, each with what writes it anew. */
+  /** The Secret and ConfigMap volumes of running pods, each with a function that refreshes it. */
   readonly #projections = new Map<string, () => void>();
 
   constructor(image: Image, network: Network) {
@@ -31,18 +31,18 @@ export class Kubelet {
     this.#network = network;
   }
 
-  /** A changed Secret reaches the pods that run. */
+  /** Changed Secrets are propagated to running pods. */
   apply(resources: readonly Resource[]): void {
     for (const one of resources) this.#resources.set(`${one.kind}/${one.metadata.name}`, one);
     for (const project of this.#projections.values()) project();
   }
 
-  /** Deletes the volume that a pod has claimed. */
+  /** Deletes the volume of a PersistentVolumeClaim. */
   deleteClaim(name: string): void {
     fs.rmSync(path.join(this.nodeRoot, "claims", name), { recursive: true });
   }
 
-  /** `isNameLate`: DNS keeps the address of the pod that had this name before. */
+  /** With `isNameLate`, DNS keeps the address of the previous pod with this name. */
   async startPod(workload: string, name: string, { isNameLate = false } = {}): Promise<Pod> {
     const { template, serviceName, volumeClaimTemplates = [] } = this.#get(workload).spec ?? {};
     const { spec } = template ?? assert.fail(`${workload} has no template`);
@@ -80,7 +80,7 @@ export class Kubelet {
       !(security.runAsNonRoot === true && runAsUser === 0),
       "the kubelet refuses root with runAsNonRoot",
     );
-    // The runtime of this test knows no other case.
+    // The test runtime supports only this configuration.
     assert.deepEqual([capabilities?.drop, security.allowPrivilegeEscalation], [["ALL"], false]);
     const env = Object.fromEntries((container.env ?? []).flatMap((one) => this.#variable(one, host)));
     const expand = (word: string) => word.replace(/\$\((\w+)\)/g, (all, name: string) => env[name] ?? all);
@@ -114,7 +114,7 @@ export class Kubelet {
   #folderOf({ name, hostPath, configMap, secret, emptyDir }: Volume, spec: PodSpec, pod: string): string {
     if (hostPath !== undefined) {
       const folder = path.join(this.nodeRoot, hostPath.path);
-      // It belongs to root, whatever fsGroup says.
+      // A hostPath volume belongs to root, regardless of fsGroup.
       if (hostPath.type === "DirectoryOrCreate") fs.mkdirSync(folder, { recursive: true, mode: 0o755 });
       return folder;
     }
@@ -128,7 +128,7 @@ export class Kubelet {
     return folder;
   }
 
-  /** A new file system, given to fsGroup. */
+  /** Imitates a freshly formatted volume, owned by fsGroup. */
   #claim(name: string, { securityContext }: PodSpec): string {
     const folder = path.join(this.nodeRoot, "claims", name);
     fs.mkdirSync(path.join(folder, "lost+found"), { recursive: true });
@@ -144,7 +144,7 @@ export class Kubelet {
   }
 }
 
-/** Each file is a link into `..data`, and that is a link which one rename turns to the new files (the kubelet's atomic writer). */
+/** Imitates the kubelet's atomic writer: each file is a symlink into `..data`, a symlink that one rename replaces. */
 function project({ kind, data = {} }: Resource, folder: string, rights: { mode: number; gid: number }): void {
   const files = fs.mkdtempSync(path.join(folder, "..2030_"));
   const current = path.join(folder, "..data");

@@ -7,7 +7,7 @@ import { run, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "../deploy/deployed-files.ts";
 import { KUBERNETES, render, renderSecrets, renderWith, resourcesIn } from "./manifests.ts";
 
-/** The oldest and the newest that kubernetes-validate has. */
+/** The oldest and newest versions that kubernetes-validate supports. */
 const VERSIONS = ["1.25", "1.37"];
 
 async function validate(yaml: string) {
@@ -23,7 +23,7 @@ async function validate(yaml: string) {
 }
 
 suite("deploy/kubernetes", () => {
-  test("fits Kubernetes' schemas, with its Secrets and its components", async () => {
+  test("validates against the Kubernetes schemas, including its Secrets and components", async () => {
     const secrets = await renderSecrets(temporaryFolder("certificates"));
     const yaml = `${await render(KUBERNETES)}---\n${await renderWith("docker-engine")}${secrets}`;
     const { code, stdout, stderr } = await validate(yaml);
@@ -36,7 +36,7 @@ suite("deploy/kubernetes", () => {
     );
   });
 
-  test("would not fit them with a misspelled field", async () => {
+  test("fails validation with a misspelled field", async () => {
     const { code, stdout } = await validate(
       (await render(KUBERNETES)).replace("readOnlyRootFilesystem", "readOnlyRoot"),
     );
@@ -44,7 +44,7 @@ suite("deploy/kubernetes", () => {
     assert.match(stdout, /'readOnlyRoot' was unexpected/);
   });
 
-  test("has what the first start of the store needs, which only a cluster could show", async () => {
+  test("has the settings that bootstrapping the store needs on a real cluster", async () => {
     const resources = resourcesIn(await render(KUBERNETES));
     const find = (kind: string) => resources.find((one) => one.kind === kind) ?? assert.fail(kind);
     const [service, store, budget] = [find("Service"), find("StatefulSet"), find("PodDisruptionBudget")];
@@ -59,14 +59,14 @@ suite("deploy/kubernetes", () => {
       assert.equal(spec?.template?.spec.enableServiceLinks, false);
   });
 
-  test("names the image by the project's version", () => {
+  test("tags the image with the project's version", () => {
     const { version } = JSON.parse(read("package.json")) as { version: string };
     assert.ok(
       readFileSync(path.join(KUBERNETES, "kustomization.yaml"), "utf8").includes(`newTag: ${version}\n`),
     );
   });
 
-  test("secrets prints the same again, and nothing if a key is missing", async () => {
+  test("the secrets script is idempotent, and prints nothing if a key is missing", async () => {
     const folder = path.join(temporaryFolder("certificates"), "with a blank");
     assert.equal(await renderSecrets(folder), await renderSecrets(folder));
     rmSync(path.join(folder, "members/logstore.key"));

@@ -16,7 +16,7 @@ export const KUBERNETES: string = path.join(root, "deploy/kubernetes");
 
 type Texts = Readonly<Record<string, string>>;
 
-/** The fields of Kubernetes' objects that the tests read. */
+/** The fields of Kubernetes objects that the tests read. */
 export interface Resource {
   readonly kind: string;
   readonly metadata: { readonly name: string; readonly namespace?: string; readonly labels?: Texts };
@@ -84,12 +84,12 @@ export interface Volume {
   readonly emptyDir?: object;
 }
 
-/** What the real kustomize makes of a folder, as YAML. */
+/** The output of the real `kustomize build`. */
 export async function render(folder: string): Promise<string> {
   return outputOf(await ensureKustomize(), ["build", folder]);
 }
 
-/** The same of deploy/kubernetes, after the edit that its comment offers. */
+/** Renders deploy/kubernetes with a component enabled, as the comment in kustomization.yaml suggests. */
 export function renderWith(component: "root-reader" | "docker-engine"): Promise<string> {
   const folder = temporaryFolder("kustomization");
   cpSync(KUBERNETES, folder, { recursive: true });
@@ -101,7 +101,7 @@ export function renderWith(component: "root-reader" | "docker-engine"): Promise<
   return render(folder);
 }
 
-/** What deploy/kubernetes/secrets prints, with its certificates in `folder`. */
+/** The output of deploy/kubernetes/secrets, which keeps its certificates in `folder`. */
 export function renderSecrets(folder: string): Promise<string> {
   return outputOf(path.join(KUBERNETES, "secrets"), [folder]);
 }

@@ -1,4 +1,4 @@
-/** Types the blocks of the manual as they are written. Only what it tells the reader to replace is replaced. */
+/** Runs the documented commands verbatim, replacing only the placeholders that a reader is told to replace. */
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { hostname } from "node:os";
@@ -50,7 +50,7 @@ export function testContainerSection(harness: () => Harness): void {
     store = await startContainer(docker.specOf("own-store", { command }));
     const { run } = namedBlocks(INSTALL, "A container", ["run"]);
     block = replaced(run, { "10.0.1.10:2379": "own-store:2379", "10.0.2.10:9092": BROKER });
-    // As rsyslog makes it on Debian.
+    // The mode and group that rsyslog uses on Debian.
     must("install", "-D", "-m", "640", "-g", "adm", "/dev/null", logFile());
     await harness().kafka.createTopic("machine");
     const list = JSON.stringify([{ path: "/var/log/app.log", topic: "machine", format: "json" }]);
@@ -61,7 +61,7 @@ export function testContainerSection(harness: () => Harness): void {
   });
   after(() => Promise.all([store, docker.container("logagent")].map((one) => one.end("SIGKILL"))));
 
-  test("ships a log that only the group adm may read, under the machine's name", async () => {
+  test("ships a log that only group adm can read, under the machine's host name", async () => {
     write("first");
     await type(block);
     await allArrive();
@@ -72,7 +72,7 @@ export function testContainerSection(harness: () => Harness): void {
     assert.match(await type("docker exec logagent logagent explain /var/log/app.log"), /topic:? +"?machine/);
   });
 
-  test("the volume keeps the place over a container with a wrong broker, and over a rotation", async () => {
+  test("the volume preserves checkpoints across a container with a wrong broker, and across a rotation", async () => {
     await type("docker stop logagent && docker rm logagent");
     write("while the broker is wrong");
     await type(replaced(block, { [BROKER]: `${BRIDGE_ADDRESS}:1` }));
@@ -85,7 +85,7 @@ export function testContainerSection(harness: () => Harness): void {
     await allArrive();
   });
 
-  test("would fail with a verb, a flag or an image that is not there", async () => {
+  test("the fake Docker rejects an unknown command, flag or image", async () => {
     await assert.rejects(type("docker launch logagent"), /unknown: launch/);
     await assert.rejects(type("docker run --readonly logagent"), /Unknown option '--readonly'/);
     await assert.rejects(type("docker run --name other log-agent"), /no such image/);
@@ -120,7 +120,7 @@ export function testKubernetesSection(harness: () => Harness): void {
       "by the manual",
     );
     await type(namedBlocks(INSTALL, "Kubernetes", ["install"]).install);
-    // The topic also has the lines of the suite before.
+    // The topic also has lines from the previous suite.
     const isOurs = ({ value }: { value: Buffer }) => value.includes("by the manual");
     const records = await consumeAll({
       brokers: [BROKER],
@@ -132,7 +132,7 @@ export function testKubernetesSection(harness: () => Harness): void {
     assert.deepEqual([host, namespace, pod, container], [NODE_NAME, "blog", "php-0", "fpm"]);
   });
 
-  test(`the block of ${KUBERNETES_MANUAL} may follow, and lists the node`, async () => {
+  test(`the install block of ${KUBERNETES_MANUAL} can be run afterwards, and lists the node`, async () => {
     const { install } = namedBlocks(KUBERNETES_MANUAL, "Install", ["image", "install"]);
     assert.ok((await type(install)).includes(NODE_NAME));
   });
@@ -144,7 +144,7 @@ export function testKubernetesSection(harness: () => Harness): void {
     assert.match(report, /^ok +topics +kubernetes: /m);
   });
 
-  test("would fail with a verb, a flag or a namespace that is not there", async () => {
+  test("the fake kubectl rejects an unknown command or flag, and the wrong namespace", async () => {
     await assert.rejects(type("kubectl install deploy/kubernetes"), /unknown verb install/);
     await assert.rejects(type("kubectl rollout --stdin status statefulset/logstore"), /unknown flag --stdin/);
     await assert.rejects(type("kubectl exec logstore-0 -- true"), /no pod default\/logstore-0/);
@@ -157,7 +157,7 @@ async function typed(text: string, standIn: StandIn, cwd: string): Promise<strin
   return stdout;
 }
 
-/** It fails if the text has an example no more, so that no other address is dialled unseen. */
+/** Fails if a placeholder is missing, so that an edit to the docs cannot make the test dial another address. */
 function replaced(text: string, changes: Readonly<Record<string, string>>): string {
   return Object.entries(changes).reduce((result, [example, own]) => {
     assert.ok(result.includes(example), `${example} is not in:\n${result}`);

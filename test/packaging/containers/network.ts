@@ -1,4 +1,4 @@
-/** A bridge with a network namespace for each pod. Make it only inside `inNamespace()`: nothing leads out of there. */
+/** A bridge with a network namespace for each pod. Use it only inside `inNamespace()`, which has no outside access. */
 import { chmodSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { must } from "../../support/namespace.ts";
@@ -7,13 +7,13 @@ import { temporaryFolder } from "../../support/process.ts";
 export interface Host {
   readonly name: string;
   readonly address: string;
-  /** The file of its network namespace. */
+  /** The path of its network namespace. */
   readonly namespace: string;
-  /** Stands in for the cluster's DNS. */
+  /** Replaces the cluster's DNS. */
   readonly hostsFile: string;
 }
 
-/** Where pods reach the test. */
+/** The address at which pods reach the test. */
 export const BRIDGE_ADDRESS = "10.244.0.1";
 
 export class Network {
@@ -29,13 +29,13 @@ export class Network {
 
   private constructor(folder: string) {
     this.#folder = folder;
-    // A file that holds a namespace can't be deleted.
+    // A namespace's bind mount must be unmounted before its file can be deleted.
     process.prependOnceListener("exit", () => {
       for (let number = 2; number <= this.#last; number += 1) must("umount", this.#namespace(number));
     });
   }
 
-  /** Each one gets a new address, also if it has a name that was there before. */
+  /** Always assigns a new address, even for a name that was used before. */
   addHost(name: string): Host {
     const number = this.#last + 1;
     const namespace = this.#namespace(number);

@@ -6,7 +6,7 @@ import { runtimeLog } from "../../unit/logagent/pipeline/container/runtime-log.t
 const UID = "5b1c0c52-8f0e-4c57-9d1b-3f6f0a7c2e11";
 const CONTAINER_ID = "0123456789abcdef".repeat(4);
 const DOCKER_FILE = `/var/lib/docker/containers/${CONTAINER_ID}/${CONTAINER_ID}-json.log`;
-/** Of the files. containerd lets root's group read them, and CRI-O's conmon does not. */
+/** Log file modes. containerd makes them readable by group root, and CRI-O's conmon does not. */
 const MODES = { containerd: 0o640, conmon: 0o600, docker: 0o640 };
 
 export interface PodNames {
@@ -15,7 +15,7 @@ export interface PodNames {
   readonly container: string;
 }
 
-/** The log of one container on a node, with the kubelet's names, rights and rotation. It all belongs to root. */
+/** One container's log on a node, with the kubelet's paths, permissions and rotation. All files belong to root. */
 export class PodLog {
   readonly #nodeRoot: string;
   readonly #names: PodNames;
@@ -53,7 +53,7 @@ export class PodLog {
     fs.writeFileSync(this.#file, "", { mode: MODES[this.#runtime] });
   }
 
-  /** The container starts again, and gets the next file. */
+  /** Simulates a container restart, which moves on to the next log file. */
   restart(): void {
     this.#restarts += 1;
   }
@@ -73,7 +73,7 @@ export class PodLog {
     fs.symlinkSync(this.#path, path.join(links, `${pod}_${namespace}_${container}-${id}.log`));
   }
 
-  /** Docker writes into its own folder, and the pod's file is a link to there. */
+  /** Docker writes to its own folder, and the pod's log file is a symlink to it. */
   get #written(): string {
     return this.#runtime === "docker" ? path.join(this.#nodeRoot, DOCKER_FILE) : this.#file;
   }

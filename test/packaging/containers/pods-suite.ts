@@ -13,7 +13,7 @@ import { Kubelet, NODE_NAME, type Pod } from "./kubelet.ts";
 import { KUBERNETES, type Resource, render, renderSecrets, renderWith, resourcesIn } from "./manifests.ts";
 import { PodLog } from "./pod-log.ts";
 
-/** One scenario: each test goes on where the one before ended. */
+/** One scenario: each test builds on the previous one. */
 export function testPods(harness: () => Harness): void {
   const certificates = temporaryFolder("certificates");
   const members: Pod[] = [];
@@ -31,7 +31,7 @@ export function testPods(harness: () => Harness): void {
     web.write(line);
     written.push(line);
   };
-  /** Exactly the written lines, each once and in order. */
+  /** Asserts that exactly the written lines arrive, once each and in order. */
   const allArrive = async () => {
     const records = await shipped("kubernetes", written.length);
     assert.deepEqual(
@@ -53,7 +53,7 @@ export function testPods(harness: () => Harness): void {
   });
   after(() => Promise.all([agent, ...members].map((pod) => pod.end("SIGKILL"))));
 
-  test("a member alone is alive and not ready, and three make a store", async () => {
+  test("a single member is live but not ready, and three members become ready", async () => {
     assert.equal(manifests.find(({ kind }) => kind === "StatefulSet")?.spec?.replicas, 3);
     await startMember(0);
     await answers(member(0), "startupProbe", /^200/);
@@ -64,7 +64,7 @@ export function testPods(harness: () => Harness): void {
     assertConfined(member(0), 65532);
   });
 
-  test("the first list ships the lines of a pod with its names, and not the agent's own", async () => {
+  test("the default collect config ships a pod's lines with its metadata, but not the agent's own", async () => {
     write("first");
     new PodLog(kubelet.nodeRoot, {
       namespace: "logagent",
@@ -84,7 +84,7 @@ export function testPods(harness: () => Harness): void {
     for (const one of [agent, ...members]) assert.doesNotMatch(one.output(), /unknown|EROFS|EACCES/);
   });
 
-  test("the next agent keeps the place over rotations meanwhile, and follows a restart of the container", async () => {
+  test("a replacement agent resumes across rotations, and follows a container restart", async () => {
     web.rotate();
     write("after a rotation");
     await allArrive();
@@ -101,7 +101,7 @@ export function testPods(harness: () => Harness): void {
     await allArrive();
   });
 
-  test("without a majority the probes kill nobody, and lines go on", async () => {
+  test("without a quorum, the liveness probe still passes and lines are still shipped", async () => {
     assert.deepEqual(await member(1).end("SIGTERM"), STOPPED);
     await member(2).end("SIGKILL");
     await answers(member(0), "readinessProbe", /^503/);
@@ -111,7 +111,7 @@ export function testPods(harness: () => Harness): void {
     await allArrive();
   });
 
-  test("members come back with their volumes at new addresses, also before DNS knows one", async () => {
+  test("members rejoin with their volumes at new addresses, even before DNS is updated", async () => {
     await startMember(1, { isNameLate: true });
     await answers(member(0), "readinessProbe", /^200/);
     harness().network.publish("logstore-1.logstore", member(1).address);
@@ -119,12 +119,12 @@ export function testPods(harness: () => Harness): void {
     for (const pod of members) await answers(pod, "readinessProbe", /^200/);
   });
 
-  test("a member that has lost its volume is replaced as the manual says", async () => {
+  test("a member that lost its volume can be replaced as documented", async () => {
     const [, id = ""] = /^(\w+), started, logstore-2,/m.exec(await logctl(["member", "list"])) ?? [];
     await member(2).end("SIGKILL");
     kubelet.deleteClaim("data-logstore-2");
     kubelet.apply([{ kind: "ConfigMap", metadata: { name: "logstore-join" }, data: { state: "existing" } }]);
-    // The kubelet starts it again and again, also between the commands.
+    // The kubelet keeps restarting the pod, including between the commands.
     const isRefused = async (reason: RegExp) => {
       await startMember(2);
       assert.equal((await member(2).end()).code, 1);
@@ -142,7 +142,7 @@ export function testPods(harness: () => Harness): void {
     await answers(member(2), "readinessProbe", /^200/);
   });
 
-  test("a renewed Secret counts without a restart", async () => {
+  test("a renewed Secret takes effect without a restart", async () => {
     const file = path.join(certificates, "members/logstore.pem");
     fs.rmSync(file);
     kubelet.apply(resourcesIn(await renderSecrets(certificates)));
@@ -160,7 +160,7 @@ export function testPods(harness: () => Harness): void {
     assert.equal(serialNumber, new X509Certificate(fs.readFileSync(file)).serialNumber);
   });
 
-  test("with root-reader the agent reads CRI-O's logs too, and goes on with the same data", async () => {
+  test("with root-reader, the agent also reads CRI-O's logs, and resumes from the same data", async () => {
     const names = { namespace: "bank", pod: "api-0", container: "api" };
     new PodLog(kubelet.nodeRoot, names, "conmon").write("only for root");
     await eventually(async () => {
@@ -175,7 +175,7 @@ export function testPods(harness: () => Harness): void {
     assertConfined(agent, 0);
   });
 
-  test("with docker-engine it follows the links into Docker's folder", async () => {
+  test("with docker-engine, the agent follows the symlinks into Docker's folder", async () => {
     assert.deepEqual(await agent.end("SIGTERM"), STOPPED);
     new PodLog(kubelet.nodeRoot, { namespace: "old", pod: "cron-1", container: "job" }, "docker").write(
       "by Docker",
@@ -186,7 +186,7 @@ export function testPods(harness: () => Harness): void {
     assert.equal((await allArrive()).at(-1)?.pod, "cron-1");
   });
 
-  test("the links in /var/log/containers give the same names, also to a rotated file after a kill", async () => {
+  test("the symlinks in /var/log/containers yield the same metadata, even for a file rotated after a kill", async () => {
     await harness().kafka.createTopic("logs-mail");
     const variable = (name: string) => `$\{${name}}`;
     const entry = {

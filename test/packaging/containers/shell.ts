@@ -1,4 +1,4 @@
-/** A real shell in which one program is a function of the test. */
+/** Runs a real shell in which one command is implemented by the test. */
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -16,11 +16,11 @@ export interface Call {
 
 export interface StandIn {
   readonly name: string;
-  /** Returns the standard output. If it throws, the program ends with 1. */
+  /** Returns the command's stdout. If it throws, the command exits with 1. */
   answer(call: Call): Promise<string>;
 }
 
-/** The shell ends at the first command that fails, also in a pipe. */
+/** The shell stops at the first failed command, including in a pipeline. */
 export async function typeInto(text: string, standIn: StandIn, cwd: string): Promise<RunResult> {
   await using server = createServer((request, response) => {
     json(request)

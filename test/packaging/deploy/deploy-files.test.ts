@@ -9,7 +9,7 @@ import { sharedKafka, withAdmin } from "../../support/kafka/broker.ts";
 import { runBin } from "../../support/process.ts";
 import { commands, commandsOf, compose, dockerfile, read, root, units } from "./deployed-files.ts";
 
-/** What is deployed says what the programs understand: every flag, path and variable in these files exists. */
+/** Checks that every flag, path and variable in the deployment files exists in the programs. */
 suite("docker-compose.yml, deploy/Dockerfile and the systemd units", () => {
   test("start only programs that the package has", () => {
     const bins = Object.keys((JSON.parse(read("package.json")) as { bin: Record<string, string> }).bin);
@@ -18,7 +18,7 @@ suite("docker-compose.yml, deploy/Dockerfile and the systemd units", () => {
     for (const bin of bins) assert.ok(commandsOf(bin).length > 0, `${bin} is started nowhere`);
   });
 
-  test("give logagent a command, a file and variables that it knows", async () => {
+  test("give logagent a valid command, config file and environment", async () => {
     const { service } = { service: compose.services.agent };
     const environment = Object.fromEntries(
       Object.entries(service?.environment ?? {}).map(([name, value]) => [name, String(value)]),
@@ -60,7 +60,7 @@ suite("docker-compose.yml, deploy/Dockerfile and the systemd units", () => {
     }
   });
 
-  test("set only what a Kafka broker knows", async () => {
+  test("set only valid Kafka broker configs", async () => {
     const names = Object.keys(compose.services.kafka?.environment ?? {})
       .filter((name) => name.startsWith("KAFKA_"))
       .map((name) => name.slice("KAFKA_".length).toLowerCase().replaceAll("_", "."));

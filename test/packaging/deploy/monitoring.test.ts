@@ -1,4 +1,4 @@
-// deploy/prometheus and deploy/grafana, held against the scrape of a real agent. promtool evaluates the queries.
+// Checks deploy/prometheus and deploy/grafana against a scrape of a real agent. promtool evaluates the queries.
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
@@ -43,7 +43,7 @@ const AGENT: Dashboard = JSON.parse(read("deploy/grafana/agent.json"));
 const VARIABLES = { job: "logagent", instance: "a", group: "web", __rate_interval: "2m" };
 
 const targetsOf = ({ panels }: Dashboard) => panels.flatMap(({ targets = [] }) => targets);
-/** Each with the text in which its labels are shown. */
+/** Each query, with the text that displays its labels. */
 const QUERIES = [
   ...RULES.map(({ expr, annotations }) => ({ expr, shown: annotations.summary + annotations.description })),
   ...[FLEET, AGENT].flatMap((dashboard) => [
@@ -56,12 +56,12 @@ const QUERIES = [
 ];
 
 suite("deploy/prometheus", () => {
-  test("promtool takes the example's config, and the rules pass their tests", async () => {
+  test("promtool accepts the example config, and the rules pass their tests", async () => {
     await promtool("check", "config", path.join(root, "deploy/prometheus/prometheus.yml"));
     await promtool("test", "rules", path.join(root, "deploy/prometheus/alerts.test.yml"));
   });
 
-  test("each alert fires in a test, and has a severity, a text, and a runbook that is there", () => {
+  test("each alert has a test, a severity, a description and an existing runbook", () => {
     const tests = read("deploy/prometheus/alerts.test.yml");
     for (const { alert, labels, annotations } of RULES) {
       assert.match(tests, new RegExp(`alertname(="|: )${alert}\\b`));
@@ -87,7 +87,7 @@ suite("deploy/prometheus", () => {
 });
 
 suite("deploy/grafana", () => {
-  test("each panel has a description and a unit, and asks the data source that is chosen", () => {
+  test("each panel has a description and a unit, and queries the selected data source", () => {
     for (const { title, description, fieldConfig, datasource, type } of [...FLEET.panels, ...AGENT.panels])
       assert.ok(
         type === "row" || (description && fieldConfig?.defaults.unit && datasource?.uid === "${datasource}"),
@@ -95,7 +95,7 @@ suite("deploy/grafana", () => {
       );
   });
 
-  test("the dashboards link to each other, and use only variables that they have", () => {
+  test("the dashboards link to each other, and use exactly the variables that they define", () => {
     assert.ok(JSON.stringify(FLEET).includes(`"/d/${AGENT.uid}?`));
     assert.deepEqual([FLEET.links[0]?.tags, AGENT.links[0]?.tags], [AGENT.tags, FLEET.tags]);
     for (const dashboard of [FLEET, AGENT]) {
@@ -104,7 +104,7 @@ suite("deploy/grafana", () => {
     }
   });
 
-  test("the fleet's dashboard reads no series of an entry, and shows no line or row for each agent", () => {
+  test("the fleet dashboard queries no per-entry series, and always aggregates or limits the agents", () => {
     for (const { expr } of targetsOf(FLEET)) {
       assert.match(
         expr,
@@ -123,7 +123,7 @@ suite("the scrape of a real agent", () => {
     scrape = await scrapeOfTroubledAgent();
   });
 
-  test("tells its groups and lists, and keeps the counts of a task that has ended", () => {
+  test("reports its groups and lists, and keeps the host's totals after a task ends", () => {
     const labelled = (name: string, label: string) => scrape.select(name).map(({ labels }) => labels[label]);
     assert.deepEqual(labelled("logagent_group_member", "agent_group"), ["web", "all"]);
     assert.deepEqual(labelled("logagent_config_list_revision", "list"), ["(own)", "web", "all"]);
@@ -132,12 +132,12 @@ suite("the scrape of a real agent", () => {
     assert.equal(scrape.sum("logagent_host_lines_acked_total"), 2);
   });
 
-  test("has no wait for half a line, which an idle host may hold for days", () => {
+  test("does not count a partial line as unacknowledged, since an idle host may hold one for days", () => {
     assert.equal(scrape.sum("logagent_bytes_behind", { topic: "web" }), "half".length);
     assert.equal(scrape.sum("logagent_oldest_unacked_age_seconds", { topic: "web" }), 0);
   });
 
-  test("has each metric and label that a rule or a dashboard names", () => {
+  test("has every metric and label that a rule or dashboard uses", () => {
     for (const { expr, shown } of QUERIES) {
       const served = metricsIn(expr).filter((metric) => metric !== "up");
       for (const metric of served) assert.notEqual(scrape.select(metric).length, 0, metric);
@@ -151,9 +151,9 @@ suite("the scrape of a real agent", () => {
     }
   });
 
-  test("answers each query of the dashboards", async () => {
+  test("returns data for every dashboard query", async () => {
     const target = `job="${VARIABLES.job}",instance="${VARIABLES.instance}"`;
-    // Each value is 1, so that the panels that show only trouble have something to show.
+    // Every value is 1, so that panels that show only problems also return data.
     const series = scrape.samples.map(
       ({ name, series }) => `${name}{${target},${/\{(.*)\}/.exec(series)?.[1] ?? ""}}`,
     );
@@ -173,7 +173,7 @@ suite("the scrape of a real agent", () => {
   });
 });
 
-/** It has the series that only trouble brings: a topic takes nothing, because a folder is where its file should be. */
+/** Includes the series that appear only on errors. One topic is blocked by a folder in place of its output file. */
 async function scrapeOfTroubledAgent(): Promise<Scrape> {
   await using store = await startLogstore();
   using client = openClient(store.endpoint);
@@ -208,7 +208,7 @@ async function promtool(...args: string[]): Promise<void> {
   assert.equal(code, 0, stdout + stderr);
 }
 
-/** Every word of a query that is no function, keyword, label or text. */
+/** The words of a query that are not functions, keywords, labels or strings. */
 function metricsIn(expr: string): readonly string[] {
   const bare = expr
     .replace(/\{[^}]*\}|\[[^\]]*\]|"[^"]*"|\b(by|on) \([^)]*\)/g, " ")

@@ -5,7 +5,7 @@ import { loadStoreConfig } from "../../../conf/store/load.ts";
 import { storeConfig } from "../../../scripts/package/service-files.ts";
 import { read, variablesOf } from "./deployed-files.ts";
 
-test("the package's agent.yaml has only the defaults, and is valid with its examples too", () => {
+test("the package's agent.yaml sets only defaults, and stays valid with its examples uncommented", () => {
   const path = "/etc/logagent/agent.yaml";
   const parsed = (text: string) => parseAgentConfig({ path, text }, {});
   const text = read("scripts/package/config/agent.yaml");
@@ -15,7 +15,7 @@ test("the package's agent.yaml has only the defaults, and is valid with its exam
   assert.deepEqual(warnings, []);
 });
 
-test("the package's logstore.env only protects the console, and its examples make a member of a cluster", () => {
+test("the package's logstore.env only protects the console, and its examples configure a cluster member", () => {
   const text = storeConfig();
   assert.deepEqual(variablesOf(text), { ETCD_CONSOLE_REQUIRE_SECRET: "true" });
   const command = loadStoreConfig(

@@ -1,4 +1,4 @@
-// The kubelet's file sequences around a replacement of the agent's pod, read with the list in deploy/kubernetes/pods.json.
+// Replays the kubelet's file operations when the agent's pod is replaced, with deploy/kubernetes/pods.json.
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, rmSync } from "node:fs";
 import path from "node:path";
@@ -66,7 +66,7 @@ test("no container of the agent's own pod causes a loss record when the pod is r
   assert.deepEqual(node.losses, []);
 });
 
-test("the checkpoint that an earlier list left for the init container causes none either", async () => {
+test("an init container's checkpoint from an earlier config causes no loss record", async () => {
   await using node = new KubeletNode(await SourceFixture.open());
   node.write(`${AGENT_POD}/own-data/0.log`);
   await node.runAgent([]);
@@ -86,7 +86,7 @@ for (const [state, text] of Object.entries({ empty: "", "completely shipped": RO
     assert.deepEqual(node.losses, []);
   });
 
-  test(`the ${state} log of a container that may still run has a loss record if it goes while no agent runs`, async () => {
+  test(`deleting the ${state} log of a possibly running container while no agent runs causes a loss record`, async () => {
     await using node = new KubeletNode(await SourceFixture.open());
     node.write(`${WEB_POD}/nginx/0.log`, text);
     await node.runAgent();

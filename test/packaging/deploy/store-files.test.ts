@@ -6,7 +6,7 @@ import { loadStoreConfig } from "../../../conf/store/load.ts";
 import { type RunningProcess, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { compose, read, unitCommands, units, variablesOf } from "./deployed-files.ts";
 
-/** A logstore as a file starts it. */
+/** How a deployment file starts logstore. */
 interface Start {
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
@@ -17,7 +17,7 @@ const unit = unitCommands(units.find(({ name }) => name === "logstore")?.text ??
 const clusterVariables = variablesOf(read("deploy/systemd/logstore.env.example"));
 
 suite("the store in docker-compose.yml and the systemd unit", () => {
-  test("three services make a cluster with their own commands, and are healthy by their own checks", async () => {
+  test("three services form a cluster with their commands, and pass their health checks", async () => {
     const services = Object.entries(compose.services).filter(
       ([, { command }]) => command?.[0] === "logstore",
     );
@@ -38,14 +38,14 @@ suite("the store in docker-compose.yml and the systemd unit", () => {
     await serve(starts, async () => {
       for (const [index, [, { healthcheck }]] of services.entries()) {
         assert.deepEqual(healthcheck.test.slice(0, 2), ["CMD", "logctl"]);
-        // In its container the member is at logctl's default endpoint.
+        // Inside its container, the member would be at logctl's default endpoint.
         await succeeds(healthcheck.test.slice(2), { ETCDCTL_ENDPOINTS: `${address(index + 1)}:2379` });
       }
       await succeeds(["endpoint", "status", "--cluster"], { ETCDCTL_ENDPOINTS: `${address(1)}:2379` });
     });
   });
 
-  test("the unit serves alone", async () => {
+  test("the unit runs as a single member", async () => {
     const own = { ETCD_LISTEN_PEER_URLS: "http://127.0.0.1:0" };
     const endpoint = `http://${address(9)}:2379`;
     const client = { ETCD_LISTEN_CLIENT_URLS: endpoint, ETCD_ADVERTISE_CLIENT_URLS: endpoint };
@@ -57,7 +57,7 @@ suite("the store in docker-compose.yml and the systemd unit", () => {
     );
   });
 
-  test("three units make a cluster with the example of logstore.env", async () => {
+  test("three units form a cluster with logstore.env.example", async () => {
     const members = [
       ...(clusterVariables.ETCD_INITIAL_CLUSTER ?? "").matchAll(/(\w+)=http:\/\/10\.0\.1\.(\d+):2380/g),
     ];
@@ -66,7 +66,7 @@ suite("the store in docker-compose.yml and the systemd unit", () => {
     assert.equal(clusterVariables.ETCD_NAME, firstName);
     const starts = members.map(([, name = "", host = ""]) => {
       const { ETCD_INITIAL_CLUSTER: _, ...ownVariables } = clusterVariables;
-      // What the file says to change on each machine: its name and its address.
+      // The file says to change the name and the address on each machine.
       const own = substituted({ args: unit, env: ownVariables }, (text) =>
         text.replace(new RegExp(`^${firstName}$`), name).replaceAll(`10.0.1.${firstHost}`, `10.0.1.${host}`),
       );
@@ -85,7 +85,7 @@ suite("the store in docker-compose.yml and the systemd unit", () => {
     });
   });
 
-  test("every variable that the example leaves out exists too", () => {
+  test("every commented-out variable in the example is valid", () => {
     const text = read("deploy/systemd/logstore.env.example").replaceAll(/^#(?=ETCD_)/gm, "");
     const variables = variablesOf(text);
     assert.ok(Object.keys(variables).length > Object.keys(clusterVariables).length);
@@ -110,7 +110,7 @@ async function serve(starts: readonly Start[], check: () => Promise<void>): Prom
   }
 }
 
-/** What is unknown or has no effect. */
+/** Warnings about unknown or ineffective settings. */
 function warningsOf({ args, env }: Start): readonly unknown[] {
   const command = loadStoreConfig([...args], env);
   return command.kind === "run" ? command.warnings : [command];
@@ -132,7 +132,7 @@ function texts(environment: Readonly<Record<string, string | number>>): Record<s
   return Object.fromEntries(Object.entries(environment).map(([name, value]) => [name, String(value)]));
 }
 
-/** Of a machine that this one stands for. */
+/** The loopback address of a simulated machine. */
 function address(host: number): string {
   return `${NETWORK}.${host}`;
 }

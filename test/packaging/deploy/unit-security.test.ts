@@ -6,7 +6,7 @@ import { librariesIn, unpackPackages } from "../../support/deps/debian-packages.
 import { run } from "../../support/process.ts";
 import { root, units } from "./deployed-files.ts";
 
-/** Of 10. Less is better. */
+/** On a scale of 0 to 10. Lower is better. */
 const EXPOSURE_MAX = 2.0;
 
 const recipe = path.join(root, "test/support/deps/recipes/systemd-analyze");
@@ -16,7 +16,7 @@ const part = await ensureDependency("systemd-analyze", recipe, (target) =>
 const libraries = (await librariesIn(part)).flatMap((folder) => [folder, path.join(folder, "systemd")]);
 
 for (const { name } of units) {
-  test(`systemd-analyze security gives ${name}.service an exposure of ${EXPOSURE_MAX} at most, and knows each line`, async () => {
+  test(`systemd-analyze security accepts ${name}.service and rates its exposure at most ${EXPOSURE_MAX}`, async () => {
     const { code, stdout, stderr } = await run(
       path.join(part, "usr/bin/systemd-analyze"),
       ["security", "--offline=true", path.join(root, `deploy/systemd/${name}.service`)],

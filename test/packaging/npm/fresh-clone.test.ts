@@ -6,7 +6,7 @@ import { newUserShell, repositoryOfThisTree, TEST_TIMEOUT_MS } from "./user-shel
 
 const OPTIONS = { timeout: TEST_TIMEOUT_MS };
 
-test("npm pack in a clone without node_modules installs them, and packs the build", OPTIONS, async () => {
+test("npm pack in a fresh clone installs the dependencies and packs the build", OPTIONS, async () => {
   const shell = newUserShell();
   const { stdout } = await shell.run("npm", "pack", "--silent", await repositoryOfThisTree(shell));
   assert.equal(stdout, `logagent-${packageVersion()}.tgz\n`);
@@ -19,7 +19,7 @@ test("npm pack in a clone without node_modules installs them, and packs the buil
     assert.ok(files.includes(`package/${file}`), file);
 });
 
-test("npm pack says what failed if it cannot install them", OPTIONS, async () => {
+test("npm pack reports the failed command if it cannot install the dependencies", OPTIONS, async () => {
   const shell = newUserShell();
   const cwd = await repositoryOfThisTree(shell);
   const { code, stderr } = await run("npm", ["pack", "--offline"], { cwd, env: shell.env });

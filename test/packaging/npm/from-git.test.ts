@@ -3,7 +3,7 @@ import { typeReadmeCommands } from "./readme-commands.ts";
 import { newUserShell, repositoryOfThisTree, TEST_TIMEOUT_MS } from "./user-shell.ts";
 
 suite("npm install git+file://", () => {
-  test("makes a package that does the main job as the README says", {
+  test("installs a package on which the README's commands work", {
     timeout: TEST_TIMEOUT_MS,
   }, async () => {
     const shell = newUserShell();

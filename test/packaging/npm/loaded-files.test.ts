@@ -8,8 +8,8 @@ import { npmPackage } from "./npm-package.ts";
 
 const PRINT_MODULES = path.resolve(import.meta.dirname, "../../unit/ctl/print-modules.js");
 
-/** A person waits for each file that is loaded. */
-test("logctl put loads its own bundle alone, and of that neither other verbs nor schemas", async () => {
+/** Each loaded file adds to the start time. */
+test("logctl put loads only its own bundle, without other commands or schemas", async () => {
   await using store = await startEtcd();
   const folder = await npmPackage();
   const { code, stdout, stderr } = await run(
@@ -36,8 +36,8 @@ test("logctl put loads its own bundle alone, and of that neither other verbs nor
   );
 });
 
-/** A call from one file of a bundle into another is slow. */
-test("logstore starts from one file, though its proxies share the code of its hot path", async () => {
+/** Calls across the files of a bundle are slow. */
+test("logstore starts from one file, although its proxies share its hot path code", async () => {
   const folder = await npmPackage();
   const args = ["--import", PRINT_MODULES, path.join(folder, "store/bin.js"), "--version"];
   const { stdout } = await run(process.execPath, args);

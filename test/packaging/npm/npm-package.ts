@@ -4,7 +4,7 @@ import { run, temporaryFolder } from "../../support/process.ts";
 
 const root = path.resolve(import.meta.dirname, "../../..");
 
-/** Makes a folder as an installation by npm does, and downloads nothing: the built files, beside the packages of this clone. */
+/** Lays out a folder like an npm installation, without downloads: the built files and this clone's node_modules. */
 export async function npmPackage(): Promise<string> {
   const folder = temporaryFolder("package");
   const { code, stderr } = await run(process.execPath, [

@@ -9,7 +9,7 @@ import { newUserShell, TEST_TIMEOUT_MS } from "./user-shell.ts";
 const root = path.resolve(import.meta.dirname, "../../..");
 
 suite("npm install --global of the packed file", () => {
-  test("installs what was tested, and does the main job as the README says", {
+  test("installs the tested dependency versions, and the README's commands work", {
     timeout: TEST_TIMEOUT_MS,
   }, async (context) => {
     context.after(() => rmSync(path.join(root, "dist"), { recursive: true, force: true }));
@@ -22,10 +22,10 @@ suite("npm install --global of the packed file", () => {
   });
 });
 
-/** lmdb finds its native part with these, and npm chooses their version; they run no code after that. */
+/** lmdb uses these only to locate its native addon, so npm may choose their versions. */
 const FINDERS = ["detect-libc", "node-addon-api", "node-gyp-build-optional-packages"];
 
-/** Each package there has a version that package-lock.json has here. */
+/** Asserts that each installed package has a version listed in package-lock.json. */
 function assertTestedVersions(folder: string): void {
   const lock = JSON.parse(readFileSync(path.join(root, "package-lock.json"), "utf8")) as Lock;
   const tested = new Set(

@@ -7,13 +7,13 @@ import type { UserShell } from "./user-shell.ts";
 const README = path.resolve(import.meta.dirname, "../../../README.md");
 const STEP_TIMEOUT_MS = 60_000;
 const ALL_TIMEOUT_MS = 120_000;
-/** What a person waits for before the next command, after a line that begins so. */
+/** What to wait for after a command with this prefix, before running the next. */
 const WAITS: Readonly<Record<string, string>> = {
   "npx logstore": 'grep -q "ready to serve client requests" "$OUTPUT"',
   "npx logagent run": 'grep -q "agent is ready" "$OUTPUT"',
 };
 
-/** Types the commands under "Use it" as they are written. What they print shows that the main job runs, and that it ends. */
+/** Runs the commands under "Use it" verbatim. Checks that a line is shipped and that both daemons stop. */
 export async function typeReadmeCommands(shell: UserShell): Promise<void> {
   const typed = commandsOfReadme().split("\n").flatMap(withWait);
   const script = [`trap 'kill $(jobs -p) 2>&-' EXIT`, ...typed, "wait", 'echo "all typed"'].join("\n");
@@ -51,7 +51,7 @@ function withWait(line: string): readonly string[] {
   return [line, `for _ in $(seq ${tries}); do ${wait} && break; sleep 0.1; done; ${wait} || exit 1`];
 }
 
-/** The commands use the default ports; other tests, and the machine's own store, may too. */
+/** The commands use the default ports, which other tests or a local store may occupy. */
 async function onFreePorts(): Promise<Readonly<Record<string, string>>> {
   const client = `http://127.0.0.1:${await freePort()}`;
   return {

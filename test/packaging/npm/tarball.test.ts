@@ -23,21 +23,21 @@ const unpacked = await run("tar", ["-xpf", made.stdout.trim(), "-C", out]);
 assert.deepEqual([unpacked.code, unpacked.stderr], [0, ""]);
 const inside = (file: string) => path.join(out, NAME, file);
 
-test("npm run package prints what it made, and writes its sum", () => {
+test("npm run package prints the output path, and writes its checksum", () => {
   const file = path.join(out, `${NAME}.tar.gz`);
   assert.equal(made.stdout, `${file}\n`);
   const sum = createHash("sha256").update(readFileSync(file)).digest("hex");
   assert.equal(readFileSync(path.join(out, "SHA256SUMS"), "utf8"), `${sum}  ${NAME}.tar.gz\n`);
 });
 
-test("the tarball's agent runs where it is unpacked, also through a link, and has the package's version", async () => {
+test("the tarball's agent runs in place, even through a symlink, and has the package's version", async () => {
   const link = path.join(temporaryFolder("bin"), "logagent");
   symlinkSync(inside("bin/logagent"), link);
   const { code, stdout } = await run(link, ["--version"], { env: { PATH: "" } });
   assert.deepEqual({ code, stdout }, { code: 0, stdout: "1.2.3-rc.1\n" });
 });
 
-test("the files of a tarball have fixed rights, and the time of the commit", () => {
+test("the tarball's files have fixed permissions and the commit's timestamp", () => {
   const modes = {
     install: 0o755,
     lib: 0o755,
@@ -51,24 +51,24 @@ test("the files of a tarball have fixed rights, and the time of the commit", () 
   }
 });
 
-test("a bundle does not tell where it was built", () => {
+test("a bundle does not contain the build path", () => {
   const bundle = readFileSync(inside("lib/logagent/logagent.bundle"), "utf8");
   assert.ok(!bundle.includes(path.resolve(import.meta.dirname, "../../..")));
 });
 
-test("the tarball has the licences of Node, of bundled libraries and of those that load late", () => {
+test("the tarball has the licences of Node and of the bundled and lazily loaded libraries", () => {
   const licences = readFileSync(inside("share/licenses/logagent/THIRD-PARTY"), "utf8");
   for (const name of [`node-linux-${process.arch}`, "zod", "re2js", "@node-rs/crc32"])
     assert.match(licences, new RegExp(`^${name} [\\d.]+\\n=+\\n\\nLICENSE`, "m"));
 });
 
-test("logagent.yaml(5) has each option of the config", () => {
+test("logagent.yaml(5) lists every config option", () => {
   const page = gunzipSync(readFileSync(inside("share/man/man5/logagent.yaml.5.gz"))).toString();
   for (const field of leafFields(agentConfigSchema))
     assert.ok(page.includes(`.TP\n\\fB${field.path.join(".")}\\fR\n`), field.path.join("."));
 });
 
-test("npm run package refuses a version that dpkg or rpm would", async () => {
+test("npm run package rejects a version that is invalid for dpkg or rpm", async () => {
   const { code, stderr } = await run(process.execPath, [MAIN, "--version", "v1"]);
   assert.equal(code, 2);
   assert.match(stderr, /Expected a version such as 1\.2\.3/);

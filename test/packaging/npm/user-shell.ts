@@ -3,16 +3,16 @@ import path from "node:path";
 import { type RunResult, run, temporaryFolder } from "../../support/process.ts";
 
 const root = path.resolve(import.meta.dirname, "../../..");
-/** An installation downloads some ten megabytes, and the packages of a build some hundred. */
+/** An install downloads tens of megabytes, and the build dependencies are hundreds. */
 const INSTALL_TIMEOUT_MS = 480_000;
-/** Of a whole test here, on a busy machine. */
+/** For a whole test, allowing for a busy machine. */
 export const TEST_TIMEOUT_MS = 900_000;
 
-/** A user's shell: an empty folder, the machine's npm with an empty cache, and a Node that is new enough. */
+/** A user's shell: an empty folder, the machine's npm with an empty cache, and a supported Node. */
 export interface UserShell {
   readonly folder: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Runs a program there. Throws with its output when it fails. */
+  /** Runs a program in the folder. Throws with its output on failure. */
   run(command: string, ...args: readonly string[]): Promise<RunResult>;
 }
 
@@ -30,7 +30,7 @@ export function newUserShell(): UserShell {
   };
 }
 
-/** A git repository that holds the files of this working tree, with what is not committed yet. */
+/** Creates a git repository from this working tree, including uncommitted changes. */
 export async function repositoryOfThisTree(shell: UserShell): Promise<string> {
   const folder = temporaryFolder("repository");
   const listed = await run("git", ["ls-files", "-z", "--cached", "--others", "--exclude-standard"], {
@@ -58,7 +58,7 @@ async function runThere(
   throw new Error(`${command} ${args.join(" ")}: exit code ${result.code}\n${result.stdout}${result.stderr}`);
 }
 
-/** `npm test` hands its own settings down by such variables; a user's npm has none of them. */
+/** Unsets the variables through which `npm test` passes its settings. A user's shell would not have them. */
 function withoutNpm(): Record<string, undefined> {
   const names = Object.keys(process.env).filter((name) => /^npm_|^INIT_CWD$/.test(name));
   return Object.fromEntries(names.map((name) => [name, undefined]));

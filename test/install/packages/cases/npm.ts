@@ -10,9 +10,9 @@ import { download, packagesFolder } from "../packages.ts";
 import { restarts, startAsManualSays, startLoad } from "../shipping.ts";
 import { HOME, System } from "../system.ts";
 
-/** The agent from npm, which has no maintainer scripts. The store comes from its package. */
+/** Installs the agent with npm, which has no maintainer scripts. The store comes from its deb package. */
 export function npm(kafka: KafkaServer): void {
-  test("npm: it ships, an update keeps its place, a package takes over, and a removal leaves only the user", async () => {
+  test("npm: the agent ships, resumes after an update and a switch to the deb, and removal leaves only the user", async () => {
     const manual = namedBlocks(INSTALL, "npm", ["install", "update", "remove"]);
     await using system = await System.create();
     await installNode(system);
@@ -42,7 +42,7 @@ export function npm(kafka: KafkaServer): void {
   });
 }
 
-/** The Node of this run and this machine's npm, where Node's own tarball puts them. */
+/** Installs the current Node and this machine's npm at the paths that Node's own tarball uses. */
 async function installNode(system: System): Promise<void> {
   const folder = packagesFolder("npm");
   cpSync(process.execPath, system.at("/usr/local/bin/node"));

@@ -8,10 +8,10 @@ import { DEBIAN_MANUAL, type PackageManager } from "../package-managers.ts";
 import { download } from "../packages.ts";
 import { BOTH, processIds, restarts, untilShown } from "../shipping.ts";
 
-/** Systems that are not fresh, or not booted. */
+/** Installs on systems that are not booted, or that have earlier manual changes. */
 export function otherStarts({ ending, manual, drop, createSystem }: PackageManager): void {
-  suite(`the ${ending} packages`, () => {
-    test("install, update and go in a chroot; an image that is built so boots with both, and one can go alone", async () => {
+  suite(`the ${format} packages`, () => {
+    test("install, update and uninstall in a chroot; the image boots with both, and one can be removed alone", async () => {
       await using system = await createSystem();
       for (const [version, step] of [
         ["old", "install"],
@@ -32,7 +32,7 @@ export function otherStarts({ ending, manual, drop, createSystem }: PackageManag
       await system.sh("systemctl restart logagent");
     });
 
-    test("keep the user, the config and the unit that somebody made by hand for the release", async () => {
+    test("keep a user, config and unit that were created by hand for the previous release", async () => {
       await using system = await createSystem();
       const unit = await run("git", ["show", `${RELEASED}:deploy/systemd/logagent.service`], { cwd: root });
       const config = "ip: by-hand\n";
@@ -59,14 +59,14 @@ export function otherStarts({ ending, manual, drop, createSystem }: PackageManag
       assert.equal(await system.show("logagent", "Type"), "notify");
       await system.sh("cp copy /etc/systemd/system/logagent.service && systemctl daemon-reload");
       await system.sh(manual.remove);
-      // It would fail at each boot.
+      // If it stayed enabled, it would fail at each boot.
       assert.equal(await system.show("logagent", "UnitFileState"), "disabled");
       assert.equal(await system.show("logagent", "MainPID"), "0");
       assert.equal(system.read("/etc/systemd/system/logagent.service"), unit.stdout);
     });
 
     if (ending !== "deb") return;
-    test("bring a deleted config back only with --force-confmiss, and keep an edited one", async () => {
+    test("restore a deleted config only with --force-confmiss, and keep an edited one", async () => {
       await using system = await createSystem();
       download(system, "old", ending);
       await system.sh(manual.install);
@@ -81,7 +81,7 @@ export function otherStarts({ ending, manual, drop, createSystem }: PackageManag
       assert.equal(system.read("/etc/logagent/logstore.env"), "ETCD_NAME=edited\n");
     });
 
-    test("obey policy-rc.d, and a late purge spares the data of a store that was installed in another way", async () => {
+    test("obey policy-rc.d, and a purge keeps the data of a store that was installed another way", async () => {
       await using system = await createSystem();
       await system.boot();
       download(system, "old", ending);

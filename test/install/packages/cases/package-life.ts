@@ -11,12 +11,12 @@ import { BOTH, processIds, restarts, startAsManualSays, startLoad, untilShown } 
 import { steps } from "../steps.ts";
 import { HOME, PATIENCE, type System } from "../system.ts";
 
-/** One booted system from the first installation to the purge. Each test goes on where the one before it has ended. */
+/** Takes one booted system from the first install to the purge. Each test builds on the previous one. */
 export function packageLife(
   { ending, manual, leftByRemove, createSystem }: PackageManager,
   kafka: KafkaServer,
 ): void {
-  suite(`the life of the ${ending} packages`, () => {
+  suite(`the lifecycle of the ${format} packages`, () => {
     let system: System;
     let fresh: FileTree;
     before(async () => {
@@ -56,7 +56,7 @@ export function packageLife(
       const rows = (await system.sh("ss --listening --tcp --udp --numeric --processes --no-header")).split(
         "\n",
       );
-      // The owners of other sockets are outside the system.
+      // Sockets without a visible owner belong to processes outside the container.
       const ours = rows.filter((row) => row.includes("users:")).map((row) => row.split(/\s+/)[4] ?? "");
       const ports = ours.map((address) => address.replace(/^(?:127\.0\.0\.1|\[::1\]):/, ""));
       assert.deepEqual([...new Set(ports)].sort(), ["2379", "2380", "2381"]);

@@ -12,10 +12,10 @@ const REPOSITORY_FILES = {
 } as const;
 const REPOSITORY = "[base]\nname=base\nbaseurl=file:///srv/base\nenabled=1\ngpgcheck=0\n";
 
-/** What our packages need is not installed here. It lies in a repository on the disk. */
+/** Our packages' dependencies are not installed. They are in a local repository. */
 export function rpmFrontEnds(): void {
   for (const tool of ["dnf", "zypper"] as const)
-    test(`${tool} fetches what the system lacks, installs, and updates`, async () => {
+    test(`${tool} fetches missing dependencies, installs and updates`, async () => {
       await using system = await System.create();
       // Debian's rpm has its database in the home folder.
       system.write("/etc/rpm/macros", "%_dbpath /var/lib/rpm\n");

@@ -20,9 +20,9 @@ const SHARED_FOLDERS = [
   "share/man/man5",
 ].map((folder) => `/usr/local/${folder}`);
 
-/** One booted system from the first run of the tarballs' script to the purge. */
+/** Takes one booted system from the first run of the tarballs' install script to the purge. */
 export function tarball(kafka: KafkaServer): void {
-  suite("the life of the tarballs", () => {
+  suite("the lifecycle of the tarballs", () => {
     let system: System;
     let fresh: FileTree;
     before(async () => {

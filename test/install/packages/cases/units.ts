@@ -12,11 +12,11 @@ import { collect, startLoad, untilShown } from "../shipping.ts";
 import { PATIENCE, System } from "../system.ts";
 
 const DROP_INS = namedBlocks(SYSTEMD, "Drop-ins", ["lowPort", "writable", "noCapability"]);
-/** The one address of this network beside the loopback. */
+/** The only non-loopback address in this network namespace. */
 export const ADDRESS = "192.0.2.7";
 const WATCHDOG_SECONDS = 6;
 
-/** What works under the units of the packages. */
+/** Tests the programs' features under the packaged systemd units. */
 export function units(kafka: KafkaServer): void {
   suite("under the hardened units", () => {
     let system: System;
@@ -36,7 +36,7 @@ export function units(kafka: KafkaServer): void {
       system.write(`/etc/systemd/system/${unit}.service.d/test.conf`, `[Service]\n${line}\n`);
       await system.sh(`systemctl daemon-reload && systemctl restart ${unit}`);
     };
-    /** Puts the entries, and returns a function that waits until each of its texts is in a record. */
+    /** Puts the entries. Returns a function that waits until each given text has appeared in a record. */
     const ship = async (entries: readonly object[]) => {
       const topic = uniqueTopic("unit");
       await kafka.createTopic(topic);
@@ -53,7 +53,7 @@ export function units(kafka: KafkaServer): void {
         });
     };
 
-    test("the agent is ready without a store, and says what it waits for", async () => {
+    test("the agent becomes ready without a store, and its status shows what it is waiting for", async () => {
       await configure();
       await untilShown(system, "logagent", "StatusText", /^web1: config not known.*store not reached/);
     });
@@ -71,7 +71,7 @@ export function units(kafka: KafkaServer): void {
       assert.match(await system.show("logstore", "StatusText"), /leads$/);
     });
 
-    test("the store serves its console, and goes on when that is killed", async () => {
+    test("the store serves its console, and keeps running when the console is killed", async () => {
       system.write("/etc/logagent/logstore.env", "ETCD_LISTEN_CONSOLE_URLS=http://127.0.0.1:2382\n");
       await system.sh("systemctl restart logstore");
       const follow = `exec 3<>/dev/tcp/127.0.0.1/2382
@@ -90,7 +90,7 @@ export function units(kafka: KafkaServer): void {
       );
     });
 
-    test("it ships files of any owner from /home, /tmp, /var/tmp, /dev/shm and a disk that is mounted later", async () => {
+    test("the agent ships files of any owner from /home, /tmp, /var/tmp, /dev/shm and a later mount", async () => {
       const folders = ["/home/ann", "/tmp/app", "/var/tmp/app", "/dev/shm/app", "/mnt/app"];
       await configure({ allow: folders.map((folder) => `${folder}/**`) });
       await system.sh(`mount -t tmpfs none /mnt; umask 077
@@ -105,7 +105,7 @@ export function units(kafka: KafkaServer): void {
       );
     });
 
-    test("it ships the system's journal, and journalctl gets none of systemd's variables", async () => {
+    test("the agent ships the system journal, and journalctl inherits none of systemd's variables", async () => {
       await configure();
       const arrives = await ship([{ journal: { identifiers: ["shop"] } }]);
       await system.sh("echo 'into the journal' | systemd-cat --identifier shop");
@@ -117,7 +117,7 @@ export function units(kafka: KafkaServer): void {
       assert.doesNotMatch(variables, /NOTIFY_SOCKET|WATCHDOG/);
     });
 
-    test("it listens for syslog on a high port, and with the drop-in on port 514", async () => {
+    test("the agent listens for syslog on a high port, and on port 514 with the drop-in", async () => {
       const arrives = await ship(
         [5514, 514].map((port) => ({ syslog: { listen: `tcp://127.0.0.1:${port}` } })),
       );
@@ -130,7 +130,7 @@ export function units(kafka: KafkaServer): void {
       await arrives("by port 5514", "by port 514");
     });
 
-    test("the file sink writes into the data folder, and with the drop-in elsewhere", async () => {
+    test("the file sink writes to the data folder, and elsewhere with the drop-in", async () => {
       system.write("/var/log/sink.log", "into a file\n");
       await collect(system, [{ path: "/var/log/sink.log", topic: "files" }]);
       await system.sh(DROP_INS.writable);
@@ -140,7 +140,7 @@ export function units(kafka: KafkaServer): void {
       }
     });
 
-    test("the watchdog spares an agent that reads a backlog, waits for Kafka and the store, and drains", async () => {
+    test("the watchdog does not fire while the agent reads a backlog, waits for Kafka and the store, or drains", async () => {
       await configure({ shutdown: { drainMs: 2_000 * WATCHDOG_SECONDS } });
       await dropIn("logagent", `WatchdogSec=${WATCHDOG_SECONDS}`);
       const ran = await system.show("logagent", "MainPID");
@@ -165,7 +165,7 @@ export function units(kafka: KafkaServer): void {
       }
     });
 
-    test("the watchdog restarts an agent and a store that hang, and no line is lost", async (context) => {
+    test("the watchdog restarts a hung agent and a hung store, and no line is lost", async (context) => {
       await dropIn("logstore", `WatchdogSec=${WATCHDOG_SECONDS}`);
       using log = await startLoad(system, kafka);
       await system.sh("systemctl kill --kill-whom=main --signal=STOP logagent logstore");
@@ -180,7 +180,7 @@ export function units(kafka: KafkaServer): void {
       await system.sh("rm /etc/systemd/system/*.d/test.conf && systemctl daemon-reload");
     });
 
-    test("without its capability it reads what group adm may read, and names what it can't", async () => {
+    test("without its capability, the agent reads files of group adm and reports those it cannot read", async () => {
       await system.sh(`${DROP_INS.noCapability}cd /var/log; echo 'for adm' > adm.log; echo 'for root' > owner.log
         chgrp adm adm.log; chmod 640 adm.log owner.log`);
       const arrives = await ship([{ path: "/var/log/adm.log" }, { path: "/var/log/owner.log" }]);
@@ -188,7 +188,7 @@ export function units(kafka: KafkaServer): void {
       await untilShown(system, "logagent", "StatusText", /Cannot open \/var\/log\/owner\.log/);
     });
 
-    test("ip: auto finds the address, and both speak TLS with files that only their own group may read", async () => {
+    test("ip: auto finds the address, and both programs use TLS keys that only their own group can read", async () => {
       mkdirSync(system.at("/etc/tls"));
       const authority = new Certificates(system.at("/etc/tls"));
       for (const name of ["logagent", "logstore"]) authority.sign(name);
