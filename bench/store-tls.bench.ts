@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { etcdctl } from "../test/support/etcd/etcd.ts";
-import { Authority } from "../test/unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../test/unit/store/tls/tls-fixture.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";
 import { bothStores, type Cluster } from "./store/cluster.ts";
@@ -11,7 +11,7 @@ const AGENTS = 2000;
 
 /** What TLS and logins cost. Each work runs on our store with them, on ours without them, and on etcd with them. */
 export const benchmark: Benchmark = async (setting) => {
-  const authority = await Authority.make();
+  const authority = await TestCa.make();
   const compare = async <Figure extends string>(
     members: number,
     measure: (cluster: Cluster) => Promise<Record<Figure, number>>,
@@ -59,7 +59,7 @@ export const benchmark: Benchmark = async (setting) => {
 };
 
 /** From here on, the name in a client's certificate is its user. */
-async function requireLogins(cluster: Cluster, authority: Authority): Promise<void> {
+async function requireLogins(cluster: Cluster, authority: TestCa): Promise<void> {
   const endpoint = `https://127.0.0.1:${(await cluster.leader()).port}`;
   for (const command of ["user add root --no-password", "auth enable"]) {
     const { code, stderr } = await etcdctl([...authority.clientFlags("root"), ...command.split(" ")], {

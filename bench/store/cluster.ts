@@ -11,7 +11,7 @@ import {
   startProcess,
   temporaryFolder,
 } from "../../test/support/process.ts";
-import type { Authority } from "../../test/unit/store/tls/tls-fixture.ts";
+import type { TestCa } from "../../test/unit/store/tls/tls-fixture.ts";
 import type { Row, Setting } from "../runner/row.ts";
 import { type Usage, usageOf } from "../runner/usage.ts";
 import { LeanClient, type Target } from "./lean-client.ts";
@@ -23,7 +23,7 @@ const READY_TIMEOUT_MS = 120_000;
 interface Layout {
   readonly members: number;
   /** With it, clients and members have TLS with certificates on both sides. Clients show root's. */
-  readonly authority?: Authority;
+  readonly authority?: TestCa;
 }
 
 /** The contestants for `inTurns()`. Each turn has a new cluster, and both stores get the same flags. */
@@ -69,9 +69,9 @@ function turnOf<Figures>(command: Command, layout: Layout, measure: (cluster: Cl
 export class Cluster implements AsyncDisposable {
   readonly members: Member[] = [];
   readonly folder: string;
-  readonly authority: Authority | undefined;
+  readonly authority: TestCa | undefined;
 
-  private constructor(folder: string, authority: Authority | undefined) {
+  private constructor(folder: string, authority: TestCa | undefined) {
     this.authority = authority;
     this.folder = folder;
   }

@@ -9,7 +9,7 @@ import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { openMember } from "../../../store/server/bootstrap/open-member.ts";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { runBin, temporaryFolder } from "../../support/process.ts";
-import { loneMember } from "../../unit/store/server/lone-member.ts";
+import { singleMemberOptions } from "../../unit/store/server/lone-member.ts";
 import {
   clientOf,
   fill,
@@ -80,7 +80,7 @@ function hashesIn(folder: string): string[] {
 
 /** Opens the folder in this process, and returns what its keys hash to. */
 async function openedHash(dataFolder: string, disk: Disk = nodeDisk): Promise<number> {
-  await using member = await openMember({ ...loneMember(dataFolder), disk });
+  await using member = await openMember({ ...singleMemberOptions(dataFolder), disk });
   return runAtOnce(member.replica.state.hashKv(0)).hash;
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { startProcess } from "../../support/process.ts";
-import { Authority, ctlAt, placeOf, READY, startMember } from "../../unit/store/tls/tls-fixture.ts";
+import { ctlAt, memberSpec, READY, startMember, TestCa } from "../../unit/store/tls/tls-fixture.ts";
 
 const SETUP = [
   "user add root --no-password",
@@ -17,7 +17,7 @@ const SETUP = [
 
 for (const transport of ["own", "grpc-js"]) {
   test(`etcdctl is the user of its certificate, and its watch ends with its right (${transport})`, async () => {
-    const [authority, place] = await Promise.all([Authority.make(), placeOf("m1", "http")]);
+    const [authority, place] = await Promise.all([TestCa.make(), memberSpec("m1", "http")]);
     await using member = await startMember(place, [
       ...authority.memberFlags("m1", ""),
       `--grpc-transport=${transport}`,

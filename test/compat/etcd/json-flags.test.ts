@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { startEtcd } from "../../support/etcd/etcd.ts";
 import { freePort, temporaryFolder } from "../../support/process.ts";
 import { base64, send } from "../../unit/store/server/json/http-client.ts";
-import { Authority } from "../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../unit/store/tls/tls-fixture.ts";
 import { BothStores } from "./both-stores.ts";
 import { startLogstore } from "./logstore.ts";
 
@@ -75,7 +75,7 @@ test("a watch in JSON is told that the member stops", async () => {
 });
 
 test("over TLS any host is served, and a certificate with a name is refused once logins are required", async () => {
-  const authority = await Authority.make();
+  const authority = await TestCa.make();
   const urls = [`https://127.0.0.1:${await freePort()}`, `https://127.0.0.1:${await freePort()}`] as const;
   const flagsFor = (url: string) => [
     ...authority.memberFlags("m1", ""),

@@ -6,7 +6,7 @@ import { after, test } from "node:test";
 import { ROUTES } from "../../../store/server/transport/json/routes.ts";
 import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { eventually } from "../../support/process.ts";
-import { type Answer, base64, Following, send } from "../../unit/store/server/json/http-client.ts";
+import { base64, type HttpResult, StreamingRequest, send } from "../../unit/store/server/json/http-client.ts";
 import { BothStores } from "./both-stores.ts";
 
 const stores = await BothStores.start(["--bcrypt-cost=4"]);
@@ -29,7 +29,7 @@ function parsed(line: string): unknown {
   return JSON.parse(line, (key, value) => (VOLATILE_FIELDS.test(key) ? typeof value : value));
 }
 
-function comparable({ status, headers, body }: Answer, without = /^$/) {
+function comparable({ status, headers, body }: HttpResult, without = /^$/) {
   const type = headers["content-type"]?.replace(/;.*/, "");
   const text = body.replace(without, "");
   return {
@@ -63,7 +63,7 @@ async function same(
 
 /** Follows a stream on both. `untilLines` waits for so many lines, and compares them. */
 function follow(path: string, body: string) {
-  const streams = stores.endpoints.map((at) => new Following(`${at}/v3/${path}`));
+  const streams = stores.endpoints.map((at) => new StreamingRequest(`${at}/v3/${path}`));
   for (const { request } of streams) request.end(body);
   return {
     streams,

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { Authority, READY } from "../../unit/store/tls/tls-fixture.ts";
+import { READY, TestCa } from "../../unit/store/tls/tls-fixture.ts";
 
 const PATIENCE = { timeoutMs: 60_000 };
 
@@ -20,7 +20,7 @@ function memberFlags(name: string, { client, peer }: { client: string; peer: str
 
 suite("sockets in the file system", () => {
   test("carry clients and members, with and without TLS, as etcd's URLs name them", async () => {
-    const authority = await Authority.make();
+    const authority = await TestCa.make();
     await authority.issue(["a", "b"].flatMap((name) => ["--member", `${name}=localhost`]));
     const cwd = temporaryFolder("sockets");
     const places = {

@@ -4,11 +4,11 @@ import { before, suite, test } from "node:test";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { startDnsServer } from "../../support/fakes/dns-server.ts";
 import { eventually, freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { Authority } from "../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../unit/store/tls/tls-fixture.ts";
 import { becomes, bytes, metric, PATIENT, Peer, STORES, startProxy } from "./proxy-fixture.ts";
 
 suite("the proxies with TLS", { timeout: 300_000 }, () => {
-  let authority: Authority;
+  let authority: TestCa;
   const secureStore = async (kind: string) => {
     const port = await freePort();
     const url = `https://127.0.0.1:${port}`;
@@ -18,7 +18,7 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
   };
 
   before(async () => {
-    authority = await Authority.make();
+    authority = await TestCa.make();
   });
 
   for (const kind of Object.keys(STORES)) {

@@ -13,7 +13,7 @@ import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import { eventually, freePort } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
 import { append, CLUSTER, dialAs, heartbeat, TestMember, until } from "../../unit/store/peer/peer-fixture.ts";
-import { PeerWires } from "../../unit/store/server/peer-wires.ts";
+import { PeerProxy } from "../../unit/store/server/peer-wires.ts";
 
 const { signal } = new AbortController();
 const CALLING = { timeoutMs: 30_000, signal };
@@ -82,8 +82,8 @@ suite("TcpTransport, when only one of two members can dial", () => {
   test("messages, snapshots and calls pass both ways, and the log says what to do", async () => {
     await using one = await start(1n);
     await using moved = await start(2n);
-    one.knows([2n, await nowhere()]);
-    moved.knows(one);
+    one.setPeers([2n, await nowhere()]);
+    moved.setPeers(one);
     await connected(one, moved);
     await sendEverything(one, moved);
     await sendEverything(moved, one);
@@ -98,8 +98,8 @@ suite("TcpTransport, when only one of two members can dial", () => {
     await using one = await start(1n);
     await using moved = await start(2n);
     await using successor = await start(3n);
-    one.knows([2n, successor.url]);
-    moved.knows(one);
+    one.setPeers([2n, successor.url]);
+    moved.setPeers(one);
     await connected(one, moved);
     await sendEverything(one, moved);
     assert.deepEqual(successor.received, []);
@@ -110,8 +110,8 @@ suite("TcpTransport, when only one of two members can dial", () => {
     await using two = await start(2n);
     await using firewall = await TcpProxy.start(two.url);
     firewall.hang();
-    one.knows([2n, firewall.endpoint]);
-    two.knows(one);
+    one.setPeers([2n, firewall.endpoint]);
+    two.setPeers(one);
     await connected(one, two);
     await eventually(async () => {
       const dials = firewall.accepted;
@@ -123,10 +123,10 @@ suite("TcpTransport, when only one of two members can dial", () => {
   test("a firewall that keeps old connections and refuses new ones stops no snapshot and no call", async () => {
     await using one = await start(1n);
     await using two = await start(2n);
-    await using firewall = await PeerWires.start(two.port);
+    await using firewall = await PeerProxy.start(two.port);
     firewall.allow(({ kind }) => kind === "messages");
-    one.knows([2n, firewall.url]);
-    two.knows(one);
+    one.setPeers([2n, firewall.url]);
+    two.setPeers(one);
     await connected(one, two);
     await sendMessages(two, one);
     await sendEverything(one, two);
@@ -137,8 +137,8 @@ suite("TcpTransport, when only one of two members can dial", () => {
     await using one = await start(1n);
     await using moved = await start(2n);
     await using wire = await TcpProxy.start(one.url);
-    one.knows([2n, await nowhere()]);
-    moved.knows([1n, wire.endpoint]);
+    one.setPeers([2n, await nowhere()]);
+    moved.setPeers([1n, wire.endpoint]);
     await connected(one, moved);
     wire.cut({ refuse: true });
     await until(() => !one.transport.isActive(2n) && !moved.transport.isActive(1n), "both have noticed");
@@ -146,7 +146,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
     wire.heal();
     await connected(one, moved);
     await sendEverything(one, moved);
-    one.knows(moved);
+    one.setPeers(moved);
     await connected(one, moved);
     assert.equal(one.logged("established connection")[0]?.url, moved.url);
     const dials = wire.accepted;
@@ -158,7 +158,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
     const url = await nowhere();
     await using lagging = await start(1n);
     await using leader = await start(2n, { peerUrls: () => [url] });
-    leader.knows(lagging);
+    leader.setPeers(lagging);
     await connected(lagging, leader);
     await sendMessages(lagging, leader);
     await leader.transport.close();
@@ -167,7 +167,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
 
   test("a connection that nobody asked for is refused", async () => {
     await using one = await start(1n);
-    one.knows([2n, await nowhere()]);
+    one.setPeers([2n, await nowhere()]);
     const options = {
       limits: PEER_LIMITS,
       later: systemLater,
@@ -182,7 +182,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
 
   test("a peer that offers and does not dial is asked within a limit, and close() ends the wait", async () => {
     await using one = await start(1n, { limits: { dialBacksMax: 2, dialMs: 60_000 } });
-    one.knows([2n, await nowhere()]);
+    one.setPeers([2n, await nowhere()]);
     const channel = await dialAs(2n, one);
     const asked: number[] = [];
     channel.consume(({ type, body }) => void (type === FRAME_TYPE.dialBack && asked.push(body.readUInt8())));
@@ -198,7 +198,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
 
   test("a request to dial back is no frame for a listener", async () => {
     await using one = await start(1n);
-    one.knows([2n, await nowhere()]);
+    one.setPeers([2n, await nowhere()]);
     const channel = await dialAs(2n, one);
     channel.write(encodeFrame(FRAME_TYPE.dialBack, (target) => target.uint8(0)));
     await until(() => one.logged("closed connection from peer").length === 1, "it was closed");
@@ -212,7 +212,7 @@ test("TcpTransport.isActiveFor() counts from the newest connection", async () =>
   await using one = await start(1n, { clock });
   await using two = await start(2n);
   await using wire = await TcpProxy.start(two.url);
-  one.knows([2n, wire.endpoint]);
+  one.setPeers([2n, wire.endpoint]);
   await until(() => one.transport.isActive(2n), "it is connected");
   const standsFor = (...times: number[]) => times.map((ms) => one.transport.isActiveFor(2n, ms));
   nowMs = 5_000;
@@ -230,13 +230,13 @@ test("TcpTransport works beside the release, and never asks it to dial back", as
   );
   await using old = await start(1n, {}, released.TestMember);
   await using today = await start(2n, { limits: { errorLogMs: 0 } });
-  old.knows([2n, today.url]);
-  today.knows([1n, await nowhere()]);
+  old.setPeers([2n, today.url]);
+  today.setPeers([1n, await nowhere()]);
   await until(() => old.countersOf(2n).roundTripMs > 0, "the release is connected");
   const tries = today.logged("cannot reach peer").length;
   await until(() => today.logged("cannot reach peer").length > tries + 2, "it was dialled in vain");
   await sendMessages(old, today);
-  today.knows([1n, old.url]);
+  today.setPeers([1n, old.url]);
   await connected(old, today);
   await sendEverything(today, old);
   await sendSnapshot(old, today);

@@ -3,7 +3,7 @@ import { after, test } from "node:test";
 import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { initialCluster, placeOf, READY, startMember } from "../../unit/store/tls/tls-fixture.ts";
+import { initialCluster, memberSpec, READY, startMember } from "../../unit/store/tls/tls-fixture.ts";
 import { summaryOf, type V2Answer, V2Client, type Waiter } from "./v2-client.ts";
 
 const SLOW = { timeoutMs: 60_000, intervalMs: 100 };
@@ -137,7 +137,7 @@ test("a follower removes what has expired if the leader runs without --enable-v2
   await cluster.close();
   const places = await Promise.all(
     ["with", "without"].map(async (name) => {
-      const place = await placeOf(name, "http");
+      const place = await memberSpec(name, "http");
       return { ...place, clientUrl: place.clientUrl.replace("https", "http") };
     }),
   );

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually } from "../../support/process.ts";
-import { Authority, ctlAt, placeOf, READY, startMember } from "../../unit/store/tls/tls-fixture.ts";
+import { ctlAt, memberSpec, READY, startMember, TestCa } from "../../unit/store/tls/tls-fixture.ts";
 import { startV2Store, summaryOf, type V2Answer, V2Client, v2ctl } from "./v2-client.ts";
 
 const GRANTS = { writer: "readwrite __v2/", reader: "read __v2/", other: "readwrite /other/" };
@@ -69,7 +69,7 @@ test("a v2 client has the rights of its v3 user, and loses them with that user",
 });
 
 test("a certificate names the user, unless the request has a password", async () => {
-  const [authority, place] = await Promise.all([Authority.make(), placeOf("m1", "http")]);
+  const [authority, place] = await Promise.all([TestCa.make(), memberSpec("m1", "http")]);
   await using member = await startMember(place, [...authority.memberFlags("m1", ""), "--enable-v2"]);
   await member.waitForLine(READY);
   const root = ctlAt(place, authority.clientFlags("root"));

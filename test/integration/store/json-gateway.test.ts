@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { after, test } from "node:test";
 import { startLogstore } from "../../compat/etcd/logstore.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
-import { base64, Following, send } from "../../unit/store/server/json/http-client.ts";
+import { base64, StreamingRequest, send } from "../../unit/store/server/json/http-client.ts";
 
 const [httpUrl, metricsUrl] = [
   `http://127.0.0.1:${await freePort()}`,
@@ -45,7 +45,7 @@ test("the port for HTTP has the gateway, and the port for metrics does not", asy
 // etcd-io/etcd issue 8237.
 test("renewals are answered while their body goes on", async () => {
   await call("lease/grant", { ID: 1, TTL: 600 });
-  using renewals = new Following(at("lease/keepalive"));
+  using renewals = new StreamingRequest(at("lease/keepalive"));
   for (let count = 1; count <= 3; count++) {
     renewals.request.write('{"ID"');
     renewals.request.write(":1}");
@@ -91,7 +91,7 @@ test("a waiter for a lock leaves no key when its client hangs up, or its deadlin
   const name = base64("lock");
   await call("lock/lock", { name });
   {
-    using waiter = new Following(at("lock/lock"));
+    using waiter = new StreamingRequest(at("lock/lock"));
     waiter.request.end(JSON.stringify({ name }));
     await untilQueued("lock", 2);
   }
@@ -118,7 +118,7 @@ test("bad bodies get an answer that names the problem, and the log has no error"
     assert.match(answer.body, problem);
   }
   for (const path of ["kv/put", "watch"]) {
-    using broken = new Following(at(path));
+    using broken = new StreamingRequest(at(path));
     await new Promise((resolve) => broken.request.write('{"key":', resolve));
     await call("kv/range", { key: base64("any") });
   }
@@ -127,8 +127,8 @@ test("bad bodies get an answer that names the problem, and the log has no error"
 });
 
 test("the store stops while a watch runs and a waiter waits", async () => {
-  using watch = new Following(at("watch"));
-  using waiter = new Following(at("lock/lock"));
+  using watch = new StreamingRequest(at("watch"));
+  using waiter = new StreamingRequest(at("lock/lock"));
   watch.request.end(JSON.stringify({ create_request: { key: base64("stop") } }));
   await call("lock/lock", { name: base64("stop") });
   waiter.request.end(JSON.stringify({ name: base64("stop") }));

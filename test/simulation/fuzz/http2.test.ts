@@ -4,7 +4,7 @@ import { HpackDecoder } from "../../../store/http2/hpack-decoder.ts";
 import { encodeHeaders } from "../../../store/http2/hpack-encoder.ts";
 import { HTTP2_LIMITS } from "../../../store/http2/http2-limits.ts";
 import { ConnectionError } from "../../../store/http2/protocol.ts";
-import { connectionFixture, DEAF, ECHO, ECHOES } from "../../unit/store/http2/connection-fixture.ts";
+import { connectionFixture, ECHO, ECHOES, NEVER_READS } from "../../unit/store/http2/connection-fixture.ts";
 import { fuzz, mutated, randomBytes } from "./fuzz.ts";
 import { randomFrames } from "./random-frames.ts";
 import { below, pick } from "./seeds.ts";
@@ -21,7 +21,7 @@ const BLOCKS = [
 test("Connection serves any frames in any chunks, or ends with an error of the protocol that says why", (report) =>
   fuzz({ count: 1_000, expected: ["served", "ended"], report }, async (random, seed) => {
     const { send, connection, lines, writes } = connectionFixture();
-    const frames = randomFrames(random, [ECHO, ECHOES, DEAF, GET, BLOCKS[0] as Buffer]);
+    const frames = randomFrames(random, [ECHO, ECHOES, NEVER_READS, GET, BLOCKS[0] as Buffer]);
     const bytes = seed % 2 === 0 ? frames : mutated(frames, random);
     let failure: ConnectionError | undefined;
     try {

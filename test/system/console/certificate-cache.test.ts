@@ -5,9 +5,9 @@ import { listenOn } from "../../../base/net/listen.ts";
 import { CertificateCache, REFRESH_MS, RETRY_MS } from "../../../console/server/store/certificate-cache.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { freePort } from "../../support/process.ts";
-import { Authority } from "../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../unit/store/tls/tls-fixture.ts";
 
-const files = (await Authority.make()).contents("members/m1");
+const files = (await TestCa.make()).contents("members/m1");
 
 test("CertificateCache.at() names a certificate once for its addresses, also where clients need one too", async () => {
   const options = { ...files, requestCert: true };

@@ -11,29 +11,29 @@ import { suite, test } from "node:test";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { eventually, freePort, type RunningProcess, runBin } from "../../../support/process.ts";
 import {
-  Authority,
   ctlAt,
-  type MemberPlace,
-  placeOf,
+  type MemberSpec,
+  memberSpec,
   READY,
   startMember,
+  TestCa,
 } from "../../../unit/store/tls/tls-fixture.ts";
 
 async function startOne(
   flags: readonly string[],
-): Promise<MemberPlace & { readonly process: RunningProcess } & AsyncDisposable> {
-  const place = await placeOf("m1", "http");
+): Promise<MemberSpec & { readonly process: RunningProcess } & AsyncDisposable> {
+  const place = await memberSpec("m1", "http");
   const process = await startMember(place, flags);
   await process.waitForLine(READY);
   return { ...place, process, [Symbol.asyncDispose]: async () => void (await process.stop()) };
 }
 
-function portOf({ clientUrl }: MemberPlace): number {
+function portOf({ clientUrl }: MemberSpec): number {
   return Number(new URL(clientUrl).port);
 }
 
 /** Resolves when the member has answered a request. In TLS 1.3 a client learns of its refusal only then. */
-async function ask(place: MemberPlace, options: ConnectionOptions): Promise<TLSSocket> {
+async function ask(place: MemberSpec, options: ConnectionOptions): Promise<TLSSocket> {
   const socket = connect({ host: "127.0.0.1", port: portOf(place), ...options });
   socket.write("GET /livez HTTP/1.1\r\nHost: store\r\n\r\n");
   await new Promise((resolve, reject) => {
@@ -45,7 +45,7 @@ async function ask(place: MemberPlace, options: ConnectionOptions): Promise<TLSS
   return socket;
 }
 
-async function serialSeenBy(place: MemberPlace, options: ConnectionOptions): Promise<string> {
+async function serialSeenBy(place: MemberSpec, options: ConnectionOptions): Promise<string> {
   const socket = await ask(place, options);
   const { serialNumber } = socket.getPeerCertificate();
   socket.destroy();
@@ -55,7 +55,7 @@ async function serialSeenBy(place: MemberPlace, options: ConnectionOptions): Pro
 suite("a client port with TLS", () => {
   for (const transport of ["own", "grpc-js"]) {
     test(`serves etcdctl and logctl, with --grpc-transport ${transport}`, async () => {
-      const authority = await Authority.make();
+      const authority = await TestCa.make();
       await using member = await startOne([
         ...authority.memberFlags("m1", ""),
         `--grpc-transport=${transport}`,
@@ -74,7 +74,7 @@ suite("a client port with TLS", () => {
   }
 
   test("serves health and metrics in HTTP/1 and HTTP/2, and on a port for metrics", async () => {
-    const authority = await Authority.make();
+    const authority = await TestCa.make();
     const metricsUrl = `https://127.0.0.1:${await freePort()}`;
     await using member = await startOne([
       ...authority.memberFlags("m1", ""),
@@ -91,7 +91,7 @@ suite("a client port with TLS", () => {
   });
 
   test("refuses a client, and logs why", async () => {
-    const [authority, foreign] = await Promise.all([Authority.make(), Authority.make()]);
+    const [authority, foreign] = await Promise.all([TestCa.make(), TestCa.make()]);
     await authority.openssl(["req", "-new", "-key", "root.key", "-subj", "/CN=root", "-out", "old.csr"]);
     await authority.opensslCa([
       "-in",
@@ -127,7 +127,7 @@ suite("a client port with TLS", () => {
   });
 
   test("offers only the cipher suites that are named", async () => {
-    const authority = await Authority.make();
+    const authority = await TestCa.make();
     const suites = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305,TLS_RSA_WITH_3DES_EDE_CBC_SHA";
     await using member = await startOne([...authority.memberFlags("m1", ""), `--cipher-suites=${suites}`]);
     const old = { ...authority.contents("root"), maxVersion: "TLSv1.2" } as const;
@@ -141,7 +141,7 @@ suite("a client port with TLS", () => {
   });
 
   test("takes up a new certificate and a new authority, and keeps the old pair while the new one is half there", async () => {
-    const [authority, next] = await Promise.all([Authority.make(), Authority.make()]);
+    const [authority, next] = await Promise.all([TestCa.make(), TestCa.make()]);
     await using member = await startOne(authority.memberFlags("m1", ""));
     const [own, replacement] = [authority.pair("members/m1"), next.pair("members/m1")];
     const serialOf = (path: string) => new X509Certificate(readFileSync(path)).serialNumber;
@@ -163,7 +163,7 @@ suite("a client port with TLS", () => {
   });
 
   test("ends the connection of a certificate that is revoked, and remembers that when the list is gone", async () => {
-    const authority = await Authority.make();
+    const authority = await TestCa.make();
     const list = join(authority.folder, "revoked");
     await authority.opensslCa(["-gencrl", "-out", list]);
     await using member = await startOne([...authority.memberFlags("m1", ""), `--client-crl-file=${list}`]);
@@ -187,7 +187,7 @@ suite("a client port with TLS", () => {
   });
 
   test("does not start with a file that can't be used, and names its flag", async () => {
-    const authority = await Authority.make();
+    const authority = await TestCa.make();
     const list = join(authority.folder, "revoked");
     writeFileSync(list, "nonsense");
     const cases = [
@@ -199,7 +199,7 @@ suite("a client port with TLS", () => {
       [`--client-crl-file=${list}`, /Cannot use --client-crl-file \S+: it is damaged/],
     ] as const;
     for (const [flag, message] of cases) {
-      await using process = await startMember(await placeOf("m1", "http"), [
+      await using process = await startMember(await memberSpec("m1", "http"), [
         ...authority.memberFlags("m1", ""),
         flag,
       ]);

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { eventually } from "../../../support/process.ts";
 import {
-  Authority,
   ctlAt,
   initialCluster,
-  placeOf,
+  memberSpec,
   READY,
   startMember,
+  TestCa,
 } from "../../../unit/store/tls/tls-fixture.ts";
 
 const PATIENCE = { timeoutMs: 60_000 };
@@ -17,8 +17,8 @@ const ONLY_MEMBERS = "--peer-cert-allowed-cn=logstore-member";
 
 suite("members with TLS", () => {
   test("replicate, renew leases for each other, and take in a new member by a snapshot", async () => {
-    const authority = await Authority.make();
-    const [m1, m2, m3] = [await placeOf("m1"), await placeOf("m2"), await placeOf("m3")];
+    const authority = await TestCa.make();
+    const [m1, m2, m3] = [await memberSpec("m1"), await memberSpec("m2"), await memberSpec("m3")];
     const flagsOf = (name: string) => [
       ...authority.memberFlags(name, ""),
       ...authority.memberFlags(name, "peer-"),
@@ -50,7 +50,7 @@ suite("members with TLS", () => {
   });
 
   test("keep out the holder of an agent's certificate, and one that dials from another address", async () => {
-    const authority = await Authority.make();
+    const authority = await TestCa.make();
     await authority.openssl([
       "req",
       "-new",
@@ -87,7 +87,7 @@ suite("members with TLS", () => {
       ],
     ] as const;
     for (const [{ cert, key }, reason] of cases) {
-      const [m1, m2] = [await placeOf("m1"), await placeOf("m2")];
+      const [m1, m2] = [await memberSpec("m1"), await memberSpec("m2")];
       const flagsOf = (name: string) => [
         ...authority.memberFlags(name, ""),
         ...authority.memberFlags(name, "peer-"),
@@ -105,9 +105,9 @@ suite("members with TLS", () => {
   });
 
   test("do not talk to a member of another authority, and say so", async () => {
-    const [ours, foreign] = await Promise.all([Authority.make(), Authority.make()]);
-    const [m1, m2] = [await placeOf("m1"), await placeOf("m2")];
-    const flagsOf = (authority: Authority, name: string) => [
+    const [ours, foreign] = await Promise.all([TestCa.make(), TestCa.make()]);
+    const [m1, m2] = [await memberSpec("m1"), await memberSpec("m2")];
+    const flagsOf = (authority: TestCa, name: string) => [
       ...authority.memberFlags(name, ""),
       ...authority.memberFlags(name, "peer-"),
       initialCluster([m1, m2]),
@@ -122,7 +122,7 @@ suite("members with TLS", () => {
   });
 
   test("make their own certificates with --auto-tls, and keep them", async () => {
-    const [m1, m2] = [await placeOf("m1"), await placeOf("m2")];
+    const [m1, m2] = [await memberSpec("m1"), await memberSpec("m2")];
     const flags = ["--auto-tls", "--peer-auto-tls", initialCluster([m1, m2])];
     await using first = await startMember(m1, flags);
     await using second = await startMember(m2, flags);

@@ -2,18 +2,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually, freePort } from "../../../support/process.ts";
 import {
-  Authority,
   ctlAt,
   initialCluster,
-  placeOf,
+  memberSpec,
   startMember,
+  TestCa,
 } from "../../../unit/store/tls/tls-fixture.ts";
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 
 test("members with TLS dial back, for messages and for the renewal of a lease", async () => {
-  const authority = await Authority.make();
-  const [m1, m2] = [await placeOf("m1"), await placeOf("m2")];
+  const authority = await TestCa.make();
+  const [m1, m2] = [await memberSpec("m1"), await memberSpec("m2")];
   const flagsOf = (name: string) => [
     ...authority.memberFlags(name, ""),
     ...authority.memberFlags(name, "peer-"),

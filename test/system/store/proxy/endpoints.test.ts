@@ -14,7 +14,7 @@ import type { MemberPool } from "../../../../store/proxy/grpc/member-pool.ts";
 import { syncEndpoints } from "../../../../store/proxy/grpc/sync-endpoints.ts";
 import { Peer, startProxy } from "../../../compat/proxy/proxy-fixture.ts";
 import { freePort, temporaryFolder } from "../../../support/process.ts";
-import { Authority } from "../../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../../unit/store/tls/tls-fixture.ts";
 
 test("syncEndpoints() leaves out the proxy's own address, which a member advertises", async () => {
   const stop = new AbortController();
@@ -43,7 +43,7 @@ test("syncEndpoints() leaves out the proxy's own address, which a member adverti
 });
 
 test("dial() expects a certificate for the file's name at a Unix socket, as a client does", async () => {
-  const { ca, cert, key } = (await Authority.make()).contents("members/m1");
+  const { ca, cert, key } = (await TestCa.make()).contents("members/m1");
   const dialAt = async (name: string) => {
     const path = join(temporaryFolder("dial"), name);
     await using server = createServer({ cert, key }, (socket) =>

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { root } from "../../../../scripts/build/dependency-cache.js";
 import { run, temporaryFolder } from "../../../support/process.ts";
-import { Authority } from "../../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../../unit/store/tls/tls-fixture.ts";
 
 suite("deploy/certificates", () => {
   test("adds holders under the same authority, also from a list that Windows has saved", async () => {
-    const authority = await Authority.make();
+    const authority = await TestCa.make();
     const before = readFileSync(authority.ca);
     const list = join(authority.folder, "agents.txt");
     writeFileSync(list, "\ufeff10.0.0.7\r\n\r\n# the shop\r\nfd00::8\r\n");

@@ -12,13 +12,13 @@ import type { TlsSettings } from "../../../../base/net/tls-settings.ts";
 import { openTlsProvider, type TlsProvider } from "../../../../store/tls/provider.ts";
 import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 import { eventually } from "../../../support/process.ts";
-import { Authority } from "../../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../../unit/store/tls/tls-fixture.ts";
 
 const HOST = "127.0.0.1";
 const named = (path: string) => ({ path, flag: "flag" });
 
 /** `advance` moves the side's clock. */
-async function sideOf(authority: Authority, holder: string, more: Partial<TlsSettings> = {}) {
+async function sideOf(authority: TestCa, holder: string, more: Partial<TlsSettings> = {}) {
   const { cert, key } = authority.pair(holder);
   const own = { cert: named(cert), key: named(key) };
   const settings: TlsSettings = {
@@ -75,14 +75,14 @@ async function serve(side: TlsProvider) {
 }
 
 /** Writes the list again, with these holders added. */
-async function revoke(authority: Authority, holders: readonly string[]) {
+async function revoke(authority: TestCa, holders: readonly string[]) {
   for (const holder of holders) await authority.opensslCa(["-revoke", `${holder}.pem`]);
   await authority.opensslCa(["-gencrl", "-out", "list.pem"]);
   return { crl: named(join(authority.folder, "list.pem")) };
 }
 
 test("TlsDialer.secure() ends its connection when the other member's certificate is revoked", async () => {
-  const authority = await Authority.make();
+  const authority = await TestCa.make();
   const dialing = await sideOf(authority, "members/m1", await revoke(authority, []));
   using second = await serve(await sideOf(authority, "members/m2"));
   using third = await serve(await sideOf(authority, "members/m3"));
@@ -93,7 +93,7 @@ test("TlsDialer.secure() ends its connection when the other member's certificate
 });
 
 test("a revoked certificate that has the serial number of the root locks nobody else out", async () => {
-  const authority = await Authority.make();
+  const authority = await TestCa.make();
   const { serialNumber } = new X509Certificate(authority.contents("members/m3").cert);
   const signAgain = `x509 -in ca.pem -signkey ca.key -set_serial 0x${serialNumber} -out same.pem`;
   await authority.openssl(signAgain.split(" "));
@@ -104,7 +104,7 @@ test("a revoked certificate that has the serial number of the root locks nobody 
 });
 
 test("TlsAcceptor.accept() logs the address of a client whose certificate is not trusted", async () => {
-  const [authority, foreign] = await Promise.all([Authority.make(), Authority.make()]);
+  const [authority, foreign] = await Promise.all([TestCa.make(), TestCa.make()]);
   const serving = await sideOf(authority, "members/m1");
   using port = await serve(serving);
   await assert.rejects(port.dial(await sideOf(foreign, "root", { ca: named(authority.ca) })));
@@ -116,7 +116,7 @@ test("TlsAcceptor.accept() logs the address of a client whose certificate is not
 });
 
 test("a changed file is read again if the process had no descriptor for it", async (t) => {
-  const authority = await Authority.make();
+  const authority = await TestCa.make();
   const dialing = await sideOf(authority, "members/m2");
   const serving = await sideOf(authority, "members/m1", await revoke(authority, []));
   using port = await serve(serving);

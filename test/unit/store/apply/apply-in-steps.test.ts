@@ -125,8 +125,8 @@ for (const [name, request] of Object.entries(LARGE)) {
           { received: watch(fixture, revision), from: revision },
         );
         if (done % 2 === 0) fixture.opened.watchHub.catchUpStep();
-        const isTold = first.outputs.length > 0;
-        assert.equal(first.watcher?.notifyProgress(), !isTold && fixture.state.revision < revision);
+        const isNotified = first.outputs.length > 0;
+        assert.equal(first.watcher?.notifyProgress(), !isNotified && fixture.state.revision < revision);
         first.outputs.splice(0, first.outputs.findLastIndex(({ kind }) => kind === "progress") + 1);
       });
       while (fixture.opened.watchHub.catchUpStep());

@@ -205,7 +205,7 @@ suite("StateMachine.install()", () => {
 suite("watchers during StateMachine.install()", () => {
   test("install() lets every watcher catch up with no missed or duplicate events", async () => {
     const seen = { slow: 0, compacted: 0, meanwhile: 0, future: 0, events: 0 };
-    for (let seed = 1; seed <= 60; seed += 1) await watchersOver(seed, seen);
+    for (let seed = 1; seed <= 60; seed += 1) await checkWatchersDuringInstall(seed, seen);
     assert.ok(
       Object.values(seen).every((count) => count > 10),
       JSON.stringify(seen),
@@ -215,9 +215,9 @@ suite("watchers during StateMachine.install()", () => {
   test("install() calls onUnsynced() once, after it completes", async () => {
     const { log, member } = await twoMembers(50, 20);
     const { watchHub } = member.opened;
-    let told = 0;
+    let calls = 0;
     watchHub.onUnsynced(() => {
-      told += 1;
+      calls += 1;
     });
     const received = new Received();
     received.watcher = watchHub.watch(specOf({ key: "k30" }), received);
@@ -225,9 +225,9 @@ suite("watchers during StateMachine.install()", () => {
     const done = member.state.install(COPY, countedSteps().run);
     assert.equal(watchHub.catchUpStep(), false);
     assert.equal(received.watcher.notifyProgress(), false);
-    assert.equal(told, 0);
+    assert.equal(calls, 0);
     await done;
-    assert.equal(told, 1);
+    assert.equal(calls, 1);
     assert.equal(received.watcher.notifyProgress(), false, "it has not been told of all yet");
     while (watchHub.catchUpStep());
     assert.equal(received.watcher.notifyProgress(), true);
@@ -253,7 +253,7 @@ interface Pair {
   readonly from: number;
 }
 
-async function watchersOver(
+async function checkWatchersDuringInstall(
   seed: number,
   seen: { slow: number; compacted: number; meanwhile: number; future: number; events: number },
 ): Promise<void> {
@@ -291,7 +291,7 @@ async function watchersOver(
   }
   const cancelled = pairs.splice(Math.floor(random.next() * pairs.length), 1)[0];
   cancelled?.own.watcher?.cancel();
-  const toldBefore = cancelled?.own.outputs.length;
+  const outputsBefore = cancelled?.own.outputs.length;
   await done;
   for (let i = 0; i < 2; i += 1) member.opened.watchHub.catchUpStep();
   grow(10);
@@ -301,7 +301,7 @@ async function watchersOver(
     own.watcher?.resume();
   }
   while (member.opened.watchHub.catchUpStep());
-  assert.equal(cancelled?.own.outputs.length, toldBefore, "a cancelled one is told nothing");
+  assert.equal(cancelled?.own.outputs.length, outputsBefore, "a cancelled one is told nothing");
   for (const pair of pairs) {
     const name = `seed ${seed}, ${JSON.stringify(pair.spec)} from ${pair.from}`;
     const expected = pair.ideal.texts;

@@ -16,7 +16,7 @@ const first: Member[] = [
 ];
 const newcomer = unstartedMember(40n, ["http://d:2380"], true);
 
-function begun(): StateFixture {
+function bootstrapped(): StateFixture {
   const fixture = new StateFixture();
   for (const entry of bootstrapEntries(first)) fixture.applyEntry(entry);
   return fixture;
@@ -41,7 +41,7 @@ test("bootstrapEntries() returns one entry per initial member, whatever the orde
       [1, 3, "confChange"],
     ],
   );
-  const { state } = begun();
+  const { state } = bootstrapped();
   assert.deepEqual(
     state.members.map(({ name }) => name),
     ["a", "b", "c"],
@@ -52,7 +52,7 @@ test("bootstrapEntries() returns one entry per initial member, whatever the orde
 });
 
 test("StateMachine.apply() returns etcd's response for a membership change, and does not advance the revision", () => {
-  const fixture = begun();
+  const fixture = bootstrapped();
   const { requestId, outcome } = change(fixture, { kind: "add", member: newcomer, learnersMax: 1 }, 77n);
   assert.equal(requestId, 77n);
   assert.equal(outcome.revision, 1);
@@ -74,7 +74,7 @@ test("StateMachine.apply() returns etcd's response for a membership change, and 
 });
 
 test("StateMachine.apply() does not pass a rejected change to the Raft core", () => {
-  const fixture = begun();
+  const fixture = bootstrapped();
   const { configure, calls } = configurer(fixture.state.confState);
   fixture.configure = configure;
   const { requestId, outcome } = change(fixture, { kind: "remove", id: 99n }, 9n);
@@ -85,7 +85,7 @@ test("StateMachine.apply() does not pass a rejected change to the Raft core", ()
 });
 
 test("StateMachine.apply() rejects a duplicate change", () => {
-  const fixture = begun();
+  const fixture = bootstrapped();
   const twice: MemberChange = { kind: "add", member: newcomer, learnersMax: 1 };
   assert.equal(refusal(change(fixture, twice).outcome), undefined);
   const { members, confState } = fixture.state;
@@ -94,7 +94,7 @@ test("StateMachine.apply() rejects a duplicate change", () => {
 });
 
 test("StateMachine.apply() stores the configuration of a joint change that carries no member change", () => {
-  const fixture = begun();
+  const fixture = bootstrapped();
   const joint = { ...fixture.state.confState, votersOutgoing: [10n], autoLeave: true };
   fixture.configure = () => joint;
   fixture.applyEntry({ term: 1, index: 4, kind: "confChange", data: new Uint8Array(0) });
@@ -103,7 +103,7 @@ test("StateMachine.apply() stores the configuration of a joint change that carri
 });
 
 test("StateMachine keeps members and configuration consistent with the applied index across crashes", async () => {
-  const fixture = begun();
+  const fixture = bootstrapped();
   await fixture.state.flush();
   change(fixture, { kind: "add", member: newcomer, learnersMax: 1 });
   change(fixture, { kind: "update", id: 20n, peerUrls: ["http://b:1"] });
@@ -118,7 +118,7 @@ test("StateMachine keeps members and configuration consistent with the applied i
 });
 
 test("StateMachine.apply() stores a member's published attributes, even under a CORRUPT alarm", () => {
-  const fixture = begun();
+  const fixture = bootstrapped();
   fixture.apply({
     $case: "alarm",
     value: { action: AlarmRequest_AlarmAction.ACTIVATE, memberID: 10n, alarm: AlarmType.CORRUPT },
@@ -132,15 +132,15 @@ test("StateMachine.apply() stores a member's published attributes, even under a 
 });
 
 test("StateMachine.migrateSingleMember() adds the member to a legacy backend once, and ignores other backends", () => {
-  const former = new StateFixture();
-  former.backend.put("meta", Buffer.from("formatVersion"), Buffer.from([0, 0, 0, 1]));
-  const lone = { ...unstartedMember(10n, ["http://a:2380"]), name: "a" };
-  former.state.migrateSingleMember(lone);
-  assert.deepEqual(former.state.members, [lone]);
-  assert.deepEqual(former.state.confState.voters, [10n]);
-  former.state.migrateSingleMember(unstartedMember(11n, ["http://x:2380"]));
-  assert.deepEqual(former.state.members, [lone]);
+  const legacy = new StateFixture();
+  legacy.backend.put("meta", Buffer.from("formatVersion"), Buffer.from([0, 0, 0, 1]));
+  const member = { ...unstartedMember(10n, ["http://a:2380"]), name: "a" };
+  legacy.state.migrateSingleMember(member);
+  assert.deepEqual(legacy.state.members, [member]);
+  assert.deepEqual(legacy.state.confState.voters, [10n]);
+  legacy.state.migrateSingleMember(unstartedMember(11n, ["http://x:2380"]));
+  assert.deepEqual(legacy.state.members, [member]);
   const fresh = new StateFixture();
-  fresh.state.migrateSingleMember(lone);
+  fresh.state.migrateSingleMember(member);
   assert.deepEqual(fresh.state.members, []);
 });

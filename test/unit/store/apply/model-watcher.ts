@@ -24,7 +24,7 @@ export class ModelWatcher {
   #startedAt = 0;
   /** The number of outputs that its buffer can still accept. */
   room = 0;
-  told = 0;
+  deliveredEvents = 0;
 
   constructor(spec: ModelWatchSpec, model: ModelStore, startRevision: number) {
     this.#spec = spec;
@@ -98,7 +98,7 @@ export class ModelWatcher {
       this.#assertEvent(Event.decode(Buffer.from(event)), expected[i] as ModelEvent);
     });
     this.#next = revision + 1;
-    this.told += events.length;
+    this.deliveredEvents += events.length;
   }
 
   #assertNothingLeft(message: string): void {

@@ -94,7 +94,7 @@ type Remove = typeof remove extends fc.Arbitrary<infer T> ? T : never;
 type RangeStep = typeof range extends fc.Arbitrary<infer T> ? T : never;
 
 /** Runs the same steps on a fixture and its model. The model goes first because watchers are notified synchronously. */
-class Twins {
+class ModelRun {
   readonly fixture = new StateFixture();
   readonly model = new ModelStore();
   readonly leases = new Set<bigint>();
@@ -384,19 +384,19 @@ function compareBy(target: number, a: ModelKv, b: ModelKv): number {
 it("StateMachine matches a full-history model under crashes, compactions and slow watchers", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 250, size: "max" }), async (steps) => {
-      const twins = new Twins();
-      for (const one of steps) await twins.run(one);
-      twins.settle();
-      const before = twins.fixture.hash();
-      twins.crash();
-      twins.settle();
-      assert.deepEqual(twins.fixture.hash(), before, "a replay gives the same hash");
+      const run = new ModelRun();
+      for (const one of steps) await run.run(one);
+      run.settle();
+      const before = run.fixture.hash();
+      run.crash();
+      run.settle();
+      assert.deepEqual(run.fixture.hash(), before, "a replay gives the same hash");
       const other = new StateFixture();
-      for (const entry of twins.fixture.log) other.applyEntry(entry);
+      for (const entry of run.fixture.log) other.applyEntry(entry);
       assert.deepEqual(other.hash(), before, "another member that applied the same log has the same hash");
-      while (twins.fixture.state.compactStep());
-      assert.deepEqual(twins.fixture.hash(), before, "a finished compaction does not change the hash");
-      twins.settle();
+      while (run.fixture.state.compactStep());
+      assert.deepEqual(run.fixture.hash(), before, "a finished compaction does not change the hash");
+      run.settle();
     }),
     { numRuns: 300 },
   );

@@ -8,10 +8,10 @@ const NEVER = new AbortController().signal;
 
 function fixture() {
   const clock = new ManualClock();
-  const brake = new LoginThrottle({ clock, signal: NEVER });
+  const throttle = new LoginThrottle({ clock, signal: NEVER });
   const checkedAtMs: number[] = [];
   const guess = (source: string, isRight: boolean, signal = NEVER) =>
-    brake.try(source, async () => checkedAtMs.push(clock.monotonicMs()) > 0 && isRight, { signal });
+    throttle.try(source, async () => checkedAtMs.push(clock.monotonicMs()) > 0 && isRight, { signal });
   const pass = async (ms: number) => {
     for (let left = ms; left > 0; left -= 50) {
       await nextTurn();
@@ -19,17 +19,17 @@ function fixture() {
     }
     await nextTurn();
   };
-  return { brake, checkedAtMs, guess, pass };
+  return { brake: throttle, checkedAtMs, guess, pass };
 }
 
 test("LoginThrottle serializes the attempts of a source, and backs off after each failure", async () => {
   const { checkedAtMs, guess, pass } = fixture();
-  const answers = [false, false, false, false, false, true, false, true].map((isRight) =>
+  const results = [false, false, false, false, false, true, false, true].map((isRight) =>
     guess("a", isRight),
   );
   await pass(7_000);
   assert.deepEqual(checkedAtMs, [0, 250, 750, 1_750, 2_750, 3_750, 3_750, 4_000]);
-  assert.deepEqual(await Promise.all(answers), [false, false, false, false, false, true, false, true]);
+  assert.deepEqual(await Promise.all(results), [false, false, false, false, false, true, false, true]);
 });
 
 test("LoginThrottle does not delay other sources", async () => {
@@ -39,9 +39,9 @@ test("LoginThrottle does not delay other sources", async () => {
 });
 
 test("LoginThrottle delays the next attempt after an aborted check", async () => {
-  const { brake, checkedAtMs, guess, pass } = fixture();
+  const { brake: throttle, checkedAtMs, guess, pass } = fixture();
   const left = assert.rejects(
-    brake.try("a", () => Promise.reject(new Error("left")), { signal: NEVER }),
+    throttle.try("a", () => Promise.reject(new Error("left")), { signal: NEVER }),
     /left/,
   );
   void guess("a", true);

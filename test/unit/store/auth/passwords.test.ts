@@ -8,10 +8,10 @@ test("Passwords.matches() accepts only the right password, even after a match is
   const passwords = new Passwords(4);
   const hash = await passwords.hash("pä\0ss", options);
   assert.match(hash.toString(), /^\$2[aby]\$04\$.{53}$/);
-  const answers = [];
+  const results = [];
   for (const guess of ["pä", "pä\0ss", "pä\0ss", "pä\0st", ""])
-    answers.push(await passwords.matches(guess, hash, options));
-  assert.deepEqual(answers, [false, true, true, false, false]);
+    results.push(await passwords.matches(guess, hash, options));
+  assert.deepEqual(results, [false, true, true, false, false]);
 });
 
 test("Passwords.matches() returns false for a malformed hash", async () => {

@@ -25,12 +25,12 @@ test("RangePermissions.covers() is true if each key of the range has a permissio
     { maxLength: 5 },
   );
   fc.assert(
-    fc.property(permissions, ranges, fc.constantFrom("read", "write"), (held, asked, access) => {
+    fc.property(permissions, ranges, fc.constantFrom("read", "write"), (held, requested, access) => {
       const other = access === "read" ? Permission_Type.WRITE : Permission_Type.READ;
       const allowed = held
         .filter(({ permType }) => permType !== other)
         .map(({ key, rangeEnd }) => keyRange(key, rangeEnd));
-      const range = keyRange(asked.key, asked.rangeEnd);
+      const range = keyRange(requested.key, requested.rangeEnd);
       const expected = KEYS.every((key) => !has(range, key) || allowed.some((one) => has(one, key)));
       assert.equal(new RangePermissions(held).covers(access, range), expected);
     }),

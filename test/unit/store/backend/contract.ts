@@ -5,7 +5,7 @@ import { errorCode } from "../../../../base/errors.ts";
 import type { Backend, Bucket } from "../../../../store/backend/backend.ts";
 
 /** Storage that outlives a backend, so that the contract tests can reopen it. */
-export interface BackendPlace {
+export interface BackendStorage {
   open(): Promise<Backend>;
   /** The path to pass to copy(). */
   copyPath(name: string): string;
@@ -15,21 +15,21 @@ export interface BackendPlace {
 }
 
 /** Registers the tests that every backend must pass. */
-export function backendContract(name: string, makePlace: () => Promise<BackendPlace>): void {
-  async function inPlace(body: (place: BackendPlace) => Promise<void>): Promise<void> {
-    const place = await makePlace();
+export function backendContract(name: string, makeStorage: () => Promise<BackendStorage>): void {
+  async function withStorage(body: (storage: BackendStorage) => Promise<void>): Promise<void> {
+    const storage = await makeStorage();
     try {
-      await body(place);
+      await body(storage);
     } finally {
-      await place.remove();
+      await storage.remove();
     }
   }
 
-  const inBackend = (body: (backend: Backend, place: BackendPlace) => Promise<void>) =>
-    inPlace(async (place) => {
-      const backend = await place.open();
+  const withBackend = (body: (backend: Backend, storage: BackendStorage) => Promise<void>) =>
+    withStorage(async (storage) => {
+      const backend = await storage.open();
       try {
-        await body(backend, place);
+        await body(backend, storage);
       } finally {
         await backend.close();
       }
@@ -37,7 +37,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
 
   describe(`${name}, the backend contract`, () => {
     it("get() sees a put at once, during its commit and after it", () =>
-      inBackend(async (backend) => {
+      withBackend(async (backend) => {
         backend.put("key", bytes("a"), bytes("1"));
         assert.equal(read(backend, "key", "a"), "1");
         const commit = backend.commit();
@@ -47,7 +47,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
       }));
 
     it("get() returns undefined for a missing or deleted key, and distinguishes an empty value", () =>
-      inBackend(async (backend) => {
+      withBackend(async (backend) => {
         assert.equal(backend.get("key", bytes("a")), undefined);
         backend.put("alarm", bytes("a"), bytes(""));
         backend.put("key", bytes("a"), bytes("1"));
@@ -61,7 +61,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
       }));
 
     it("buckets do not share keys", () =>
-      inBackend(async (backend) => {
+      withBackend(async (backend) => {
         backend.put("key", bytes("a"), bytes("1"));
         backend.put("lease", bytes("a"), bytes("2"));
         await backend.commit();
@@ -71,7 +71,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
       }));
 
     it("get() returns a buffer that later reads do not overwrite", () =>
-      inBackend(async (backend) => {
+      withBackend(async (backend) => {
         backend.put("key", bytes("a"), bytes("first"));
         backend.put("key", bytes("b"), bytes("other"));
         await backend.commit();
@@ -81,7 +81,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
       }));
 
     it("range() compares bytes as unsigned, and excludes the end key", () =>
-      inBackend(async (backend) => {
+      withBackend(async (backend) => {
         const keys = [[0], [1, 255], [127], [128], [255], [255, 0]].map((key) => Buffer.from(key));
         for (const key of keys.toReversed()) backend.put("key", key, key);
         await backend.commit();
@@ -97,18 +97,18 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
       }));
 
     it("commit() persists earlier writes across a close", () =>
-      inPlace(async (place) => {
-        const first = await place.open();
+      withStorage(async (storage) => {
+        const first = await storage.open();
         first.put("key", bytes("a"), bytes("1"));
         await first.commit();
         await first.close();
-        const second = await place.open();
+        const second = await storage.open();
         assert.equal(read(second, "key", "a"), "1");
         await second.close();
       }));
 
     it("commit() may be called while another is in progress", () =>
-      inBackend(async (backend) => {
+      withBackend(async (backend) => {
         const commits: Promise<void>[] = [];
         for (let i = 0; i < 5; i++) {
           backend.put("key", bytes("a"), bytes(`${i}`));
@@ -123,22 +123,22 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
       }));
 
     it("close() waits for a commit in progress, discards uncommitted writes, and is idempotent", () =>
-      inPlace(async (place) => {
-        const first = await place.open();
+      withStorage(async (storage) => {
+        const first = await storage.open();
         first.put("key", bytes("a"), bytes("1"));
         const committed = first.commit();
         first.put("key", bytes("a"), bytes("half of an entry"));
         first.put("key", bytes("b"), bytes("2"));
         await Promise.all([first.close(), first.close()]);
         await committed;
-        const second = await place.open();
+        const second = await storage.open();
         assert.equal(read(second, "key", "a"), "1");
         assert.equal(read(second, "key", "b"), undefined);
         await second.close();
       }));
 
     it("pendingBytes counts writes until their commit completes", () =>
-      inBackend(async (backend) => {
+      withBackend(async (backend) => {
         assert.equal(backend.pendingBytes, 0);
         backend.put("key", bytes("ab"), bytes("123"));
         backend.delete("key", bytes("c"));
@@ -153,7 +153,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
       }));
 
     it("size() grows with commits, and inUseBytes shrinks with deletions", () =>
-      inBackend(async (backend) => {
+      withBackend(async (backend) => {
         const empty = backend.size();
         for (let i = 0; i < 100; i++) backend.put("key", bytes(`k${i}`), Buffer.alloc(2000));
         await backend.commit();
@@ -167,63 +167,66 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
       }));
 
     it("defragment() keeps committed and pending writes, and leaves no temporary file", () =>
-      inBackend(async (backend, place) => {
+      withBackend(async (backend, storage) => {
         backend.put("key", bytes("a"), bytes("1"));
         await backend.commit();
         backend.put("key", bytes("b"), bytes("2"));
         await backend.defragment();
         assert.deepEqual([read(backend, "key", "a"), read(backend, "key", "b")], ["1", "2"]);
         assert.equal(backend.pendingBytes, 2);
-        assert.deepEqual(await place.copyNames(), []);
+        assert.deepEqual(await storage.copyNames(), []);
       }));
 
     it("copy() writes the committed state to a new file, and refuses to overwrite one", () =>
-      inBackend(async (backend, place) => {
+      withBackend(async (backend, storage) => {
         backend.put("key", bytes("a"), bytes("1"));
         backend.put("meta", bytes("m"), bytes("2"));
         await backend.commit();
         backend.put("key", bytes("a"), bytes("not committed"));
-        await backend.copy(place.copyPath("copy"));
+        await backend.copy(storage.copyPath("copy"));
         backend.put("key", bytes("a"), bytes("9"));
         await backend.commit();
-        const copy = await backend.openCopy(place.copyPath("copy"));
+        const copy = await backend.openCopy(storage.copyPath("copy"));
         assert.equal(read(copy, "key", "a"), "1");
         assert.equal(read(copy, "meta", "m"), "2");
         await copy.close();
-        await assert.rejects(backend.copy(place.copyPath("copy")), (error) => errorCode(error) === "EEXIST");
+        await assert.rejects(
+          backend.copy(storage.copyPath("copy")),
+          (error) => errorCode(error) === "EEXIST",
+        );
       }));
 
     it("openCopy() returns a backend whose commits change only the copy", () =>
-      inBackend(async (backend, place) => {
+      withBackend(async (backend, storage) => {
         backend.put("meta", bytes("a"), bytes("1"));
         await backend.commit();
-        await backend.copy(place.copyPath("copy"));
-        const copy = await backend.openCopy(place.copyPath("copy"));
+        await backend.copy(storage.copyPath("copy"));
+        const copy = await backend.openCopy(storage.copyPath("copy"));
         copy.delete("meta", bytes("a"));
         copy.put("meta", bytes("b"), bytes("2"));
         await copy.commit();
         await copy.close();
         assert.equal(read(backend, "meta", "a"), "1");
-        const again = await backend.openCopy(place.copyPath("copy"));
+        const again = await backend.openCopy(storage.copyPath("copy"));
         assert.equal(again.get("meta", bytes("a")), undefined);
         assert.equal(read(again, "meta", "b"), "2");
         await again.close();
       }));
 
     it("openCopy() rejects a missing file", () =>
-      inBackend(async (backend, place) => {
+      withBackend(async (backend, storage) => {
         await assert.rejects(
-          backend.openCopy(place.copyPath("none")),
+          backend.openCopy(storage.copyPath("none")),
           (error) => errorCode(error) === "ENOENT",
         );
       }));
 
     it("install() durably replaces all content with a copy", () =>
-      inPlace(async (place) => {
-        const backend = await place.open();
+      withStorage(async (storage) => {
+        const backend = await storage.open();
         for (let i = 0; i < 300; i++) backend.put("key", bytes(`old${i}`), Buffer.alloc(100));
         await backend.commit();
-        await backend.copy(place.copyPath("copy"));
+        await backend.copy(storage.copyPath("copy"));
         backend.put("key", bytes("newer"), bytes("1"));
         backend.put("lease", bytes("l"), bytes("1"));
         await backend.commit();
@@ -232,7 +235,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
           return backend.commit();
         })();
         backend.put("key", bytes("not handed to a commit"), bytes("1"));
-        await backend.install(place.copyPath("copy"));
+        await backend.install(storage.copyPath("copy"));
         await commit;
         const names = (from: Backend) =>
           [...from.range("key", bytes(""), undefined, 0)].map(({ key }) => text(key));
@@ -241,38 +244,38 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
         assert.equal(backend.get("lease", bytes("l")), undefined);
         backend.put("key", bytes("zlast"), bytes("1"));
         await backend.commit();
-        await assert.rejects(backend.openCopy(place.copyPath("copy")), (e) => errorCode(e) === "ENOENT");
+        await assert.rejects(backend.openCopy(storage.copyPath("copy")), (e) => errorCode(e) === "ENOENT");
         await backend.close();
-        const again = await place.open();
+        const again = await storage.open();
         assert.equal(names(again).length, 301);
         assert.equal(names(again).at(-1), "zlast");
         await again.close();
       }));
 
     it("install() waits for a copy in progress, which keeps the old content", () =>
-      inBackend(async (backend, place) => {
+      withBackend(async (backend, storage) => {
         backend.put("key", bytes("a"), bytes("old"));
         await backend.commit();
-        await backend.copy(place.copyPath("first"));
+        await backend.copy(storage.copyPath("first"));
         for (let i = 0; i < 2000; i++) backend.put("key", bytes(`k${i}`), Buffer.alloc(500));
         await backend.commit();
-        const copying = backend.copy(place.copyPath("second"));
-        while ((await place.copyNames()).length < 2) await new Promise((resolve) => setImmediate(resolve));
-        await backend.install(place.copyPath("first"));
+        const copying = backend.copy(storage.copyPath("second"));
+        while ((await storage.copyNames()).length < 2) await new Promise((resolve) => setImmediate(resolve));
+        await backend.install(storage.copyPath("first"));
         await copying;
         assert.equal(backend.get("key", bytes("k1999")), undefined);
-        const copy = await backend.openCopy(place.copyPath("second"));
+        const copy = await backend.openCopy(storage.copyPath("second"));
         assert.equal(copy.get("key", bytes("k1999"))?.byteLength, 500);
         await copy.close();
       }));
 
     it("open() rejects a newer format version, and names both versions", () =>
-      inPlace(async (place) => {
-        const backend = await place.open();
+      withStorage(async (storage) => {
+        const backend = await storage.open();
         backend.put("meta", bytes("formatVersion"), Buffer.from([0, 0, 0, 7]));
         await backend.commit();
         await backend.close();
-        await assert.rejects(place.open(), (error: Error) => {
+        await assert.rejects(storage.open(), (error: Error) => {
           assert.equal(errorCode(error), "EFORMAT");
           assert.match(error.message, /^Cannot open backend .+: format version 7, expected 3 or less/);
           return true;
@@ -297,7 +300,7 @@ export function backendContract(name: string, makePlace: () => Promise<BackendPl
       );
       await fc.assert(
         fc.asyncProperty(fc.array(step, { maxLength: 60 }), (steps) =>
-          inBackend(async (backend) => {
+          withBackend(async (backend) => {
             const model = new Map<string, string>();
             for (const one of steps) {
               switch (one.kind) {

@@ -127,9 +127,9 @@ suite("LmdbBackend.defragment()", () => {
   test("fails and leaves the backend intact if the disk is full or fills up (etcd#18810)", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
-    for (const looksWithRoom of [0, 1, 3, 5]) {
-      let looks = 0;
-      fixture.disk.freeBytes = async () => (looks++ < looksWithRoom ? PLENTY : MIB);
+    for (const checksWithSpace of [0, 1, 3, 5]) {
+      let checks = 0;
+      fixture.disk.freeBytes = async () => (checks++ < checksWithSpace ? PLENTY : MIB);
       const content = contentOf(backend);
       await assert.rejects(backend.defragment(), {
         code: "ENOSPC",
@@ -137,7 +137,7 @@ suite("LmdbBackend.defragment()", () => {
       });
       assert.deepEqual(contentOf(backend), content);
       assert.deepEqual(await fixture.files(), ["db", "db-lock"]);
-      backend.put("key", keyOf(looksWithRoom), Buffer.from("after"));
+      backend.put("key", keyOf(checksWithSpace), Buffer.from("after"));
       await backend.commit();
     }
     fixture.disk.freeBytes = async () => PLENTY;
@@ -189,9 +189,9 @@ suite("LmdbBackend.defragment()", () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     let later: Promise<unknown> | undefined;
-    let looks = 0;
+    let checks = 0;
     fixture.disk.freeBytes = async () => {
-      if (++looks !== 5) return PLENTY;
+      if (++checks !== 5) return PLENTY;
       for (let i = 0; i < 2 * PAIRS; i += 1) backend.delete("key", keyOf(i));
       backend.delete("lease", keyOf(0));
       await backend.commit();
@@ -216,10 +216,10 @@ suite("LmdbBackend.defragment()", () => {
       [() => backend.close(), /the member stops$/],
     ] as const;
     for (const [end, message] of ends) {
-      let looks = 0;
+      let checks = 0;
       let ended: Promise<void> | undefined;
       fixture.disk.freeBytes = async () => {
-        if (++looks === 4) ended = end();
+        if (++checks === 4) ended = end();
         return PLENTY;
       };
       await assert.rejects(backend.defragment(), { code: "ECANCELED", message });

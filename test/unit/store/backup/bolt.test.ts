@@ -75,9 +75,9 @@ test("openBolt() names the damage and its page", async () => {
     [/page 6 has a key that belongs to the next page/, (file) => file.writeUInt32LE(6, 6 * PAGE + 24)],
     [/bucket "key" holds a bucket/, (file) => file.writeUInt32LE(1, 4 * PAGE + 16)],
   ];
-  for (const [message, spoil] of cases) {
+  for (const [message, corrupt] of cases) {
     const file = small();
-    spoil(file);
+    corrupt(file);
     await assert.rejects(readAll(file), { code: "EDAMAGED", message });
   }
   await assert.rejects(

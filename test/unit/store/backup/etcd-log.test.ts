@@ -96,11 +96,11 @@ test("EtcdWalReader returns all data or EDAMAGED after a bit flip, and a prefix 
   for (let seed = 1; seed <= 2_000; seed += 1) {
     const random = seededRandom(seed);
     const isFlip = seed % 2 === 0;
-    const spoiled = isFlip ? Buffer.from(bytes) : damage(bytes, random);
+    const corrupted = isFlip ? Buffer.from(bytes) : damage(bytes, random);
     const at = below(random, 25_000);
-    if (isFlip) spoiled.writeUInt8(spoiled.readUInt8(at) ^ (1 << below(random, 8)), at);
+    if (isFlip) corrupted.writeUInt8(corrupted.readUInt8(at) ^ (1 << below(random, 8)), at);
     try {
-      const { records } = await read(spoiled);
+      const { records } = await read(corrupted);
       assert.deepEqual(records.map(data), LARGE.slice(0, isFlip ? undefined : records.length).map(data));
     } catch (error) {
       assert.ok(error instanceof CodedError && error.code === "EDAMAGED", `seed ${seed}: ${error}`);

@@ -61,8 +61,8 @@ export function below(random: Random, limit: number): number {
 export function damage(file: Buffer, random: Random): Buffer {
   const bytes = Buffer.from(file);
   const page = () => below(random, Math.floor(bytes.length / 4096)) * 4096;
-  const place = () => page() + below(random, random.next() < 0.7 ? 96 : 4096);
-  const at = place();
+  const offset = () => page() + below(random, random.next() < 0.7 ? 96 : 4096);
+  const at = offset();
   switch (below(random, 6)) {
     case 0:
       return bytes.subarray(0, below(random, bytes.length));

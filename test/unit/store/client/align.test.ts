@@ -18,13 +18,13 @@ test("LeaseKeeper renews a fleet lease on whole seconds, with at least a third o
   await clock.advance(300);
   const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
   const timesMs: number[] = [];
-  const answer = async () => {
+  const respond = async () => {
     timesMs.push(clock.monotonicMs());
     await clock.sleep(5, {});
     return { header, id: 1n, ttlSeconds: 30 };
   };
   await using _keeper = LeaseKeeper.start({
-    client: { leaseGrant: answer, leaseKeepAlive: answer, leaseRevoke: async () => ({ header }) },
+    client: { leaseGrant: respond, leaseKeepAlive: respond, leaseRevoke: async () => ({ header }) },
     ttlSeconds: 30,
     isFleetLease: true,
     clock,

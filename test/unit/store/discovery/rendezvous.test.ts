@@ -33,24 +33,24 @@ function fixture(onSleep: (ms: number) => void) {
     registry,
     lines,
     stop,
-    ports: { clock: { sleep }, random: systemRandom, logger, signal: stop.signal },
+    deps: { clock: { sleep }, random: systemRandom, logger, signal: stop.signal },
   };
 }
 
 test("rendezvous() rereads after a wait times out, and registers again if its key is gone", async () => {
   const events = [() => registrations.splice(0), () => registrations.push(OTHER)];
-  const { registrations, registry, ports } = fixture((ms) => void (ms === WAIT_MS_MAX && events.shift()?.()));
-  assert.deepEqual(await rendezvous(registry, OWN, ports), { initialCluster: BOTH, wasComplete: false });
+  const { registrations, registry, deps } = fixture((ms) => void (ms === WAIT_MS_MAX && events.shift()?.()));
+  assert.deepEqual(await rendezvous(registry, OWN, deps), { initialCluster: BOTH, wasComplete: false });
 });
 
 test("rendezvous() continues if the response to its registration is lost", async () => {
-  const { registrations, registry, ports, lines } = fixture(() => undefined);
+  const { registrations, registry, deps, lines } = fixture(() => undefined);
   registrations.push(OTHER);
   const add: Registry["add"] = async (...given) => {
     await registry.add(...given);
     throw unreachable("the connection broke");
   };
-  assert.deepEqual(await rendezvous({ ...registry, add }, OWN, ports), {
+  assert.deepEqual(await rendezvous({ ...registry, add }, OWN, deps), {
     initialCluster: BOTH,
     wasComplete: false,
   });
@@ -58,11 +58,11 @@ test("rendezvous() continues if the response to its registration is lost", async
     lines.map(({ level, reason }) => [level, reason]),
     [["warn", "the connection broke"]],
   );
-  assert.deepEqual(await rendezvous(registry, OWN, ports), { initialCluster: BOTH, wasComplete: true });
+  assert.deepEqual(await rendezvous(registry, OWN, deps), { initialCluster: BOTH, wasComplete: true });
 });
 
 test("rendezvous() rejects with the signal's reason while the service is unreachable", async () => {
-  const { registry, ports, stop } = fixture(() => stop.abort(new Error("stop")));
+  const { registry, deps, stop } = fixture(() => stop.abort(new Error("stop")));
   const read = () => Promise.reject(unreachable("down"));
-  await assert.rejects(rendezvous({ ...registry, read }, OWN, ports), { message: "stop" });
+  await assert.rejects(rendezvous({ ...registry, read }, OWN, deps), { message: "stop" });
 });

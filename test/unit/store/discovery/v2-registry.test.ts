@@ -32,8 +32,8 @@ function open(token: string, more: Partial<V2Discovery> = {}) {
 }
 
 test("openV2Registry() distinguishes transient from permanent failures, and hides the password", async () => {
-  let answer: RequestListener = () => undefined;
-  using server = await serve((request, response) => answer(request, response));
+  let handler: RequestListener = () => undefined;
+  using server = await serve((request, response) => handler(request, response));
   using registry = await open(`${server.url.replace("//", "//user:secret@")}/t`);
   const cases: readonly [RequestListener, string, RegExp][] = [
     [(_, response) => response.writeHead(502).end("<html>"), "EUNREACHABLE", /status 502/],
@@ -49,7 +49,7 @@ test("openV2Registry() distinguishes transient from permanent failures, and hide
     [(_, response) => response.writeHead(307, { location: "/t" }).end(), "EDISCOVERY", /more than 10 times/],
   ];
   for (const [listener, code, message] of cases) {
-    answer = listener;
+    handler = listener;
     await assert.rejects(registry.read({ signal }), { code, message });
     await assert.rejects(registry.read({ signal }), (error: Error) => !error.message.includes("secret"));
   }

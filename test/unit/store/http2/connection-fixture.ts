@@ -12,7 +12,7 @@ export const ECHOES = block("/echoes");
 /** Responds with the number of bytes that the request names. */
 export const SIZED = block("/sized");
 /** Reads nothing, and runs until the call is cancelled. */
-export const DEAF = block("/deaf");
+export const NEVER_READS = block("/deaf");
 
 const ZEROS = Buffer.alloc(65 * 1024 * 1024);
 

@@ -20,7 +20,7 @@ import {
   setting,
   uint32,
 } from "./client-frames.ts";
-import { connectionFixture, DEAF, ECHO, ECHOES, SIZED } from "./connection-fixture.ts";
+import { connectionFixture, ECHO, ECHOES, NEVER_READS, SIZED } from "./connection-fixture.ts";
 
 const TEXT = Buffer.from("some text");
 const FULL = message(Buffer.alloc(16_384 - 5));
@@ -87,14 +87,16 @@ test("Connection frees a stream that is reset while its trailers wait (grpc-go#2
 test("Connection updates the HPACK table for a refused stream", async () => {
   const { send } = connectionFixture({ streamsMax: 1 });
   const adding = Buffer.concat([ECHO, Buffer.from("4001610131", "hex")]);
-  assert.deepEqual(resetsOf(await send(open(1, DEAF), request(3, adding))), [[3, ERROR.refusedStream]]);
+  assert.deepEqual(resetsOf(await send(open(1, NEVER_READS), request(3, adding))), [
+    [3, ERROR.refusedStream],
+  ]);
   const using = Buffer.concat([ECHO, Buffer.from([0xbe])]);
   assert.deepEqual(bodyOf(await send(cancel(1), request(5, using, TEXT)), 5), message(TEXT));
 });
 
 test("Connection withholds window updates while a handler does not read, and resets a stream that overruns", async () => {
   const { send, handled } = connectionFixture();
-  assert.ok((await send(open(1, DEAF), fill(1, FRAMES_PER_WINDOW))).every(({ id }) => id === 0));
+  assert.ok((await send(open(1, NEVER_READS), fill(1, FRAMES_PER_WINDOW))).every(({ id }) => id === 0));
   assert.deepEqual(resetsOf(await send(fill(1, 1))), [[1, ERROR.flowControl]]);
   assert.deepEqual(handled, [GRPC_CODE.canceled]);
 });
@@ -115,7 +117,7 @@ test("Call is refused if its connection has too many unread bytes, and a reset f
   const data = frame(FRAME.data, 0, 0, FULL);
   const isRefused = async (id: number) => {
     data.writeUInt32BE(id, 5);
-    return resetsOf(await send(open(id, DEAF), ...Array(FRAMES_PER_WINDOW).fill(data))).length > 0;
+    return resetsOf(await send(open(id, NEVER_READS), ...Array(FRAMES_PER_WINDOW).fill(data))).length > 0;
   };
   // This fixture's maximum message size is two windows.
   const count = UNREAD_BYTES_MAX / LIMITS.streamWindowBytes + 2;
@@ -198,7 +200,7 @@ test("Connection does not mistake one ping per response, or resets of old stream
 
 test("Connection stays open if a client cancels as many new calls as the stream limit allows", async () => {
   const { send } = connectionFixture();
-  await send(repeated(LIMITS.streams, (id) => Buffer.concat([open(id, DEAF), cancel(id)])));
+  await send(repeated(LIMITS.streams, (id) => Buffer.concat([open(id, NEVER_READS), cancel(id)])));
   const id = 2 * LIMITS.streams + 1;
   assert.deepEqual(bodyOf(await send(request(id, ECHO, TEXT)), id), message(TEXT));
 });

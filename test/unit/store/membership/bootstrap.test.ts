@@ -24,14 +24,14 @@ const a: BootstrapConfig = {
   learnersMax: 1,
 };
 
-interface World {
+interface FakeNetwork {
   /** Responses by peer URL. Other URLs refuse the connection. */
   readonly clusters?: Readonly<Record<string, RemoteCluster>>;
   readonly addresses?: Readonly<Record<string, string>>;
   readonly asked?: string[];
 }
 
-function ports({ clusters = {}, addresses = {}, asked = [] }: World) {
+function deps({ clusters = {}, addresses = {}, asked = [] }: FakeNetwork) {
   const { signal } = new AbortController();
   return {
     signal,
@@ -44,13 +44,13 @@ function ports({ clusters = {}, addresses = {}, asked = [] }: World) {
   };
 }
 
-function plan(config: Partial<BootstrapConfig>, world: World = {}, hasData = false) {
-  return bootstrapPlan({ ...a, ...config }, hasData, ports(world));
+function plan(config: Partial<BootstrapConfig>, network: FakeNetwork = {}, hasData = false) {
+  return bootstrapPlan({ ...a, ...config }, hasData, deps(network));
 }
 
-function refused(what: string, config: Partial<BootstrapConfig>, message: string, world: World = {}) {
+function refused(what: string, config: Partial<BootstrapConfig>, message: string, network: FakeNetwork = {}) {
   test(`bootstrapPlan() refuses ${what}`, () =>
-    assert.rejects(plan(config, world), (error: Error & { code?: string }) => {
+    assert.rejects(plan(config, network), (error: Error & { code?: string }) => {
       assert.equal(error.message, message);
       assert.equal(error.code, "EBOOTSTRAP");
       return true;
@@ -154,7 +154,7 @@ refused(
 );
 {
   const own = memberId(["http://a:2380"], TOKEN);
-  const known = (clientUrls: readonly string[]): World => ({
+  const known = (clientUrls: readonly string[]): FakeNetwork => ({
     clusters: {
       "http://c:2380": {
         clusterId: 1n,
@@ -239,7 +239,7 @@ refused(
 test("bootstrapPlan() rejects when its signal aborts", async () => {
   const controller = new AbortController();
   const waiting = bootstrapPlan({ ...a, ...JOIN }, false, {
-    ...ports({}),
+    ...deps({}),
     signal: controller.signal,
     fetchMembers: (_, { signal }) =>
       new Promise((_resolve, reject) => signal.addEventListener("abort", () => reject(signal.reason))),

@@ -4,10 +4,10 @@ import { encodeRecord } from "../../../../store/mvcc/records.ts";
 import { encodeRevisionKey, revisionKeyText } from "../../../../store/mvcc/revision.ts";
 import { KeyValue } from "../../../../store/proto/gen/kv.ts";
 
-const BORDERS = Array.from({ length: 53 }, (_, bits) => [2 ** bits, 2 ** (bits + 1) - 1]).flat();
+const BOUNDARIES = Array.from({ length: 53 }, (_, bits) => [2 ** bits, 2 ** (bits + 1) - 1]).flat();
 
 test("encodeRecord() matches the generated encoder", () => {
-  for (const [i, modRevision] of BORDERS.entries())
+  for (const [i, modRevision] of BOUNDARIES.entries())
     for (const lease of [0n, -5n]) {
       const key = Buffer.alloc(1 + 2 * i, 255 - i);
       const record = {
@@ -26,7 +26,7 @@ test("encodeRecord() matches the generated encoder", () => {
 });
 
 test("revisionKeyText() is encodeRevisionKey() as text", () => {
-  for (const main of BORDERS) {
+  for (const main of BOUNDARIES) {
     const sub = main % 0xfffffffb;
     assert.equal(revisionKeyText(main, sub), encodeRevisionKey(main, sub, false).toString("latin1"));
   }

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { KeyIndex } from "../../../../store/mvcc/key-index.ts";
 
 /** put(2) put(4) deleted(6); put(8) put(10) deleted(12); put(14) put(14.1) put(16). */
-function threeLives(): KeyIndex {
+function threeGenerations(): KeyIndex {
   const index = new KeyIndex("k");
   index.put(2, 0);
   index.put(4, 0);
@@ -24,7 +24,7 @@ function seenAt(index: KeyIndex, revision: number): string {
 }
 
 it("KeyIndex.at() finds the change visible at a revision, in the right generation", () => {
-  const index = threeLives();
+  const index = threeGenerations();
   const seen = Array.from({ length: 17 }, (_, i) => seenAt(index, i + 1));
   assert.deepEqual(seen, [
     "-",
@@ -86,7 +86,7 @@ for (const [revision, expected] of [
   [17, ["16.0"]],
 ] as const) {
   it(`KeyIndex.compact() at ${revision} keeps ${expected.join(" | ")}`, () => {
-    const index = threeLives();
+    const index = threeGenerations();
     index.compact(revision);
     assert.deepEqual(kept(index), expected);
     assert.equal(index.isEmpty, false);
@@ -106,7 +106,7 @@ it("KeyIndex.compact() keeps a tombstone at the compaction revision, and drops a
 });
 
 it("KeyIndex.retainedAt() returns the revision that compaction keeps, and flags a tombstone", () => {
-  const index = threeLives();
+  const index = threeGenerations();
   assert.equal(index.retainedAt(1), undefined);
   assert.deepEqual(index.retainedAt(5), { main: 4, sub: 0, tombstone: false });
   assert.deepEqual(index.retainedAt(6), { main: 6, sub: 0, tombstone: true });
@@ -115,7 +115,7 @@ it("KeyIndex.retainedAt() returns the revision that compaction keeps, and flags 
 });
 
 it("KeyIndex.has() is true only for retained revisions", () => {
-  const index = threeLives();
+  const index = threeGenerations();
   index.compact(10);
   for (const [main, sub, expected] of [
     [8, 0, false],

@@ -53,8 +53,8 @@ suite("handshake", () => {
     );
     fc.assert(
       fc.property(hello, ([kind, clusterId, from, to, peerUrls]) => {
-        const said: Hello = { kind, clusterId, from, to, peerUrls };
-        assert.deepEqual(decodeHello(frameOf(encodeHello(said))), said);
+        const expected: Hello = { kind, clusterId, from, to, peerUrls };
+        assert.deepEqual(decodeHello(frameOf(encodeHello(expected))), expected);
       }),
     );
   });
@@ -103,12 +103,15 @@ suite("refusals on both sides", () => {
   test("a member of another cluster is refused with etcd's message", async () => {
     await using one = await TestMember.start(1n, { clusterId: 0xabcn });
     await using two = await TestMember.start(2n);
-    two.knows(one);
-    one.knows(two);
-    const said = "request sent was ignored by remote peer due to cluster ID mismatch";
-    await until(() => one.logged(said).length > 0 && two.logged(said).length > 0, "both were refused");
+    two.setPeers(one);
+    one.setPeers(two);
+    const expected = "request sent was ignored by remote peer due to cluster ID mismatch";
+    await until(
+      () => one.logged(expected).length > 0 && two.logged(expected).length > 0,
+      "both were refused",
+    );
     assert.equal(
-      one.logged(said)[0]?.reason,
+      one.logged(expected)[0]?.reason,
       "request sent was ignored (cluster ID mismatch: peer[2]=cdf818194e3a8c32, local=abc)",
     );
     const [line] = two.logged("request cluster ID mismatch");
@@ -125,8 +128,8 @@ suite("refusals on both sides", () => {
   test("a member that listens at another member's URL is refused", async () => {
     await using one = await TestMember.start(1n);
     await using two = await TestMember.start(2n);
-    one.knows([3n, two.url]);
-    two.knows(one);
+    one.setPeers([3n, two.url]);
+    two.setPeers(one);
     await until(() => one.logged("another member listens at the peer's URL").length > 0, "it was refused");
     assert.equal(
       one.logged("another member listens at the peer's URL")[0]?.reason,
@@ -140,7 +143,7 @@ suite("refusals on both sides", () => {
     await using one = await TestMember.start(1n);
     await using two = await TestMember.start(2n, { limits: { rejectLogMs: 0 } });
     two.removed.add(1n);
-    one.knows(two);
+    one.setPeers(two);
     await until(() => two.logged("because it was removed").length > 2, "it was refused three times");
     assert.equal(one.removals, 1);
     const [line] = one.logged("because this member was removed");
@@ -151,7 +154,7 @@ suite("refusals on both sides", () => {
   test("an unknown member is refused if it advertises no peer URL", async () => {
     await using one = await TestMember.start(1n, { peerUrls: () => [] });
     await using two = await TestMember.start(2n);
-    one.knows(two);
+    one.setPeers(two);
     await until(() => one.logged("remote peer failed to find this member").length > 0, "it was refused");
     assert.equal(
       one.logged("remote peer failed to find this member")[0]?.reason,
@@ -164,14 +167,14 @@ suite("refusals on both sides", () => {
     await using one = await TestMember.start(1n);
     await using two = await TestMember.start(2n);
     two.transport.setPeers(new Map());
-    one.knows(two);
+    one.setPeers(two);
     await until(() => one.transport.isActive(2n) && two.transport.isActive(1n), "both are connected");
     one.transport.send([heartbeat(1n, 2n, 5)]);
     two.transport.send([heartbeat(2n, 1n, 6)]);
     await until(() => one.received.length + two.received.length === 2, "both were heard");
     assert.deepEqual([one.received, two.received], [[heartbeat(2n, 1n, 6)], [heartbeat(1n, 2n, 5)]]);
     // It survives changes to other peers, and is dropped when it disconnects.
-    two.knows([3n, "http://127.0.0.1:9"]);
+    two.setPeers([3n, "http://127.0.0.1:9"]);
     assert.equal(two.transport.isActive(1n), true);
     await one.transport.close();
     await until(() => !two.transport.counters().has(1n), "it is forgotten");
@@ -180,7 +183,7 @@ suite("refusals on both sides", () => {
   test("an unknown member is refused above remotesMax", async () => {
     await using one = await TestMember.start(1n);
     await using two = await TestMember.start(2n, { limits: { remotesMax: 0 } });
-    one.knows(two);
+    one.setPeers(two);
     await until(() => one.logged("remote peer failed to find this member").length > 0, "it was refused");
     assert.equal(one.transport.isActive(2n), false);
   });
@@ -188,7 +191,7 @@ suite("refusals on both sides", () => {
   test("an unknown member is disconnected once it is removed", async () => {
     await using one = await TestMember.start(1n);
     await using two = await TestMember.start(2n);
-    one.knows(two);
+    one.setPeers(two);
     await until(() => two.transport.isActive(1n), "it is answered");
     two.removed.add(1n);
     two.transport.setPeers(new Map());
@@ -274,9 +277,9 @@ suite("other clients on the peer port", () => {
     await using other = await TestMember.start(3n);
     const held = [connect(member.port, "127.0.0.1"), connect(member.port, "127.0.0.1")];
     await Promise.all(held.map((socket) => once(socket, "connect")));
-    member.knows(other);
+    member.setPeers(other);
     const lost = Promise.race(held.map((socket) => once(socket.resume(), "close")));
-    other.knows(member);
+    other.setPeers(member);
     await until(() => other.transport.isActive(2n), "the member was let in");
     await lost;
     await until(() => member.logged(LINE).length === 1, "it was logged");

@@ -4,7 +4,7 @@ import { FRAME_HEADER_BYTES, FRAME_PAYLOAD_BYTES_MAX } from "../../../../store/p
 import { MessageParts } from "../../../../store/peer/message-parts.ts";
 import { PEER_LIMITS, type PeerLimits } from "../../../../store/peer/peer-limits.ts";
 import type { AppendMessage, Message } from "../../../../store/raft/types.ts";
-import { append, dialAs, heartbeat, pair, TestMember, until, wiredPair } from "./peer-fixture.ts";
+import { append, dialAs, heartbeat, pair, proxiedPair, TestMember, until } from "./peer-fixture.ts";
 
 const MIB = 1024 * 1024;
 const PONG_BYTES = FRAME_HEADER_BYTES + 1;
@@ -26,8 +26,8 @@ function sent(member: TestMember, mib: number): Promise<void> {
 }
 
 /** A proxied pair in which both members have these limits. */
-function wired(own: Partial<PeerLimits> = {}) {
-  return wiredPair({ one: { ...limits, ...own }, two: { ...limits, ...own } });
+function proxied(own: Partial<PeerLimits> = {}) {
+  return proxiedPair({ one: { ...limits, ...own }, two: { ...limits, ...own } });
 }
 
 suite("TcpTransport and large messages", () => {
@@ -72,21 +72,21 @@ suite("TcpTransport and large messages", () => {
     await using _one = one;
     await using _two = two;
     const before = one.countersOf(2n).receivedBytes;
-    let answered = 0;
+    let pongs = 0;
     two.onReceive = () => {
-      answered = (one.countersOf(2n).receivedBytes - before) / PONG_BYTES;
+      pongs = (one.countersOf(2n).receivedBytes - before) / PONG_BYTES;
     };
     one.transport.send([append(1n, 2n, 1, 64 * MIB)]);
     await until(() => two.received.length === 1, "it arrived");
     // One ping may already have been in flight.
-    assert.ok(answered >= 2, `${answered} pings were answered`);
+    assert.ok(pongs >= 2, `${pongs} pings were answered`);
   });
 
   test("each event loop iteration writes at most socketBytesMax plus one part", async () => {
     const turns: (() => void)[] = [];
     await using two = await TestMember.start(2n, { limits });
     await using one = await TestMember.start(1n, { limits, later: (work) => turns.push(work) });
-    one.knows(two);
+    one.setPeers(two);
     await until(() => one.transport.isActive(2n), "it is connected");
     one.transport.send([append(1n, 2n, 1, 20 * MIB)]);
     let most = 0;
@@ -101,30 +101,30 @@ suite("TcpTransport and large messages", () => {
   });
 
   test("during a large message, heartbeats and empty appends are queued, and other appends are dropped", async () => {
-    await using fixture = await wired({ outgoingBytesMax: 10 * MIB });
-    const { one, two, wire } = fixture;
-    wire.hang();
+    await using fixture = await proxied({ outgoingBytesMax: 10 * MIB });
+    const { one, two, proxy } = fixture;
+    proxy.hang();
     one.transport.send([append(1n, 2n, 1, 60 * MIB)]);
     await sent(one, 1);
     const waiting = one.transport.waitingBytes(2n);
     assert.ok(waiting > 10 * MIB && waiting < 61 * MIB, `${waiting} bytes wait`);
     one.transport.send([heartbeat(1n, 2n, 1), probe(1), append(1n, 2n, 2, 10), heartbeat(1n, 2n, 2)]);
     assert.equal(one.countersOf(2n).droppedMessages, 1);
-    wire.heal();
+    proxy.heal();
     await until(() => two.received.length === 4, "the others arrived");
     assert.deepEqual(two.received.map(nameOf), ["heartbeat 1", "heartbeat 2", "append 1", "append 2"]);
     await until(() => one.transport.waitingBytes(2n) === 0, "nothing waits");
   });
 
   test("a queued append is not sent twice", async () => {
-    await using fixture = await wired({ outgoingBytesMax: 64 * MIB });
-    const { one, two, wire } = fixture;
-    wire.hang();
+    await using fixture = await proxied({ outgoingBytesMax: 64 * MIB });
+    const { one, two, proxy } = fixture;
+    proxy.hang();
     const large = append(1n, 2n, 1, 20 * MIB);
     one.transport.send([large]);
     await sent(one, 1);
     one.transport.send([large, { ...large, commit: 1 }, append(1n, 2n, 2, 5)]);
-    wire.heal();
+    proxy.heal();
     await until(() => two.received.length === 2, "they arrived");
     one.transport.send([large]);
     await until(() => two.received.length === 3, "what does not wait any more is sent again");
@@ -133,17 +133,17 @@ suite("TcpTransport and large messages", () => {
   });
 
   test("a connection that breaks mid-message drops the whole message, and the next connection works", async () => {
-    await using fixture = await wired();
-    const { one, two, wire } = fixture;
+    await using fixture = await proxied();
+    const { one, two, proxy } = fixture;
     const large = append(1n, 2n, 1, 60 * MIB);
     for (let round = 1; round <= 3; round += 1) {
-      wire.hang();
+      proxy.hang();
       const before = one.countersOf(2n).sentBytes;
       one.transport.send([large]);
       await until(() => one.countersOf(2n).sentBytes > before + MIB, "some of it has left");
-      wire.cut();
+      proxy.cut();
       await until(() => one.unreachables.length === round, "its loss was told");
-      wire.heal();
+      proxy.heal();
       await until(() => one.transport.isActive(2n), "it is connected again");
       assert.equal(one.transport.waitingBytes(2n), 0);
       assert.equal(one.countersOf(2n).droppedMessages, round);

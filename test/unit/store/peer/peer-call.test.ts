@@ -59,14 +59,17 @@ test("callPeer() carries requests and responses up to the size limits, and rejec
   await using member = await TestMember.start(7n, {
     onCall: ({ body }) => Promise.resolve(Buffer.alloc(Number(Buffer.from(body).toString().trim()), 1)),
   });
-  const ask = (questionBytes: number, answerBytes: number) =>
-    callPeer(member.url, call("size", `${answerBytes}`.padEnd(questionBytes - 4)), within(5_000));
-  assert.deepEqual(await ask(REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX), Buffer.alloc(RESPONSE_BYTES_MAX, 1));
-  await assert.rejects(ask(REQUEST_BYTES_MAX + 1, 1), {
+  const callSized = (requestBytes: number, responseBytes: number) =>
+    callPeer(member.url, call("size", `${responseBytes}`.padEnd(requestBytes - 4)), within(5_000));
+  assert.deepEqual(
+    await callSized(REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX),
+    Buffer.alloc(RESPONSE_BYTES_MAX, 1),
+  );
+  await assert.rejects(callSized(REQUEST_BYTES_MAX + 1, 1), {
     code: "EPEERTOOLARGE",
     message: `Cannot ask ${member.url}: the question has 16382 bytes, expected at most 16381`,
   });
-  await assert.rejects(ask(100, RESPONSE_BYTES_MAX + 1), {
+  await assert.rejects(callSized(100, RESPONSE_BYTES_MAX + 1), {
     code: "EPEERTOOLARGE",
     message: "Cannot answer call: the answer has 1048575 bytes, expected at most 1048574",
   });

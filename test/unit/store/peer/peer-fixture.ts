@@ -18,7 +18,7 @@ import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 export const CLUSTER = 0xcdf818194e3a8c32n;
 
 /** Short timeouts, to keep the tests fast. */
-export const QUICK: Partial<PeerLimits> = {
+export const FAST_LIMITS: Partial<PeerLimits> = {
   dialMs: 1_000,
   helloMs: 500,
   backoff: { baseMs: 5, maxMs: 40 },
@@ -58,7 +58,7 @@ export class TestMember implements PeerHandler, AsyncDisposable {
       random: seededRandom(Number(id)),
       logger: log,
       ...options,
-      limits: { ...QUICK, ...options.limits },
+      limits: { ...FAST_LIMITS, ...options.limits },
     });
   }
 
@@ -87,7 +87,7 @@ export class TestMember implements PeerHandler, AsyncDisposable {
   }
 
   /** Sets the peers, given as members or as [id, URL] pairs. */
-  knows(...others: readonly (TestMember | readonly [bigint, string])[]): void {
+  setPeers(...others: readonly (TestMember | readonly [bigint, string])[]): void {
     const pairs = others.map((other) =>
       other instanceof TestMember ? ([other.id, other.url] as const) : other,
     );
@@ -115,30 +115,30 @@ export async function pair(
 ): Promise<readonly [TestMember, TestMember]> {
   const one = await TestMember.start(1n, options);
   const two = await TestMember.start(2n, options);
-  one.knows(two);
-  two.knows(one);
+  one.setPeers(two);
+  two.setPeers(one);
   await until(() => one.transport.isActive(2n) && two.transport.isActive(1n), "both are connected");
   return [one, two];
 }
 
 /** Member one reaches two through a proxy that can hang or drop connections. Idle timeouts are off. */
-export async function wiredPair(limits: {
+export async function proxiedPair(limits: {
   readonly one?: Partial<PeerLimits>;
   readonly two?: Partial<PeerLimits>;
 }) {
-  const patient = { idleChecksMax: 1_000_000 };
-  const one = await TestMember.start(1n, { limits: { ...patient, ...limits.one } });
-  const two = await TestMember.start(2n, { limits: { ...patient, ...limits.two } });
-  const wire = await TcpProxy.start(two.url);
-  one.knows([2n, wire.endpoint]);
-  two.knows(one);
+  const noIdleTimeout = { idleChecksMax: 1_000_000 };
+  const one = await TestMember.start(1n, { limits: { ...noIdleTimeout, ...limits.one } });
+  const two = await TestMember.start(2n, { limits: { ...noIdleTimeout, ...limits.two } });
+  const proxy = await TcpProxy.start(two.url);
+  one.setPeers([2n, proxy.endpoint]);
+  two.setPeers(one);
   await until(() => one.transport.isActive(2n), "it is connected");
   const close = async () => {
     await one.transport.close();
     await two.transport.close();
-    await wire[Symbol.asyncDispose]();
+    await proxy[Symbol.asyncDispose]();
   };
-  return { one, two, wire, [Symbol.asyncDispose]: close };
+  return { one, two, proxy, [Symbol.asyncDispose]: close };
 }
 
 /** Opens a raw peer connection, for sending invalid frames. */
@@ -168,7 +168,7 @@ export function heartbeat(from: bigint, to: bigint, commit: number): HeartbeatMe
 
 /** Polls the condition for 10 s, then fails with `what` in the message. */
 export async function until(condition: () => boolean, what: string): Promise<void> {
-  for (let looks = 0; looks < 2_000; looks += 1) {
+  for (let polls = 0; polls < 2_000; polls += 1) {
     if (condition()) return;
     await sleep(5);
   }

@@ -202,14 +202,14 @@ suite("sendSnapshot()", () => {
     const sent = one.transport.sendSnapshot(SNAPSHOT, new GeneratedContent(500 * MIB), { signal: never });
     const rejected = assert.rejects(sent, { message: /no longer talked with/ });
     await until(() => taken.bytes > 5 * MIB, "some of it has arrived");
-    one.knows();
+    one.setPeers();
     await rejected;
     await until(() => taken.errors.length === 1, "the receiver knows");
   });
 
   test("rejects without reading the body for an unknown or unreachable peer", async () => {
     await using one = await TestMember.start(1n);
-    one.knows([2n, "http://127.0.0.1:9"]);
+    one.setPeers([2n, "http://127.0.0.1:9"]);
     for (const to of [2n, 3n]) {
       const content = new GeneratedContent(MIB);
       await assert.rejects(one.transport.sendSnapshot(snapshotTo(to), content, { signal: never }), {

@@ -8,7 +8,7 @@ import { PeerError } from "../../../../store/peer/peer-error.ts";
 import type { Message } from "../../../../store/raft/types.ts";
 import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { anyMessage } from "./arbitrary-message.ts";
-import { append, dialAs, heartbeat, pair, TestMember, until, wiredPair } from "./peer-fixture.ts";
+import { append, dialAs, heartbeat, pair, proxiedPair, TestMember, until } from "./peer-fixture.ts";
 
 function indexesOf(messages: readonly Message[]): number[] {
   return messages.flatMap((message) => (message.kind === "append" ? [message.prev.index + 1] : []));
@@ -49,7 +49,7 @@ suite("TcpTransport", () => {
     await using _two = two;
     await one.transport.close();
     await using again = await TestMember.start(1n, { port: one.port, later: (work) => turns.push(work) });
-    again.knows(two);
+    again.setPeers(two);
     await until(() => again.transport.isActive(2n), "it is connected");
     const before = turns.length;
     const sentBytes = () => again.countersOf(2n).sentBytes;
@@ -66,7 +66,7 @@ suite("TcpTransport", () => {
 
   test("send() drops messages for unknown and offline peers, and reports an offline peer once", async () => {
     await using one = await TestMember.start(1n);
-    one.knows([2n, "http://127.0.0.1:9"]);
+    one.setPeers([2n, "http://127.0.0.1:9"]);
     for (let commit = 0; commit < 100; commit += 1) one.transport.send([heartbeat(1n, 2n, commit)]);
     one.transport.send([heartbeat(1n, 3n, 1)]);
     await until(() => one.logged("cannot reach peer").length > 0, "it has tried");
@@ -80,7 +80,7 @@ suite("TcpTransport", () => {
 
   test("a handler is never called from within send()", async () => {
     await using one = await TestMember.start(1n);
-    one.knows([2n, "http://127.0.0.1:9"]);
+    one.setPeers([2n, "http://127.0.0.1:9"]);
     one.transport.send([heartbeat(1n, 2n, 1)]);
     assert.deepEqual(one.unreachables, []);
     await until(() => one.unreachables.length === 1, "it was told");
@@ -93,7 +93,7 @@ suite("TcpTransport", () => {
       if (round === 1) await two.transport.close();
       await until(() => !one.transport.isActive(2n), "it is gone");
       await using again = await TestMember.start(2n, { port: two.port });
-      again.knows(one);
+      again.setPeers(one);
       await until(() => one.transport.isActive(2n) && again.transport.isActive(1n), "it is back");
       one.transport.send([heartbeat(1n, 2n, round)]);
       await until(() => again.received.length > 0, "it is heard");
@@ -109,10 +109,10 @@ suite("TcpTransport", () => {
     await using one = await TestMember.start(1n, { limits, random: { next: () => 0.9, uint64: () => 1n } });
     const two = await TestMember.start(2n);
     await two.transport.close();
-    one.knows(two);
+    one.setPeers(two);
     await until(() => one.logged("cannot reach peer").length > 0, "it has tried");
     await using again = await TestMember.start(2n, { port: two.port });
-    again.knows(one);
+    again.setPeers(one);
     await until(() => one.transport.isActive(2n), "it is reached");
   });
 
@@ -133,14 +133,14 @@ suite("TcpTransport", () => {
     await using _one = one;
     await using _two = two;
     await using moved = await TestMember.start(2n);
-    moved.knows(one);
-    one.knows(moved);
+    moved.setPeers(one);
+    one.setPeers(moved);
     await until(() => one.transport.isActive(2n), "it has followed");
     one.transport.send([heartbeat(1n, 2n, 1)]);
     await until(() => moved.received.length === 1, "the new place heard it");
     assert.deepEqual(two.received, []);
     one.removed.add(2n);
-    one.knows();
+    one.setPeers();
     assert.equal(one.transport.isActive(2n), false);
     assert.equal(one.transport.counters().size, 0);
     await until(() => !moved.transport.isActive(1n) && moved.removals === 1, "it was let go");
@@ -150,7 +150,7 @@ suite("TcpTransport", () => {
     const [one, two] = await pair();
     await using _one = one;
     await using _two = two;
-    one.knows(two);
+    one.setPeers(two);
     one.transport.setPeers(
       new Map([
         [2n, { peerUrls: [two.url] }],
@@ -167,13 +167,13 @@ suite("TcpTransport", () => {
     await using _two = two;
     await one.transport.close();
     await using again = await TestMember.start(1n, { port: one.port, limits: { closeMs: 5_000 } });
-    again.knows(two);
+    again.setPeers(two);
     await until(() => again.transport.isActive(2n), "it is connected");
     again.transport.send([append(1n, 2n, 1, 10_000_000), heartbeat(1n, 2n, 9)]);
     await Promise.all([again.transport.close(), again.transport.close()]);
     await until(() => two.received.length === 2, "they arrived");
     again.transport.send([heartbeat(1n, 2n, 1)]);
-    again.knows(two);
+    again.setPeers(two);
     assert.equal(again.transport.counters().size, 0);
   });
 });
@@ -181,9 +181,9 @@ suite("TcpTransport", () => {
 suite("TcpTransport under pressure", () => {
   test("a buffer drops messages beyond outgoingBytesMax", async () => {
     const outgoingBytesMax = 1_000_000;
-    await using fixture = await wiredPair({ one: { outgoingBytesMax } });
-    const { one, two, wire } = fixture;
-    wire.hang();
+    await using fixture = await proxiedPair({ one: { outgoingBytesMax } });
+    const { one, two, proxy } = fixture;
+    proxy.hang();
     let most = 0;
     for (let index = 1; index <= 600; index += 1) {
       one.transport.send([append(1n, 2n, index, 50_000)]);
@@ -195,7 +195,7 @@ suite("TcpTransport under pressure", () => {
     assert.ok(most > outgoingBytesMax / 2 && most < outgoingBytesMax + 1_000, `${most} bytes waited`);
     const told = one.unreachables.length;
     assert.ok(told > 0 && told < dropped, `${dropped} dropped messages were told of ${told} times`);
-    wire.heal();
+    proxy.heal();
     await until(() => two.received.length === 600 - dropped, "the others arrived");
     const indexes = indexesOf(two.received);
     assert.deepEqual(
@@ -204,7 +204,7 @@ suite("TcpTransport under pressure", () => {
     );
     await until(() => one.transport.waitingBytes(2n) === 0, "the buffer is empty");
     // The peer has recovered, so new drops are reported again.
-    wire.hang();
+    proxy.hang();
     for (let index = 601; index <= 1_200; index += 1) {
       one.transport.send([append(1n, 2n, index, 50_000)]);
       await new Promise((resolve) => setImmediate(resolve));
@@ -213,7 +213,7 @@ suite("TcpTransport under pressure", () => {
   });
 
   test("a buffer drops messages beyond outgoingMessagesMax", async () => {
-    await using fixture = await wiredPair({ one: { outgoingMessagesMax: 10 } });
+    await using fixture = await proxiedPair({ one: { outgoingMessagesMax: 10 } });
     const { one, two } = fixture;
     one.transport.send(Array.from({ length: 25 }, (_, commit) => heartbeat(1n, 2n, commit)));
     assert.equal(one.countersOf(2n).droppedMessages, 15);
@@ -224,7 +224,7 @@ suite("TcpTransport under pressure", () => {
   });
 
   test("a message larger than the buffer is sent alone", async () => {
-    await using fixture = await wiredPair({ one: { outgoingBytesMax: 1_000 } });
+    await using fixture = await proxiedPair({ one: { outgoingBytesMax: 1_000 } });
     const { one, two } = fixture;
     one.transport.send([append(1n, 2n, 1, 3_000_000), append(1n, 2n, 2, 10)]);
     await until(() => two.received.length === 1, "it arrived");
@@ -233,7 +233,7 @@ suite("TcpTransport under pressure", () => {
   });
 
   test("a message above messageBytesMax is dropped and logged as an error", async () => {
-    await using fixture = await wiredPair({ one: { messageBytesMax: 1_000 } });
+    await using fixture = await proxiedPair({ one: { messageBytesMax: 1_000 } });
     const { one, two } = fixture;
     one.transport.send([heartbeat(1n, 2n, 1), append(1n, 2n, 1, 1_000), heartbeat(1n, 2n, 2)]);
     await until(() => two.received.length === 2, "the others arrived");
@@ -252,7 +252,7 @@ suite("TcpTransport under pressure", () => {
       },
     });
     await using one = await TestMember.start(1n);
-    one.knows(two);
+    one.setPeers(two);
     await until(() => one.transport.isActive(2n), "it is connected");
     one.transport.send(Array.from({ length: 100 }, (_, index) => append(1n, 2n, index + 1, 10_000)));
     await until(() => two.received.length === 100, "all arrived");
@@ -279,11 +279,11 @@ suite("TcpTransport idle detection", () => {
     const limits = { pingIntervalMs: 10, idleChecksMax: 5, dialMs: 100 };
     await using one = await TestMember.start(1n, { limits });
     await using two = await TestMember.start(2n, { limits });
-    await using wire = await TcpProxy.start(two.url);
-    one.knows([2n, wire.endpoint]);
+    await using proxy = await TcpProxy.start(two.url);
+    one.setPeers([2n, proxy.endpoint]);
     two.transport.setPeers(new Map([[1n, { peerUrls: ["http://127.0.0.1:9"] }]]));
     await until(() => one.transport.isActive(2n), "it is connected");
-    wire.hang();
+    proxy.hang();
     await until(() => !one.transport.isActive(2n), "the sender has noticed");
     await until(() => two.countersOf(1n).activeConnections === 0, "the receiver has noticed");
     // The side that notices first closes the connection for both.
@@ -291,7 +291,7 @@ suite("TcpTransport idle detection", () => {
     assert.match(reasons.join("\n"), /was silent for 50 ms$/m);
     await until(() => one.unreachables.length > 0, "it was told");
     assert.deepEqual(one.unreachables, [2n]);
-    wire.heal();
+    proxy.heal();
     await until(() => one.transport.isActive(2n), "it is connected again");
     one.transport.send([heartbeat(1n, 2n, 3)]);
     await until(() => two.received.length === 1, "it is heard again");
@@ -299,11 +299,11 @@ suite("TcpTransport idle detection", () => {
 
   test("a dial times out if the listener accepts but never responds", async () => {
     await using two = await TestMember.start(2n);
-    await using wire = await TcpProxy.start(two.url);
-    wire.hang();
+    await using proxy = await TcpProxy.start(two.url);
+    proxy.hang();
     await using one = await TestMember.start(1n, { limits: { dialMs: 20 } });
-    one.knows([2n, wire.endpoint]);
-    await until(() => wire.accepted > 2, "it has tried again");
+    one.setPeers([2n, proxy.endpoint]);
+    await until(() => proxy.accepted > 2, "it has tried again");
     assert.match(String(one.logged("cannot reach peer")[0]?.reason), /no answer within 20 ms$/);
   });
 });

@@ -21,9 +21,9 @@ async function startEcho(name: string, port = 0) {
   return { port: bound, address: `127.0.0.1:${bound}`, [Symbol.dispose]: () => void server.close() };
 }
 
-function talk({ address }: RunningProxy, words = ""): Promise<string> {
+function exchange({ address }: RunningProxy, request = ""): Promise<string> {
   const socket = connect(Number(address.split(":")[1]), "127.0.0.1");
-  return text(socket.end(words)).catch(() => "");
+  return text(socket.end(request)).catch(() => "");
 }
 
 test("the gateway picks members round-robin, and forwards all bytes after a half-close", async () => {
@@ -34,9 +34,12 @@ test("the gateway picks members round-robin, and forwards all bytes after a half
     "--endpoints",
     b.address,
   ]);
-  assert.deepEqual([await talk(gateway), await talk(gateway), await talk(gateway)], ["a", "b", "a"]);
+  assert.deepEqual(
+    [await exchange(gateway), await exchange(gateway), await exchange(gateway)],
+    ["a", "b", "a"],
+  );
   const long = "x".repeat(3_000_000);
-  assert.ok((await talk(gateway, long)) === `b${long}`);
+  assert.ok((await exchange(gateway, long)) === `b${long}`);
 });
 
 test("the gateway skips a failed member for --retry-delay, unless no other is left", async () => {
@@ -45,14 +48,14 @@ test("the gateway skips a failed member for --retry-delay, unless no other is le
   const endpoints = `--endpoints=127.0.0.1:${port},${b.address}`;
   await using patient = await startProxy("gateway", [endpoints, "--retry-delay=1h"]);
   await using eager = await startProxy("gateway", [endpoints, "--retry-delay=0"]);
-  assert.deepEqual([await talk(patient), await talk(eager)], ["b", "b"]);
+  assert.deepEqual([await exchange(patient), await exchange(eager)], ["b", "b"]);
   using a = await startEcho("a", port);
-  assert.deepEqual([await talk(patient), await talk(patient)], ["b", "b"]);
-  assert.deepEqual([await talk(eager), await talk(eager)].sort(), ["a", "b"]);
+  assert.deepEqual([await exchange(patient), await exchange(patient)], ["b", "b"]);
+  assert.deepEqual([await exchange(eager), await exchange(eager)].sort(), ["a", "b"]);
   b[Symbol.dispose]();
-  assert.equal(await talk(patient), "a");
+  assert.equal(await exchange(patient), "a");
   a[Symbol.dispose]();
-  assert.equal(await talk(patient), "");
+  assert.equal(await exchange(patient), "");
 });
 
 test("the gateway prefers the SRV records with the lowest priority", async () => {
@@ -67,9 +70,9 @@ test("the gateway prefers the SRV records with the lowest priority", async () =>
   dns.setServers([names.address]);
   const flags = [`--endpoints=${a.address}`, "--insecure-discovery"];
   await using gateway = await startProxy("gateway", [...flags, "--discovery-srv=example.test"]);
-  assert.deepEqual([await talk(gateway), await talk(gateway)], ["b", "b"]);
+  assert.deepEqual([await exchange(gateway), await exchange(gateway)], ["b", "b"]);
   b[Symbol.dispose]();
-  assert.equal(await talk(gateway), "a");
+  assert.equal(await exchange(gateway), "a");
   await assert.rejects(
     startProxy("gateway", [...flags, "--discovery-srv=other.test"]),
     /Cannot use --discovery-srv other.test/,
@@ -94,7 +97,7 @@ test("a proxy refuses its own address as an endpoint, and reports a port that is
 test("chooseTarget() follows the weights, and gives a weight of 0 a small chance", () => {
   const targets = [1, 3, 0].map((weight) => ({ priority: 5, weight }));
   const weights = [0, 0.24, 0.26, 0.99, 0.999].map(
-    (chance) => chooseTarget(targets, { sequence: 0, random: chance })?.weight,
+    (roll) => chooseTarget(targets, { sequence: 0, random: roll })?.weight,
   );
   assert.deepEqual(weights, [1, 1, 3, 3, 0]);
   assert.equal(chooseTarget([], { sequence: 0, random: 0 }), undefined);

@@ -18,7 +18,10 @@ interface History {
 
 /** A watch stream with etcd's quirks: event headers have the newest revision, and control responses overtake progress. */
 class Member implements Upstream {
-  readonly watchers = new Map<number, { key: string; start: number; next: number; isTold: boolean }>();
+  readonly watchers = new Map<
+    number,
+    { key: string; start: number; next: number; isAcknowledged: boolean }
+  >();
   readonly #history: History;
   readonly #requests: (() => void)[] = [];
   readonly #control: WatchResponse[] = [];
@@ -34,7 +37,12 @@ class Member implements Upstream {
 
   create({ watchId, key, startRevision: start }: WatchCreateRequest): void {
     this.#requests.push(() => {
-      this.watchers.set(watchId, { key: `${key}`, start, next: start || this.#revision + 1, isTold: false });
+      this.watchers.set(watchId, {
+        key: `${key}`,
+        start,
+        next: start || this.#revision + 1,
+        isAcknowledged: false,
+      });
       this.#control.push(this.#response({ watchId, created: true }));
     });
   }
@@ -55,15 +63,15 @@ class Member implements Upstream {
 
   /** Takes one random step, which may produce a response. */
   step(random: Random): WatchResponse | undefined {
-    const chance = random.next();
-    if (chance < 0.2) this.#requests.shift()?.();
-    else if (chance < 0.35) for (const id of this.watchers.keys()) random.next() < 0.7 && this.#read(id);
-    else if (chance < 0.6) {
+    const roll = random.next();
+    if (roll < 0.2) this.#requests.shift()?.();
+    else if (roll < 0.35) for (const id of this.watchers.keys()) random.next() < 0.7 && this.#read(id);
+    else if (roll < 0.6) {
       const response = this.#control.shift();
       const watcher = this.watchers.get(response?.watchId ?? 0);
-      if (watcher !== undefined) watcher.isTold = true;
+      if (watcher !== undefined) watcher.isAcknowledged = true;
       return response;
-    } else if (this.watchers.get(this.#events[0]?.watchId ?? 0)?.isTold !== false)
+    } else if (this.watchers.get(this.#events[0]?.watchId ?? 0)?.isAcknowledged !== false)
       return this.#events.shift();
     return undefined;
   }
@@ -123,44 +131,45 @@ class Client implements Subscriber {
   }
 }
 
-function play(seed: number): void {
+function runSeed(seed: number): void {
   const random = seededRandom(seed);
   const below = (count: number) => Math.floor(random.next() * count);
   const history: History = { keys: ["", ""], compacted: 0 };
-  const feeds = new WatchBroadcasts(3);
+  const broadcasts = new WatchBroadcasts(3);
   const clients: Client[] = [];
   let member = new Member(history);
   const step = () => {
     const response = member.step(random);
-    if (response !== undefined) feeds.accept(response);
+    if (response !== undefined) broadcasts.accept(response);
   };
-  feeds.connect(member);
+  broadcasts.connect(member);
   for (let turn = 0; turn < 800; turn++) {
-    const [chance, revision] = [random.next(), history.keys.length - 1];
+    const [roll, revision] = [random.next(), history.keys.length - 1];
     const some = clients[below(clients.length)];
-    if (chance < 0.06) history.keys.push(KEYS[below(2)] ?? "");
-    else if (chance < 0.085) {
+    if (roll < 0.06) history.keys.push(KEYS[below(2)] ?? "");
+    else if (roll < 0.085) {
       clients.push(new Client(KEYS[below(3)] ?? "", below(2) * (1 + below(revision + 5))));
-      feeds.add(clients.at(-1) ?? assert.fail());
-    } else if (chance < 0.1 && some?.hasEnded === false) {
+      broadcasts.add(clients.at(-1) ?? assert.fail());
+    } else if (roll < 0.1 && some?.hasEnded === false) {
       // Detach or reattach the subscriber, as happens to a slow client.
-      if (some.broadcast === undefined) feeds.add(some);
-      else feeds.remove(some);
-    } else if (chance < 0.14) feeds.requestProgress();
-    else if (chance < 0.145) feeds.restartFutureWatchers();
-    else if (chance < 0.147) history.compacted = Math.max(history.compacted, below(revision));
-    else if (chance < 0.15) {
-      feeds.disconnect();
+      if (some.broadcast === undefined) broadcasts.add(some);
+      else broadcasts.remove(some);
+    } else if (roll < 0.14) broadcasts.requestProgress();
+    else if (roll < 0.145) broadcasts.restartFutureWatchers();
+    else if (roll < 0.147) history.compacted = Math.max(history.compacted, below(revision));
+    else if (roll < 0.15) {
+      broadcasts.disconnect();
       member = new Member(history);
-      feeds.connect(member);
+      broadcasts.connect(member);
     } else step();
   }
-  for (const client of clients) if (!client.hasEnded && client.broadcast === undefined) feeds.add(client);
+  for (const client of clients)
+    if (!client.hasEnded && client.broadcast === undefined) broadcasts.add(client);
   for (let round = 0; round < 5; round++) {
     history.keys.push("other");
-    feeds.restartFutureWatchers();
+    broadcasts.restartFutureWatchers();
     for (let turn = 0; turn < 500; turn++) step();
-    feeds.requestProgress();
+    broadcasts.requestProgress();
     for (let turn = 0; turn < 100; turn++) step();
   }
   for (const { request, start, got, next, hasEnded } of clients) {
@@ -173,9 +182,9 @@ function play(seed: number): void {
     );
   }
   const kinds = new Set(clients.filter(({ hasEnded }) => !hasEnded).map(({ request }) => `${request.key}`));
-  assert.deepEqual([feeds.size, member.watchers.size], [kinds.size, kinds.size], `seed ${seed}`);
+  assert.deepEqual([broadcasts.size, member.watchers.size], [kinds.size, kinds.size], `seed ${seed}`);
 }
 
 test("WatchBroadcasts delivers each subscriber's events once and in order, and converges to one watcher per key", () => {
-  for (let seed = 1; seed <= Number(process.env.FEEDS_SEEDS ?? 100); seed++) play(seed);
+  for (let seed = 1; seed <= Number(process.env.FEEDS_SEEDS ?? 100); seed++) runSeed(seed);
 });

@@ -67,7 +67,7 @@ suite("configuration changes", () => {
     const one = made("v1 l2");
     const joint = enterJoint(baseOf(one), { autoLeave: false }, parseChanges("v3 r1"));
     const before = [describe(one), describe(joint)];
-    const nobody = baseOf(emptyTrackerState());
+    const empty = baseOf(emptyTrackerState());
     for (const [attempt, message] of [
       [() => simpleChange(baseOf(one), parseChanges("r1")), "removed all voters"],
       [
@@ -80,7 +80,7 @@ suite("configuration changes", () => {
       ],
       [() => enterJoint(baseOf(joint), { autoLeave: false }, []), "config is already joint"],
       [
-        () => enterJoint(nobody, { autoLeave: false }, parseChanges("v1")),
+        () => enterJoint(empty, { autoLeave: false }, parseChanges("v1")),
         "can't make a zero-voter config joint",
       ],
       [() => enterJoint(baseOf(one), { autoLeave: true }, parseChanges("l1")), "removed all voters"],

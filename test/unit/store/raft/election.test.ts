@@ -18,17 +18,17 @@ suite("Raft: elections", () => {
     const label = preVote ? "with pre-votes" : "without pre-votes";
 
     test(`campaign() is won with a majority's votes, ${label}`, () => {
-      for (const { voters, away, isWon } of [
-        { voters: THREE, away: [], isWon: true },
-        { voters: THREE, away: [3n], isWon: true },
-        { voters: THREE, away: [2n, 3n], isWon: false },
-        { voters: [1n, 2n, 3n, 4n], away: [3n, 4n], isWon: false },
-        { voters: [1n, 2n, 3n, 4n, 5n], away: [4n, 5n], isWon: true },
+      for (const { voters, offline, isWon } of [
+        { voters: THREE, offline: [], isWon: true },
+        { voters: THREE, offline: [3n], isWon: true },
+        { voters: THREE, offline: [2n, 3n], isWon: false },
+        { voters: [1n, 2n, 3n, 4n], offline: [3n, 4n], isWon: false },
+        { voters: [1n, 2n, 3n, 4n, 5n], offline: [4n, 5n], isWon: true },
       ]) {
         const network = new RaftNetwork({ voters, policy: { preVote } });
-        for (const id of away) network.isolate(id);
+        for (const id of offline) network.isolate(id);
         const { status } = network.elect(1n).core;
-        assert.equal(status.role === "leader", isWon, `${voters.length} voters without ${away.length}`);
+        assert.equal(status.role === "leader", isWon, `${voters.length} voters without ${offline.length}`);
         // A failed pre-vote does not advance the term.
         assert.equal(status.term, !isWon && preVote ? 0 : 1);
       }
@@ -98,7 +98,7 @@ suite("Raft: elections", () => {
   });
 
   test("step() rejects a candidate whose log is less up to date (Raft §5.4.1)", () => {
-    const judged = (last: VoteMessage["last"]) => {
+    const rejectsOf = (last: VoteMessage["last"]) => {
       const network = new RaftNetwork({
         voters: [1n, 2n],
         policy: PLAIN,
@@ -108,11 +108,11 @@ suite("Raft: elections", () => {
       network.settle();
       return network.sentOf("voteResponse").map(({ reject }) => reject);
     };
-    assert.deepEqual(judged({ term: 1, index: 9 }), [true]);
-    assert.deepEqual(judged({ term: 2, index: 2 }), [true]);
-    assert.deepEqual(judged({ term: 2, index: 3 }), [false]);
-    assert.deepEqual(judged({ term: 2, index: 4 }), [false]);
-    assert.deepEqual(judged({ term: 3, index: 1 }), [false]);
+    assert.deepEqual(rejectsOf({ term: 1, index: 9 }), [true]);
+    assert.deepEqual(rejectsOf({ term: 2, index: 2 }), [true]);
+    assert.deepEqual(rejectsOf({ term: 2, index: 3 }), [false]);
+    assert.deepEqual(rejectsOf({ term: 2, index: 4 }), [false]);
+    assert.deepEqual(rejectsOf({ term: 3, index: 1 }), [false]);
   });
 
   test("step() makes a candidate follow a leader of the same term", () => {

@@ -179,8 +179,10 @@ suite("Raft: flow control", () => {
     const network = leaderOf({});
     network.propose(1n, "a");
     network.settle();
-    const told = network.sentOf("append", { to: 2n }).map(({ entries, commit }) => [entries.length, commit]);
-    assert.deepEqual(told, [
+    const appends = network
+      .sentOf("append", { to: 2n })
+      .map(({ entries, commit }) => [entries.length, commit]);
+    assert.deepEqual(appends, [
       [1, 1],
       [0, 2],
     ]);

@@ -4,7 +4,7 @@ import { RaftLog } from "../../../../store/raft/log.ts";
 import type { ConfState, Entry, SnapshotMeta } from "../../../../store/raft/types.ts";
 
 const START = { entries: [], compacted: { index: 0, term: 0 }, commit: 0, applied: 0, applyingBytes: 100 };
-const NOBODY: ConfState = {
+const EMPTY_CONF_STATE: ConfState = {
   voters: [],
   votersOutgoing: [],
   learners: [],
@@ -31,7 +31,7 @@ function appliedLog(list: readonly Entry[], applied: number): RaftLog {
 }
 
 function snapshot(index: number, term: number): SnapshotMeta {
-  return { index, term, confState: NOBODY };
+  return { index, term, confState: EMPTY_CONF_STATE };
 }
 
 /** Persists every unstable entry. */
@@ -159,8 +159,8 @@ suite("RaftLog: replication", () => {
 
   test("maybeAppend() overwrites from the first conflicting entry", () => {
     const log = made();
-    const news = [entry(3, 3), entry(4, 4), entry(5, 4)];
-    assert.equal(log.maybeAppend({ index: 2, term: 1 }, news), 5);
+    const incoming = [entry(3, 3), entry(4, 4), entry(5, 4)];
+    assert.equal(log.maybeAppend({ index: 2, term: 1 }, incoming), 5);
     assert.deepEqual(terms(log), [1, 1, 3, 4, 4]);
     assert.deepEqual(indexes(log.takeUnwritten()), [4, 5]);
   });
@@ -185,13 +185,13 @@ suite("RaftLog: replication", () => {
 
   test("isUpToDate() compares last terms, then lengths (Raft §5.4.1)", () => {
     const log = appliedLog([entry(1, 1), entry(2, 3)], 0);
-    const judged = [
+    const results = [
       { index: 9, term: 2 },
       { index: 1, term: 3 },
       { index: 2, term: 3 },
       { index: 1, term: 4 },
     ].map((their) => log.isUpToDate(their));
-    assert.deepEqual(judged, [false, false, true, true]);
+    assert.deepEqual(results, [false, false, true, true]);
   });
 
   test("entriesFrom() returns entries up to the byte limit, and at least one", () => {

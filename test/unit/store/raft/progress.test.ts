@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { Inflights } from "../../../../store/raft/inflights.ts";
 import { Progress, type ProgressState } from "../../../../store/raft/progress.ts";
 
-interface Wanted {
+interface ProgressSpec {
   readonly state?: ProgressState;
   readonly match?: number;
   readonly next?: number;
@@ -12,7 +12,7 @@ interface Wanted {
 }
 
 /** Builds a Progress through its real transitions. In state "snapshot", the snapshot index is `next - 1`. */
-function progressIn({ state = "probe", match = 0, next = match + 1, ...limits }: Wanted): Progress {
+function progressIn({ state = "probe", match = 0, next = match + 1, ...limits }: ProgressSpec): Progress {
   const { messages = 256, bytes = Number.MAX_SAFE_INTEGER } = limits;
   const progress = new Progress({
     match,
@@ -114,7 +114,7 @@ suite("Progress", () => {
   });
 
   test("maybeUpdate() advances match, keeps next above it, and unpauses", () => {
-    for (const [index, match, next, isNews] of [
+    for (const [index, match, next, isUpdated] of [
       [2, 3, 5, false],
       [3, 3, 5, false],
       [4, 4, 5, true],
@@ -122,26 +122,26 @@ suite("Progress", () => {
     ] as const) {
       const progress = progressIn({ match: 3, next: 5 });
       progress.appendFlowPaused = true;
-      assert.equal(progress.maybeUpdate(index), isNews);
-      assert.deepEqual([progress.match, progress.next, progress.appendFlowPaused], [match, next, !isNews]);
+      assert.equal(progress.maybeUpdate(index), isUpdated);
+      assert.deepEqual([progress.match, progress.next, progress.appendFlowPaused], [match, next, !isUpdated]);
     }
   });
 
   test("maybeDecrementTo() in replicate goes back to match, unless the rejection is stale", () => {
-    for (const [rejected, hint, isNews, next] of [
+    for (const [rejected, hint, isUpdated, next] of [
       [5, 5, false, 10],
       [4, 4, false, 10],
       [9, 9, true, 6],
       [9, 7, true, 6],
     ] as const) {
       const progress = progressIn({ state: "replicate", match: 5, next: 10 });
-      assert.equal(progress.maybeDecrementTo(rejected, hint), isNews);
+      assert.equal(progress.maybeDecrementTo(rejected, hint), isUpdated);
       assert.deepEqual([progress.match, progress.next], [5, next]);
     }
   });
 
   test("maybeDecrementTo() in probe follows the hint of the latest probe only, and never goes below match", () => {
-    for (const [match, next, rejected, hint, isNews, then] of [
+    for (const [match, next, rejected, hint, isUpdated, then] of [
       [0, 10, 5, 5, false, 10],
       [0, 10, 9, 9, true, 9],
       [0, 2, 1, 1, true, 1],
@@ -152,8 +152,8 @@ suite("Progress", () => {
     ] as const) {
       const progress = progressIn({ match, next });
       progress.appendFlowPaused = true;
-      assert.equal(progress.maybeDecrementTo(rejected, hint), isNews);
-      assert.deepEqual([progress.match, progress.next, progress.appendFlowPaused], [match, then, !isNews]);
+      assert.equal(progress.maybeDecrementTo(rejected, hint), isUpdated);
+      assert.deepEqual([progress.match, progress.next, progress.appendFlowPaused], [match, then, !isUpdated]);
     }
   });
 
@@ -171,18 +171,18 @@ suite("Progress", () => {
   });
 
   test("canBumpCommit() discounts a sent commit index that may have been lost", () => {
-    const told = () => {
+    const withSentCommit = () => {
       const progress = progressIn({ state: "replicate", match: 4, next: 8 });
       progress.sentCommit(7);
       assert.equal(progress.canBumpCommit(7), false);
       return progress;
     };
-    const refused = told();
+    const refused = withSentCommit();
     refused.maybeDecrementTo(7, 4);
     refused.sentEntries(3, 1);
     assert.equal(refused.canBumpCommit(7), true);
 
-    const unreachable = told();
+    const unreachable = withSentCommit();
     unreachable.becomeProbe();
     unreachable.becomeReplicate();
     unreachable.sentEntries(3, 1);
@@ -195,7 +195,7 @@ suite("Progress", () => {
     probed.maybeUpdate(7);
     assert.equal(probed.canBumpCommit(6), true);
 
-    const snapshot = told();
+    const snapshot = withSentCommit();
     snapshot.becomeSnapshot(20);
     snapshot.maybeUpdate(20);
     snapshot.becomeReplicate();

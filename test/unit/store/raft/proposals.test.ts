@@ -5,7 +5,7 @@ import { RaftNetwork } from "../../../support/raft/network.ts";
 
 const THREE = [1n, 2n, 3n];
 
-function led(limits: Partial<RaftLimits> = {}): RaftNetwork {
+function withLeader(limits: Partial<RaftLimits> = {}): RaftNetwork {
   const network = new RaftNetwork({ voters: THREE, limits });
   network.elect(1n);
   network.settle();
@@ -17,7 +17,7 @@ const statesOf = (network: RaftNetwork) => [...network.members.values()].map(({ 
 
 suite("Raft: proposals", () => {
   test("propose() on a follower forwards to the leader", () => {
-    const network = led();
+    const network = withLeader();
     assert.deepEqual([network.propose(2n, "a"), network.propose(3n, "b")], ["accepted", "accepted"]);
     network.settle();
     assert.deepEqual(statesOf(network), [
@@ -38,7 +38,7 @@ suite("Raft: proposals", () => {
   });
 
   test("a forwarded proposal is appended once, even if its message is duplicated", () => {
-    const network = led();
+    const network = withLeader();
     network.propose(2n, "once");
     network.settle();
     const [message] = network.sentOf("propose");
@@ -53,7 +53,7 @@ suite("Raft: proposals", () => {
 
   test("a forwarded proposal that arrives in a later term is dropped, by any leader", () => {
     for (const next of [1n, 2n]) {
-      const network = led();
+      const network = withLeader();
       network.propose(3n, "late");
       network.settle();
       const [message] = network.sentOf("propose");
@@ -68,7 +68,7 @@ suite("Raft: proposals", () => {
   });
 
   test("a forwarded proposal that reaches a follower is dropped", () => {
-    const network = led();
+    const network = withLeader();
     network.fateOf = ({ kind }) => (kind === "propose" ? "hold" : "deliver");
     network.propose(3n, "x");
     network.settle();
@@ -80,7 +80,7 @@ suite("Raft: proposals", () => {
   });
 
   test("a dropped proposal is accepted if it is delivered again in the same term", () => {
-    const network = led();
+    const network = withLeader();
     network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
     network.member(1n).core.transferLeader(2n);
     network.propose(3n, "x");
@@ -95,7 +95,7 @@ suite("Raft: proposals", () => {
   });
 
   test("propose() rejects above uncommittedBytes until entries commit, but accepts one oversized proposal", () => {
-    const network = led({ uncommittedBytes: 100 });
+    const network = withLeader({ uncommittedBytes: 100 });
     network.fateOf = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
     assert.equal(network.propose(1n, "x".repeat(500)), "accepted");
     assert.equal(network.propose(1n, "x"), "tooManyUncommitted");
@@ -114,7 +114,7 @@ suite("Raft: proposals", () => {
   });
 
   test("uncommittedBytes limits local and forwarded proposals while the leader's disk hangs and the followers commit", () => {
-    const network = led({ uncommittedBytes: 100 });
+    const network = withLeader({ uncommittedBytes: 100 });
     const leader = network.member(1n);
     leader.isDiskSlow = true;
     for (let i = 0; i < 10; i += 1) {
@@ -130,7 +130,7 @@ suite("Raft: proposals", () => {
   });
 
   test("a new leader does not count inherited entries toward uncommittedBytes", () => {
-    const network = led({ uncommittedBytes: 10 });
+    const network = withLeader({ uncommittedBytes: 10 });
     network.isolate(3n);
     network.fateOf = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
     network.propose(1n, "0123456789");
@@ -149,7 +149,7 @@ suite("Raft: proposals", () => {
   });
 
   test("propose() is rejected during a leadership transfer", () => {
-    const network = led();
+    const network = withLeader();
     network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
     network.member(1n).core.transferLeader(2n);
     assert.equal(network.propose(1n, "x"), "transferring");
@@ -169,7 +169,7 @@ suite("Raft: proposals", () => {
 suite("Raft: batched proposals", () => {
   const TEXTS = ["aaaa", "bbbb", "cccc"];
 
-  function gathered(limits: Partial<RaftLimits> = {}): RaftNetwork {
+  function batched(limits: Partial<RaftLimits> = {}): RaftNetwork {
     const network = new RaftNetwork({ voters: THREE, limits, policy: { batchProposals: true } });
     network.elect(1n);
     network.settle();
@@ -178,7 +178,7 @@ suite("Raft: batched proposals", () => {
   }
 
   test("ready() has one append per follower, and one write with a single self-acknowledgement", () => {
-    const ready = gathered().member(1n).core.ready();
+    const ready = batched().member(1n).core.ready();
     assert.deepEqual(
       ready?.messages.map((message) => message.kind === "append" && message.entries.length),
       [3, 3],
@@ -189,13 +189,13 @@ suite("Raft: batched proposals", () => {
   });
 
   test("entries that exceed one append follow without waiting for a heartbeat", () => {
-    const network = gathered({ appendBytes: 4 });
+    const network = batched({ appendBytes: 4 });
     network.settle();
     assert.deepEqual(statesOf(network), [TEXTS, TEXTS, TEXTS]);
   });
 
   test("a leader that is deposed before ready() sends no append in the new term", () => {
-    const { core } = gathered().member(1n);
+    const { core } = batched().member(1n);
     core.step({
       kind: "heartbeat",
       from: 2n,

@@ -84,14 +84,14 @@ function leader(start: Partial<RaftStart> = {}, limits: Partial<RaftLimits> = {}
 /** An append from leader 2 of `count` entries in `term`, following a log with these `terms`. */
 function append(term: number, terms: readonly number[], count: number, commit = 0): Message {
   const prev = { index: terms.length, term: terms.at(-1) ?? 0 };
-  const news = entriesOf([...terms, ...Array.from({ length: count }, () => term)]);
+  const entries = entriesOf([...terms, ...Array.from({ length: count }, () => term)]);
   return {
     kind: "append",
     from: 2n,
     to: 1n,
     term,
     prev,
-    entries: news.slice(terms.length),
+    entries: entries.slice(terms.length),
     commit,
   };
 }

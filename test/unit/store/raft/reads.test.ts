@@ -4,7 +4,9 @@ import { RaftNetwork } from "../../../support/raft/network.ts";
 
 const THREE = [1n, 2n, 3n];
 
-function led(options: { readonly voters?: readonly bigint[]; readonly learners?: readonly bigint[] } = {}) {
+function withLeader(
+  options: { readonly voters?: readonly bigint[]; readonly learners?: readonly bigint[] } = {},
+) {
   const network = new RaftNetwork({ voters: THREE, ...options });
   network.elect(1n);
   network.propose(1n, "x");
@@ -18,7 +20,7 @@ const readsOf = (network: RaftNetwork, id: bigint) =>
 
 suite("Raft: reads (thesis §6.4)", () => {
   test("readIndex() returns the commit index once a majority has confirmed the leader", () => {
-    const network = led();
+    const network = withLeader();
     network.isolate(3n);
     assert.equal(network.member(1n).core.readIndex(7n), "accepted");
     assert.equal(network.member(1n).work(), true);
@@ -28,7 +30,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("readIndex() returns the commit index at the time of the request", () => {
-    const network = led();
+    const network = withLeader();
     network.fateOf = ({ kind }) => (kind === "heartbeatResponse" ? "hold" : "deliver");
     network.member(1n).core.readIndex(7n);
     network.settle();
@@ -41,7 +43,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("readIndex() never completes on a deposed leader", () => {
-    const network = led();
+    const network = withLeader();
     network.isolate(1n);
     network.elect(2n);
     network.propose(2n, "y");
@@ -57,7 +59,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("a read from an earlier term does not complete when the same leader is re-elected", () => {
-    const network = led();
+    const network = withLeader();
     network.fateOf = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
     network.member(1n).core.readIndex(7n);
     network.elect(2n);
@@ -69,7 +71,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("readIndex() ignores heartbeat responses sent before the request", () => {
-    const network = led();
+    const network = withLeader();
     network.fateOf = ({ kind }) => (kind === "heartbeatResponse" ? "hold" : "deliver");
     network.tick(1, [1n]);
     const [early] = network.held;
@@ -82,7 +84,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("one heartbeat round confirms all pending reads", () => {
-    const network = led();
+    const network = withLeader();
     network.fateOf = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
     for (const context of [1n, 2n, 3n, 4n]) network.member(1n).core.readIndex(context);
     network.settle();
@@ -101,7 +103,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("a heartbeat carries no read position if no read is pending", () => {
-    const network = led();
+    const network = withLeader();
     network.member(1n).core.readIndex(1n);
     network.settle();
     network.forgetSent();
@@ -113,7 +115,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("readIndex() waits until the leader has committed an entry of its term", () => {
-    const network = led();
+    const network = withLeader();
     network.fateOf = ({ kind }) => (kind === "append" ? "hold" : "deliver");
     network.elect(2n);
     assert.equal(network.member(2n).core.readIndex(7n), "accepted");
@@ -130,7 +132,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("readIndex() on a follower is forwarded to the leader", () => {
-    const network = led({ learners: [9n] });
+    const network = withLeader({ learners: [9n] });
     for (const id of [2n, 9n]) assert.equal(network.member(id).core.readIndex(id), "accepted");
     network.settle();
     assert.deepEqual([readsOf(network, 2n), readsOf(network, 9n)], [[[2, 2n]], [[2, 9n]]]);
@@ -138,7 +140,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("a follower can retry a read whose message was lost", () => {
-    const network = led();
+    const network = withLeader();
     network.fateOf = ({ kind }) => (kind === "readIndex" ? "drop" : "deliver");
     assert.equal(network.member(2n).core.readIndex(1n), "accepted");
     network.settle();
@@ -151,7 +153,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("a follower's read that reaches a leader of a later term is dropped", () => {
-    const network = led();
+    const network = withLeader();
     network.fateOf = ({ kind }) => (kind === "readIndex" ? "hold" : "deliver");
     network.member(3n).core.readIndex(7n);
     network.settle();
@@ -162,7 +164,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("responses from learners do not confirm a leader", () => {
-    const network = led({ voters: [1n, 2n], learners: [9n] });
+    const network = withLeader({ voters: [1n, 2n], learners: [9n] });
     network.cut(1n, 2n);
     network.member(1n).core.readIndex(7n);
     network.settle();
@@ -175,7 +177,7 @@ suite("Raft: reads (thesis §6.4)", () => {
 
   test("readIndex() on a sole voter completes immediately, with or without learners", () => {
     for (const learners of [[], [9n]]) {
-      const network = led({ voters: [1n], learners });
+      const network = withLeader({ voters: [1n], learners });
       network.isolate(1n);
       network.member(1n).core.readIndex(7n);
       network.member(1n).work();
@@ -218,7 +220,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   });
 
   test("pending reads complete when a configuration change shrinks the quorum", () => {
-    const network = led({ voters: [1n, 2n] });
+    const network = withLeader({ voters: [1n, 2n] });
     const remove = {
       transition: "auto",
       changes: [{ kind: "remove", id: 2n }],

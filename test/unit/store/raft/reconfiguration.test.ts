@@ -13,7 +13,7 @@ const add = (id: bigint): SingleChange => ({ kind: "addVoter", id });
 const learn = (id: bigint): SingleChange => ({ kind: "addLearner", id });
 const remove = (id: bigint): SingleChange => ({ kind: "remove", id });
 
-function led(options: Partial<RaftNetworkOptions> = {}): RaftNetwork {
+function withLeader(options: Partial<RaftNetworkOptions> = {}): RaftNetwork {
   const network = new RaftNetwork({ voters: THREE, ...options });
   network.elect(1n);
   network.settle();
@@ -32,7 +32,7 @@ const normal = (count: number) => Array.from({ length: count }, () => "normal" a
 
 suite("Raft: one change at a time", () => {
   test("proposeConfChange() takes effect where it is applied, at every member", () => {
-    const network = led();
+    const network = withLeader();
     network.join(4n);
     proposeChange(network, 1n, change("auto", add(4n)));
     for (const id of [...THREE, 4n]) assert.deepEqual(votersOf(network, id), [1n, 2n, 3n, 4n]);
@@ -41,7 +41,7 @@ suite("Raft: one change at a time", () => {
   });
 
   test("proposeConfChange() appends an empty entry if an earlier change may be unapplied", () => {
-    const network = led();
+    const network = withLeader();
     network.member(1n).isApplyingSlow = true;
     proposeChange(network, 1n, change("auto", add(4n)));
     proposeChange(network, 1n, change("auto", add(5n)));
@@ -53,7 +53,7 @@ suite("Raft: one change at a time", () => {
   });
 
   test("proposeConfChange() is allowed again once the previous change is applied", () => {
-    const network = led();
+    const network = withLeader();
     for (const id of [4n, 5n]) {
       network.join(id);
       proposeChange(network, 1n, change("auto", add(id)));
@@ -63,7 +63,7 @@ suite("Raft: one change at a time", () => {
   });
 
   test("a new leader accepts no change until it has applied the inherited entries", () => {
-    const network = led();
+    const network = withLeader();
     network.isolate(3n);
     network.fateOf = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
     network.member(1n).core.proposeConfChange(change("auto", add(4n)));
@@ -81,7 +81,7 @@ suite("Raft: one change at a time", () => {
   });
 
   test("proposeConfChange() turns an invalid change into an empty entry", () => {
-    const network = led();
+    const network = withLeader();
     proposeChange(network, 1n, change("auto"));
     assert.deepEqual(kindsOf(network), normal(2), "nothing joint is there to be left");
     proposeChange(network, 1n, change("jointExplicit", add(4n)));
@@ -98,7 +98,7 @@ suite("Raft: one change at a time", () => {
   });
 
   test("proposeConfChange() reaches the leader from a follower, once", () => {
-    const network = led();
+    const network = withLeader();
     network.join(4n);
     proposeChange(network, 3n, change("auto", add(4n)));
     const [message] = network.sentOf("propose");
@@ -111,22 +111,22 @@ suite("Raft: one change at a time", () => {
 
 suite("Raft: adding and removing members", () => {
   test("an added voter catches up, from the log or from a snapshot", () => {
-    for (const isCut of [false, true]) {
-      const network = led();
+    for (const isCompacted of [false, true]) {
+      const network = withLeader();
       for (const text of ["a", "b"]) network.propose(1n, text);
       network.settle();
-      if (isCut) network.member(1n).compact(3);
+      if (isCompacted) network.member(1n).compact(3);
       network.join(4n);
       proposeChange(network, 1n, change("auto", add(4n)));
       network.tick(3, [1n]);
       assert.deepEqual(network.member(4n).disk.state, ["a", "b"]);
       assert.deepEqual(votersOf(network, 4n), [1n, 2n, 3n, 4n]);
-      assert.equal(network.sentOf("snapshot").length, isCut ? 1 : 0);
+      assert.equal(network.sentOf("snapshot").length, isCompacted ? 1 : 0);
     }
   });
 
   test("an added voter gets one election timeout to respond before the leader steps down", () => {
-    const network = led({ voters: [1n] });
+    const network = withLeader({ voters: [1n] });
     network.tick(9, [1n]);
     proposeChange(network, 1n, change("auto", add(2n)));
     network.tick(5, [1n]);
@@ -136,7 +136,7 @@ suite("Raft: adding and removing members", () => {
   });
 
   test("an added voter counts for the quorum at once", () => {
-    const network = led({ voters: [1n] });
+    const network = withLeader({ voters: [1n] });
     proposeChange(network, 1n, change("auto", add(2n)));
     network.propose(1n, "x");
     network.settle();
@@ -148,7 +148,7 @@ suite("Raft: adding and removing members", () => {
   });
 
   test("a removal that shrinks the quorum commits pending entries", () => {
-    const network = led({ voters: [1n, 2n] });
+    const network = withLeader({ voters: [1n, 2n] });
     network.member(1n).isApplyingSlow = true;
     proposeChange(network, 1n, change("auto", remove(2n)));
     network.isolate(2n);
@@ -162,7 +162,7 @@ suite("Raft: adding and removing members", () => {
   });
 
   test("a removed member gets no more messages, and cannot campaign", () => {
-    const network = led();
+    const network = withLeader();
     proposeChange(network, 1n, change("auto", remove(3n)));
     network.forgetSent();
     network.propose(1n, "x");
@@ -182,7 +182,7 @@ suite("Raft: adding and removing members", () => {
       [remove(1n), false],
       [learn(1n), true],
     ] as const) {
-      const network = led();
+      const network = withLeader();
       proposeChange(network, 1n, change("auto", single));
       const { role, leader, term, isLearner: listens } = network.member(1n).core.status;
       assert.deepEqual(
@@ -199,7 +199,7 @@ suite("Raft: adding and removing members", () => {
   });
 
   test("applyConfChange() refuses to remove the last voter", () => {
-    const network = led({ voters: [1n], learners: [2n] });
+    const network = withLeader({ voters: [1n], learners: [2n] });
     assert.throws(() => network.member(1n).core.applyConfChange(change("auto", remove(1n))), {
       code: "ECONFCHANGE",
       message: "removed all voters",
@@ -211,7 +211,7 @@ suite("Raft: adding and removing members", () => {
 
 suite("Raft: learners", () => {
   test("a learner replicates the log, never campaigns, and can lead once promoted", () => {
-    const network = led();
+    const network = withLeader();
     network.join(4n);
     proposeChange(network, 1n, change("auto", learn(4n)));
     network.propose(1n, "x");
@@ -227,7 +227,7 @@ suite("Raft: learners", () => {
   });
 
   test("learners count neither for commitment nor for elections", () => {
-    const network = led({ voters: [1n, 2n], learners: [8n, 9n] });
+    const network = withLeader({ voters: [1n, 2n], learners: [8n, 9n] });
     network.cut(1n, 2n);
     network.propose(1n, "x");
     network.settle();
@@ -240,7 +240,7 @@ suite("Raft: learners", () => {
   });
 
   test("step() lets a learner vote, because it may not know of its promotion yet", () => {
-    const network = led({ learners: [9n] });
+    const network = withLeader({ learners: [9n] });
     const { core } = network.member(9n);
     const last = core.status.lastIndex;
     core.step({ kind: "vote", from: 2n, to: 9n, term: 5, last: { term: 1, index: last }, isTransfer: true });
@@ -248,7 +248,7 @@ suite("Raft: learners", () => {
   });
 
   test("a demoted voter no longer counts toward the quorum", () => {
-    const network = led();
+    const network = withLeader();
     proposeChange(network, 1n, change("auto", learn(3n)));
     assert.deepEqual([votersOf(network), network.member(1n).core.confState.learners], [[1n, 2n], [3n]]);
     network.cut(1n, 2n);
@@ -262,7 +262,7 @@ suite("Raft: joint configurations (Raft §6)", () => {
   const replaceTwo = [add(4n), add(5n), remove(2n), remove(3n)];
 
   test("several changes go through a joint configuration that the leader leaves automatically", () => {
-    const network = led();
+    const network = withLeader();
     for (const id of [4n, 5n]) network.join(id);
     proposeChange(network, 1n, change("auto", ...replaceTwo));
     network.tick(3, [1n]);
@@ -274,44 +274,44 @@ suite("Raft: joint configurations (Raft §6)", () => {
   });
 
   test("a joint configuration needs both majorities to commit", () => {
-    for (const away of [
+    for (const offline of [
       [2n, 3n],
       [4n, 5n],
     ]) {
-      const network = led();
+      const network = withLeader();
       for (const id of [4n, 5n]) network.join(id);
       proposeChange(network, 1n, change("jointExplicit", ...replaceTwo));
       network.tick(2, [1n]);
       const { commit } = network.member(1n).core.status;
-      for (const id of away) network.isolate(id);
+      for (const id of offline) network.isolate(id);
       network.propose(1n, "x");
       network.settle();
-      assert.equal(network.member(1n).core.status.commit, commit, `without ${away}`);
+      assert.equal(network.member(1n).core.status.commit, commit, `without ${offline}`);
       network.heal();
-      network.isolate(away[0] ?? 0n);
+      network.isolate(offline[0] ?? 0n);
       network.tick(2, [1n]);
       assert.equal(network.member(1n).core.status.commit, commit + 1);
     }
   });
 
   test("a joint configuration needs both majorities to elect a leader", () => {
-    for (const { away, isWon } of [
-      { away: [1n], isWon: true },
-      { away: [1n, 2n], isWon: false },
-      { away: [1n, 5n], isWon: false },
+    for (const { offline, isWon } of [
+      { offline: [1n], isWon: true },
+      { offline: [1n, 2n], isWon: false },
+      { offline: [1n, 5n], isWon: false },
     ]) {
-      const network = led();
+      const network = withLeader();
       for (const id of [4n, 5n]) network.join(id);
       proposeChange(network, 1n, change("jointExplicit", ...replaceTwo));
       network.tick(2, [1n]);
-      for (const id of away) network.isolate(id);
+      for (const id of offline) network.isolate(id);
       network.elect(4n);
-      assert.equal(network.member(4n).core.status.role === "leader", isWon, `without ${away}`);
+      assert.equal(network.member(4n).core.status.role === "leader", isWon, `without ${offline}`);
     }
   });
 
   test("an explicit joint configuration lasts until a leave is proposed", () => {
-    const network = led();
+    const network = withLeader();
     proposeChange(network, 1n, change("jointExplicit", learn(3n)));
     network.tick(3, [1n]);
     const { learnersNext, votersOutgoing, autoLeave } = network.member(1n).core.confState;
@@ -329,7 +329,7 @@ suite("Raft: joint configurations (Raft §6)", () => {
 
   test("a new leader leaves an inherited joint configuration", () => {
     const voters = [1n, 2n, 3n, 4n, 5n];
-    const network = led({ voters });
+    const network = withLeader({ voters });
     // Drop the first leader's leave-joint entry.
     network.fateOf = (message) => {
       if (message.kind !== "append") return "deliver";
@@ -356,7 +356,7 @@ suite("Raft: joint configurations (Raft §6)", () => {
   });
 
   test("a leader leaves the joint configuration after a leadership transfer times out", () => {
-    const network = led();
+    const network = withLeader();
     network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
     network.member(1n).core.proposeConfChange(change("jointImplicit", learn(3n)));
     network.member(1n).core.transferLeader(2n);

@@ -73,16 +73,16 @@ suite("Raft: log convergence", () => {
         network.elect(1n);
         network.tick(2, [1n]);
         assert.deepEqual(network.member(2n).disk.entries, network.member(1n).disk.entries);
-        const refusals = network.sentOf("appendResponse", { from: 2n }).filter(({ reject }) => reject);
+        const rejections = network.sentOf("appendResponse", { from: 2n }).filter(({ reject }) => reject);
         const bound = 1 + Math.min(new Set(mine).size, new Set(follower).size);
-        assert.ok(refusals.length <= bound, `${refusals.length} refusals, at most ${bound}`);
+        assert.ok(rejections.length <= bound, `${rejections.length} refusals, at most ${bound}`);
       }),
       { seed: 7, numRuns: 200 },
     );
   });
 
   test("a rejection skips whole terms, on both sides", () => {
-    const refusalsOf = (mine: readonly number[], theirs: readonly number[]) => {
+    const rejectionsOf = (mine: readonly number[], theirs: readonly number[]) => {
       const network = pair(mine, theirs);
       network.elect(1n);
       network.tick(1, [1n]);
@@ -90,16 +90,16 @@ suite("Raft: log convergence", () => {
       return network.sentOf("appendResponse", { from: 2n }).filter(({ reject }) => reject).length;
     };
     assert.equal(
-      refusalsOf(runs([1, 3], [4, 50]), runs([1, 3], [2, 50])),
+      rejectionsOf(runs([1, 3], [4, 50]), runs([1, 3], [2, 50])),
       1,
       "the follower's term is too low",
     );
     assert.equal(
-      refusalsOf(runs([1, 3], [2, 50]), runs([1, 3], [4, 50])),
+      rejectionsOf(runs([1, 3], [2, 50]), runs([1, 3], [4, 50])),
       1,
       "the follower's term is too high",
     );
-    assert.equal(refusalsOf(runs([1, 100]), runs([1, 1])), 1, "the follower is short");
+    assert.equal(rejectionsOf(runs([1, 100]), runs([1, 1])), 1, "the follower is short");
   });
 
   test("a delayed append does not truncate the log", () => {
@@ -119,11 +119,11 @@ suite("Raft: log convergence", () => {
 
   test("reordered and duplicated messages lead to the same log", () => {
     fc.assert(
-      fc.property(fc.infiniteStream(fc.nat(99)), (chances) => {
+      fc.property(fc.infiniteStream(fc.nat(99)), (rolls) => {
         const network = new RaftNetwork({ voters: [1n, 2n, 3n], policy: PLAIN });
         network.elect(1n);
         network.fateOf = () => "hold";
-        const next = () => chances.next().value ?? 0;
+        const next = () => rolls.next().value ?? 0;
         for (let i = 0; i < 12; i += 1) {
           network.propose(1n, `v${i}`);
           network.settle();

@@ -15,7 +15,7 @@ const CONF: ConfState = {
 };
 
 /** Member 1 leads, and has compacted entries that 2 has and 3 lacks. */
-function cutLog(): RaftNetwork {
+function compactedLog(): RaftNetwork {
   const network = new RaftNetwork({ voters: THREE, policy: PLAIN });
   network.elect(1n);
   network.isolate(3n);
@@ -66,7 +66,7 @@ function receiver(terms: readonly number[], commit = 0): RaftNetwork {
 
 suite("Raft: sending snapshots", () => {
   test("a follower that needs compacted entries gets a snapshot, then the later entries", () => {
-    const network = cutLog();
+    const network = compactedLog();
     network.heal();
     network.propose(1n, "d");
     network.tick(2, [1n]);
@@ -101,7 +101,7 @@ suite("Raft: sending snapshots", () => {
   });
 
   test("an unavailable snapshot is sent as soon as it becomes available", () => {
-    const network = cutLog();
+    const network = compactedLog();
     const leader = network.member(1n);
     leader.hasSnapshot = false;
     network.heal();
@@ -113,7 +113,7 @@ suite("Raft: sending snapshots", () => {
   });
 
   test("replication to a follower pauses while its snapshot is in flight", () => {
-    const network = cutLog();
+    const network = compactedLog();
     network.heal();
     network.fateOf = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
     network.tick(1, [1n]);
@@ -133,7 +133,7 @@ suite("Raft: sending snapshots", () => {
   });
 
   test("reportSnapshot() of a failure makes the leader retry on the next heartbeat response", () => {
-    const network = cutLog();
+    const network = compactedLog();
     network.heal();
     network.fateOf = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
     network.tick(1, [1n]);
@@ -151,7 +151,7 @@ suite("Raft: sending snapshots", () => {
   });
 
   test("reportSnapshot() of a delivery resumes after the snapshot index", () => {
-    const network = cutLog();
+    const network = compactedLog();
     network.heal();
     network.fateOf = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
     network.tick(1, [1n]);
@@ -168,7 +168,7 @@ suite("Raft: sending snapshots", () => {
   });
 
   test("reportSnapshot() does nothing without a pending snapshot, for an unknown member, or on a follower", () => {
-    const network = cutLog();
+    const network = compactedLog();
     network.member(1n).core.reportSnapshot(2n, "failed");
     network.member(1n).core.reportSnapshot(9n, "failed");
     network.member(2n).core.reportSnapshot(3n, "delivered");
@@ -176,7 +176,7 @@ suite("Raft: sending snapshots", () => {
   });
 
   test("any acknowledgement that reaches the compacted index ends the snapshot state", () => {
-    const network = cutLog();
+    const network = compactedLog();
     network.heal();
     network.fateOf = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
     network.tick(1, [1n]);
@@ -188,7 +188,7 @@ suite("Raft: sending snapshots", () => {
   });
 
   test("a rejection does not end the snapshot state", () => {
-    const network = cutLog();
+    const network = compactedLog();
     network.heal();
     network.fateOf = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
     network.tick(1, [1n]);
@@ -297,7 +297,7 @@ suite("Raft: receiving snapshots", () => {
   });
 
   test("a member that is installing a snapshot accepts entries, but neither campaigns nor applies", () => {
-    const network = cutLog();
+    const network = compactedLog();
     const member = snapshotOnSlowDisk(network);
     network.member(1n).core.reportSnapshot(3n, "delivered");
     network.propose(1n, "d");
@@ -319,7 +319,7 @@ suite("Raft: receiving snapshots", () => {
   });
 
   test("a crash before the snapshot is installed leaves the old log, and the snapshot comes again", () => {
-    const network = cutLog();
+    const network = compactedLog();
     const member = snapshotOnSlowDisk(network);
     member.restart();
     member.isDiskSlow = false;

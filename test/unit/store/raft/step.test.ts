@@ -3,9 +3,9 @@ import { suite, test } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
 import { RawNode } from "../../../../store/raft/raw-node.ts";
 
-const STRANGER = 9n;
+const UNKNOWN_ID = 9n;
 
-function loneLeader(): RawNode {
+function soleLeader(): RawNode {
   const core = new RawNode(
     {
       id: 1n,
@@ -43,9 +43,9 @@ function loneLeader(): RawNode {
 
 suite("RawNode.step()", () => {
   test("step() does not let a removed member's response depose the leader", () => {
-    const core = loneLeader();
+    const core = soleLeader();
     const { term } = core.status;
-    const envelope = { from: STRANGER, to: 1n, term: term + 5 };
+    const envelope = { from: UNKNOWN_ID, to: 1n, term: term + 5 };
     core.step({ ...envelope, kind: "appendResponse", reject: false, index: 0 });
     core.step({ ...envelope, kind: "heartbeatResponse", readPosition: 0 });
     core.step({ ...envelope, kind: "voteResponse", reject: true });
@@ -56,11 +56,11 @@ suite("RawNode.step()", () => {
   });
 
   test("step() accepts a request from an unknown member, which may have a newer configuration", () => {
-    const core = loneLeader();
+    const core = soleLeader();
     const { term } = core.status;
     core.step({
       kind: "append",
-      from: STRANGER,
+      from: UNKNOWN_ID,
       to: 1n,
       term: term + 5,
       prev: { term: 0, index: 0 },
@@ -68,6 +68,6 @@ suite("RawNode.step()", () => {
       commit: 0,
     });
     const { role, leader } = core.status;
-    assert.deepEqual([role, leader, core.status.term], ["follower", STRANGER, term + 5]);
+    assert.deepEqual([role, leader, core.status.term], ["follower", UNKNOWN_ID, term + 5]);
   });
 });

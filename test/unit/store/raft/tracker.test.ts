@@ -4,7 +4,7 @@ import { restoreConfig } from "../../../../store/raft/conf-changer.ts";
 import { ProgressTracker } from "../../../../store/raft/tracker.ts";
 import type { ConfState } from "../../../../store/raft/types.ts";
 
-const NOBODY: ConfState = {
+const EMPTY_CONF_STATE: ConfState = {
   voters: [],
   votersOutgoing: [],
   learners: [],
@@ -14,7 +14,7 @@ const NOBODY: ConfState = {
 
 function trackerOf(confState: Partial<ConfState>): ProgressTracker {
   const fresh = { lastIndex: 0, inflights: { messages: 4, bytes: 1000 } };
-  return new ProgressTracker(restoreConfig({ ...NOBODY, ...confState }, fresh));
+  return new ProgressTracker(restoreConfig({ ...EMPTY_CONF_STATE, ...confState }, fresh));
 }
 
 function progressOf(tracker: ProgressTracker, id: bigint) {
@@ -26,7 +26,7 @@ function progressOf(tracker: ProgressTracker, id: bigint) {
 suite("ProgressTracker", () => {
   test("starts empty", () => {
     const tracker = new ProgressTracker();
-    assert.deepEqual(tracker.confState(), NOBODY);
+    assert.deepEqual(tracker.confState(), EMPTY_CONF_STATE);
     assert.deepEqual(tracker.ids(), []);
     assert.equal(tracker.isSingleton, false);
   });

@@ -4,7 +4,7 @@ import { RaftNetwork } from "../../../support/raft/network.ts";
 
 const THREE = [1n, 2n, 3n];
 
-function led(learners: readonly bigint[] = []): RaftNetwork {
+function withLeader(learners: readonly bigint[] = []): RaftNetwork {
   const network = new RaftNetwork({ voters: THREE, learners });
   network.elect(1n);
   network.settle();
@@ -14,7 +14,7 @@ function led(learners: readonly bigint[] = []): RaftNetwork {
 
 /** A transfer to member 3 that stays pending, because TimeoutNow is dropped. */
 function pending(): RaftNetwork {
-  const network = led();
+  const network = withLeader();
   network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
   network.member(1n).core.transferLeader(3n);
   network.settle();
@@ -26,7 +26,7 @@ const leaderOf = (network: RaftNetwork) => [network.leader.id, network.leader.co
 
 suite("Raft: leadership transfer (thesis §3.10)", () => {
   test("transferLeader() to a member that is up to date takes one election, without pre-vote or lease", () => {
-    const network = led();
+    const network = withLeader();
     network.member(1n).core.transferLeader(2n);
     network.settle();
     assert.deepEqual(leaderOf(network), [2n, 2]);
@@ -44,14 +44,14 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
   });
 
   test("transferLeader() on a follower is forwarded to the leader", () => {
-    const network = led();
+    const network = withLeader();
     network.member(3n).core.transferLeader(2n);
     network.settle();
     assert.deepEqual(leaderOf(network), [2n, 2]);
   });
 
   test("transferLeader() first brings a lagging member up to date", () => {
-    const network = led();
+    const network = withLeader();
     network.isolate(3n);
     for (const text of ["a", "b"]) network.propose(1n, text);
     network.settle();
@@ -64,7 +64,7 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
   });
 
   test("transferLeader() to a member that needs a snapshot waits until it is installed", () => {
-    const network = led();
+    const network = withLeader();
     network.isolate(3n);
     network.propose(1n, "a");
     network.settle();
@@ -100,7 +100,7 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
 
   test("transferLeader() to the leader itself, a learner or an unknown member does nothing", () => {
     for (const to of [1n, 8n, 9n]) {
-      const network = led([9n]);
+      const network = withLeader([9n]);
       network.member(1n).core.transferLeader(to);
       network.settle();
       assert.deepEqual(leaderOf(network), [1n, 1]);
@@ -133,7 +133,7 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
 
   test("a pending transfer ends when its member is removed or made a learner", () => {
     for (const kind of ["remove", "addLearner"] as const) {
-      const network = led();
+      const network = withLeader();
       network.fateOf = (message) => (message.kind === "timeoutNow" ? "drop" : "deliver");
       const leader = network.member(1n);
       leader.isApplyingSlow = true;
@@ -161,7 +161,7 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
   });
 
   test("step() of TimeoutNow is ignored by leaders and learners, and from a stale term", () => {
-    const network = led([9n]);
+    const network = withLeader([9n]);
     const order = { kind: "timeoutNow", from: 1n, term: 1 } as const;
     for (const to of [1n, 9n]) network.member(to).core.step({ ...order, to });
     network.settle();

@@ -11,18 +11,18 @@ const CLIENTS = 4;
 
 suite("ReadyLoop cluster under faults", () => {
   test("acknowledged writes are never lost or duplicated, and reads are linearizable", async () => {
-    let [acknowledged, unsure, reads, snapshots] = [0, 0, 0, 0];
+    let [acknowledged, indeterminate, reads, snapshots] = [0, 0, 0, 0];
     for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const history = await History.live(seed);
+      const history = await History.run(seed);
       assert.equal(history.violation, undefined, `seed ${seed}: ${history.violation}`);
       acknowledged += history.acknowledged.length;
-      unsure += history.unsure;
+      indeterminate += history.indeterminate;
       reads += history.reads;
       snapshots += history.snapshots;
     }
     // Guard against a vacuous run: faults must have hit requests in flight.
-    const counts = `${acknowledged} acknowledged, ${unsure} unsure, ${reads} reads, ${snapshots} snapshots`;
-    assert.ok(acknowledged > 1000 && unsure > 100 && reads > 300 && snapshots > 10, counts);
+    const counts = `${acknowledged} acknowledged, ${indeterminate} unsure, ${reads} reads, ${snapshots} snapshots`;
+    assert.ok(acknowledged > 1000 && indeterminate > 100 && reads > 300 && snapshots > 10, counts);
   });
 
   test("the checker detects a member that acknowledges before syncing its log", async () => {
@@ -33,18 +33,18 @@ suite("ReadyLoop cluster under faults", () => {
   });
 
   test("the checker detects a read that skips the read index", async () => {
-    assert.match(await firstViolation({ isAsking: false }), /a read missed/);
+    assert.match(await firstViolation({ usesReadIndex: false }), /a read missed/);
   });
 });
 
 interface Mutation {
   readonly isSyncing?: boolean;
-  readonly isAsking?: boolean;
+  readonly usesReadIndex?: boolean;
 }
 
 async function firstViolation(mutation: Mutation): Promise<string> {
   for (let seed = 1; seed <= 3 * SEEDS; seed += 1) {
-    const { violation } = await History.live(seed, mutation);
+    const { violation } = await History.run(seed, mutation);
     if (violation !== undefined) return violation;
   }
   return "no violation";
@@ -54,7 +54,7 @@ async function firstViolation(mutation: Mutation): Promise<string> {
 class History {
   readonly acknowledged: string[] = [];
   readonly #proposed = new Set<string>();
-  unsure = 0;
+  indeterminate = 0;
   reads = 0;
   snapshots = 0;
   violation: string | undefined;
@@ -62,7 +62,7 @@ class History {
   readonly #random: Random;
   readonly #mutation: Mutation;
   /** Shared by all calls. A call to a crashed member never settles. */
-  readonly #waits = { signal: new AbortController().signal };
+  readonly #callOptions = { signal: new AbortController().signal };
   readonly #calls = new Set<Promise<void>>();
 
   private constructor(fixture: ClusterFixture, seed: number, mutation: Mutation) {
@@ -71,7 +71,7 @@ class History {
     this.#mutation = mutation;
   }
 
-  static async live(seed: number, mutation: Mutation = {}): Promise<History> {
+  static async run(seed: number, mutation: Mutation = {}): Promise<History> {
     const limits = {
       keptEntries: 3,
       flushBytes: 300,
@@ -86,12 +86,12 @@ class History {
       seed,
       limits,
       prepare: (member) => {
-        if (mutation.isSyncing === false) member.inFront = withoutSync;
+        if (mutation.isSyncing === false) member.wrapDisk = withoutSync;
       },
     });
     const history = new History(fixture, seed, mutation);
     try {
-      await history.#live();
+      await history.#run();
     } catch (error) {
       history.violation ??= String(error);
     }
@@ -101,7 +101,7 @@ class History {
     return history;
   }
 
-  async #live(): Promise<void> {
+  async #run(): Promise<void> {
     const fixture = this.#fixture;
     for (let round = 0; round < ROUNDS && this.violation === undefined; round += 1) {
       for (let i = 0; i < CLIENTS; i += 1) this.#call();
@@ -121,15 +121,15 @@ class History {
   async #fault(): Promise<void> {
     const fixture = this.#fixture;
     const member = this.#any(fixture.members);
-    const chance = this.#random.next();
-    if (chance < 0.12 && member.isRunning) member.crash();
-    else if (chance < 0.3 && !member.isRunning) await member.start();
-    else if (chance < 0.4) fixture.isolate(member);
-    else if (chance < 0.46) fixture.network.cutOneWay(member.id, this.#any(fixture.members).id);
-    else if (chance < 0.6) fixture.network.heal();
-    else if (chance < 0.66)
-      fixture.leader?.replica.transferLeader(member.id, this.#waits).catch(() => undefined);
-    else if (chance < 0.72) this.#loseSome();
+    const roll = this.#random.next();
+    if (roll < 0.12 && member.isRunning) member.crash();
+    else if (roll < 0.3 && !member.isRunning) await member.start();
+    else if (roll < 0.4) fixture.isolate(member);
+    else if (roll < 0.46) fixture.network.cutOneWay(member.id, this.#any(fixture.members).id);
+    else if (roll < 0.6) fixture.network.heal();
+    else if (roll < 0.66)
+      fixture.leader?.replica.transferLeader(member.id, this.#callOptions).catch(() => undefined);
+    else if (roll < 0.72) this.#loseSome();
   }
 
   /** Randomly drops messages of one kind. */
@@ -159,10 +159,10 @@ class History {
     const value = `v${this.#proposed.size}`.padEnd(20 + this.#below(100), ".");
     this.#proposed.add(value);
     try {
-      await put(member.replica, value, this.#waits);
+      await put(member.replica, value, this.#callOptions);
       this.acknowledged.push(value);
     } catch {
-      this.unsure += 1;
+      this.indeterminate += 1;
     }
   }
 
@@ -170,7 +170,7 @@ class History {
     const { replica } = member;
     const before = this.acknowledged.length;
     try {
-      if (this.#mutation.isAsking !== false) await replica.readIndex(this.#waits);
+      if (this.#mutation.usesReadIndex !== false) await replica.readIndex(this.#callOptions);
     } catch {
       return;
     }
@@ -188,8 +188,8 @@ class History {
 
   #check(values: readonly string[]): string | undefined {
     if (new Set(values).size !== values.length) return `a value is there twice: ${values}`;
-    const stranger = values.find((value) => !this.#proposed.has(value));
-    if (stranger !== undefined) return `${stranger} was never proposed`;
+    const unknown = values.find((value) => !this.#proposed.has(value));
+    if (unknown !== undefined) return `${unknown} was never proposed`;
     const there = new Set(values);
     const lost = this.acknowledged.find((value) => !there.has(value));
     return lost === undefined ? undefined : `acknowledged ${lost} is gone`;

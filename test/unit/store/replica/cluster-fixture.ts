@@ -114,9 +114,9 @@ export class ClusterFixture implements AsyncDisposable {
   }
 
   /** Advances time until the condition holds, and returns the elapsed time. Fails after `withinMs`. */
-  async until(what: string, isSo: () => boolean, withinMs = 20_000): Promise<number> {
+  async until(what: string, condition: () => boolean, withinMs = 20_000): Promise<number> {
     const sinceMs = this.clock.monotonicMs();
-    while (!isSo()) {
+    while (!condition()) {
       const passedMs = this.clock.monotonicMs() - sinceMs;
       assert.ok(passedMs < withinMs, `${what}: not within ${withinMs} ms\n${this.describe()}`);
       await this.#step();
@@ -178,7 +178,7 @@ interface MemberOptions {
   readonly limits: Partial<ReplicaLimits>;
 }
 
-interface Life {
+interface Incarnation {
   readonly replica: ReadyLoop<ListState>;
   readonly snapshots: ListSnapshots;
   readonly ended: Promise<void>;
@@ -191,12 +191,12 @@ export class Member {
   readonly disk = new MemoryDisk();
   readonly fatal: unknown[] = [];
   /** Wraps the disk at the next start. */
-  inFront: (disk: Disk) => Disk = (disk) => disk;
+  wrapDisk: (disk: Disk) => Disk = (disk) => disk;
   /** Customizes the state at the next start. */
   prepareState: (state: ListState) => void = () => undefined;
   readonly #options: MemberOptions;
   #image: ListImage = EMPTY_LIST;
-  #life: Life | undefined;
+  #incarnation: Incarnation | undefined;
   /** The number of starts that had to finish an interrupted snapshot install. */
   recovered = 0;
 
@@ -206,12 +206,12 @@ export class Member {
   }
 
   get isRunning(): boolean {
-    return this.#life !== undefined;
+    return this.#incarnation !== undefined;
   }
 
   get replica(): ReadyLoop<ListState> {
-    assert.ok(this.#life !== undefined, `member ${this.id} runs`);
-    return this.#life.replica;
+    assert.ok(this.#incarnation !== undefined, `member ${this.id} runs`);
+    return this.#incarnation.replica;
   }
 
   get state(): ListState {
@@ -220,26 +220,26 @@ export class Member {
 
   /** Resolves when the current process ends. */
   get ended(): Promise<void> {
-    assert.ok(this.#life !== undefined, `member ${this.id} runs`);
-    return this.#life.ended;
+    assert.ok(this.#incarnation !== undefined, `member ${this.id} runs`);
+    return this.#incarnation.ended;
   }
 
   get snapshots(): ListSnapshots {
-    assert.ok(this.#life !== undefined, `member ${this.id} runs`);
-    return this.#life.snapshots;
+    assert.ok(this.#incarnation !== undefined, `member ${this.id} runs`);
+    return this.#incarnation.snapshots;
   }
 
   async start(): Promise<void> {
-    assert.equal(this.#life, undefined);
+    assert.equal(this.#incarnation, undefined);
     const { id, voters, clock, network, random, limits } = this.#options;
-    const disk = this.inFront(this.disk.forProcess());
+    const disk = this.wrapDisk(this.disk.forProcess());
     const image = await recoverImage(disk, { wal: WAL, snapshots: SNAPSHOTS }, this.#image);
     if (image !== this.#image) this.recovered += 1;
     this.#image = image;
     const state = new ListState(image);
     this.prepareState(state);
     const snapshots = new ListSnapshots({ disk, folder: SNAPSHOTS, state });
-    const life = new LifeTime(clock);
+    const life = new ProcessClock(clock);
     let end = () => life.end();
     let setPeers: PeerTransport["setPeers"] = () => undefined;
     const replica = await openReplica({
@@ -274,32 +274,32 @@ export class Member {
       },
       limits,
     });
-    this.#life = { replica, snapshots, ended: life.ended, end };
+    this.#incarnation = { replica, snapshots, ended: life.ended, end };
   }
 
   /** Simulates a power loss, which may drop anything not synced or flushed. */
   crash(): void {
     const { image } = this.state;
     this.#image = image;
-    this.#life?.end();
-    this.#life = undefined;
+    this.#incarnation?.end();
+    this.#incarnation = undefined;
     this.disk.crash({ random: this.#options.random });
   }
 
   /** Simulates a power loss during start(). */
   crashStart(): void {
-    assert.equal(this.#life, undefined);
+    assert.equal(this.#incarnation, undefined);
     this.disk.crash({ random: this.#options.random });
   }
 
   async close(): Promise<void> {
-    const life = this.#life;
+    const life = this.#incarnation;
     if (life === undefined) return;
     await life.replica.close();
-    if (this.#life !== life) return;
+    if (this.#incarnation !== life) return;
     this.#image = life.replica.state.image;
     life.end();
-    this.#life = undefined;
+    this.#incarnation = undefined;
   }
 
   /** Changes the configuration; resolves when this member has applied it. */
@@ -314,7 +314,7 @@ export class Member {
 }
 
 /** A process's clock: no timer fires after the process has ended. */
-class LifeTime implements Clock {
+class ProcessClock implements Clock {
   readonly #clock: Clock;
   readonly #over = Promise.withResolvers<void>();
   #isOver = false;

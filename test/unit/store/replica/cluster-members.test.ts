@@ -28,12 +28,12 @@ suite("ReadyLoop.proposeConfChange()", () => {
   test("can be proposed on a follower", async () => {
     await using fixture = await ClusterFixture.open();
     const leader = await fixture.elected();
-    const [asked, removed] = fixture.followers;
-    assert.ok(asked !== undefined && removed !== undefined);
-    await fixture.result(asked.change({ kind: "remove", id: removed.id }));
-    assert.deepEqual(votersOf(asked), [asked.id, leader.id].sort());
+    const [proposer, removed] = fixture.followers;
+    assert.ok(proposer !== undefined && removed !== undefined);
+    await fixture.result(proposer.change({ kind: "remove", id: removed.id }));
+    assert.deepEqual(votersOf(proposer), [proposer.id, leader.id].sort());
     removed.crash();
-    await fixture.result(put(asked.replica, "a"));
+    await fixture.result(put(proposer.replica, "a"));
   });
 
   test("a leader that removes itself responds, and hands over before an election timeout", async () => {
@@ -100,15 +100,15 @@ suite("ReadyLoop.proposeConfChange()", () => {
       fixture.isolate(a);
       fixture.isolate(b);
       const waiting = put(joined.replica, "later");
-      let isAnswered = false;
+      let isResolved = false;
       waiting.then(
         () => {
-          isAnswered = true;
+          isResolved = true;
         },
         () => undefined,
       );
       await fixture.run(ELECTION_MS / 2);
-      assert.equal(isAnswered, false);
+      assert.equal(isResolved, false);
       fixture.network.heal();
       await fixture.result(waiting);
 
@@ -150,20 +150,20 @@ suite("ReadyLoop.proposeConfChange()", () => {
   test("an offline member learns of the changes after their entries are compacted", async () => {
     await using fixture = await ClusterFixture.open({ limits: { keptEntries: 2, flushBytes: 1 } });
     const leader = await fixture.elected();
-    const [away, other] = fixture.followers;
-    assert.ok(away !== undefined && other !== undefined);
-    away.crash();
+    const [offline, other] = fixture.followers;
+    assert.ok(offline !== undefined && other !== undefined);
+    offline.crash();
     const joined = await fixture.join(4n);
     await fixture.result(leader.change({ kind: "addVoter", id: 4n }));
     await fixture.result(leader.change({ kind: "remove", id: other.id }));
     await fixture.result(other.close());
     for (let i = 0; i < 20; i += 1) await fixture.result(put(joined.replica, `v${i}`));
     await fixture.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
-    await away.start();
+    await offline.start();
     await fixture.settled();
-    assert.deepEqual([...votersOf(away)].sort(), [leader.id, away.id, 4n].sort());
+    assert.deepEqual([...votersOf(offline)].sort(), [leader.id, offline.id, 4n].sort());
     leader.crash();
     await fixture.elected();
-    await fixture.result(put(away.replica, "on"));
+    await fixture.result(put(offline.replica, "on"));
   });
 });

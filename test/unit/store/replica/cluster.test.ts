@@ -29,8 +29,8 @@ suite("ReadyLoop in a three-member cluster", () => {
   test("a proposal before there is a leader waits for one", async () => {
     await using fixture = await ClusterFixture.open();
     assert.equal(fixture.leader, undefined);
-    const answers = fixture.members.map((member) => put(member.replica, `at ${member.id}`));
-    await fixture.result(Promise.all(answers));
+    const results = fixture.members.map((member) => put(member.replica, `at ${member.id}`));
+    await fixture.result(Promise.all(results));
     assert.deepEqual([...(await fixture.settled())].sort(), ["at 1", "at 2", "at 3"]);
   });
 
@@ -105,8 +105,8 @@ suite("ReadyLoop in a three-member cluster", () => {
     const [reader] = fixture.followers;
     assert.ok(reader !== undefined);
     fixture.isolate(old);
-    const answer = read(reader.replica);
-    await fixture.result(answer, 5000);
+    const result = read(reader.replica);
+    await fixture.result(result, 5000);
     assert.notEqual(fixture.leader, old);
   });
 });
@@ -142,8 +142,8 @@ suite("ReadyLoop.propose() during leader changes", () => {
     fixture.isolate(old);
     await fixture.run(400);
     assert.equal(follower.replica.status.leader, old.id, "there is no election yet");
-    const answers = ["a", "b", "c"].map((value) => put(follower.replica, value));
-    assert.deepEqual(await fixture.result(Promise.all(answers), 3 * ELECTION_MS), ["a", "b", "c"]);
+    const results = ["a", "b", "c"].map((value) => put(follower.replica, value));
+    assert.deepEqual(await fixture.result(Promise.all(results), 3 * ELECTION_MS), ["a", "b", "c"]);
     assert.notEqual(fixture.leader, old);
     fixture.network.heal();
     await fixture.elected();
@@ -230,11 +230,11 @@ suite("ReadyLoop.onLeadership()", () => {
     await using fixture = await ClusterFixture.open();
     const [member] = fixture.members;
     assert.ok(member !== undefined);
-    const told: bigint[] = [];
+    const leaders: bigint[] = [];
     const end = member.replica.onLeadership(({ leader, term, role }) => {
       const { status } = member.replica;
       assert.deepEqual([leader, term, role], [status.leader, status.term, status.role]);
-      if (leader !== 0n) told.push(leader);
+      if (leader !== 0n) leaders.push(leader);
     });
     const { signal } = new AbortController();
     const first = await fixture.elected();
@@ -242,11 +242,11 @@ suite("ReadyLoop.onLeadership()", () => {
     assert.ok(next !== undefined);
     await fixture.result(first.replica.transferLeader(next.id, { signal }));
     await fixture.elected();
-    assert.deepEqual(told, [first.id, next.id]);
+    assert.deepEqual(leaders, [first.id, next.id]);
     end();
     await fixture.result(next.replica.transferLeader(first.id, { signal }));
     await fixture.elected();
-    assert.equal(told.length, 2);
+    assert.equal(leaders.length, 2);
   });
 });
 
@@ -361,15 +361,15 @@ suite("ReadyLoop on a disk that hangs", () => {
     const gate = Promise.withResolvers<void>();
     const { turn } = leader.disk;
     leader.disk.turn = (operation) => gate.promise.then(() => turn(operation));
-    let isAnswered = false;
+    let isResolved = false;
     const own = put(leader.replica, "own").then(() => {
-      isAnswered = true;
+      isResolved = true;
     });
-    const answers = ["a", "b", "c"].map((value) => put(follower.replica, value));
-    await fixture.result(Promise.all(answers));
+    const results = ["a", "b", "c"].map((value) => put(follower.replica, value));
+    await fixture.result(Promise.all(results));
     await fixture.run(2 * ELECTION_MS);
     assert.deepEqual(follower.state.values, ["own", "a", "b", "c"]);
-    assert.deepEqual([isAnswered, leader.state.values], [false, []], "it applies only what it has itself");
+    assert.deepEqual([isResolved, leader.state.values], [false, []], "it applies only what it has itself");
     assert.deepEqual([fixture.leader, leader.replica.status.term], [leader, term]);
     await fixture.result(read(follower.replica));
     leader.disk.turn = turn;
@@ -389,8 +389,8 @@ suite("ReadyLoop on a disk that hangs, under load", () => {
     const gate = Promise.withResolvers<void>();
     const { turn } = leader.disk;
     leader.disk.turn = (operation) => gate.promise.then(() => turn(operation));
-    const answers = Array.from({ length: 50 }, (_, i) => put(follower.replica, `${i}`.padEnd(492, ".")));
-    const outcomes = await fixture.result(Promise.allSettled(answers));
+    const results = Array.from({ length: 50 }, (_, i) => put(follower.replica, `${i}`.padEnd(492, ".")));
+    const outcomes = await fixture.result(Promise.allSettled(results));
     const taken = outcomes.filter(({ status }) => status === "fulfilled").length;
     assert.equal(taken, uncommittedBytes / 500);
     leader.disk.turn = turn;

@@ -6,67 +6,67 @@ import { ClusterFixture } from "./cluster-fixture.ts";
 import { put } from "./replica-fixture.ts";
 
 const { signal } = new AbortController();
-const pace = { clock: new ManualClock(), onWake: () => undefined };
+const options = { clock: new ManualClock(), onWake: () => undefined };
 
 suite("CompactionScheduler", () => {
   test("whilePaused() blocks steps, keeps done() pending, and schedules a step afterwards", async () => {
     let left = 2;
-    const steps = new CompactionScheduler(() => {
+    const scheduler = new CompactionScheduler(() => {
       left -= 1;
       return left > 0;
-    }, pace);
+    }, options);
     let isDone = false;
-    const done = steps.done({ signal }).then(() => {
+    const done = scheduler.done({ signal }).then(() => {
       isDone = true;
     });
-    assert.equal(steps.isDue, true);
+    assert.equal(scheduler.isDue, true);
     const work = Promise.withResolvers<void>();
-    const held = steps.whilePaused(() => work.promise);
-    assert.equal(steps.isDue, false);
+    const held = scheduler.whilePaused(() => work.promise);
+    assert.equal(scheduler.isDue, false);
     work.resolve();
     await held;
-    assert.deepEqual([steps.isDue, isDone], [true, false]);
-    assert.equal(steps.step(), true);
-    assert.equal(steps.step(), false);
+    assert.deepEqual([scheduler.isDue, isDone], [true, false]);
+    assert.equal(scheduler.step(), true);
+    assert.equal(scheduler.step(), false);
     await done;
-    assert.equal(steps.isDue, false);
-    await steps.whilePaused(async () => undefined);
-    assert.equal(steps.isDue, true);
+    assert.equal(scheduler.isDue, false);
+    await scheduler.whilePaused(async () => undefined);
+    assert.equal(scheduler.isDue, true);
   });
 
-  for (const [stepMs, restMs] of [
+  for (const [stepMs, sleepMs] of [
     [2, 4],
     [5000, 10],
   ] as const) {
-    test(`a step() of ${stepMs} ms is followed by a sleep of ${restMs} ms, even if entries are applied`, async ({
+    test(`a step() of ${stepMs} ms is followed by a sleep of ${sleepMs} ms, even if entries are applied`, async ({
       mock,
     }) => {
       const clock = new ManualClock();
       const sleep = mock.method(clock, "sleep");
-      const rested = Promise.withResolvers<void>();
+      const woken = Promise.withResolvers<void>();
       const step = () => {
         clock.advance(stepMs);
         return true;
       };
-      const steps = new CompactionScheduler(step, { clock, onWake: rested.resolve });
-      steps.step();
-      steps.applied();
-      assert.equal(steps.isDue, false);
-      assert.deepEqual(sleep.mock.calls[0]?.arguments, [restMs]);
-      clock.advance(restMs);
-      await rested.promise;
-      assert.equal(steps.isDue, true);
+      const scheduler = new CompactionScheduler(step, { clock, onWake: woken.resolve });
+      scheduler.step();
+      scheduler.applied();
+      assert.equal(scheduler.isDue, false);
+      assert.deepEqual(sleep.mock.calls[0]?.arguments, [sleepMs]);
+      clock.advance(sleepMs);
+      await woken.promise;
+      assert.equal(scheduler.isDue, true);
     });
   }
 
   test("whilePaused() resumes even if its work fails", async () => {
-    const steps = new CompactionScheduler(() => false, pace);
-    steps.step();
+    const scheduler = new CompactionScheduler(() => false, options);
+    scheduler.step();
     await assert.rejects(
-      steps.whilePaused(() => Promise.reject(new Error("no disk"))),
+      scheduler.whilePaused(() => Promise.reject(new Error("no disk"))),
       /no disk/,
     );
-    assert.equal(steps.isDue, true);
+    assert.equal(scheduler.isDue, true);
   });
 });
 
@@ -74,13 +74,13 @@ test("ReadyLoop resumes a compaction that is pending in an installed snapshot", 
   const limits = { keptEntries: 2, flushBytes: 1, segmentBytes: 2048 };
   await using fixture = await ClusterFixture.open({ limits });
   const leader = await fixture.elected();
-  const [away] = fixture.followers;
-  assert.ok(away !== undefined);
-  away.crash();
+  const [offline] = fixture.followers;
+  assert.ok(offline !== undefined);
+  offline.crash();
   for (let i = 0; i < 10; i += 1) await fixture.result(put(leader.replica, `${i}`.padEnd(200, ".")));
   await fixture.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
   let lastInstalled = 0;
-  away.prepareState = (state) => {
+  offline.prepareState = (state) => {
     const install = state.install.bind(state);
     state.install = (image) => {
       install(image);
@@ -88,9 +88,9 @@ test("ReadyLoop resumes a compaction that is pending in an installed snapshot", 
       lastInstalled = image.index;
     };
   };
-  await away.start();
+  await offline.start();
   await fixture.until("the snapshot is installed", () => lastInstalled > 0);
-  await fixture.until("the compaction is done", () => away.state.compactSteps === 0);
+  await fixture.until("the compaction is done", () => offline.state.compactSteps === 0);
   // No later entry was applied, so the install itself triggered the compaction.
-  assert.equal(away.replica.status.applied, lastInstalled);
+  assert.equal(offline.replica.status.applied, lastInstalled);
 });

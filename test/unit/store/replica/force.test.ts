@@ -36,11 +36,11 @@ test("--force-new-cluster keeps the whole log, committed or not, and makes the m
   await wal.append({ hardState: { term: 5, vote: B, commit: 4 }, entries });
   await wal.close();
 
-  const told: number[] = [];
+  const unappliedIndexes: number[] = [];
   const replica = await fixture.open({
     state: new ListState(),
     force: (unapplied) => {
-      told.push(...unapplied.map(({ index }) => index));
+      unappliedIndexes.push(...unapplied.map(({ index }) => index));
       return [removal(B), removal(C)];
     },
   });
@@ -48,7 +48,7 @@ test("--force-new-cluster keeps the whole log, committed or not, and makes the m
     fixture.clock.advance(100);
     await new Promise((resolve) => setImmediate(resolve));
   }
-  assert.deepEqual(told, [1, 2, 3, 4, 5, 6]);
+  assert.deepEqual(unappliedIndexes, [1, 2, 3, 4, 5, 6]);
   assert.equal(await put(replica, "new"), "new");
   assert.deepEqual(replica.state.values, ["committed", "maybe", "maybe too", "new"]);
   assert.deepEqual(replica.state.confState.voters, [A]);

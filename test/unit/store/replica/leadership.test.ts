@@ -28,14 +28,14 @@ class Fixture {
   votersOutgoing: bigint[] = [];
   followers: Record<string, Follower> = {};
   /** Members without a connection. */
-  readonly away = new Set<bigint>();
+  readonly offline = new Set<bigint>();
   onTransfer: (to: bigint) => void = () => undefined;
   readonly leadership: Leadership;
 
   constructor() {
     this.leadership = new Leadership({
       core: this.#core(),
-      transport: { isActive: (id) => !this.away.has(id) },
+      transport: { isActive: (id) => !this.offline.has(id) },
       clock: this.clock,
       limits: { tickMs: TICK_MS, electionTicks: ELECTION_TICKS },
     });
@@ -278,15 +278,15 @@ test("timeoutError() returns TimeoutConnectionLost if a follower lost its leader
   fixture.learns(2n);
   await fixture.after(60_000);
   const before = fixture.clock.monotonicMs();
-  fixture.away.add(2n);
+  fixture.offline.add(2n);
   fixture.leadership.tick();
   assert.equal(fixture.leadership.timeoutError(before - 1).code, "TimeoutConnectionLost");
-  fixture.away.clear();
+  fixture.offline.clear();
   await fixture.after(TICK_MS);
   fixture.leadership.tick();
   assert.equal(fixture.leadership.timeoutError(before - 1).code, "TimeoutConnectionLost");
   assert.equal(fixture.leadership.timeoutError(before + 1).code, "Timeout");
-  fixture.away.add(3n);
+  fixture.offline.add(3n);
   fixture.leadership.tick();
   assert.equal(fixture.leadership.timeoutError(before + 1).code, "Timeout");
 });
@@ -296,10 +296,10 @@ test("timeoutError() returns TimeoutConnectionLost if a leader is not connected 
   fixture.learns(1n);
   await fixture.after(60_000);
   const before = fixture.clock.monotonicMs() - 1;
-  fixture.away.add(2n);
+  fixture.offline.add(2n);
   fixture.leadership.tick();
   assert.equal(fixture.leadership.timeoutError(before).code, "Timeout");
-  fixture.away.add(3n);
+  fixture.offline.add(3n);
   fixture.leadership.tick();
   assert.equal(fixture.leadership.timeoutError(before).code, "TimeoutConnectionLost");
 });

@@ -8,12 +8,12 @@ const DELAY_MAX_MS = 8;
 /** A peer counts as offline after this much silence. */
 const SILENCE_MS = 300;
 
-interface Letter {
+interface Packet {
   readonly dueMs: number;
   readonly deliver: () => void;
 }
 
-interface Station {
+interface Endpoint {
   readonly handler: PeerHandler;
   readonly ended: Promise<void>;
   isEnded: boolean;
@@ -23,12 +23,12 @@ interface Station {
 export class MemoryNetwork {
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #stations = new Map<bigint, Station>();
+  readonly #endpoints = new Map<bigint, Endpoint>();
   /** When each link was cut. */
   readonly #cuts = new Map<string, number>();
   /** The delivery time of the last message on each link. */
   readonly #lastDueMs = new Map<string, number>();
-  #letters: Letter[] = [];
+  #packets: Packet[] = [];
   /** Called for each sent message. Return false to drop it. */
   filter: (message: Message) => boolean = () => true;
   /** The number of completed snapshot transfers. */
@@ -57,19 +57,19 @@ export class MemoryNetwork {
   }
 
   /** False if the sender has exited, or the link has been cut for SILENCE_MS. */
-  isHeard(from: bigint, at: bigint): boolean {
-    const station = this.#stations.get(from);
+  isReachable(from: bigint, at: bigint): boolean {
+    const endpoint = this.#endpoints.get(from);
     const sinceMs = Math.min(
       ...[link(from, at), link(at, from)].map((key) => this.#cuts.get(key) ?? Infinity),
     );
-    return station?.isEnded === false && this.#clock.monotonicMs() - sinceMs < SILENCE_MS;
+    return endpoint?.isEnded === false && this.#clock.monotonicMs() - sinceMs < SILENCE_MS;
   }
 
   /** Delivers the messages that are due. */
   deliver(): void {
     const nowMs = this.#clock.monotonicMs();
-    const due = this.#letters.filter(({ dueMs }) => dueMs <= nowMs);
-    this.#letters = this.#letters.filter(({ dueMs }) => dueMs > nowMs);
+    const due = this.#packets.filter(({ dueMs }) => dueMs <= nowMs);
+    this.#packets = this.#packets.filter(({ dueMs }) => dueMs > nowMs);
     due.sort((a, b) => a.dueMs - b.dueMs);
     for (const { deliver } of due) deliver();
   }
@@ -77,36 +77,36 @@ export class MemoryNetwork {
   /** Registers a member until its process ends. */
   connect(id: bigint, handler: PeerHandler): { readonly transport: PeerTransport; end(): void } {
     const { promise: ended, resolve } = Promise.withResolvers<void>();
-    const station = { handler, ended, isEnded: false };
-    this.#stations.set(id, station);
+    const endpoint = { handler, ended, isEnded: false };
+    this.#endpoints.set(id, endpoint);
     return {
-      transport: new MemoryTransport(this, { id, station, clock: this.#clock }),
+      transport: new MemoryTransport(this, { id, endpoint, clock: this.#clock }),
       end: () => {
-        station.isEnded = true;
+        endpoint.isEnded = true;
         resolve();
       },
     };
   }
 
-  find(from: bigint, to: bigint): Station | undefined {
-    const station = this.#stations.get(to);
-    return station === undefined || station.isEnded || this.isCut(from, to) ? undefined : station;
+  find(from: bigint, to: bigint): Endpoint | undefined {
+    const endpoint = this.#endpoints.get(to);
+    return endpoint === undefined || endpoint.isEnded || this.isCut(from, to) ? undefined : endpoint;
   }
 
   /** Returns false if the sender can tell that the message is lost. */
   post(message: Message): boolean {
     const { from, to } = message;
-    const station = this.find(from, to);
-    if (station === undefined) return false;
+    const endpoint = this.find(from, to);
+    if (endpoint === undefined) return false;
     if (!this.filter(message)) return true;
     const key = link(from, to);
     const delayMs = 1 + Math.floor(this.#random.next() * DELAY_MAX_MS);
     const dueMs = Math.max(this.#clock.monotonicMs() + delayMs, this.#lastDueMs.get(key) ?? 0);
     this.#lastDueMs.set(key, dueMs);
     const deliver = () => {
-      if (!station.isEnded && !this.isCut(from, to)) station.handler.receive(message);
+      if (!endpoint.isEnded && !this.isCut(from, to)) endpoint.handler.receive(message);
     };
-    this.#letters.push({ dueMs, deliver });
+    this.#packets.push({ dueMs, deliver });
     return true;
   }
 }
@@ -114,26 +114,26 @@ export class MemoryNetwork {
 class MemoryTransport implements PeerTransport {
   readonly #network: MemoryNetwork;
   readonly #id: bigint;
-  readonly #station: Station;
+  readonly #endpoint: Endpoint;
   readonly #clock: Clock;
-  readonly #away = new Set<bigint>();
+  readonly #offline = new Set<bigint>();
   #peers: ReadonlySet<bigint> | undefined;
 
   constructor(
     network: MemoryNetwork,
-    { id, station, clock }: { readonly id: bigint; readonly station: Station; readonly clock: Clock },
+    { id, endpoint, clock }: { readonly id: bigint; readonly endpoint: Endpoint; readonly clock: Clock },
   ) {
     this.#network = network;
     this.#id = id;
-    this.#station = station;
+    this.#endpoint = endpoint;
     this.#clock = clock;
   }
 
   send(messages: readonly Message[]): void {
-    if (this.#station.isEnded) return;
+    if (this.#endpoint.isEnded) return;
     for (const message of messages) {
       const { to } = message;
-      if (this.#knows(to) && this.#network.post(message)) this.#away.delete(to);
+      if (this.#knows(to) && this.#network.post(message)) this.#offline.delete(to);
       else this.#lost(to);
     }
   }
@@ -150,14 +150,14 @@ class MemoryTransport implements PeerTransport {
       this.#requireConnected(to);
       chunks.push(chunk);
     }
-    const station = this.#requireConnected(to);
-    const taken = station.handler.receiveSnapshot(
+    const endpoint = this.#requireConnected(to);
+    const taken = endpoint.handler.receiveSnapshot(
       message,
       (async function* () {
         yield* chunks;
       })(),
     );
-    await Promise.race([taken, station.ended]);
+    await Promise.race([taken, endpoint.ended]);
     this.#requireConnected(to);
     this.#network.snapshots += 1;
   }
@@ -167,24 +167,25 @@ class MemoryTransport implements PeerTransport {
   }
 
   isActive(id: bigint): boolean {
-    return this.#knows(id) && this.#network.isHeard(id, this.#id);
+    return this.#knows(id) && this.#network.isReachable(id, this.#id);
   }
 
   async close(): Promise<void> {
     this.#peers = new Set();
   }
 
-  #requireConnected(to: bigint): Station {
-    const station = this.#knows(to) && !this.#station.isEnded ? this.#network.find(this.#id, to) : undefined;
-    if (station === undefined || this.#network.isCut(to, this.#id)) throw new Error("the connection broke");
-    return station;
+  #requireConnected(to: bigint): Endpoint {
+    const endpoint =
+      this.#knows(to) && !this.#endpoint.isEnded ? this.#network.find(this.#id, to) : undefined;
+    if (endpoint === undefined || this.#network.isCut(to, this.#id)) throw new Error("the connection broke");
+    return endpoint;
   }
 
   #lost(to: bigint): void {
-    if (this.#away.has(to)) return;
-    this.#away.add(to);
+    if (this.#offline.has(to)) return;
+    this.#offline.add(to);
     setImmediate(() => {
-      if (!this.#station.isEnded) this.#station.handler.unreachable(to);
+      if (!this.#endpoint.isEnded) this.#endpoint.handler.unreachable(to);
     });
   }
 

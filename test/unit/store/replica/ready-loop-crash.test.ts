@@ -7,21 +7,24 @@ import { EMPTY_LIST, type ListImage, ListState } from "../../../support/raft/lis
 import { put, ReplicaFixture, read, turns, withoutSync } from "./replica-fixture.ts";
 
 const SEEDS = 60;
-const LIVES = 6;
+const RESTARTS = 6;
 
 suite("ReadyLoop under power loss", () => {
   test("keeps every acknowledged proposal, in order and without duplicates, after a power loss at any point", async () => {
     let acknowledged = 0;
-    let unsure = 0;
+    let indeterminate = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const history = new History(seed);
-      const violation = await history.live();
+      const violation = await history.run();
       assert.equal(violation, undefined, `seed ${seed}: ${violation}`);
       acknowledged += history.acknowledged;
-      unsure += history.unsure;
+      indeterminate += history.indeterminate;
     }
     // Guard against a vacuous run: power losses must have hit proposals in flight.
-    assert.ok(acknowledged > 2000 && unsure > 200, `${acknowledged} acknowledged, ${unsure} unsure`);
+    assert.ok(
+      acknowledged > 2000 && indeterminate > 200,
+      `${acknowledged} acknowledged, ${indeterminate} unsure`,
+    );
   });
 
   test("the checker detects acknowledgements before the sync", async () => {
@@ -47,11 +50,11 @@ suite("ReadyLoop under power loss", () => {
 });
 
 async function firstViolation(
-  inFront: (disk: Disk) => Disk,
+  wrapDisk: (disk: Disk) => Disk,
   state: (image: ListImage) => ListState = (image) => new ListState(image),
 ): Promise<string> {
   for (let seed = 1; seed <= SEEDS; seed += 1) {
-    const violation = await new History(seed, inFront, state).live();
+    const violation = await new History(seed, wrapDisk, state).run();
     if (violation !== undefined) return violation;
   }
   return "no violation";
@@ -60,7 +63,7 @@ async function firstViolation(
 /** Restarts a replica on one disk under load, and records what its clients observed. */
 class History {
   acknowledged = 0;
-  unsure = 0;
+  indeterminate = 0;
   readonly #fixture: ReplicaFixture;
   readonly #random: Random;
   readonly #makeState: (image: ListImage) => ListState;
@@ -72,23 +75,23 @@ class History {
 
   constructor(
     seed: number,
-    inFront: (disk: Disk) => Disk = (disk) => disk,
+    wrapDisk: (disk: Disk) => Disk = (disk) => disk,
     makeState: (image: ListImage) => ListState = (image) => new ListState(image),
   ) {
     this.#fixture = new ReplicaFixture(seed);
-    this.#fixture.inFront = inFront;
+    this.#fixture.wrapDisk = wrapDisk;
     this.#random = seededRandom(seed * 104_729);
     this.#makeState = makeState;
   }
 
   /** Returns a description of the first violation, if any. */
-  async live(): Promise<string | undefined> {
-    for (let life = 0; life < LIVES; life += 1) {
+  async run(): Promise<string | undefined> {
+    for (let restart = 0; restart < RESTARTS; restart += 1) {
       const state = this.#makeState(this.#image);
       // Retain no entries for followers, so that a premature purge loses data.
       const kept = { keptEntries: 0, keptBytes: 0 };
       const limits = { flushBytes: 2000, segmentBytes: 4096, applyingBytes: 1000, writeBytes: 1500, ...kept };
-      if (life > 0 && this.#random.next() < 0.3) this.#fixture.memory.powerOffAfter(this.#below(20));
+      if (restart > 0 && this.#random.next() < 0.3) this.#fixture.memory.powerOffAfter(this.#below(20));
       try {
         const replica = await this.#fixture.open({ state, limits });
         const violation = this.#check(state.values);
@@ -107,8 +110,8 @@ class History {
 
   #check(values: readonly string[]): string | undefined {
     if (new Set(values).size !== values.length) return `a value is there twice: ${values}`;
-    const stranger = values.find((value) => !this.#proposed.has(value));
-    if (stranger !== undefined) return `${stranger} was never proposed`;
+    const unknown = values.find((value) => !this.#proposed.has(value));
+    if (unknown !== undefined) return `${unknown} was never proposed`;
     let at = -1;
     for (const value of this.#promised) {
       const found = values.indexOf(value);
@@ -147,7 +150,7 @@ class History {
       this.#promised.push(value);
       this.acknowledged += 1;
     } catch (error) {
-      this.unsure += 1;
+      this.indeterminate += 1;
       throw error;
     }
   }

@@ -80,8 +80,8 @@ suite("openReplica()", () => {
 suite("ReadyLoop.propose()", () => {
   test("resolves with the response to its own entry", async () => {
     await using replica = await new ReplicaFixture().open();
-    const answers = await Promise.all(["a", "b", "c"].map((value) => put(replica, value)));
-    assert.deepEqual(answers, ["a", "b", "c"]);
+    const results = await Promise.all(["a", "b", "c"].map((value) => put(replica, value)));
+    assert.deepEqual(results, ["a", "b", "c"]);
     assert.deepEqual(replica.state.values, ["a", "b", "c"]);
   });
 
@@ -114,7 +114,7 @@ suite("ReadyLoop.propose()", () => {
     const fixture = new ReplicaFixture();
     const gate = Promise.withResolvers<void>();
     let isGated = false;
-    fixture.inFront = (disk) => ({
+    fixture.wrapDisk = (disk) => ({
       ...disk,
       open: async (path, options) => {
         const file = await disk.open(path, options);
@@ -127,22 +127,22 @@ suite("ReadyLoop.propose()", () => {
     });
     await using replica = await fixture.open();
     isGated = true;
-    let answered = false;
-    const answer = put(replica, "a").then(() => {
-      answered = true;
+    let isResolved = false;
+    const result = put(replica, "a").then(() => {
+      isResolved = true;
     });
     await turns(50);
-    assert.deepEqual([answered, replica.state.values], [false, []]);
+    assert.deepEqual([isResolved, replica.state.values], [false, []]);
     gate.resolve();
-    await answer;
+    await result;
     assert.deepEqual(replica.state.values, ["a"]);
   });
 
   test("rejects with Timeout after the request timeout, and the entry may still be applied", async () => {
     const fixture = new ReplicaFixture();
     await using replica = await fixture.open({ limits: { requestTimeoutMs: 250 } });
-    const answer = put(replica, "late");
-    const rejected = assert.rejects(answer, { code: "Timeout", message: "etcdserver: request timed out" });
+    const result = put(replica, "late");
+    const rejected = assert.rejects(result, { code: "Timeout", message: "etcdserver: request timed out" });
     // The tick runs before the disk write completes.
     fixture.clock.advance(300);
     await rejected;
@@ -155,21 +155,21 @@ suite("ReadyLoop.propose()", () => {
     const reason = new Error("gone");
     await assert.rejects(put(replica, "never", { signal: AbortSignal.abort(reason) }), reason);
     const controller = new AbortController();
-    const answer = put(replica, "a", { signal: controller.signal });
+    const result = put(replica, "a", { signal: controller.signal });
     controller.abort(reason);
-    await assert.rejects(answer, reason);
+    await assert.rejects(result, reason);
     await put(replica, "b");
     assert.deepEqual(replica.state.values, ["a", "b"]);
   });
 
   test("rejects with TooManyRequests above waitingProposals, and recovers", async () => {
     await using replica = await new ReplicaFixture().open({ limits: { waitingProposals: 3 } });
-    const answers = ["a", "b", "c"].map((value) => put(replica, value));
+    const results = ["a", "b", "c"].map((value) => put(replica, value));
     await assert.rejects(put(replica, "d"), {
       code: "TooManyRequests",
       message: "etcdserver: too many requests",
     });
-    await Promise.all(answers);
+    await Promise.all(results);
     assert.equal(await put(replica, "e"), "e");
   });
 
@@ -186,10 +186,10 @@ suite("ReadyLoop.propose()", () => {
     const state = new ListState();
     await using replica = await fixture.open({ state, limits: { unappliedEntries: 10, applyMs: 10 } });
     state.onApply = () => fixture.clock.advance(10);
-    const answers = Array.from({ length: 40 }, (_, i) => put(replica, `v${i}`));
+    const results = Array.from({ length: 40 }, (_, i) => put(replica, `v${i}`));
     while (replica.status.commit < 40) await turns(1);
     await assert.rejects(put(replica, "w"), { code: "TooManyRequests" });
-    await Promise.all(answers);
+    await Promise.all(results);
     assert.equal(await put(replica, "w"), "w");
   });
 });
@@ -207,12 +207,12 @@ suite("ReadyLoop.readIndex()", () => {
     const state = new ListState();
     await using replica = await fixture.open({ state });
     state.onApply = () => fixture.clock.advance(10);
-    const answers = Array.from({ length: 20 }, (_, i) => put(replica, `v${i}`));
+    const results = Array.from({ length: 20 }, (_, i) => put(replica, `v${i}`));
     while (replica.status.commit < 21) await turns(1);
     assert.ok(state.values.length < 20);
     await read(replica);
     assert.equal(state.values.length, 20);
-    await Promise.all(answers);
+    await Promise.all(results);
   });
 
   test("serves many readers, and rejects an aborted one with the signal's reason", async () => {
@@ -241,19 +241,19 @@ suite("ReadyLoop, applying", () => {
     const state = new ListState();
     await using replica = await fixture.open({ state, limits: { applyMs: 10 } });
     state.onApply = () => fixture.clock.advance(4);
-    const stretches: number[] = [];
+    const slices: number[] = [];
     let seen = 0;
-    const answers = Array.from({ length: 30 }, (_, i) => put(replica, `v${i}`));
+    const results = Array.from({ length: 30 }, (_, i) => put(replica, `v${i}`));
     while (state.values.length < 30) {
       await turns(1);
-      if (state.values.length > seen) stretches.push(state.values.length - seen);
+      if (state.values.length > seen) slices.push(state.values.length - seen);
       seen = state.values.length;
     }
     assert.deepEqual(
-      stretches,
+      slices,
       Array.from({ length: 10 }, () => 3),
     );
-    await Promise.all(answers);
+    await Promise.all(results);
   });
 
   test("runs one compaction step per event loop iteration, and flushes the result", async () => {
@@ -380,7 +380,7 @@ suite("ReadyLoop, failing", () => {
       const waiting = [put(replica, "a"), put(replica, "b")];
       await turns(1);
       waiting.push(put(replica, "c"));
-      for (const answer of waiting) await assert.rejects(answer, { code: "Stopped" });
+      for (const result of waiting) await assert.rejects(result, { code: "Stopped" });
       assert.equal(fixture.fatal.length, 1);
       assert.match(String(fixture.fatal[0]), new RegExp(`Cannot write WAL segment .* ${code}`));
       await assert.rejects(put(replica, "d"), { code: "Stopped" });

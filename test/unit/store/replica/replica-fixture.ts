@@ -17,7 +17,7 @@ export const FOLDER = "/data/wal";
 export class ReplicaFixture {
   readonly memory = new MemoryDisk();
   /** Wraps the disk that the replica gets. */
-  inFront: (disk: Disk) => Disk = (disk) => disk;
+  wrapDisk: (disk: Disk) => Disk = (disk) => disk;
   readonly clock = new ManualClock();
   readonly random: Random;
   readonly fatal: unknown[] = [];
@@ -40,7 +40,7 @@ export class ReplicaFixture {
     } = {},
   ): Promise<ReadyLoop<ListState>> {
     return openReplica({
-      disk: this.inFront(this.memory.forProcess()),
+      disk: this.wrapDisk(this.memory.forProcess()),
       folder: FOLDER,
       clock: this.clock,
       random: this.random,

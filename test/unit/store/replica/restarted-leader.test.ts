@@ -12,11 +12,11 @@ const VALUE_BYTES = 200;
 async function snapshotsAfterRestart(limits: Partial<ReplicaLimits>): Promise<number> {
   await using fixture = await ClusterFixture.open({ limits: { ...SMALL, ...limits } });
   const leader = await fixture.elected();
-  const [away] = fixture.followers;
-  assert.ok(away !== undefined);
+  const [offline] = fixture.followers;
+  assert.ok(offline !== undefined);
   await fixture.result(put(leader.replica, "with all"));
   await fixture.settled();
-  away.crash();
+  offline.crash();
   for (let i = 0; i < 20; i += 1) await fixture.result(put(leader.replica, `${i}`.padEnd(VALUE_BYTES, ".")));
   await fixture.settled();
   const rest = fixture.running;
@@ -25,7 +25,7 @@ async function snapshotsAfterRestart(limits: Partial<ReplicaLimits>): Promise<nu
     await member.start();
     assert.equal(member.state.values.length, 21);
   }
-  await away.start();
+  await offline.start();
   await fixture.elected();
   assert.equal((await fixture.settled()).length, 21);
   return fixture.network.snapshots;

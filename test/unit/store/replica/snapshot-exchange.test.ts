@@ -147,7 +147,7 @@ suite("SnapshotExchange.send()", () => {
       fixture.deliveries.at(-1)?.done.reject(new Error("it is full there"));
       await turns(1);
     };
-    const toldAfter = async (waitMs: number) => {
+    const reportedAfter = async (waitMs: number) => {
       fixture.events.length = 0;
       fixture.clock.advance(waitMs - 1);
       await turns(1);
@@ -160,7 +160,7 @@ suite("SnapshotExchange.send()", () => {
     assert.deepEqual(fixture.events, ["removed", "failed to 2"], "the first one at once");
     for (const waitMs of [100, 200, 400, 800, 1_600, 3_200, 5_000, 5_000]) {
       await fail();
-      await toldAfter(waitMs);
+      await reportedAfter(waitMs);
     }
     fixture.exchange.send(message(2n));
     await turns(1);

@@ -81,6 +81,6 @@ function lateBy(clock: SettlingClock, ms: number): Clock {
   return {
     monotonicMs: () => clock.monotonicMs(),
     wallMs: () => clock.wallMs(),
-    sleep: (asked, options) => clock.sleep(asked + ms, options),
+    sleep: (requestedMs, options) => clock.sleep(requestedMs + ms, options),
   };
 }

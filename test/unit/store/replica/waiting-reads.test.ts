@@ -18,7 +18,7 @@ class Fixture {
     });
   }
 
-  ask(nowMs = 0): void {
+  requestIndex(nowMs = 0): void {
     this.reads.requestIndex((context) => {
       this.asked.push(context);
       return "accepted";
@@ -37,9 +37,9 @@ suite("WaitingReads", () => {
     const fixture = new Fixture();
     const { reads } = fixture;
     const early = fixture.add("early");
-    fixture.ask();
+    fixture.requestIndex();
     const late = fixture.add("late");
-    fixture.ask();
+    fixture.requestIndex();
     assert.deepEqual(fixture.asked, [1n], "one batch at a time");
     reads.handleReadState({ context: 1n, index: 5 });
     reads.appliedTo(4);
@@ -47,7 +47,7 @@ suite("WaitingReads", () => {
     reads.appliedTo(5);
     await early;
     assert.deepEqual(fixture.served, ["early"]);
-    fixture.ask();
+    fixture.requestIndex();
     reads.handleReadState({ context: 2n, index: 5 });
     reads.appliedTo(5);
     await late;
@@ -60,7 +60,7 @@ suite("WaitingReads", () => {
       const reader = fixture.add("reader");
       fixture.reads.requestIndex(() => refusal, 0);
       const joined = fixture.add("joined");
-      fixture.ask();
+      fixture.requestIndex();
       assert.deepEqual(fixture.asked, [2n]);
       fixture.reads.handleReadState({ context: 2n, index: 1 });
       fixture.reads.appliedTo(1);
@@ -70,32 +70,32 @@ suite("WaitingReads", () => {
 
   test("requestIndex() sends nothing if no reader is waiting", () => {
     const fixture = new Fixture();
-    fixture.ask();
+    fixture.requestIndex();
     assert.deepEqual(fixture.asked, []);
   });
 
   test("retry() repeats only a request that was sent before the given time", () => {
     const fixture = new Fixture();
     void fixture.add("reader");
-    fixture.ask(100);
+    fixture.requestIndex(100);
     fixture.reads.retry(100);
-    fixture.ask(150);
+    fixture.requestIndex(150);
     assert.deepEqual(fixture.asked, [1n]);
     fixture.reads.retry(101);
-    fixture.ask(150);
+    fixture.requestIndex(150);
     assert.deepEqual(fixture.asked, [1n, 2n]);
     fixture.reads.retry(150);
-    fixture.ask(200);
+    fixture.requestIndex(200);
     assert.deepEqual(fixture.asked, [1n, 2n], "it is as young as its last question");
   });
 
   test("retry() merges newer readers into the batch, and ignores a late response to the old request", async () => {
     const fixture = new Fixture();
     const first = fixture.add("first");
-    fixture.ask();
+    fixture.requestIndex();
     const second = fixture.add("second");
     fixture.reads.retry();
-    fixture.ask();
+    fixture.requestIndex();
     fixture.reads.handleReadState({ context: 1n, index: 1 });
     fixture.reads.appliedTo(1);
     assert.equal(fixture.reads.size, 2, "an answer to the lost question counts no more");
@@ -109,10 +109,10 @@ suite("WaitingReads", () => {
   test("retry() skips readers whose index is known", async () => {
     const fixture = new Fixture();
     const reader = fixture.add("reader");
-    fixture.ask();
+    fixture.requestIndex();
     fixture.reads.handleReadState({ context: 1n, index: 4 });
     fixture.reads.retry();
-    fixture.ask();
+    fixture.requestIndex();
     assert.deepEqual(fixture.asked, [1n]);
     fixture.reads.appliedTo(4);
     await reader;
@@ -125,11 +125,11 @@ suite("WaitingReads", () => {
       const reason = new Error("gone");
       if (state.startsWith("merged")) {
         void fixture.add("of the older batch");
-        fixture.ask();
+        fixture.requestIndex();
       }
       const reader = fixture.add("quitter", controller.signal);
       if (state.startsWith("merged")) fixture.reads.retry();
-      if (state === "asked" || state === "indexed" || state === "merged and asked") fixture.ask();
+      if (state === "asked" || state === "indexed" || state === "merged and asked") fixture.requestIndex();
       if (state === "indexed") fixture.reads.handleReadState({ context: 1n, index: 9 });
       const others = state.startsWith("merged") ? 1 : 0;
       assert.equal(fixture.reads.size, others + 1);

@@ -6,7 +6,7 @@ import { WalWriter } from "../../../../store/replica/wal-writer.ts";
 const CONF_STATE = { voters: [1n], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
 /** A write that needs a sync. */
-function round(
+function syncedWrite(
   entries: readonly (readonly [index: number, term: number])[],
   more: Partial<Pick<Write, "hardState" | "snapshot" | "mustSync">> = {},
 ): Write {
@@ -23,8 +23,8 @@ function round(
 }
 
 /** A write that changes at most the commit index. */
-function idle(hardState?: HardState): Write {
-  return round([], { hardState, mustSync: false });
+function unsyncedWrite(hardState?: HardState): Write {
+  return syncedWrite([], { hardState, mustSync: false });
 }
 
 function at(index: number): SnapshotMeta {
@@ -112,7 +112,12 @@ suite("WalWriter", () => {
   test("start() writes one batch at a time, and puts later writes into the next", async () => {
     const fixture = new Fixture();
     const hardState = { term: 2, vote: 1n, commit: 1 };
-    const writes = [round([[1, 1]]), round([[2, 1]]), round([], { hardState }), round([[3, 2]])] as const;
+    const writes = [
+      syncedWrite([[1, 1]]),
+      syncedWrite([[2, 1]]),
+      syncedWrite([], { hardState }),
+      syncedWrite([[3, 2]]),
+    ] as const;
     fixture.add(...writes);
     assert.deepEqual(fixture.indexes, [[1]]);
     await fixture.finish();
@@ -131,12 +136,12 @@ suite("WalWriter", () => {
   test("start() begins a new batch at a write that replaces the tail", async () => {
     const fixture = new Fixture();
     fixture.add(
-      round([[1, 1]]),
-      round([
+      syncedWrite([[1, 1]]),
+      syncedWrite([
         [2, 1],
         [3, 1],
       ]),
-      round([[2, 2]]),
+      syncedWrite([[2, 2]]),
     );
     await fixture.finish();
     await fixture.finish();
@@ -145,15 +150,15 @@ suite("WalWriter", () => {
 
   test("start() fills a batch up to batchBytes", async () => {
     const fixture = new Fixture(20);
-    fixture.add(round([[1, 1]]));
-    for (let index = 2; index <= 6; index += 1) fixture.add(round([[index, 1]]));
+    fixture.add(syncedWrite([[1, 1]]));
+    for (let index = 2; index <= 6; index += 1) fixture.add(syncedWrite([[index, 1]]));
     for (let i = 0; i < 3; i += 1) await fixture.finish();
     assert.deepEqual(fixture.indexes, [[1], [2, 3], [4, 5], [6]]);
   });
 
   test("writes that need no sync complete immediately, without touching the WAL", () => {
     const fixture = new Fixture();
-    const writes = [idle(), idle({ term: 1, vote: 1n, commit: 3 })];
+    const writes = [unsyncedWrite(), unsyncedWrite({ term: 1, vote: 1n, commit: 3 })];
     for (const write of writes) fixture.writer.add(write);
     assert.deepEqual(fixture.writer.start(), writes);
     assert.deepEqual([fixture.begun, fixture.persisted, fixture.writer.isIdle], [[], [], true]);
@@ -161,7 +166,7 @@ suite("WalWriter", () => {
 
   test("writes that need no sync never complete before an earlier write", async () => {
     const fixture = new Fixture();
-    const [first, second, third] = [round([[1, 1]]), idle(), idle()];
+    const [first, second, third] = [syncedWrite([[1, 1]]), unsyncedWrite(), unsyncedWrite()];
     assert.deepEqual(fixture.add(first, second, third), []);
     assert.deepEqual(fixture.persisted, []);
     let doneAtOnce: readonly Write[] = [];
@@ -177,14 +182,18 @@ suite("WalWriter", () => {
 
   test("the newest deferred hard state is written with the next synced batch", async () => {
     const fixture = new Fixture();
-    fixture.add(idle({ term: 1, vote: 1n, commit: 3 }), idle({ term: 1, vote: 1n, commit: 4 }), idle());
-    fixture.add(round([[5, 1]]));
+    fixture.add(
+      unsyncedWrite({ term: 1, vote: 1n, commit: 3 }),
+      unsyncedWrite({ term: 1, vote: 1n, commit: 4 }),
+      unsyncedWrite(),
+    );
+    fixture.add(syncedWrite([[5, 1]]));
     assert.deepEqual(fixture.batches[0]?.hardState, { term: 1, vote: 1n, commit: 4 });
-    fixture.add(idle({ term: 1, vote: 1n, commit: 5 }));
-    fixture.add(round([[6, 1]], { hardState: { term: 2, vote: 1n, commit: 5 } }));
+    fixture.add(unsyncedWrite({ term: 1, vote: 1n, commit: 5 }));
+    fixture.add(syncedWrite([[6, 1]], { hardState: { term: 2, vote: 1n, commit: 5 } }));
     await fixture.finish();
     assert.deepEqual(fixture.batches[1]?.hardState, { term: 2, vote: 1n, commit: 5 });
-    fixture.add(round([[7, 1]]));
+    fixture.add(syncedWrite([[7, 1]]));
     await fixture.finish();
     assert.equal(fixture.batches[2]?.hardState, undefined, "it is there already");
   });
@@ -192,8 +201,8 @@ suite("WalWriter", () => {
   test("a snapshot waits for canInstall(), and so do later writes", async () => {
     const fixture = new Fixture();
     const hardState = { term: 3, vote: 0n, commit: 9 };
-    const snapshot = round([], { snapshot: at(9), hardState });
-    const idleBehind = idle();
+    const snapshot = syncedWrite([], { snapshot: at(9), hardState });
+    const idleBehind = unsyncedWrite();
     fixture.canInstall = false;
     assert.deepEqual(fixture.add(snapshot, idleBehind), []);
     assert.deepEqual([fixture.begun, fixture.writer.isIdle], [[], false]);
@@ -210,10 +219,10 @@ suite("WalWriter", () => {
     const fixture = new Fixture();
     const hardState = { term: 3, vote: 0n, commit: 9 };
     const writes = [
-      round([[1, 1]]),
-      round([[2, 1]]),
-      round([], { snapshot: at(9), hardState }),
-      round([[10, 3]]),
+      syncedWrite([[1, 1]]),
+      syncedWrite([[2, 1]]),
+      syncedWrite([], { snapshot: at(9), hardState }),
+      syncedWrite([[10, 3]]),
     ];
     fixture.add(...writes);
     for (let i = 0; i < 4; i += 1) await fixture.finish();
@@ -226,20 +235,20 @@ suite("WalWriter", () => {
 
   test("a snapshot is installed with the newest hard state", async () => {
     const fixture = new Fixture();
-    fixture.add(idle({ term: 3, vote: 2n, commit: 9 }), round([], { snapshot: at(9) }));
+    fixture.add(unsyncedWrite({ term: 3, vote: 2n, commit: 9 }), syncedWrite([], { snapshot: at(9) }));
     assert.deepEqual(fixture.installed[0]?.hardState, { term: 3, vote: 2n, commit: 9 });
     await fixture.finish();
-    fixture.add(idle({ term: 3, vote: 2n, commit: 10 }));
-    fixture.add(round([], { snapshot: at(20), hardState: { term: 4, vote: 0n, commit: 20 } }));
+    fixture.add(unsyncedWrite({ term: 3, vote: 2n, commit: 10 }));
+    fixture.add(syncedWrite([], { snapshot: at(20), hardState: { term: 4, vote: 0n, commit: 20 } }));
     assert.deepEqual(fixture.installed[1]?.hardState, { term: 4, vote: 0n, commit: 20 });
     await fixture.finish();
-    fixture.add(round([[21, 4]]));
+    fixture.add(syncedWrite([[21, 4]]));
     assert.equal(fixture.batches[0]?.hardState, undefined, "an older one must not come behind it");
   });
 
   test("a write with a snapshot and entries completes after both, in that order", async () => {
     const fixture = new Fixture();
-    const write = round([[10, 3]], { snapshot: at(9), hardState: { term: 3, vote: 0n, commit: 9 } });
+    const write = syncedWrite([[10, 3]], { snapshot: at(9), hardState: { term: 3, vote: 0n, commit: 9 } });
     fixture.add(write);
     await fixture.finish();
     assert.deepEqual([fixture.begun, fixture.persisted], [["install 9", "10"], []]);
@@ -249,12 +258,12 @@ suite("WalWriter", () => {
 
   test("start() writes nothing after a write or install error", async () => {
     for (const first of [
-      round([[1, 1]]),
-      round([], { snapshot: at(9), hardState: { term: 1, vote: 0n, commit: 9 } }),
+      syncedWrite([[1, 1]]),
+      syncedWrite([], { snapshot: at(9), hardState: { term: 1, vote: 0n, commit: 9 } }),
     ]) {
       const fixture = new Fixture();
       const error = new Error("EIO");
-      fixture.add(first, round([[10, 1]]), idle());
+      fixture.add(first, syncedWrite([[10, 1]]), unsyncedWrite());
       await fixture.finish(error);
       assert.deepEqual(fixture.start(), []);
       assert.deepEqual([fixture.begun.length, fixture.errors, fixture.persisted], [1, [error], []]);
@@ -264,7 +273,7 @@ suite("WalWriter", () => {
 
   test("stop() waits for the current write, and starts no other", async () => {
     const fixture = new Fixture();
-    fixture.add(round([[1, 1]]), round([[2, 1]]));
+    fixture.add(syncedWrite([[1, 1]]), syncedWrite([[2, 1]]));
     let stopped = false;
     const stopping = fixture.writer.stop().then(() => {
       stopped = true;

@@ -10,16 +10,16 @@ import { eventually } from "../../../support/process.ts";
 import { keys, METHODS, type Message, method } from "../auth/methods.ts";
 import { LiveStream, MemberFixture } from "./member-fixture.ts";
 
-interface Who {
+interface Credentials {
   readonly commonName?: string;
   readonly metadata?: Readonly<Record<string, string>>;
 }
 
-const ROOT: Who = { commonName: "root" };
-const ANN: Who = { commonName: "ann" };
+const ROOT: Credentials = { commonName: "root" };
+const ANN: Credentials = { commonName: "ann" };
 const authSetup = { bcryptCost: 4, simpleTokenTtlMs: 300_000 };
 
-function contextOf({ commonName, metadata = {} }: Who): CallContext {
+function contextOf({ commonName, metadata = {} }: Credentials): CallContext {
   return {
     commonName,
     metadata: new Map(Object.entries(metadata)),
@@ -29,15 +29,20 @@ function contextOf({ commonName, metadata = {} }: Who): CallContext {
 }
 
 /** Returns the response, or the first response of a stream. */
-async function call(fixture: MemberFixture, who: Who, name: string, request: object = {}): Promise<Message> {
+async function call(
+  fixture: MemberFixture,
+  caller: Credentials,
+  name: string,
+  request: object = {},
+): Promise<Message> {
   const { path, encode, decode } = method(name);
   const handler = fixture.services.table.get(path) ?? assert.fail(`no ${path}`);
-  if (handler.kind === "unary") return decode(await handler.call(encode(request), contextOf(who)));
+  if (handler.kind === "unary") return decode(await handler.call(encode(request), contextOf(caller)));
   const answers: Message[] = [];
   async function* requests(): AsyncGenerator<Uint8Array> {
     yield encode(request);
   }
-  await handler.call(requests(), async (bytes) => void answers.push(decode(bytes)), contextOf(who));
+  await handler.call(requests(), async (bytes) => void answers.push(decode(bytes)), contextOf(caller));
   return answers[0] ?? assert.fail("no answer");
 }
 
@@ -57,16 +62,16 @@ function grant(fixture: MemberFixture, permType: Permission_Type): Promise<Messa
   return call(fixture, ROOT, "RoleGrantPermission", { name: "r", perm: { ...keys("a", "b"), permType } });
 }
 
-async function logIn(fixture: MemberFixture): Promise<Who> {
+async function logIn(fixture: MemberFixture): Promise<Credentials> {
   const { token } = await call(fixture, {}, "Authenticate", { name: "ann", password: "ann's secret" });
   return { metadata: { token: String(token) } };
 }
 
-async function watch(fixture: MemberFixture, who: Who): Promise<LiveStream<WatchResponse>> {
+async function watch(fixture: MemberFixture, caller: Credentials): Promise<LiveStream<WatchResponse>> {
   const handler = fixture.services.table.get(method("Watch").path);
   assert.ok(handler?.kind === "stream");
   const stream = new LiveStream(
-    (requests, respond, { signal }) => handler.call(requests, respond, { ...contextOf(who), signal }),
+    (requests, respond, { signal }) => handler.call(requests, respond, { ...contextOf(caller), signal }),
     [WatchRequest, WatchResponse],
   );
   stream.send({ requestUnion: { $case: "createRequest", value: { ...keys("a", "b"), watchId: 5 } } });
@@ -97,11 +102,11 @@ test("every method of rpc.proto requires authentication and permissions, except 
     role: "root",
     action: AlarmRequest_AlarmAction.DEACTIVATE,
   };
-  const passing = async (who: Who, refusal: string) => {
+  const passing = async (caller: Credentials, refusal: string) => {
     const names = [];
     for (const name of METHODS.keys()) {
       if (name === "Watch" || name === "Authenticate") continue;
-      const code = await call(fixture, who, name, request).then(
+      const code = await call(fixture, caller, name, request).then(
         () => "done",
         (error) => error.code,
       );
@@ -137,7 +142,7 @@ test("a token takes precedence over a certificate, and a gateway's certificate i
 
 const DENIED = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 const SIGNED_OUT = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
-const LOSSES: readonly (readonly [method: string, request: object, reason: string])[] = [
+const REVOCATIONS: readonly (readonly [method: string, request: object, reason: string])[] = [
   ["RoleRevokePermission", { role: "r", ...keys("a", "b") }, DENIED],
   [
     "RoleGrantPermission",
@@ -150,7 +155,7 @@ const LOSSES: readonly (readonly [method: string, request: object, reason: strin
   ["UserChangePassword", { name: "ann", password: "new" }, SIGNED_OUT],
 ];
 
-for (const [name, request, reason] of LOSSES) {
+for (const [name, request, reason] of REVOCATIONS) {
   test(`a watch is cancelled by ${name}, and gets no later events`, async () => {
     await using fixture = await withUsers();
     await call(fixture, {}, "AuthEnable");

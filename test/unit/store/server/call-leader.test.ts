@@ -12,7 +12,7 @@ import { ClusterFixture, started } from "./cluster-fixture.ts";
 
 const { signal } = new AbortController();
 const CALL = { method: "what", body: Buffer.from("ever") };
-const nobody = () => assert.fail("nobody else is asked");
+const unexpected = () => assert.fail("nobody else is asked");
 
 /** A fake replica for member 1n, whose leader the test sets. */
 function memberAmong(members = [started(1n), started(2n), started(3n)]) {
@@ -44,9 +44,15 @@ test("createCallLeader() calls the leader at its peer URLs, and returns its resp
   await using leader = await TestMember.start(2n, { onCall: answer });
   const replica = memberAmong([{ ...started(2n), peerUrls: ["http://127.0.0.1:1", leader.url] }]);
   replica.follow(2n);
-  const ask = createCallLeader({ replica, handle: nobody, callMember, timeoutMs: 5_000, clock: systemClock });
-  assert.equal((await ask(CALL, { signal })).toString(), "ever and more");
-  await assert.rejects(ask({ ...CALL, method: "refused" }, { signal }), {
+  const callLeader = createCallLeader({
+    replica,
+    handle: unexpected,
+    callMember,
+    timeoutMs: 5_000,
+    clock: systemClock,
+  });
+  assert.equal((await callLeader(CALL, { signal })).toString(), "ever and more");
+  await assert.rejects(callLeader({ ...CALL, method: "refused" }, { signal }), {
     message: "etcdserver: member not found",
   });
   assert.equal(replica.listeners.size, 0);
@@ -55,14 +61,14 @@ test("createCallLeader() calls the leader at its peer URLs, and returns its resp
 test("createCallLeader() handles the call locally if this member is the leader", async () => {
   const replica = memberAmong();
   const answer: CallHandler = async () => Buffer.from("mine");
-  const ask = createCallLeader({
+  const callLeader = createCallLeader({
     replica,
     handle: answer,
-    callMember: nobody,
+    callMember: unexpected,
     timeoutMs: 5_000,
     clock: new SettlingClock(),
   });
-  assert.equal((await ask(CALL, { signal })).toString(), "mine");
+  assert.equal((await callLeader(CALL, { signal })).toString(), "mine");
 });
 
 test("createCallLeader() retries errors caused by a leader change", async () => {
@@ -71,9 +77,9 @@ test("createCallLeader() retries errors caused by a leader change", async () => 
     replica.follow(2n);
     const clock = new SettlingClock();
     let tries = 0;
-    const ask = createCallLeader({
+    const callLeader = createCallLeader({
       replica,
-      handle: nobody,
+      handle: unexpected,
       callMember: async () => {
         tries += 1;
         if (tries < 3) throw new StoreError(code);
@@ -82,7 +88,7 @@ test("createCallLeader() retries errors caused by a leader change", async () => 
       timeoutMs: 5_000,
       clock,
     });
-    const asked = ask(CALL, { signal });
+    const asked = callLeader(CALL, { signal });
     await clock.advance(1_000);
     await asked;
     assert.equal(tries, 3, code);
@@ -93,9 +99,9 @@ test("createCallLeader() switches to a new leader immediately, abandoning a pend
   const replica = memberAmong();
   const clock = new SettlingClock();
   const asked: bigint[] = [];
-  const ask = createCallLeader({
+  const callLeader = createCallLeader({
     replica,
-    handle: nobody,
+    handle: unexpected,
     callMember: ({ peerUrls }, _, options) => {
       const id = replica.state.members.find((member) => member.peerUrls === peerUrls)?.id ?? 0n;
       asked.push(id);
@@ -108,7 +114,7 @@ test("createCallLeader() switches to a new leader immediately, abandoning a pend
     clock,
   });
   replica.follow(2n);
-  const answer = ask(CALL, { signal });
+  const answer = callLeader(CALL, { signal });
   await clock.advance(0);
   replica.follow(0n);
   await clock.advance(0);
@@ -122,9 +128,9 @@ test("createCallLeader() switches to a new leader immediately, abandoning a pend
 test("createCallLeader() times out with etcd's errors: no leader, or request timed out", async () => {
   const replica = memberAmong();
   const clock = new SettlingClock();
-  const ask = createCallLeader({
+  const callLeader = createCallLeader({
     replica,
-    handle: nobody,
+    handle: unexpected,
     callMember: async () => {
       throw new StoreError("NotLeader");
     },
@@ -136,7 +142,7 @@ test("createCallLeader() times out with etcd's errors: no leader, or request tim
     [2n, "etcdserver: request timed out"],
   ] as const) {
     replica.follow(leader);
-    const asked = assert.rejects(ask(CALL, { signal }), { message });
+    const asked = assert.rejects(callLeader(CALL, { signal }), { message });
     await clock.advance(2_000);
     await asked;
   }
@@ -147,9 +153,15 @@ test("createCallLeader() rejects when its signal aborts", async () => {
   replica.follow(0n);
   const call = new AbortController();
   const clock = new SettlingClock();
-  const ask = createCallLeader({ replica, handle: nobody, callMember: nobody, timeoutMs: 1_000, clock });
+  const callLeader = createCallLeader({
+    replica,
+    handle: unexpected,
+    callMember: unexpected,
+    timeoutMs: 1_000,
+    clock,
+  });
   const gone = new Error("the client is gone");
-  const asked = assert.rejects(ask(CALL, call), gone);
+  const asked = assert.rejects(callLeader(CALL, call), gone);
   await clock.advance(10);
   call.abort(gone);
   await asked;

@@ -30,7 +30,7 @@ async function replace(fixture: MembersFixture, member: FixtureMember): Promise<
   const change = (...args: string[]) =>
     eventually(() => ctl(rest, "member", ...args), { timeoutMs: 30_000, intervalMs: 500 });
   await change("remove", id);
-  const added = await change("add", member.name, "--peer-urls", member.wires.url);
+  const added = await change("add", member.name, "--peer-urls", member.peerProxy.url);
   const replacement = await fixture.replace(member, printedVariables(added));
   await fixture.leader();
   await eventually(async () => assert.ok((await replacement.status()).leader !== 0n));
@@ -45,7 +45,7 @@ async function damageWhileStopped(members: readonly FixtureMember[], key: string
   }
 }
 
-async function refused(fixture: MembersFixture): Promise<void> {
+async function assertCorrupt(fixture: MembersFixture): Promise<void> {
   const corrupt = { code: 15, details: "etcdserver: corrupt cluster" };
   for (const member of fixture.members) {
     await eventually(() => assert.rejects(member.get("sound"), corrupt));
@@ -54,7 +54,7 @@ async function refused(fixture: MembersFixture): Promise<void> {
 }
 
 /** Waits for a check that started after the last replacement. An earlier one could raise the alarm again. */
-async function checked(fixture: MembersFixture): Promise<void> {
+async function waitForCheck(fixture: MembersFixture): Promise<void> {
   const leader = await fixture.leader();
   const before = leader.logged.length;
   const checks = () => leader.logged.slice(before).filter((line) => line === "members hold the same data");
@@ -62,7 +62,7 @@ async function checked(fixture: MembersFixture): Promise<void> {
 }
 
 /** Asserts that every member serves requests and has the same data. */
-async function sound(fixture: MembersFixture): Promise<void> {
+async function assertHealthy(fixture: MembersFixture): Promise<void> {
   const leader = await fixture.leader();
   const before = leader.logged.length;
   assert.equal(await ctl(fixture.members, "alarm", "list"), "");
@@ -88,12 +88,12 @@ test("the documented recovery clears a CORRUPT alarm for one member: replace it,
   const [victim] = (await fixture.followers()) as [FixtureMember];
   const id = victim.id;
   await damageWhileStopped([victim], "k");
-  await refused(fixture);
+  await assertCorrupt(fixture);
   assert.equal(await ctl(fixture.members, "alarm", "list"), `memberID:${id} alarm:CORRUPT\n`);
   await replace(fixture, victim);
-  await checked(fixture);
+  await waitForCheck(fixture);
   assert.equal(await ctl(fixture.members, "alarm", "disarm"), `memberID:${id} alarm:CORRUPT\n`);
-  await sound(fixture);
+  await assertHealthy(fixture);
 });
 
 test("the documented recovery clears a cluster-wide CORRUPT alarm: replace all but the healthy member", async () => {
@@ -101,7 +101,7 @@ test("the documented recovery clears a cluster-wide CORRUPT alarm: replace all b
   const right = await fixture.leader();
   const others = await fixture.followers();
   await damageWhileStopped(others, "k");
-  await refused(fixture);
+  await assertCorrupt(fixture);
   assert.equal(await ctl(fixture.members, "alarm", "list"), "memberID:0 alarm:CORRUPT\n");
   const hashes = await ctl(fixture.members, "endpoint", "hashkv", "--rev=3");
   assert.equal(
@@ -120,7 +120,7 @@ test("the documented recovery clears a cluster-wide CORRUPT alarm: replace all b
     await replace(fixture, other);
     assert.equal(await fixture.leader(), right, "the snapshot was of the one that is right");
   }
-  await checked(fixture);
+  await waitForCheck(fixture);
   await ctl(fixture.members, "alarm", "disarm");
-  await sound(fixture);
+  await assertHealthy(fixture);
 });

@@ -49,8 +49,8 @@ for (const { name, withAdapter } of ADAPTERS) {
         ECHOED,
       );
       const other = message(Buffer.from("other"));
-      const packed = message(gzipSync(BYTES), 1);
-      const { body } = await call(port, Buffer.concat([packed, other, packed]), {
+      const compressed = message(gzipSync(BYTES), 1);
+      const { body } = await call(port, Buffer.concat([compressed, other, compressed]), {
         ":path": "/echoes",
         "grpc-encoding": "gzip",
       });

@@ -316,16 +316,16 @@ for (const { name, withAdapter } of ADAPTERS) {
   });
 
   test(`${name}.stop() completes even if a client has stopped reading`, async () => {
-    const wire = Promise.withResolvers<TcpProxy>();
+    const started = Promise.withResolvers<TcpProxy>();
     const called = Promise.withResolvers<void>();
     const call = async () => {
-      (await wire.promise).hang();
+      (await started.promise).hang();
       called.resolve();
       return Buffer.alloc(64 * MIB);
     };
     await withAdapter({ "/t/Big": { kind: "unary", call } }, async ({ adapter, port }) => {
       await using proxy = await TcpProxy.start(`http://127.0.0.1:${port}`);
-      wire.resolve(proxy);
+      started.resolve(proxy);
       // With unlimited windows, the response backs up in the socket.
       const session = connect(proxy.endpoint, { settings: { initialWindowSize: 2 ** 31 - 1 } });
       session.on("error", () => undefined);

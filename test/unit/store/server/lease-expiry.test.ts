@@ -129,10 +129,10 @@ test("LeaseExpiry revokes nothing until a quorum confirms its leadership in the 
 test("LeaseExpiry retries a failed confirmation and a failed revocation", async () => {
   const fixture = new ExpiryFixture();
   await using _ = fixture.expiry;
-  let asked = 0;
+  let confirmations = 0;
   fixture.confirm = async () => {
-    asked += 1;
-    if (asked === 1) throw new StoreError("Timeout");
+    confirmations += 1;
+    if (confirmations === 1) throw new StoreError("Timeout");
   };
   fixture.propose = async () => {
     if (fixture.proposed.length === 1) throw new StoreError("NotLeader");

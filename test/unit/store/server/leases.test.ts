@@ -73,7 +73,7 @@ suite("leases", () => {
     await using fixture = await MembersFixture.open();
     const [follower] = (await fixture.followers()) as [FixtureMember];
     await grant(follower, 7n, 10);
-    fixture.part(await fixture.leader());
+    fixture.partition(await fixture.leader());
     using stream = follower.stream("Lease/LeaseKeepAlive", KEEP_ALIVE);
     for (let round = 0; round < 10; round += 1) {
       stream.send({ ID: 7n });
@@ -123,7 +123,7 @@ suite("leases", () => {
       const leader = await fixture.leader();
       await grant(leader, BigInt(100 + change), 1);
       await putUnder(leader, `left${change}`, BigInt(100 + change));
-      fixture.part(leader);
+      fixture.partition(leader);
       const next = await fixture.leader();
       assert.notEqual(next, leader);
       await eventually(async () => assert.equal(await next.get(`left${change}`), undefined));

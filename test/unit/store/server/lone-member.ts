@@ -23,7 +23,7 @@ const bootstrap: BootstrapConfig = {
 };
 
 /** Options for a single-member cluster on the real disk, without listeners. */
-export function loneMember(dataFolder: string): MemberOptions {
+export function singleMemberOptions(dataFolder: string): MemberOptions {
   return {
     dataFolder,
     bootstrap,

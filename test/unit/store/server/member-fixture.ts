@@ -4,7 +4,7 @@ import { type OpenedMember, openMember } from "../../../../store/server/bootstra
 import { MemberServices, type MemberServicesOptions } from "../../../../store/server/member-services.ts";
 import type { CallContext, StreamHandler } from "../../../../store/server/rpc/service.ts";
 import { temporaryFolder } from "../../../support/process.ts";
-import { loneMember } from "./lone-member.ts";
+import { singleMemberOptions } from "./lone-member.ts";
 
 interface RequestType {
   encode(message: never): { finish(): Buffer };
@@ -30,7 +30,7 @@ export class MemberFixture implements AsyncDisposable {
   ): Promise<MemberFixture> {
     const folder = temporaryFolder("member");
     const { quotaBytes = 0 } = options;
-    const memberOptions = { ...loneMember(folder), quotaBytes };
+    const memberOptions = { ...singleMemberOptions(folder), quotaBytes };
     const member = await openMember(memberOptions);
     const { clock, random, logger, onFatal } = memberOptions;
     const services = new MemberServices({

@@ -37,7 +37,7 @@ suite("requests to a cluster", () => {
     await (await fixture.leader()).put("k", "v");
     const [follower] = (await fixture.followers()) as [FixtureMember];
     await eventually(async () => assert.equal(await follower.get("k", { serializable: true }), "v"));
-    fixture.part(follower);
+    fixture.partition(follower);
     await eventually(() => assert.equal(follower.replica.status.leader, 0n));
     assert.equal(await follower.get("k", { serializable: true }), "v");
     const { responses } = await follower.call("KV/Txn", TXN, readTxn("k", true));
@@ -94,7 +94,7 @@ suite("requests to a cluster", () => {
     };
     for (let index = 0; index < 40; index += 1) {
       writes.push(outcome(follower.call("KV/Txn", TXN, deleteOnce(`w${index}`))));
-      if (index === 20) fixture.part(old);
+      if (index === 20) fixture.partition(old);
     }
     const ends = await Promise.all(writes);
     const leader = await fixture.leader();

@@ -16,7 +16,7 @@ import {
 } from "../../../../store/proto/gen/rpc.ts";
 import { StoreServer } from "../../../../store/server/store-server.ts";
 import { eventually, freePort, temporaryFolder } from "../../../support/process.ts";
-import { PeerWires } from "./peer-wires.ts";
+import { PeerProxy } from "./peer-wires.ts";
 
 interface RequestType<Request> {
   encode(message: Request): { finish(): Buffer };
@@ -41,7 +41,7 @@ export interface MembersOptions {
   /** Extra flags for every member. */
   readonly flags?: readonly string[];
   /** Prints the members' logs. */
-  readonly isLoud?: boolean;
+  readonly isVerbose?: boolean;
 }
 
 const START_MS = 30_000;
@@ -49,30 +49,30 @@ const START_MS = 30_000;
 /** One member of a {@link MembersFixture}. It keeps its client port and data across restarts. */
 export class FixtureMember {
   readonly name: string;
-  readonly wires: PeerWires;
+  readonly peerProxy: PeerProxy;
   /** Its log messages, across restarts. */
   readonly logged: string[] = [];
   readonly #argv: readonly string[];
   readonly #env: Readonly<Record<string, string>>;
   readonly #clientPort: number;
-  readonly #isLoud: boolean;
+  readonly #isVerbose: boolean;
   #server: StoreServer | undefined;
   #client: Client | undefined;
 
   constructor(options: {
     readonly name: string;
-    readonly wires: PeerWires;
+    readonly peerProxy: PeerProxy;
     readonly argv: readonly string[];
     readonly env?: Readonly<Record<string, string>>;
     readonly clientPort: number;
-    readonly isLoud: boolean;
+    readonly isVerbose: boolean;
   }) {
     this.name = options.name;
-    this.wires = options.wires;
+    this.peerProxy = options.peerProxy;
     this.#argv = options.argv;
     this.#env = options.env ?? {};
     this.#clientPort = options.clientPort;
-    this.#isLoud = options.isLoud;
+    this.#isVerbose = options.isVerbose;
   }
 
   /** The value of --data-dir. */
@@ -102,7 +102,7 @@ export class FixtureMember {
     return this.replica.memberId;
   }
 
-  get leads(): boolean {
+  get isLeader(): boolean {
     return this.#server?.replica.status.role === "leader";
   }
 
@@ -129,10 +129,17 @@ export class FixtureMember {
 
   /** Creates an empty member at this stopped member's addresses. `env` holds the variables that `member add` prints. */
   replacement(env: Readonly<Record<string, string>>): FixtureMember {
-    const { name, wires } = this;
+    const { name, peerProxy } = this;
     const kept = this.#argv.filter((flag) => !/^--(data-dir|initial-cluster)=/.test(flag));
     const argv = [...kept, `--data-dir=${path.join(temporaryFolder(name), "data")}`];
-    return new FixtureMember({ name, wires, argv, env, clientPort: this.#clientPort, isLoud: this.#isLoud });
+    return new FixtureMember({
+      name,
+      peerProxy,
+      argv,
+      env,
+      clientPort: this.#clientPort,
+      isVerbose: this.#isVerbose,
+    });
   }
 
   /** Shuts down gracefully. A leader transfers leadership first. */
@@ -190,7 +197,7 @@ export class FixtureMember {
 
   #log(line: string): void {
     this.logged.push(JSON.parse(line).msg);
-    if (this.#isLoud) process.stderr.write(line);
+    if (this.#isVerbose) process.stderr.write(line);
   }
 
   #open(): Client {
@@ -257,7 +264,7 @@ export class FixtureStream<Request, Response> implements Disposable {
 /** An in-process cluster on the real disk and loopback, whose members a test can stop and partition. */
 export class MembersFixture implements AsyncDisposable {
   members: readonly FixtureMember[];
-  readonly #apart = new Set<bigint>();
+  readonly #partitioned = new Set<bigint>();
 
   private constructor(members: readonly FixtureMember[]) {
     this.members = members;
@@ -265,16 +272,16 @@ export class MembersFixture implements AsyncDisposable {
 
   /** Starts the members, and waits until all follow one leader. */
   static async open(options: MembersOptions = {}): Promise<MembersFixture> {
-    const { size = 3, heartbeatMs = 50, electionMs = 500, flags = [], isLoud = false } = options;
+    const { size = 3, heartbeatMs = 50, electionMs = 500, flags = [], isVerbose = false } = options;
     const names = Array.from({ length: size }, (_, index) => `m${index + 1}`);
-    const places = await Promise.all(
+    const addresses = await Promise.all(
       names.map(async (name) => {
         const peerPort = await freePort();
-        return { name, peerPort, clientPort: await freePort(), wires: await PeerWires.start(peerPort) };
+        return { name, peerPort, clientPort: await freePort(), wires: await PeerProxy.start(peerPort) };
       }),
     );
-    const cluster = places.map(({ name, wires }) => `${name}=${wires.url}`).join(",");
-    const members = places.map(({ name, peerPort, clientPort, wires }) => {
+    const cluster = addresses.map(({ name, wires: peerProxy }) => `${name}=${peerProxy.url}`).join(",");
+    const members = addresses.map(({ name, peerPort, clientPort, wires: peerProxy }) => {
       const url = `http://127.0.0.1:${clientPort}`;
       const argv = [
         `--name=${name}`,
@@ -282,13 +289,13 @@ export class MembersFixture implements AsyncDisposable {
         `--listen-client-urls=${url}`,
         `--advertise-client-urls=${url}`,
         `--listen-peer-urls=http://127.0.0.1:${peerPort}`,
-        `--initial-advertise-peer-urls=${wires.url}`,
+        `--initial-advertise-peer-urls=${peerProxy.url}`,
         `--initial-cluster=${cluster}`,
         `--heartbeat-interval=${heartbeatMs}`,
         `--election-timeout=${electionMs}`,
         ...flags,
       ];
-      return new FixtureMember({ name, wires, argv, clientPort, isLoud });
+      return new FixtureMember({ name, peerProxy, argv, clientPort, isVerbose });
     });
     const fixture = new MembersFixture(members);
     await Promise.all(members.map((member) => member.start()));
@@ -312,8 +319,8 @@ export class MembersFixture implements AsyncDisposable {
   leader(): Promise<FixtureMember> {
     return eventually(
       () => {
-        const others = this.running.filter(({ id }) => !this.#apart.has(id));
-        const leader = others.find(({ leads }) => leads);
+        const others = this.running.filter(({ id }) => !this.#partitioned.has(id));
+        const leader = others.find(({ isLeader }) => isLeader);
         assert.ok(leader !== undefined, "one leads");
         for (const { name, replica } of others) {
           assert.equal(replica.status.leader, leader.id, `${name} follows ${leader.name}`);
@@ -329,29 +336,29 @@ export class MembersFixture implements AsyncDisposable {
 
   async followers(): Promise<readonly FixtureMember[]> {
     const leader = await this.leader();
-    return this.running.filter((member) => member !== leader && !this.#apart.has(member.id));
+    return this.running.filter((member) => member !== leader && !this.#partitioned.has(member.id));
   }
 
   /**
    * Blocks Raft messages between these members and the others, in both directions. Peer calls do not identify the
    * caller, so only calls to these members are blocked.
    */
-  part(...members: readonly FixtureMember[]): void {
-    for (const { id } of members) this.#apart.add(id);
-    this.#wire();
+  partition(...members: readonly FixtureMember[]): void {
+    for (const { id } of members) this.#partitioned.add(id);
+    this.#applyPartition();
   }
 
   heal(): void {
-    this.#apart.clear();
-    this.#wire();
+    this.#partitioned.clear();
+    this.#applyPartition();
   }
 
-  #wire(): void {
+  #applyPartition(): void {
     for (const member of this.members) {
-      member.wires.allow(({ kind, from, to }) =>
+      member.peerProxy.allow(({ kind, from, to }) =>
         kind === "call"
-          ? !member.isRunning || !this.#apart.has(member.id)
-          : this.#apart.has(from) === this.#apart.has(to),
+          ? !member.isRunning || !this.#partitioned.has(member.id)
+          : this.#partitioned.has(from) === this.#partitioned.has(to),
       );
     }
   }
@@ -359,7 +366,7 @@ export class MembersFixture implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     // Stop concurrently, or the last members would wait for a leadership transfer that cannot succeed.
     await Promise.all(this.members.map((member) => member.stop()));
-    await Promise.all(this.members.map(({ wires }) => wires[Symbol.asyncDispose]()));
+    await Promise.all(this.members.map(({ peerProxy }) => peerProxy[Symbol.asyncDispose]()));
   }
 }
 

@@ -64,7 +64,7 @@ suite("watches", () => {
         }
       }
       const leader = await fixture.leader();
-      fixture.part(leader);
+      fixture.partition(leader);
       const key = `${change}.parted`;
       await (await fixture.leader()).put(key);
       expected.push(key);
@@ -84,7 +84,7 @@ suite("watches", () => {
     using free = watch(follower);
     using elsewhere = watch(other, {}, { hasleader: "true" });
     await Promise.all([led, free, elsewhere].map(created));
-    fixture.part(follower);
+    fixture.partition(follower);
     assert.deepEqual(await led.ended, { code: 14, details: "etcdserver: no leader" });
     using refused = watch(follower, {}, { hasleader: "true" });
     assert.deepEqual(await refused.ended, { code: 14, details: "etcdserver: no leader" });
@@ -109,11 +109,11 @@ suite("watches", () => {
     for (;;) {
       const response = await quiet.next();
       assert.equal(response?.events.length, 0);
-      const told = response.header?.revision ?? 0;
-      assert.ok(told === from || told === revision, `${told}`);
-      if (told === revision) break;
+      const progress = response.header?.revision ?? 0;
+      assert.ok(progress === from || progress === revision, `${progress}`);
+      if (progress === revision) break;
     }
-    fixture.part(follower);
+    fixture.partition(follower);
     await (await fixture.leader()).put("k");
     quiet.send({ requestUnion: { $case: "progressRequest", value: {} } });
     assert.equal((await quiet.next())?.header?.revision, revision);
@@ -136,7 +136,7 @@ suite("watches", () => {
       expected.push(...keys, `${prefix} last`);
     };
     const installed = () => follower.logged.filter((message) => message === "snapshot was installed").length;
-    fixture.part(follower);
+    fixture.partition(follower);
     await write("a");
     fixture.heal();
     await eventually(() => assert.equal(installed(), 1));
@@ -144,7 +144,7 @@ suite("watches", () => {
     await follower.put("after");
     assert.deepEqual(await keysUntil(stream, "after"), ["after"]);
 
-    fixture.part(follower);
+    fixture.partition(follower);
     await write("b");
     const leader = await fixture.leader();
     const { header } = await leader.put("last");

@@ -14,7 +14,7 @@ test("every member serves writes and linearizable reads, and the cluster survive
     for (const { name } of fixture.members) assert.equal(await reader.get(name), "here");
   }
   const old = await fixture.leader();
-  fixture.part(old);
+  fixture.partition(old);
   const leader = await fixture.leader();
   assert.notEqual(leader, old);
   await leader.put("after", "the change");

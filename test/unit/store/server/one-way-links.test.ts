@@ -16,7 +16,7 @@ test("a leader that cannot be dialled still serves its followers' puts and lease
   const leader = await fixture.leader();
   const [follower] = (await fixture.followers()) as [FixtureMember];
   const { ID } = await leader.call("Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL: 600 });
-  leader.wires.allow(() => false);
+  leader.peerProxy.allow(() => false);
   await eventually(() => assert.match(follower.logged.join("\n"), /so it has dialled back/), PATIENT);
   await eventually(async () => {
     // A busy machine may have caused an election.
@@ -26,7 +26,7 @@ test("a leader that cannot be dialled still serves its followers' puts and lease
     using renewals = follower.stream("Lease/LeaseKeepAlive", [LeaseKeepAliveRequest, LeaseKeepAliveResponse]);
     renewals.send({ ID });
     assert.equal((await renewals.next())?.TTL, 600);
-    assert.ok(leader.leads);
+    assert.ok(leader.isLeader);
   }, PATIENT);
 });
 
@@ -42,7 +42,7 @@ test("a follower that cannot be dialled catches up from a snapshot", async () =>
     for (const { replica } of fixture.running)
       assert.equal(replica.state.flushedIndex, leader.replica.state.appliedIndex);
   });
-  follower.wires.allow(() => false);
+  follower.peerProxy.allow(() => false);
   await follower.start();
   await eventually(async () => assert.equal(await follower.get("last"), "one"), PATIENT);
   await eventually(() => assert.ok(follower.logged.includes("snapshot was installed")));

@@ -11,10 +11,10 @@ import { type OpenedMember, openMember } from "../../../../store/server/bootstra
 import { encodeRaftRequest } from "../../../../store/server/rpc/raft-request.ts";
 import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 import { temporaryFolder } from "../../../support/process.ts";
-import { CLUSTER_ID, loneMember, MEMBER_ID } from "./lone-member.ts";
+import { CLUSTER_ID, MEMBER_ID, singleMemberOptions } from "./lone-member.ts";
 
 function open(dataFolder: string): Promise<OpenedMember> {
-  return openMember({ ...loneMember(dataFolder), random: systemRandom });
+  return openMember({ ...singleMemberOptions(dataFolder), random: systemRandom });
 }
 
 /** Returns a closed data folder with `count` keys. */
@@ -66,12 +66,12 @@ const JOIN: BootstrapPlan = {
 async function openJoining(
   dataFolder: string,
   whenJoining: () => BootstrapPlan = () => JOIN,
-  lone = loneMember(dataFolder),
+  options = singleMemberOptions(dataFolder),
 ): Promise<{ readonly known: readonly bigint[]; readonly asked: readonly boolean[] }> {
   const asked: boolean[] = [];
   await using member = await openMember({
-    ...lone,
-    bootstrap: { ...lone.bootstrap, isNew: false },
+    ...options,
+    bootstrap: { ...options.bootstrap, isNew: false },
     plan: async (hasData) => {
       asked.push(hasData);
       return hasData ? { kind: "restart" } : whenJoining();
@@ -97,7 +97,7 @@ test("openMember() starts and logs the error if it joined, received no entries, 
   const nobody = () => {
     throw new CodedError("EBOOTSTRAP", "nobody is there");
   };
-  const found = await openJoining(folder, nobody, { ...loneMember(folder), logger: log });
+  const found = await openJoining(folder, nobody, { ...singleMemberOptions(folder), logger: log });
   assert.deepEqual(found, { known: [], asked: [false, true] });
   assert.ok(
     lines.some(({ msg, reason }) => reason === "nobody is there" && /waiting to hear/.test(`${msg}`)),

@@ -27,8 +27,8 @@ test("fetchMembers() returns the cluster id and members from the peer at a URL",
   const fixture = new ClusterFixture([started(1n), started(2n), started(3n, true)]);
   const calls = new PeerCalls();
   await using member = await TestMember.start(1n, { onCall: calls.handle });
-  const ask = () => fetchMembers(member.url, { timeoutMs: 5_000, signal });
-  await assert.rejects(ask(), { code: "Stopped" });
+  const query = () => fetchMembers(member.url, { timeoutMs: 5_000, signal });
+  await assert.rejects(query(), { code: "Stopped" });
   calls.serve({
     replica: fixture.replica,
     ...refuses,
@@ -37,7 +37,7 @@ test("fetchMembers() returns the cluster id and members from the peer at a URL",
       ofCompaction: () => assert.fail("no hash is asked for"),
     },
   });
-  assert.deepEqual(await ask(), { clusterId: CLUSTER, members: fixture.fixture.state.members });
+  assert.deepEqual(await query(), { clusterId: CLUSTER, members: fixture.fixture.state.members });
 });
 
 test("PeerCalls.handle() hashes an applied revision without a read index, because the leader may be offline", async () => {
@@ -46,20 +46,20 @@ test("PeerCalls.handle() hashes an applied revision without a read index, becaus
   const calls = new PeerCalls();
   const hashes = new KvHashes(fixture.fixture.state, new TimeSlicer(systemClock));
   calls.serve({ replica: fixture.replica, ...refuses, hashes });
-  const ask = async (method: string, revision: number) => {
+  const query = async (method: string, revision: number) => {
     const body = HashKVRequest.encode({ revision }).finish();
     const { header: _, ...held } = HashKVResponse.decode(await calls.handle({ method, body }, { signal }));
     return held;
   };
-  assert.deepEqual(await ask(HASH_CALL, 2), fixture.fixture.hash(2));
+  assert.deepEqual(await query(HASH_CALL, 2), fixture.fixture.hash(2));
   assert.equal(fixture.reads, 0);
-  await assert.rejects(ask(HASH_CALL, 3), { code: "FutureRev" });
+  await assert.rejects(query(HASH_CALL, 3), { code: "FutureRev" });
   assert.equal(fixture.reads, 1);
   const compacted = fixture.fixture.hash(2);
   fixture.fixture.compact(2);
-  await assert.rejects(ask(COMPACTION_HASH_CALL, 2), { code: "EPEERCALL" });
+  await assert.rejects(query(COMPACTION_HASH_CALL, 2), { code: "EPEERCALL" });
   while (fixture.fixture.state.compactStep());
-  assert.deepEqual(await ask(COMPACTION_HASH_CALL, 2), compacted);
-  assert.equal((await ask(HASH_CALL, 2)).compactRevision, 2);
+  assert.deepEqual(await query(COMPACTION_HASH_CALL, 2), compacted);
+  assert.equal((await query(HASH_CALL, 2)).compactRevision, 2);
   assert.deepEqual(await hashes.at(2, { signal }), compacted);
 });

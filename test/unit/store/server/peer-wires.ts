@@ -4,16 +4,16 @@ import { FrameDecoder } from "../../../../store/peer/frame.ts";
 import { decodeHello, HANDSHAKE_BYTES_MAX, type Hello } from "../../../../store/peer/handshake.ts";
 
 /** A proxied connection. Its hello identifies the dialler. */
-interface Wire {
+interface ProxiedConnection {
   readonly hello: Hello;
   readonly end: () => void;
 }
 
 /** A TCP proxy in front of a member's peer port, with which a test creates partitions. */
-export class PeerWires implements AsyncDisposable {
+export class PeerProxy implements AsyncDisposable {
   readonly #server: Server;
   readonly #port: number;
-  readonly #wires = new Set<Wire>();
+  readonly #connections = new Set<ProxiedConnection>();
   readonly #sockets = new Set<Socket>();
   #mayPass: (hello: Hello) => boolean = () => true;
 
@@ -23,11 +23,11 @@ export class PeerWires implements AsyncDisposable {
   }
 
   /** `port` is the member's real peer port. */
-  static async start(port: number): Promise<PeerWires> {
-    const wires = new PeerWires(port);
-    wires.#server.listen(0, "127.0.0.1");
-    await once(wires.#server, "listening");
-    return wires;
+  static async start(port: number): Promise<PeerProxy> {
+    const proxy = new PeerProxy(port);
+    proxy.#server.listen(0, "127.0.0.1");
+    await once(proxy.#server, "listening");
+    return proxy;
   }
 
   get url(): string {
@@ -37,7 +37,7 @@ export class PeerWires implements AsyncDisposable {
   /** Closes every current and future connection that `mayPass` rejects. */
   allow(mayPass: (hello: Hello) => boolean): void {
     this.#mayPass = mayPass;
-    for (const { hello, end } of this.#wires) if (!mayPass(hello)) end();
+    for (const { hello, end } of this.#connections) if (!mayPass(hello)) end();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -49,11 +49,11 @@ export class PeerWires implements AsyncDisposable {
   #join(dialler: Socket): void {
     const listener = connect(this.#port, "127.0.0.1");
     const decoder = new FrameDecoder(HANDSHAKE_BYTES_MAX);
-    let wire: Wire | undefined;
+    let connection: ProxiedConnection | undefined;
     const end = () => {
       dialler.destroy();
       listener.destroy();
-      if (wire !== undefined) this.#wires.delete(wire);
+      if (connection !== undefined) this.#connections.delete(connection);
     };
     for (const socket of [dialler, listener]) {
       socket.setNoDelay(true);
@@ -66,13 +66,13 @@ export class PeerWires implements AsyncDisposable {
     }
     listener.on("data", (chunk) => dialler.write(chunk));
     dialler.on("data", (chunk: Buffer) => {
-      if (wire === undefined) {
+      if (connection === undefined) {
         decoder.push(Buffer.from(chunk));
         const frame = decoder.next();
         if (frame === undefined) return void listener.write(chunk);
-        wire = { hello: decodeHello(frame), end };
-        this.#wires.add(wire);
-        if (!this.#mayPass(wire.hello)) return end();
+        connection = { hello: decodeHello(frame), end };
+        this.#connections.add(connection);
+        if (!this.#mayPass(connection.hello)) return end();
       }
       listener.write(chunk);
     });

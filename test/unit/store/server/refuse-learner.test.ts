@@ -17,7 +17,7 @@ const UNARY = [
 const STREAMS = ["Watch/Watch", "Lease/LeaseKeepAlive", "Maintenance/Snapshot"];
 
 /** Returns the methods that the member serves. */
-async function answered(fixture: ClusterFixture, range: Partial<RangeRequest>): Promise<string[]> {
+async function servedMethods(fixture: ClusterFixture, range: Partial<RangeRequest>): Promise<string[]> {
   const methods: [string, Handler][] = [
     ...UNARY.map((name): [string, Handler] => [
       `/etcdserverpb.${name}`,
@@ -48,8 +48,8 @@ async function answered(fixture: ClusterFixture, range: Partial<RangeRequest>): 
 
 test("refuseLearner() lets a learner serve only Status, Snapshot and serializable reads", async () => {
   const learner = new ClusterFixture([started(1n, true), started(2n)]);
-  assert.deepEqual(await answered(learner, {}), ["Maintenance/Status", "Maintenance/Snapshot"]);
-  assert.deepEqual(await answered(learner, { serializable: true }), [
+  assert.deepEqual(await servedMethods(learner, {}), ["Maintenance/Status", "Maintenance/Snapshot"]);
+  assert.deepEqual(await servedMethods(learner, { serializable: true }), [
     "KV/Range",
     "Maintenance/Status",
     "Maintenance/Snapshot",
@@ -58,6 +58,6 @@ test("refuseLearner() lets a learner serve only Status, Snapshot and serializabl
 
 test("refuseLearner() refuses nothing on a voter, or on a member that is not in the member list yet", async () => {
   const all = [...UNARY, ...STREAMS];
-  assert.deepEqual(await answered(new ClusterFixture([started(1n), started(2n, true)]), {}), all);
-  assert.deepEqual(await answered(new ClusterFixture([started(2n)]), {}), all);
+  assert.deepEqual(await servedMethods(new ClusterFixture([started(1n), started(2n, true)]), {}), all);
+  assert.deepEqual(await servedMethods(new ClusterFixture([started(2n)]), {}), all);
 });

@@ -16,7 +16,7 @@ class LeaderFixture {
   readonly #listeners = new Set<(state: SoftState) => void>();
   readonly leaderLoss: LeaderLoss;
   readonly table;
-  answered = 0;
+  responses = 0;
 
   constructor(leader: bigint) {
     this.#fixture.leader = leader;
@@ -62,13 +62,13 @@ class LeaderFixture {
     const handler = this.table.get("/stream");
     assert.ok(handler?.kind === "stream");
     const respond = async () => {
-      this.answered += 1;
+      this.responses += 1;
     };
     return handler.call(requests, respond, context);
   }
 }
 
-function asking(required: boolean, signal = new AbortController().signal): CallContext {
+function contextOf(required: boolean, signal = new AbortController().signal): CallContext {
   const metadata = new Map<string, string>(required ? [["hasleader", "true"]] : []);
   return { metadata, signal, peer: "test" };
 }
@@ -87,13 +87,13 @@ async function* none(): AsyncGenerator<Uint8Array> {
 test("requireLeader() rejects only hasleader calls while there is no leader", async () => {
   const fixture = new LeaderFixture(0n);
   await using _ = fixture.leaderLoss;
-  await assert.rejects(fixture.unary(asking(true)), { code: "NoLeader" });
-  await assert.rejects(fixture.stream(none(), asking(true)), { code: "NoLeader" });
-  await fixture.unary(asking(false));
-  await fixture.stream(none(), asking(false));
+  await assert.rejects(fixture.unary(contextOf(true)), { code: "NoLeader" });
+  await assert.rejects(fixture.stream(none(), contextOf(true)), { code: "NoLeader" });
+  await fixture.unary(contextOf(false));
+  await fixture.stream(none(), contextOf(false));
   fixture.follow(2n);
-  await fixture.unary(asking(true));
-  await fixture.stream(none(), asking(true));
+  await fixture.unary(contextOf(true));
+  await fixture.stream(none(), contextOf(true));
 });
 
 test("requireLeader() ends only hasleader streams, three election timeouts after the leader is lost", async () => {
@@ -102,13 +102,13 @@ test("requireLeader() ends only hasleader streams, three election timeouts after
   const call = new AbortController();
   const ends: string[] = [];
   const open = (name: string, required: boolean) =>
-    fixture.stream(silent(call.signal), asking(required, call.signal)).then(
+    fixture.stream(silent(call.signal), contextOf(required, call.signal)).then(
       () => ends.push(`${name}: ok`),
       (error: Error) => ends.push(`${name}: ${error.message}`),
     );
   const streams = [open("led", true), open("free", false)];
   await fixture.clock.advance(10 * ELECTION_MS);
-  assert.equal(fixture.answered, 2);
+  assert.equal(fixture.responses, 2);
   fixture.follow(0n);
   await fixture.clock.advance(2.5 * ELECTION_MS);
   fixture.follow(3n);
@@ -126,7 +126,7 @@ test("requireLeader() ends a stream when its client cancels", async () => {
   const fixture = new LeaderFixture(2n);
   await using _ = fixture.leaderLoss;
   const call = new AbortController();
-  const stream = assert.rejects(fixture.stream(silent(call.signal), asking(true, call.signal)), {
+  const stream = assert.rejects(fixture.stream(silent(call.signal), contextOf(true, call.signal)), {
     message: "gone",
   });
   await fixture.clock.advance(0);

@@ -22,20 +22,25 @@ test("streamSnapshot() limits copies and waiting calls, and a stalled client los
   const call = (respond: () => Promise<void>, signal = new AbortController().signal) =>
     streamSnapshot(source, respond, { signal, metadata: new Map(), peer: "test" });
   let stuck = 0;
-  const deaf = () => {
+  const neverReads = () => {
     stuck += 1;
     return new Promise<void>(() => undefined);
   };
   const exhausted = (message: RegExp) => ({ grpcCode: GRPC_CODE.resourceExhausted, message });
 
-  const stalled = Array.from({ length: copies }, () => assert.rejects(call(deaf), exhausted(/took nothing/)));
+  const stalled = Array.from({ length: copies }, () =>
+    assert.rejects(call(neverReads), exhausted(/took nothing/)),
+  );
   const leaving = Array.from({ length: waiting - 1 }, () => new AbortController());
-  const left = leaving.map(({ signal }) => assert.rejects(call(deaf, signal), { name: "AbortError" }));
+  const left = leaving.map(({ signal }) => assert.rejects(call(neverReads, signal), { name: "AbortError" }));
   let pieces = 0;
   const patient = call(async () => {
     pieces += 1;
   });
-  await assert.rejects(call(deaf), exhausted(/too many snapshots at once: 2 are being sent, and 16 wait/));
+  await assert.rejects(
+    call(neverReads),
+    exhausted(/too many snapshots at once: 2 are being sent, and 16 wait/),
+  );
   await eventually(() => assert.equal(stuck, copies), { timeoutMs: 60_000 });
   assert.deepEqual([readdirSync(source.folder).length, pieces], [copies, 0]);
 

@@ -7,11 +7,11 @@ import { StepPump } from "../../../../store/server/watch/step-pump.ts";
 const never = new AbortController().signal;
 
 /** A clock that advances by `readMs` on each read. */
-function tickingClock(lookMs: number): Clock {
+function tickingClock(readMs: number): Clock {
   let nowMs = 0;
   return {
     monotonicMs: () => {
-      nowMs += lookMs;
+      nowMs += readMs;
       return nowMs;
     },
     wallMs: () => 0,

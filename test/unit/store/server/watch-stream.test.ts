@@ -22,15 +22,15 @@ const PROGRESS_MS = 1_000;
 const STORE_REVISION = 7;
 
 /** A watcher of the fake hub, which the test controls. */
-interface HeldWatcher {
+interface FakeWatcher {
   readonly spec: WatchSpec;
-  readonly outlet: WatchSubscriber;
+  readonly subscriber: WatchSubscriber;
   synced: boolean;
   resumed: number;
   cancelled: boolean;
 }
 
-function callersWithoutLogins(): Callers {
+function callersWithoutAuth(): Callers {
   const unused = () => assert.fail("no login is required");
   const tokens = { issue: unused, prepare: unused, callerOf: unused };
   return new Callers({ auth: new AuthStore(new MemBackend({})), lessor: { lookup: unused }, tokens });
@@ -38,7 +38,7 @@ function callersWithoutLogins(): Callers {
 
 class Fixture {
   readonly clock = new ManualClock();
-  readonly watchers: HeldWatcher[] = [];
+  readonly watchers: FakeWatcher[] = [];
   readonly received: WatchResponse[] = [];
   /** The client reads nothing until this resolves. */
   stalled: Promise<void> | undefined;
@@ -69,7 +69,7 @@ class Fixture {
       {
         replica,
         hub: this.#hub(),
-        guard: new WatchGuard(callersWithoutLogins()),
+        guard: new WatchGuard(callersWithoutAuth()),
         headers: new ResponseHeaders(replica),
         catchUp: new StepPump({
           slicer: new TimeSlicer(this.clock),
@@ -106,7 +106,7 @@ class Fixture {
     await this.served;
   }
 
-  watcher(index: number): HeldWatcher {
+  watcher(index: number): FakeWatcher {
     return this.watchers[index] ?? assert.fail(`no watcher ${index}`);
   }
 
@@ -127,8 +127,8 @@ class Fixture {
       catchUpStep: () => false,
       onUnsynced: () => undefined,
       counts: { synced: 0, unsynced: 0, slow: 0 },
-      watch: (spec, outlet) => {
-        const held: HeldWatcher = { spec, outlet, synced: true, resumed: 0, cancelled: false };
+      watch: (spec, subscriber) => {
+        const held: FakeWatcher = { spec, subscriber, synced: true, resumed: 0, cancelled: false };
         this.watchers.push(held);
         return {
           resume: () => {
@@ -138,7 +138,8 @@ class Fixture {
             return held.synced;
           },
           isUnaffectedBy: () => held.synced,
-          notifyProgress: () => held.synced && outlet.offer({ kind: "progress", revision: STORE_REVISION }),
+          notifyProgress: () =>
+            held.synced && subscriber.offer({ kind: "progress", revision: STORE_REVISION }),
           cancel: () => {
             held.cancelled = true;
           },
@@ -176,7 +177,9 @@ test("WatchStream acknowledges a create, then sends events with their revision i
   );
   assert.equal(fixture.catchUpSteps, 1);
   assert.ok(
-    fixture.watcher(0).outlet.offer({ kind: "events", batches: [batch(3, event(3)), batch(5, event(5))] }),
+    fixture
+      .watcher(0)
+      .subscriber.offer({ kind: "events", batches: [batch(3, event(3)), batch(5, event(5))] }),
   );
   await fixture.end();
   const [created, events] = fixture.received;
@@ -248,7 +251,7 @@ test("WatchStream acknowledges a cancel once, and ignores an unknown watch id", 
 test("WatchStream sends a compacted watcher the compact revision, and reserves its id until a cancel", async () => {
   const fixture = new Fixture();
   await fixture.send(create({ startRevision: 1, watchId: 4 }));
-  assert.ok(fixture.watcher(0).outlet.offer({ kind: "compacted", compactRevision: 6 }));
+  assert.ok(fixture.watcher(0).subscriber.offer({ kind: "compacted", compactRevision: 6 }));
   await fixture.send(create({ watchId: 4 }), cancel(4), create({ watchId: 4 }));
   await fixture.end();
   const [, ended, refused, cancelled, again] = fixture.received;
@@ -264,7 +267,9 @@ test("WatchStream sends a compacted watcher the compact revision, and reserves i
 test("WatchStream sets the header's revision to the end of the history that was read", async () => {
   const fixture = new Fixture();
   await fixture.send(create({ startRevision: 3 }));
-  assert.ok(fixture.watcher(0).outlet.offer({ kind: "events", batches: [batch(3, event(3))], through: 6 }));
+  assert.ok(
+    fixture.watcher(0).subscriber.offer({ kind: "events", batches: [batch(3, event(3))], through: 6 }),
+  );
   await fixture.end();
   assert.equal(fixture.received[1]?.header?.revision, 6);
 });
@@ -275,7 +280,7 @@ test("WatchStream refuses outputs while its client does not read, and then resum
   const gate = Promise.withResolvers<void>();
   fixture.stalled = gate.promise;
   const offers = (index: number) =>
-    fixture.watcher(index).outlet.offer({ kind: "events", batches: [batch(8, event(8, 300))] });
+    fixture.watcher(index).subscriber.offer({ kind: "events", batches: [batch(8, event(8, 300))] });
   let taken = 0;
   while (offers(0)) taken += 1;
   assert.ok(taken <= BUFFER_BYTES_MAX / 300 + 1, `${taken} outputs were taken`);
@@ -307,8 +312,8 @@ test("WatchStream splits large outputs between revisions, and within one only if
   const fixture = new Fixture();
   await fixture.send(create({}), create({ fragment: true }));
   const batches = [batch(8, event(8, 200), event(8, 200), event(8, 200)), batch(9, event(9, 200))];
-  for (const { outlet } of fixture.watchers) {
-    assert.ok(outlet.offer({ kind: "events", batches }));
+  for (const { subscriber } of fixture.watchers) {
+    assert.ok(subscriber.offer({ kind: "events", batches }));
     await settled();
   }
   await fixture.end();
@@ -348,7 +353,7 @@ test("WatchStream sends periodic progress to idle watchers with progressNotify",
     [fixture.received.at(-1)?.watchId, fixture.received.at(-1)?.header?.revision],
     [0, STORE_REVISION],
   );
-  assert.ok(fixture.watcher(0).outlet.offer({ kind: "events", batches: [batch(8, event(8))] }));
+  assert.ok(fixture.watcher(0).subscriber.offer({ kind: "events", batches: [batch(8, event(8))] }));
   await settled();
   assert.equal(count(), 2);
   fixture.clock.advance(PROGRESS_MS * 1.1);

@@ -65,14 +65,14 @@ export async function* inChunks(content: Uint8Array, size = 700): AsyncGenerator
   for (let at = 0; at < content.length; at += size) yield content.slice(at, at + size);
 }
 
-export interface Life {
+export interface StartedMember {
   readonly backend: MemBackend;
   readonly snapshots: SnapshotFolder;
   readonly opened: OpenedWal;
 }
 
 /** Starts a member: opens its backend, snapshot folder and WAL in the production order. */
-export async function startMember(disk: Disk, file: MemFile): Promise<Life> {
+export async function startMember(disk: Disk, file: MemFile): Promise<StartedMember> {
   const backend = new MemBackend({ file, disk });
   const snapshots = await openFolder(disk, backend);
   const walStart = await readWalStart({ disk, folder: WAL });

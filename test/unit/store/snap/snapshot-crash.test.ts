@@ -20,7 +20,7 @@ test("a member recovers from a crash at any operation of receiving a snapshot, r
   const steps = new Map<Step, number>();
   for (let operations = 0; operations <= 60; operations += 1) {
     for (let seed = 1; seed <= 5; seed += 1) {
-      const { step, found } = await live(operations, seed);
+      const { step, found } = await crashAndRecover(operations, seed);
       steps.set(step, (steps.get(step) ?? 0) + 1);
       const end = `${step}: ${found}`;
       ends.set(end, (ends.get(end) ?? 0) + 1);
@@ -34,7 +34,7 @@ test("a member recovers from a crash at any operation of receiving a snapshot, r
   }
 });
 
-async function live(
+async function crashAndRecover(
   operations: number,
   seed: number,
 ): Promise<{ readonly step: Step; readonly found: string }> {

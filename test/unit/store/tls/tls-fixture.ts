@@ -13,15 +13,15 @@ import {
 } from "../../../support/process.ts";
 
 /** A CA from `deploy/certificates`, with certificates for the members m1 to m3 and the agent `web1`. */
-export class Authority {
+export class TestCa {
   readonly folder = temporaryFolder("certificates");
 
-  static async make(): Promise<Authority> {
-    const authority = new Authority();
-    await authority.issue(
+  static async make(): Promise<TestCa> {
+    const ca = new TestCa();
+    await ca.issue(
       ["m1", "m2", "m3"].flatMap((name) => ["--member", `${name}=127.0.0.1`]).concat("--agent", "web1"),
     );
-    return authority;
+    return ca;
   }
 
   get ca(): string {
@@ -81,14 +81,14 @@ export class Authority {
   }
 }
 
-export interface MemberPlace {
+export interface MemberSpec {
   readonly name: string;
   readonly clientUrl: string;
   readonly peerUrl: string;
   readonly folder: string;
 }
 
-export async function placeOf(name: string, peerScheme = "https"): Promise<MemberPlace> {
+export async function memberSpec(name: string, peerScheme = "https"): Promise<MemberSpec> {
   return {
     name,
     clientUrl: `https://127.0.0.1:${await freePort()}`,
@@ -99,7 +99,7 @@ export async function placeOf(name: string, peerScheme = "https"): Promise<Membe
 
 /** Spawns a member without waiting until it is ready. */
 export function startMember(
-  { name, clientUrl, peerUrl, folder }: MemberPlace,
+  { name, clientUrl, peerUrl, folder }: MemberSpec,
   flags: readonly string[],
 ): Promise<RunningProcess> {
   return spawnBin("logstore", [
@@ -115,12 +115,12 @@ export function startMember(
 
 export const READY = "ready to serve client requests";
 
-export function initialCluster(places: readonly MemberPlace[]): string {
-  return `--initial-cluster=${places.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",")}`;
+export function initialCluster(members: readonly MemberSpec[]): string {
+  return `--initial-cluster=${members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",")}`;
 }
 
 export function ctlAt(
-  { clientUrl }: MemberPlace,
+  { clientUrl }: MemberSpec,
   flags: readonly string[],
 ): (...args: string[]) => Promise<RunResult> {
   return (...args) => etcdctl([...flags, ...args], { endpoint: clientUrl });

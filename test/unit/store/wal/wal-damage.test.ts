@@ -45,7 +45,7 @@ async function refuses(written: Written, message: RegExp): Promise<void> {
   assert.ok(before.equals(written.fixture.disk.bytes(written.path)), "a refused log is not touched");
 }
 
-async function cuts(written: Written, found: RegExp): Promise<void> {
+async function truncates(written: Written, found: RegExp): Promise<void> {
   const { fixture, offsets } = written;
   const { wal, entries } = await fixture.open();
   assert.deepEqual(
@@ -74,21 +74,21 @@ suite("Wal.open() truncates a torn last frame", () => {
       const written = await threeFrames();
       const at = (written.offsets[2] ?? 0) + sector * SECTOR;
       damage(written, (bytes) => bytes.fill(0, at, at + SECTOR));
-      await cuts(written, /^frame 2 has CRC32C 0x[0-9a-f]{8}, expected 0x[0-9a-f]{8}$/);
+      await truncates(written, /^frame 2 has CRC32C 0x[0-9a-f]{8}, expected 0x[0-9a-f]{8}$/);
     });
   }
 
   test("with its first sector all zero", async () => {
     const written = await threeFrames();
     damage(written, (bytes) => bytes.fill(0, written.offsets[2], (written.offsets[2] ?? 0) + SECTOR));
-    await cuts(written, /first sector is all zeros/);
+    await truncates(written, /first sector is all zeros/);
   });
 
   for (const kept of [1, 100, SECTOR, 2 * SECTOR, 4 * SECTOR - 1]) {
     test(`with the file ending ${kept} bytes into it`, async () => {
       const written = await threeFrames();
       damage(written, (bytes) => bytes.subarray(0, (written.offsets[2] ?? 0) + kept));
-      await cuts(written, /the file ends \d+ bytes into a frame/);
+      await truncates(written, /the file ends \d+ bytes into a frame/);
     });
   }
 });

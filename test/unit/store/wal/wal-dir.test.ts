@@ -25,19 +25,19 @@ function fixture() {
   const path = join(root, "member", "wal");
   mkdirSync(path, { recursive: true });
   writeFileSync(join(path, "segment"), "first");
-  const place = (walDir: string | undefined, disk: Disk = nodeDisk) =>
+  const setUp = (walDir: string | undefined, disk: Disk = nodeDisk) =>
     setUpWalDir(path, { walDir: walDir && join(root, walDir), disk, random: systemRandom });
-  return { root, path, place, segment: join(path, "segment") };
+  return { root, path, place: setUp, segment: join(path, "segment") };
 }
 
 test("setUpWalDir() moves a log between disks, deletes none outside the data folder, and leaves it in place without the flag", async () => {
-  const { root, path, place, segment } = fixture();
-  await place("a");
+  const { root, path, place: setUp, segment } = fixture();
+  await setUp("a");
   const first = realpathSync(path);
   assert.equal(dirname(first), join(root, "a"));
-  for (const walDir of ["a", undefined]) await place(walDir);
+  for (const walDir of ["a", undefined]) await setUp(walDir);
   assert.equal(realpathSync(path), first);
-  await place("b");
+  await setUp("b");
   assert.deepEqual(
     [readdirSync(first), readdirSync(join(root, "member")), readFileSync(segment, "utf8")],
     [["segment"], ["wal"], "first"],
@@ -45,12 +45,12 @@ test("setUpWalDir() moves a log between disks, deletes none outside the data fol
 });
 
 test("setUpWalDir() removes no folder that an operator has linked the log to", async () => {
-  const { root, path, place, segment } = fixture();
+  const { root, path, place: setUp, segment } = fixture();
   const own = join(root, "logstore-db");
   renameSync(path, own);
   symlinkSync(own, path);
   mkdirSync(join(own, "backups"));
-  await place("a");
+  await setUp("a");
   assert.deepEqual(
     [readdirSync(own).sort(), readFileSync(segment, "utf8")],
     [["backups", "segment"], "first"],
@@ -58,31 +58,31 @@ test("setUpWalDir() removes no folder that an operator has linked the log to", a
 });
 
 test("setUpWalDir() gives a new member a new folder, whatever is in --wal-dir", async () => {
-  const { root, path, place } = fixture();
-  await place("a");
+  const { root, path, place: setUp } = fixture();
+  await setUp("a");
   rmSync(path);
-  await place("a");
+  await setUp("a");
   assert.deepEqual([readdirSync(path), logsIn(join(root, "a")).length], [[], 2]);
 });
 
 test("setUpWalDir() fails if the log's disk is missing", async () => {
-  const { root, place } = fixture();
-  await place("a");
+  const { root, place: setUp } = fixture();
+  await setUp("a");
   rmSync(join(root, "a"), { recursive: true });
   for (const walDir of ["a", "b", undefined])
-    await assert.rejects(place(walDir), /which is not there. Mount that disk/);
+    await assert.rejects(setUp(walDir), /which is not there. Mount that disk/);
 });
 
 test("setUpWalDir() refuses to move a log into itself", async () => {
-  const { place, segment } = fixture();
-  await assert.rejects(place("member/wal/below"), /it lies inside the folder of the log/);
+  const { place: setUp, segment } = fixture();
+  await assert.rejects(setUp("member/wal/below"), /it lies inside the folder of the log/);
   assert.equal(readFileSync(segment, "utf8"), "first");
 });
 
 test("setUpWalDir() keeps the log if interrupted at any step, even if the member then runs without the flag", async () => {
   let hasFinished = false;
   for (let steps = 0; !hasFinished; steps += 1) {
-    const { root, place, segment } = fixture();
+    const { root, place: setUp, segment } = fixture();
     let left = steps;
     const step = () => (left-- === 0 ? Promise.reject(new Error("stopped")) : Promise.resolve());
     const dying: Disk = {
@@ -90,11 +90,11 @@ test("setUpWalDir() keeps the log if interrupted at any step, even if the member
       rename: (from, to) => step().then(() => nodeDisk.rename(from, to)),
       syncFolder: (folder) => step().then(() => nodeDisk.syncFolder(folder)),
     };
-    await place("a", dying).catch((error: Error) => assert.equal(error.message, "stopped"));
+    await setUp("a", dying).catch((error: Error) => assert.equal(error.message, "stopped"));
     hasFinished = left >= 0;
-    await place(undefined);
+    await setUp(undefined);
     writeFileSync(segment, ", second", { flag: "a" });
-    await place("a");
+    await setUp("a");
     assert.deepEqual(
       [readFileSync(segment, "utf8"), readdirSync(join(root, "member")), logsIn(join(root, "a")).length],
       ["first, second", ["wal"], 1],
@@ -104,27 +104,27 @@ test("setUpWalDir() keeps the log if interrupted at any step, even if the member
 });
 
 test("setUpWalDir() prevents a copied data folder from using or moving the original's log", async () => {
-  const { root, path, place } = fixture();
-  await place("a");
+  const { root, path, place: setUp } = fixture();
+  await setUp("a");
   cpSync(dirname(path), join(root, "copy"), { recursive: true, verbatimSymlinks: true });
-  const placeCopy = (walDir?: string) =>
+  const setUpCopy = (walDir?: string) =>
     setUpWalDir(join(root, "copy", "wal"), {
       walDir: walDir && join(root, walDir),
       disk: nodeDisk,
       random: systemRandom,
     });
   for (const walDir of ["a", "b", undefined])
-    await assert.rejects(placeCopy(walDir), /belongs to another data folder/);
-  await place("a");
+    await assert.rejects(setUpCopy(walDir), /belongs to another data folder/);
+  await setUp("a");
 
   rmSync(`${realpathSync(path)}.owner`);
-  await placeCopy("a");
-  await assert.rejects(place("a"), /belongs to another data folder/);
+  await setUpCopy("a");
+  await assert.rejects(setUp("a"), /belongs to another data folder/);
 });
 
 test("setUpWalDir() finds the log when both folders have new paths", async () => {
-  const { root, place } = fixture();
-  await place("a");
+  const { root, place: setUp } = fixture();
+  await setUp("a");
   renameSync(join(root, "a"), join(root, "b"));
   renameSync(join(root, "member"), join(root, "moved"));
   await setUpWalDir(join(root, "moved", "wal"), {

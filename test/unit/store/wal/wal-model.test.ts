@@ -6,7 +6,7 @@ import type { OpenedWal, Wal } from "../../../../store/wal/wal.ts";
 import { entry, hardState, START, texts, WalFixture } from "./wal-fixture.ts";
 
 const SEEDS = 250;
-const LIVES = 8;
+const RESTARTS = 8;
 
 suite("Wal under power loss", () => {
   test("append(), purge() and open() match a model after a power loss at any point", async () => {
@@ -14,7 +14,7 @@ suite("Wal under power loss", () => {
     let interruptedOpens = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const run = new ModelRun(seed);
-      await run.live();
+      await run.run();
       torn += run.tornFrames;
       interruptedOpens += run.interruptedOpens;
     }
@@ -30,7 +30,7 @@ class ModelRun {
   readonly #seed: number;
   readonly #fixture: WalFixture;
   readonly #random: Random;
-  #sure: readonly Entry[] = [];
+  #acknowledged: readonly Entry[] = [];
   /** The acknowledged entries plus the batch in flight. */
   #maybe: readonly Entry[] | undefined;
   #flushed: EntryId = START;
@@ -46,14 +46,14 @@ class ModelRun {
     return this.#fixture.logged.length;
   }
 
-  async live(): Promise<void> {
-    for (let life = 0; life < LIVES; life += 1) {
+  async run(): Promise<void> {
+    for (let restart = 0; restart < RESTARTS; restart += 1) {
       if (this.#random.next() < 0.3) this.#fixture.disk.powerOffAfter(this.#below(14));
       const opened = await this.#open();
       if (opened !== undefined) {
-        this.#check(opened, life);
+        this.#check(opened, restart);
         this.#fixture.disk.powerOffAfter(this.#below(45));
-        await this.#untilPowerGoes(opened.wal);
+        await this.#runUntilPowerLoss(opened.wal);
       }
       this.#fixture.disk.crash({ random: this.#random });
     }
@@ -69,20 +69,22 @@ class ModelRun {
     }
   }
 
-  #check(opened: OpenedWal, life: number): void {
+  #check(opened: OpenedWal, restart: number): void {
     const found = texts(opened.entries).join("\n");
     const behind = (entries: readonly Entry[]) =>
       texts(entries.filter(({ index }) => index > this.#flushed.index)).join("\n");
-    const fits = [this.#sure, this.#maybe].find((model) => model !== undefined && behind(model) === found);
+    const fits = [this.#acknowledged, this.#maybe].find(
+      (model) => model !== undefined && behind(model) === found,
+    );
     assert.ok(
       fits !== undefined,
-      `seed ${this.#seed}, life ${life}: found\n${found}\nexpected\n${behind(this.#sure)}`,
+      `seed ${this.#seed}, life ${restart}: found\n${found}\nexpected\n${behind(this.#acknowledged)}`,
     );
-    this.#sure = fits;
+    this.#acknowledged = fits;
     this.#maybe = undefined;
   }
 
-  async #untilPowerGoes(wal: Wal): Promise<void> {
+  async #runUntilPowerLoss(wal: Wal): Promise<void> {
     try {
       for (let step = 0; step < 20; step += 1) {
         await this.#append(wal);
@@ -94,20 +96,23 @@ class ModelRun {
   }
 
   async #append(wal: Wal): Promise<void> {
-    const last = this.#sure.at(-1)?.index ?? 0;
+    const last = this.#acknowledged.at(-1)?.index ?? 0;
     const replaced = this.#random.next() < 0.2 ? this.#below(last - this.#flushed.index + 1) : 0;
     if (replaced > 0 || this.#random.next() < 0.2) this.#term += 1;
     const first = last + 1 - replaced;
     const count = this.#below(4) + (replaced > 0 ? 1 : 0);
     const entries = Array.from({ length: count }, (_, i) => entry(first + i, this.#term, this.#data()));
-    this.#maybe = count === 0 ? this.#sure : [...this.#sure.filter(({ index }) => index < first), ...entries];
+    this.#maybe =
+      count === 0
+        ? this.#acknowledged
+        : [...this.#acknowledged.filter(({ index }) => index < first), ...entries];
     await wal.append({ hardState: hardState(this.#term), entries });
-    this.#sure = this.#maybe;
+    this.#acknowledged = this.#maybe;
     this.#maybe = undefined;
   }
 
   async #purge(wal: Wal): Promise<void> {
-    const behind = this.#sure.filter(({ index }) => index > this.#flushed.index);
+    const behind = this.#acknowledged.filter(({ index }) => index > this.#flushed.index);
     const at = behind[this.#below(behind.length)];
     if (at !== undefined) this.#flushed = { index: at.index, term: at.term };
     await wal.purge(this.#flushed.index);

@@ -10,25 +10,25 @@ suite("IntervalTree", () => {
 
   test("visit() examines few of the intervals that do not contain the key", () => {
     const tree = new IntervalTree<string>();
-    let looks = 0;
+    let reads = 0;
     for (let i = 0; i < 10_000; i += 1) {
       const start = `host-${String(i).padStart(5, "0")}/`;
       tree.add(
         {
           start,
           get end() {
-            looks += 1;
+            reads += 1;
             return `${start}\xff`;
           },
         },
         start,
       );
     }
-    looks = 0;
+    reads = 0;
     const found: string[] = [];
     tree.visit("host-04711/task", (value) => found.push(value));
     assert.deepEqual(found, ["host-04711/"]);
-    assert.ok(looks < 100, `${looks} looks`);
+    assert.ok(reads < 100, `${reads} looks`);
   });
 });
 

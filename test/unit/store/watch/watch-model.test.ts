@@ -13,7 +13,7 @@ const TO_THE_END = "\0";
 suite("MvccWatchHub under random load", () => {
   test("each watcher gets the model's events exactly once, in order, in whole revisions", () => {
     const seen: Record<string, number> = {};
-    for (let seed = 1; seed <= SEEDS; seed += 1) new ModelRun(seed, seen).live();
+    for (let seed = 1; seed <= SEEDS; seed += 1) new ModelRun(seed, seen).run();
     // Guard against a vacuous run: each case must have occurred.
     for (const kind of ["events", "progress", "compacted", "refused", "previous", "previous compacted"]) {
       assert.ok((seen[kind] ?? 0) > 100, `${kind}: ${seen[kind]}`);
@@ -37,11 +37,11 @@ interface ModelChange {
 }
 
 /** A watcher and its position in the model. */
-interface Follower {
+interface TrackedWatcher {
   readonly spec: SpecText;
   readonly received: Received;
   /** All events before this revision are known to have been delivered. */
-  sureNext: number;
+  nextRevision: number;
   hasEnded: boolean;
 }
 
@@ -52,7 +52,7 @@ class ModelRun {
   readonly #fixture = new WatchFixture();
   readonly #state = new Map<string, KeyState>();
   readonly #changes: ModelChange[] = [];
-  #followers: Follower[] = [];
+  #watchers: TrackedWatcher[] = [];
 
   constructor(seed: number, seen: Record<string, number>) {
     this.#seed = seed;
@@ -60,31 +60,31 @@ class ModelRun {
     this.#random = seededRandom(seed * 7919);
   }
 
-  live(): void {
+  run(): void {
     for (let step = 0; step < STEPS; step += 1) {
       this.#act();
       this.#observe();
     }
-    for (const { received } of this.#followers) {
+    for (const { received } of this.#watchers) {
       received.room = Number.POSITIVE_INFINITY;
       received.watcher?.resume();
     }
     this.#fixture.catchUp();
     this.#observe();
-    for (const follower of this.#followers) {
-      if (!follower.hasEnded) this.#requireComplete(follower);
+    for (const tracked of this.#watchers) {
+      if (!tracked.hasEnded) this.#requireComplete(tracked);
     }
   }
 
   #act(): void {
-    const dice = this.#random.next();
-    if (dice < 0.45) this.#write();
-    else if (dice < 0.57) this.#watch();
-    else if (dice < 0.6) this.#cancel();
-    else if (dice < 0.75) this.#fixture.hub.catchUpStep();
-    else if (dice < 0.85) this.#makeRoom();
-    else if (dice < 0.92) this.#notifyProgress();
-    else if (dice < 0.95) this.#compact();
+    const roll = this.#random.next();
+    if (roll < 0.45) this.#write();
+    else if (roll < 0.57) this.#watch();
+    else if (roll < 0.6) this.#cancel();
+    else if (roll < 0.75) this.#fixture.hub.catchUpStep();
+    else if (roll < 0.85) this.#makeRoom();
+    else if (roll < 0.92) this.#notifyProgress();
+    else if (roll < 0.95) this.#compact();
     else this.#fixture.store.compactStep();
   }
 
@@ -149,40 +149,40 @@ class ModelRun {
     };
     const received = new Received();
     if (this.#random.next() < 0.5) received.room = this.#below(4);
-    const sureNext = startRevision === 0 ? revision + 1 : startRevision;
-    const follower: Follower = { spec, received, sureNext, hasEnded: false };
-    received.onOutput = (output) => this.#check(follower, output);
+    const nextRevision = startRevision === 0 ? revision + 1 : startRevision;
+    const tracked: TrackedWatcher = { spec, received, nextRevision, hasEnded: false };
+    received.onOutput = (output) => this.#check(tracked, output);
     received.watcher = this.#fixture.hub.watch(specOf(spec), received);
-    this.#followers.push(follower);
+    this.#watchers.push(tracked);
   }
 
   /** Picks 0 (now), the compact revision, or any revision, including future ones. */
   #startRevision(): number {
     const { compactRevision, revision } = this.#fixture.store;
-    const dice = this.#random.next();
-    if (dice < 0.3) return 0;
-    return dice < 0.5 ? Math.max(0, compactRevision) : this.#below(revision + 8);
+    const roll = this.#random.next();
+    if (roll < 0.3) return 0;
+    return roll < 0.5 ? Math.max(0, compactRevision) : this.#below(revision + 8);
   }
 
   #cancel(): void {
-    const follower = this.#pick(this.#followers);
-    if (follower === undefined) return;
-    follower.received.watcher?.cancel();
-    follower.hasEnded = true;
+    const tracked = this.#pick(this.#watchers);
+    if (tracked === undefined) return;
+    tracked.received.watcher?.cancel();
+    tracked.hasEnded = true;
   }
 
   #makeRoom(): void {
-    const follower = this.#pick(this.#followers);
-    if (follower === undefined) return;
-    const { received } = follower;
+    const tracked = this.#pick(this.#watchers);
+    if (tracked === undefined) return;
+    const { received } = tracked;
     received.room = this.#random.next() < 0.3 ? Number.POSITIVE_INFINITY : 1 + this.#below(3);
     received.watcher?.resume();
   }
 
   #notifyProgress(): void {
-    const follower = this.#pick(this.#followers);
-    const told = follower?.received.watcher?.notifyProgress();
-    if (told === true) assert.ok(follower?.received.synced, this.#at("progress is told to synced watchers"));
+    const tracked = this.#pick(this.#watchers);
+    const isSent = tracked?.received.watcher?.notifyProgress();
+    if (isSent === true) assert.ok(tracked?.received.synced, this.#at("progress is told to synced watchers"));
   }
 
   #compact(): void {
@@ -194,26 +194,26 @@ class ModelRun {
   /** Checks each watcher's synced flag and the hub's counts. */
   #observe(): void {
     const { revision } = this.#fixture.store;
-    this.#followers = this.#followers.filter(({ hasEnded }) => !hasEnded);
+    this.#watchers = this.#watchers.filter(({ hasEnded }) => !hasEnded);
     let synced = 0;
-    for (const follower of this.#followers) {
-      const isInFuture = (follower.spec.startRevision ?? 0) > revision;
-      if (follower.received.synced) this.#requireComplete(follower);
-      if (follower.received.synced || isInFuture) synced += 1;
-      assert.ok(!(follower.received.synced && isInFuture), this.#at("a watcher of the future is not synced"));
-      this.#count("refused", follower.received.refusals);
-      follower.received.refusals = 0;
+    for (const tracked of this.#watchers) {
+      const isInFuture = (tracked.spec.startRevision ?? 0) > revision;
+      if (tracked.received.synced) this.#requireComplete(tracked);
+      if (tracked.received.synced || isInFuture) synced += 1;
+      assert.ok(!(tracked.received.synced && isInFuture), this.#at("a watcher of the future is not synced"));
+      this.#count("refused", tracked.received.refusals);
+      tracked.received.refusals = 0;
     }
     const { counts } = this.#fixture.hub;
     assert.equal(counts.synced, synced, this.#at("synced watchers"));
     const total = counts.synced + counts.unsynced + counts.slow;
-    assert.equal(total, this.#followers.length, this.#at("watchers"));
+    assert.equal(total, this.#watchers.length, this.#at("watchers"));
   }
 
   /** Checks an output on delivery, because the expected events depend on the current compact revision. */
-  #check(follower: Follower, output: WatchOutput): void {
+  #check(tracked: TrackedWatcher, output: WatchOutput): void {
     const { compactRevision, revision } = this.#fixture.store;
-    assert.ok(!follower.hasEnded, this.#at(`${output.kind} after the end`));
+    assert.ok(!tracked.hasEnded, this.#at(`${output.kind} after the end`));
     this.#count(output.kind, 1);
     switch (output.kind) {
       case "events": {
@@ -222,23 +222,23 @@ class ModelRun {
           const before = output.batches[i - 1]?.revision ?? 0;
           assert.ok(batch.revision > before, this.#at("one batch for a revision, in order"));
         }
-        const expected = this.#eventsBetween(follower.spec, follower.sureNext, last);
-        assert.ok(expected.length > 0, this.#at(`events up to ${last} from ${follower.sureNext}`));
-        assert.deepEqual(outputTexts(output), expected, this.#at(JSON.stringify(follower.spec)));
-        follower.sureNext = last + 1;
+        const expected = this.#eventsBetween(tracked.spec, tracked.nextRevision, last);
+        assert.ok(expected.length > 0, this.#at(`events up to ${last} from ${tracked.nextRevision}`));
+        assert.deepEqual(outputTexts(output), expected, this.#at(JSON.stringify(tracked.spec)));
+        tracked.nextRevision = last + 1;
         break;
       }
       case "progress":
         assert.equal(output.revision, revision, this.#at("progress"));
-        this.#requireComplete(follower);
+        this.#requireComplete(tracked);
         break;
       case "compacted":
         assert.equal(output.compactRevision, compactRevision, this.#at("compacted"));
         assert.ok(
-          compactRevision > follower.sureNext,
+          compactRevision > tracked.nextRevision,
           this.#at("only a watcher that is behind is compacted"),
         );
-        follower.hasEnded = true;
+        tracked.hasEnded = true;
         break;
       default:
         output satisfies never;
@@ -246,11 +246,11 @@ class ModelRun {
   }
 
   /** Asserts that the watcher has every event up to the current revision. */
-  #requireComplete(follower: Follower): void {
+  #requireComplete(tracked: TrackedWatcher): void {
     const { revision } = this.#fixture.store;
-    const missing = this.#eventsBetween(follower.spec, follower.sureNext, revision);
-    assert.deepEqual(missing, [], this.#at(`missed by ${JSON.stringify(follower.spec)}`));
-    follower.sureNext = Math.max(follower.sureNext, revision + 1);
+    const missing = this.#eventsBetween(tracked.spec, tracked.nextRevision, revision);
+    assert.deepEqual(missing, [], this.#at(`missed by ${JSON.stringify(tracked.spec)}`));
+    tracked.nextRevision = Math.max(tracked.nextRevision, revision + 1);
   }
 
   #eventsBetween(spec: SpecText, from: number, through: number): readonly string[] {

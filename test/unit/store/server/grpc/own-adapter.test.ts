@@ -20,17 +20,19 @@ import {
   repeated,
   setting,
 } from "../../http2/client-frames.ts";
-import { DEAF, HANDLERS } from "../../http2/connection-fixture.ts";
+import { HANDLERS, NEVER_READS } from "../../http2/connection-fixture.ts";
 import { MIB, unary, withAdapterOf } from "../adapter-fixture.ts";
 
 const COUNT = 2 * HTTP2_LIMITS.wastedFrames;
 const RESETS_MAX = HTTP2_LIMITS.wastedFrames / HTTP2_LIMITS.wastedFramesPerReset;
 const FLOODS: Readonly<Record<string, () => Buffer[]>> = {
-  "rapid resets": () => [repeated(RESETS_MAX + COUNT, (id) => Buffer.concat([open(id, DEAF), cancel(id)]))],
-  "provoked resets": () => [repeated(COUNT, (id) => Buffer.concat([open(id, DEAF), grow(id, 0)]))],
+  "rapid resets": () => [
+    repeated(RESETS_MAX + COUNT, (id) => Buffer.concat([open(id, NEVER_READS), cancel(id)])),
+  ],
+  "provoked resets": () => [repeated(COUNT, (id) => Buffer.concat([open(id, NEVER_READS), grow(id, 0)]))],
   PING: () => [repeated(COUNT, () => PING)],
   SETTINGS: () => [repeated(COUNT, (id) => setting(SETTING.initialWindowSize, id))],
-  "empty DATA": () => [open(1, DEAF), repeated(COUNT, () => frame(FRAME.data, 0, 1))],
+  "empty DATA": () => [open(1, NEVER_READS), repeated(COUNT, () => frame(FRAME.data, 0, 1))],
   "empty CONTINUATION": () => [
     frame(FRAME.headers, 0, 1),
     repeated(100, () => frame(FRAME.continuation, 0, 1)),
@@ -102,7 +104,7 @@ test("OwnAdapter cancels the calls of a client that ignores pings, and destroys 
     HANDLERS,
     async ({ port, handled }) => {
       const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true }).on("error", () => undefined);
-      socket.write(Buffer.concat([HELLO, open(1, DEAF)]));
+      socket.write(Buffer.concat([HELLO, open(1, NEVER_READS)]));
       await once(socket, "data");
       mock.timers.tick(3_000);
       await once(socket, "end");

@@ -13,13 +13,13 @@ import {
 import { eventually } from "../../../../support/process.ts";
 import { MIB, withAdapterOf } from "../adapter-fixture.ts";
 
-interface Asking {
+interface ClientCall {
   readonly upload: Writable;
   readonly answer: Promise<{ status: number; headers: Record<string, unknown>; body: Readable }>;
   readonly leave: () => void;
 }
 
-const VERSIONS: Record<string, (port: number) => Asking> = {
+const VERSIONS: Record<string, (port: number) => ClientCall> = {
   "HTTP/1": (port) => {
     const upload = requestHttp1({ host: "127.0.0.1", port, method: "POST", path: "/a?b", agent: false });
     upload.on("error", () => undefined).flushHeaders();
@@ -41,14 +41,14 @@ const VERSIONS: Record<string, (port: number) => Asking> = {
   },
 };
 
-for (const [version, ask] of Object.entries(VERSIONS)) {
-  const asking = (httpHandler: HttpHandler, use: (asked: Asking, port: number) => Promise<void>) =>
+for (const [version, startCall] of Object.entries(VERSIONS)) {
+  const withCall = (httpHandler: HttpHandler, use: (call: ClientCall, port: number) => Promise<void>) =>
     withAdapterOf(
       OwnAdapter,
       {},
       async ({ port }) => {
-        const asked = ask(port);
-        await use(asked, port).finally(asked.leave);
+        const call = startCall(port);
+        await use(call, port).finally(call.leave);
       },
       { httpHandler },
     );
@@ -57,12 +57,12 @@ for (const [version, ask] of Object.entries(VERSIONS)) {
     const measure: HttpHandler = async (request) => {
       const body = await readBody(request, MIB);
       if (body === undefined) return textResponse(413, "too large");
-      const told = `${request.url} ${request.headers.get("host")} ${body.length}`;
-      return { ...textResponse(201, told), headers: { "X-Kind": "size" } };
+      const summary = `${request.url} ${request.headers.get("host")} ${body.length}`;
+      return { ...textResponse(201, summary), headers: { "X-Kind": "size" } };
     };
 
     test("carries a body that is larger than a window, and the headers of both sides", () =>
-      asking(measure, async ({ upload, answer }, port) => {
+      withCall(measure, async ({ upload, answer }, port) => {
         upload.end(Buffer.alloc(MIB));
         const { status, headers, body } = await answer;
         assert.deepEqual(
@@ -72,13 +72,13 @@ for (const [version, ask] of Object.entries(VERSIONS)) {
       }));
 
     test("rejects an oversized body before the upload ends", () =>
-      asking(measure, async ({ upload, answer }) => {
+      withCall(measure, async ({ upload, answer }) => {
         upload.write(Buffer.alloc(2 * MIB));
         assert.equal((await answer).status, 413);
       }));
 
     test("drains a rejected request, so that the client can finish sending", () =>
-      asking(measure, async ({ upload, answer }) => {
+      withCall(measure, async ({ upload, answer }) => {
         const sent = once(upload.end(Buffer.alloc(2 * MIB)), "finish");
         assert.equal((await answer).status, 413);
         await sent;
@@ -93,7 +93,7 @@ for (const [version, ask] of Object.entries(VERSIONS)) {
         };
         return { status: 200, type: "text/plain", body: pieces() };
       };
-      return asking(echo, async ({ upload, answer, leave }) => {
+      return withCall(echo, async ({ upload, answer, leave }) => {
         const { body } = await answer;
         for (const word of ["one", "two"]) {
           upload.write(word);
@@ -115,7 +115,7 @@ for (const [version, ask] of Object.entries(VERSIONS)) {
           hasEnded = true;
         }
       };
-      return asking(
+      return withCall(
         async () => ({ status: 200, type: "text/plain", body: endless() }),
         async ({ upload, answer, leave }) => {
           upload.end();

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type ClientRequest, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import { type RequestOptions, request as secureRequest } from "node:https";
 
-export interface Answer {
+export interface HttpResult {
   readonly status: number | undefined;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
@@ -17,14 +17,18 @@ function open(url: string, options: RequestOptions = {}): ClientRequest {
   return begin(url, { method: "POST", agent: false, ...options }).on("error", () => undefined);
 }
 
-export async function send(url: string, body: string | Buffer, options?: RequestOptions): Promise<Answer> {
+export async function send(
+  url: string,
+  body: string | Buffer,
+  options?: RequestOptions,
+): Promise<HttpResult> {
   const response: IncomingMessage = (await once(open(url, options).end(body), "response"))[0];
   const bytes = Buffer.concat(await response.toArray());
   return { status: response.statusCode, headers: response.headers, body: bytes.toString() };
 }
 
 /** A request with a streaming response. */
-export class Following implements Disposable {
+export class StreamingRequest implements Disposable {
   readonly request: ClientRequest;
   #text = "";
 

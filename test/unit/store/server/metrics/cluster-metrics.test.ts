@@ -9,15 +9,15 @@ import { StoreClient } from "../../../../../store/client/client.ts";
 import { StoreServer } from "../../../../../store/server/store-server.ts";
 import { eventually, freePort, temporaryFolder } from "../../../../support/process.ts";
 
-interface Place {
+interface MemberSpec {
   readonly name: string;
   readonly peer: string;
   readonly http: string;
 }
 
 async function start(
-  { name, peer, http }: Place,
-  all: readonly Place[],
+  { name, peer, http }: MemberSpec,
+  all: readonly MemberSpec[],
   more: readonly string[] = [],
 ): Promise<StoreServer> {
   const command = loadStoreConfig(
@@ -28,7 +28,7 @@ async function start(
       `--advertise-client-urls=http://${name}:2379`,
       `--listen-peer-urls=${peer}`,
       `--initial-advertise-peer-urls=${peer}`,
-      `--initial-cluster=${all.map((place) => `${place.name}=${place.peer}`).join()}`,
+      `--initial-cluster=${all.map((spec) => `${spec.name}=${spec.peer}`).join()}`,
       `--listen-metrics-urls=${http}`,
       ...more,
     ],
@@ -59,10 +59,10 @@ async function scrape(http: string): Promise<ReadonlyMap<string, number>> {
 
 test("/metrics on each of two members reports leadership and peer traffic", async () => {
   const url = async () => `http://127.0.0.1:${await freePort()}`;
-  const places: Place[] = [];
-  for (const name of ["a", "b"]) places.push({ name, peer: await url(), http: await url() });
+  const specs: MemberSpec[] = [];
+  for (const name of ["a", "b"]) specs.push({ name, peer: await url(), http: await url() });
   await using stack = new AsyncDisposableStack();
-  const servers = await Promise.all(places.map(async (place) => stack.use(await start(place, places))));
+  const servers = await Promise.all(specs.map(async (spec) => stack.use(await start(spec, specs))));
   await eventually(async () => {
     for (const { replica } of servers) {
       assert.notEqual(replica.status.leader, 0n);
@@ -71,7 +71,7 @@ test("/metrics on each of two members reports leadership and peer traffic", asyn
   });
   const ids = servers.map(({ replica }) => replica.memberId.toString(16));
   let leaders = 0;
-  for (const [index, { http }] of places.entries()) {
+  for (const [index, { http }] of specs.entries()) {
     const values = await scrape(http);
     const [own, other] = [ids[index], ids[1 - index]];
     assert.equal(values.get("etcd_server_has_leader"), 1);
@@ -98,10 +98,10 @@ test("/metrics on each of two members reports leadership and peer traffic", asyn
 for (const transport of ["own", "grpc-js"]) {
   test(`/metrics counts the bytes of calls and of streams, with the transport ${transport}`, async () => {
     const url = async () => `http://127.0.0.1:${await freePort()}`;
-    const [endpoint, place] = [await url(), { name: "a", peer: await url(), http: await url() }];
+    const [endpoint, spec] = [await url(), { name: "a", peer: await url(), http: await url() }];
     await using _ = await start(
-      place,
-      [place],
+      spec,
+      [spec],
       [`--grpc-transport=${transport}`, `--listen-client-urls=${endpoint}`],
     );
     using client = StoreClient.create({ endpoints: [endpoint] });
@@ -112,7 +112,7 @@ for (const transport of ["own", "grpc-js"]) {
     await client.get(key, { signal });
     for await (const { kind } of client.watch({ key, startRevision: 1, signal }))
       if (kind === "events") break;
-    const values = await scrape(place.http);
+    const values = await scrape(spec.http);
     const counted = (way: string) =>
       Math.floor((values.get(`etcd_network_client_grpc_${way}_bytes_total`) ?? 0) / 100_000);
     assert.deepEqual([counted("received"), counted("sent")], [12 + 1 + 1, 12 + 12]);

@@ -29,7 +29,7 @@ const WRITES = [
 ];
 
 /** Runs a request, and returns its response or error code. An expiry returns "". */
-async function carryOut(line: string, asUser: AsUser): Promise<string> {
+async function execute(line: string, asUser: AsUser): Promise<string> {
   const [method, path = "", query = ""] = line.split(" ");
   const tree = new Tree(asUser, OPTIONS);
   const writing = { path, needsChildren: true, deadlineMs: Number.POSITIVE_INFINITY };
@@ -58,7 +58,7 @@ test("Tree.write() is serializable with a write that lands between its read and 
   /** Returns the response and the resulting tree, with indexes relative to the start. */
   const outcomeOf = async (start: string, play: () => Promise<string>) => {
     const base = (await calls.deleteRange(WHOLE_PREFIX)).header?.revision ?? 0;
-    await carryOut(start, plain);
+    await execute(start, plain);
     const answer = await play();
     const listing = await new Tree(plain, OPTIONS).get({
       kind: "get",
@@ -76,14 +76,14 @@ test("Tree.write() is serializable with a write that lands between its read and 
       let count = 0;
       const overtaken: AsUser = async (call) => {
         count += 1;
-        if (count === 2) await carryOut(quick, plain);
+        if (count === 2) await execute(quick, plain);
         return call(calls);
       };
-      const raced = await outcomeOf(start, () => carryOut(slow, overtaken));
+      const raced = await outcomeOf(start, () => execute(slow, overtaken));
       // The write was rejected after its read, so there was no race.
       if (count === 1) continue;
       races += 1;
-      const serial = await outcomeOf(start, () => carryOut(quick, plain).then(() => carryOut(slow, plain)));
+      const serial = await outcomeOf(start, () => execute(quick, plain).then(() => execute(slow, plain)));
       assert.equal(raced, serial, `after ${start}, ${quick} overtakes ${slow}`);
     }
   }
