@@ -234,10 +234,10 @@ class ModelRun {
       assert.throws(run, { code: "Compacted" });
     else {
       const all = this.model.range(...modelRange(one), revision || this.model.revision);
-      const answer = run();
-      assert.equal(answer.revision, this.model.revision);
-      assert.equal(answer.count, all.length);
-      assert.deepEqual({ kvs: answer.kvs, more: answer.more }, expectedRange(all, one));
+      const response = run();
+      assert.equal(response.revision, this.model.revision);
+      assert.equal(response.count, all.length);
+      assert.deepEqual({ kvs: response.kvs, more: response.more }, expectedRange(all, one));
     }
   }
 

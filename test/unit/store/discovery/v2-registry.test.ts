@@ -66,28 +66,28 @@ test("openV2Registry() times out a request without a response", async () => {
 
 test("openV2Registry() treats an empty wait response or a cleared index as a change", async () => {
   const bodies = ["", '{"errorCode":401}'];
-  const asked: unknown[] = [];
+  const requests: unknown[] = [];
   using server = await serve(({ url }, response) => {
-    asked.push(url);
+    requests.push(url);
     response.end(bodies.shift());
   });
   using registry = await open(`${server.url}/t/`);
   for (const position of [4, 5]) await registry.changed(position, { signal });
   assert.deepEqual(
-    asked,
+    requests,
     [5, 6].map((index) => `/t?wait=true&recursive=true&waitIndex=${index}`),
   );
 });
 
 test("openV2Registry() goes through --discovery-proxy, and follows a redirect", async () => {
   using service = await serve((_, response) => response.writeHead(500).end());
-  const asked: unknown[] = [];
+  const requests: unknown[] = [];
   using proxy = await serve(({ url = "" }, response) => {
-    asked.push(url);
+    requests.push(url);
     if (url.includes("/old")) response.writeHead(307, { location: url.replace("/old", "/new") }).end();
     else response.end(EMPTY_FOLDER);
   });
   using registry = await open(`${service.url}/old`, { proxy: proxy.url });
   assert.equal((await registry.read({ signal })).sizeText, "3");
-  assert.equal(asked.at(-1), `${service.url}/new?quorum=true`);
+  assert.equal(requests.at(-1), `${service.url}/new?quorum=true`);
 });

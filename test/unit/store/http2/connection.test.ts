@@ -149,8 +149,8 @@ test("Call sets no timer for a deadline that would overflow setTimeout()", async
 test("Call rejects a request that ends in the middle of a message", async () => {
   for (const method of [ECHO, ECHOES]) {
     const { send, handled } = connectionFixture();
-    const [answer] = await send(open(1, method), frame(FRAME.data, FLAG.endStream, 1, FULL.subarray(0, 9)));
-    assert.ok(answer?.payload.includes(encodeHeaders({ "grpc-status": "13" })));
+    const [response] = await send(open(1, method), frame(FRAME.data, FLAG.endStream, 1, FULL.subarray(0, 9)));
+    assert.ok(response?.payload.includes(encodeHeaders({ "grpc-status": "13" })));
     assert.ok(!handled.includes(GRPC_CODE.ok));
   }
 });

@@ -28,15 +28,15 @@ interface FakeNetwork {
   /** Responses by peer URL. Other URLs refuse the connection. */
   readonly clusters?: Readonly<Record<string, RemoteCluster>>;
   readonly addresses?: Readonly<Record<string, string>>;
-  readonly asked?: string[];
+  readonly requests?: string[];
 }
 
-function deps({ clusters = {}, addresses = {}, asked = [] }: FakeNetwork) {
+function deps({ clusters = {}, addresses = {}, requests = [] }: FakeNetwork) {
   const { signal } = new AbortController();
   return {
     signal,
     fetchMembers: async (url: string, { timeoutMs }: { readonly timeoutMs: number }) => {
-      asked.push(`${url} ${timeoutMs}`);
+      requests.push(`${url} ${timeoutMs}`);
       return clusters[url] ?? Promise.reject(new Error("connection refused"));
     },
     lookup: async (host: string) =>
@@ -94,16 +94,16 @@ test("bootstrapPlan() gives another cluster id for another token", async () => {
 });
 
 test("bootstrapPlan() queries each peer, with a 1 s timeout, to check that this member is new", async () => {
-  const asked: string[] = [];
-  await plan({}, { asked });
-  assert.deepEqual(asked, ["http://b:2380 1000", "http://b:2381 1000", "http://c:2380 1000"]);
+  const requests: string[] = [];
+  await plan({}, { requests });
+  assert.deepEqual(requests, ["http://b:2380 1000", "http://b:2381 1000", "http://c:2380 1000"]);
 });
 
 test("bootstrapPlan() ignores the flags of a member that has data", async () => {
-  const asked: string[] = [];
-  assert.deepEqual(await plan({ name: "nobody" }, { asked }, true), { kind: "restart" });
-  assert.deepEqual(await plan({ isNew: false }, { asked }, true), { kind: "restart" });
-  assert.deepEqual(asked, []);
+  const requests: string[] = [];
+  assert.deepEqual(await plan({ name: "nobody" }, { requests }, true), { kind: "restart" });
+  assert.deepEqual(await plan({ isNew: false }, { requests }, true), { kind: "restart" });
+  assert.deepEqual(requests, []);
 });
 
 test("bootstrapPlan() resolves host names to compare URLs", async () => {
@@ -174,15 +174,15 @@ refused(
 }
 
 test("bootstrapPlan() gives a joining member the cluster's ids, matched by peer URLs", async () => {
-  const asked: string[] = [];
-  const joined = await plan({ isNew: false }, { clusters: { "http://c:2380": running }, asked });
+  const requests: string[] = [];
+  const joined = await plan({ isNew: false }, { clusters: { "http://c:2380": running }, requests });
   assert.deepEqual(joined, {
     kind: "join",
     clusterId: 0xc1n,
     memberId: 0xan,
     members: [running.members[1], running.members[0], running.members[2]],
   });
-  assert.deepEqual(asked, ["http://b:2380 10000", "http://b:2381 10000", "http://c:2380 10000"]);
+  assert.deepEqual(requests, ["http://b:2380 10000", "http://b:2381 10000", "http://c:2380 10000"]);
 });
 
 const JOIN = { isNew: false };

@@ -70,10 +70,10 @@ suite("handshake", () => {
 
   test("decodeHello() and decodeHelloResponse() throw only PeerError on corrupted input", () => {
     const hello = encodeHello(HELLO);
-    const answer = encodeHelloResponse({ refusal: "busy", clusterId: 1n, memberId: 2n });
+    const response = encodeHelloResponse({ refusal: "busy", clusterId: 1n, memberId: 2n });
     fc.assert(
       fc.property(fc.boolean(), fc.nat(), fc.array(fc.nat(), { maxLength: 4 }), (isHello, cut, flips) => {
-        const body = Buffer.from((isHello ? hello : answer).subarray(FRAME_HEADER_BYTES + 1));
+        const body = Buffer.from((isHello ? hello : response).subarray(FRAME_HEADER_BYTES + 1));
         for (const flip of flips) body[(flip >> 3) % body.length]! ^= 1 << (flip & 7);
         const frame = {
           type: isHello ? FRAME_TYPE.hello : FRAME_TYPE.helloResponse,
@@ -202,8 +202,8 @@ suite("refusals on both sides", () => {
   test("a member with a newer format version is refused, and gets the supported version", async () => {
     await using two = await TestMember.start(2n);
     const hello = reframed(encodeHello(HELLO), (payload) => payload.writeUInt16LE(9, 1 + 8));
-    const answer = decodeHelloResponse(frameOf(await exchange(two.port, hello)));
-    assert.deepEqual(answer, { refusal: "version", clusterId: CLUSTER, memberId: 2n, version: 1 });
+    const response = decodeHelloResponse(frameOf(await exchange(two.port, hello)));
+    assert.deepEqual(response, { refusal: "version", clusterId: CLUSTER, memberId: 2n, version: 1 });
     assert.equal(
       two.logged("rejected connection on the peer port")[0]?.reason,
       "Cannot talk with peer: format version 9, expected 1 or less",
@@ -239,8 +239,8 @@ suite("other clients on the peer port", () => {
 
   test("a first frame that is not a hello is refused", async () => {
     await using member = await TestMember.start(2n);
-    const answer = decodeHelloResponse(frameOf(await exchange(member.port, encodeFrame(FRAME_TYPE.ping))));
-    assert.equal(answer.refusal, "malformed");
+    const response = decodeHelloResponse(frameOf(await exchange(member.port, encodeFrame(FRAME_TYPE.ping))));
+    assert.equal(response.refusal, "malformed");
     assert.match(String(member.logged(LINE)[0]?.reason), /expected frame type 1, not 4/);
   });
 

@@ -9,18 +9,18 @@ const call = (method: string, body = "") => ({ method, body: Buffer.from(body) }
 const within = (timeoutMs: number, signal = new AbortController().signal) => ({ timeoutMs, signal });
 
 test("callPeer() calls the member at a URL, and returns its response", async () => {
-  const asked: string[] = [];
+  const requests: string[] = [];
   await using member = await TestMember.start(7n, {
     onCall: async ({ method, body }) => {
-      asked.push(`${method} ${Buffer.from(body)}`);
+      requests.push(`${method} ${Buffer.from(body)}`);
       return Buffer.alloc(100_000, body.length);
     },
   });
-  const answer = await callPeer(member.url, call("members", "a question"), within(5_000));
-  assert.deepEqual(asked, ["members a question"]);
-  assert.deepEqual(answer, Buffer.alloc(100_000, 10));
+  const response = await callPeer(member.url, call("members", "a question"), within(5_000));
+  assert.deepEqual(requests, ["members a question"]);
+  assert.deepEqual(response, Buffer.alloc(100_000, 10));
   await Promise.all(Array.from({ length: 20 }, () => callPeer(member.url, call("again"), within(5_000))));
-  assert.equal(asked.length, 21);
+  assert.equal(requests.length, 21);
 });
 
 test("callPeer() rejects with the member's error code and message", async () => {

@@ -368,9 +368,9 @@ suite("receiving a snapshot", () => {
         },
       );
       channel.write(Buffer.concat(frames));
-      const answer = await channel.read();
-      assert.equal(answer.type, FRAME_TYPE.snapshotRefused);
-      assert.match(answer.body.toString("utf8", 2), reason);
+      const response = await channel.read();
+      assert.equal(response.type, FRAME_TYPE.snapshotRefused);
+      assert.match(response.body.toString("utf8", 2), reason);
       assert.equal(taken, 0);
       channel.end();
       await until(() => two.countersOf(1n).activeConnections === 0, "it is over");

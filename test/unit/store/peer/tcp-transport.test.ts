@@ -25,15 +25,15 @@ suite("TcpTransport", () => {
         { numRuns: 500, seed: 7 },
       )
       .map((message) => ({ ...message, from: 1n, to: 2n }));
-    const answers = messages.map((message) => ({ ...message, from: 2n, to: 1n }));
+    const responses = messages.map((message) => ({ ...message, from: 2n, to: 1n }));
     for (let at = 0; at < messages.length; at += 7) {
       one.transport.send(messages.slice(at, at + 7));
-      two.transport.send(answers.slice(at, at + 7));
+      two.transport.send(responses.slice(at, at + 7));
       if (at % 35 === 0) await new Promise((resolve) => setImmediate(resolve));
     }
     await until(() => one.received.length + two.received.length === 1_000, "all arrived");
     assert.deepEqual(two.received, messages);
-    assert.deepEqual(one.received, answers);
+    assert.deepEqual(one.received, responses);
     const counters = one.countersOf(2n);
     assert.deepEqual(
       [counters.sentMessages, counters.receivedMessages, counters.droppedMessages],

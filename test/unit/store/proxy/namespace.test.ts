@@ -16,9 +16,9 @@ test("Namespace translates the keys of nested transactions, and preserves unknow
   const txn = (key: string, end: string) =>
     field(3, field(4, field(2, field(3, field(1, key), field(2, end), field(15, "new")))));
   assert.deepEqual(of("/etcdserverpb.KV/Txn").request(txn("a", "\0")), txn("ns/a", "ns0"));
-  const answer = (key: string) =>
+  const response = (key: string) =>
     field(3, field(4, field(3, field(3, field(3, field(1, key), field(5, "ns/value"))))));
-  assert.deepEqual(of("/etcdserverpb.KV/Txn").response(answer("ns/a")), answer("a"));
+  assert.deepEqual(of("/etcdserverpb.KV/Txn").response(response("ns/a")), response("a"));
 });
 
 test("Namespace prefixes election names, even an empty one", () => {

@@ -15,7 +15,7 @@ import { eventually } from "../../../support/process.ts";
 
 /** SharedRenewals with a fake member whose responses the test writes. */
 function fixture() {
-  const streams: { readonly ids: bigint[]; readonly answers: PassThrough }[] = [];
+  const streams: { readonly ids: bigint[]; readonly responses: PassThrough }[] = [];
   const call = async (_plan: unknown, _options: unknown, use: (call: object) => Promise<void>) => {
     const stream = { ids: [] as bigint[], answers: new PassThrough({ objectMode: true }) };
     streams.push(stream);
@@ -57,35 +57,35 @@ test("SharedRenewals coalesces queued renewals, drops aborted ones, and opens an
   const gone = new AbortController();
   void member.renew(100, gone.signal);
   // Lease 0's renewal in flight predates this request, so it cannot be shared.
-  const answers = [member.renew(101), member.renew(101), member.renew(0)];
+  const responses = [member.renew(101), member.renew(101), member.renew(0)];
   gone.abort();
   member.time.ms += PROXY_LIMITS.renewalWaitMs;
   await member.sent([first, [101, 0]]);
-  for (const byte of [7, 8]) member.streams[1]?.answers.write(Buffer.of(byte));
-  assert.deepEqual(await Promise.all(answers), [7, 7, 8]);
+  for (const byte of [7, 8]) member.streams[1]?.responses.write(Buffer.of(byte));
+  assert.deepEqual(await Promise.all(responses), [7, 7, 8]);
 });
 
 test("SharedRenewals resends after a disconnect, fails only the rejected renewal, and gives up after outageMs", async () => {
   using member = fixture();
-  const answers = [member.renew(1), member.renew(2), member.renew(3)];
+  const responses = [member.renew(1), member.renew(2), member.renew(3)];
   await member.sent([[1, 2, 3]]);
-  member.streams[0]?.answers.destroy(unavailable("gone"));
+  member.streams[0]?.responses.destroy(unavailable("gone"));
   await member.sent([
     [1, 2, 3],
     [1, 2, 3],
   ]);
-  member.streams[1]?.answers.destroy(new CallError(GRPC_CODE.permissionDenied, "denied"));
+  member.streams[1]?.responses.destroy(new CallError(GRPC_CODE.permissionDenied, "denied"));
   await member.sent([
     [1, 2, 3],
     [1, 2, 3],
     [2, 3],
   ]);
-  member.streams[2]?.answers.write(Buffer.of(2));
-  assert.equal(await answers[1], 2);
+  member.streams[2]?.responses.write(Buffer.of(2));
+  assert.equal(await responses[1], 2);
   member.time.ms += PROXY_LIMITS.outageMs;
-  member.streams[2]?.answers.destroy(new CallError(GRPC_CODE.unavailable, "no leader"));
+  member.streams[2]?.responses.destroy(new CallError(GRPC_CODE.unavailable, "no leader"));
   await eventually(async () =>
-    assert.deepEqual(await Promise.race([Promise.all(answers), systemClock.sleep(25)]), [
+    assert.deepEqual(await Promise.race([Promise.all(responses), systemClock.sleep(25)]), [
       "denied",
       2,
       "no leader",

@@ -70,8 +70,8 @@ suite("Raft: elections", () => {
     const last = { term: 0, index: 0 };
     for (const from of [2n, 3n, 2n]) core.step(vote(1n, from, 1, last));
     network.settle();
-    const answers = network.sentOf("voteResponse").map(({ to, reject }) => [to, reject]);
-    assert.deepEqual(answers, [
+    const responses = network.sentOf("voteResponse").map(({ to, reject }) => [to, reject]);
+    assert.deepEqual(responses, [
       [2n, false],
       [3n, true],
       [2n, false],

@@ -97,10 +97,10 @@ suite("Raft: pre-votes (thesis §9.6)", () => {
     network.fateOf = ({ kind }) => (kind === "preVoteResponse" || kind === "vote" ? "hold" : "deliver");
     core.campaign();
     network.settle();
-    for (const answer of network.held.slice(0, 2)) core.step(answer);
+    for (const response of network.held.slice(0, 2)) core.step(response);
     network.settle();
     assert.deepEqual([core.status.role, core.status.term], ["candidate", 1]);
-    for (const answer of network.held) if (answer.kind === "preVoteResponse") core.step(answer);
+    for (const response of network.held) if (response.kind === "preVoteResponse") core.step(response);
     network.settle();
     assert.equal(core.status.role, "candidate");
   });

@@ -180,10 +180,10 @@ suite("Raft: sending snapshots", () => {
     network.heal();
     network.fateOf = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
     network.tick(1, [1n]);
-    const answer = { kind: "appendResponse", from: 3n, to: 1n, term: 1, reject: false } as const;
-    network.member(1n).core.step({ ...answer, index: 3 });
+    const response = { kind: "appendResponse", from: 3n, to: 1n, term: 1, reject: false } as const;
+    network.member(1n).core.step({ ...response, index: 3 });
     assert.equal(progressOf(network, 3n).state, "snapshot");
-    network.member(1n).core.step({ ...answer, index: 4 });
+    network.member(1n).core.step({ ...response, index: 4 });
     assert.deepEqual([progressOf(network, 3n).state, progressOf(network, 3n).next], ["replicate", 5]);
   });
 
@@ -234,7 +234,7 @@ suite("Raft: receiving snapshots", () => {
     network.settle();
     assert.deepEqual([core.status.lastIndex, core.confState.learners], [3, []]);
     assert.deepEqual(
-      network.sentOf("appendResponse").map((answer) => [answer.reject, answer.index]),
+      network.sentOf("appendResponse").map((response) => [response.reject, response.index]),
       [[false, 3]],
     );
   });
@@ -248,7 +248,7 @@ suite("Raft: receiving snapshots", () => {
     const ready = core.ready();
     assert.deepEqual(ready?.write?.snapshot, newer);
     assert.deepEqual(
-      ready?.write?.responses.map((answer) => answer.kind === "appendResponse" && answer.index),
+      ready?.write?.responses.map((response) => response.kind === "appendResponse" && response.index),
       [10, 10],
     );
   });

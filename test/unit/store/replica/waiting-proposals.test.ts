@@ -107,9 +107,9 @@ suite("WaitingProposals", () => {
     fixture.outcome = "noLeader";
     const unsent = fixture.add(2n, { nowMs: 20 });
     void fixture.add(3n, { nowMs: 30 });
-    const asked: number[] = [];
+    const requests: number[] = [];
     const errorFor = (sinceMs: number) => {
-      asked.push(sinceMs);
+      requests.push(sinceMs);
       return new StoreError(sinceMs === 10 ? "Timeout" : "TimeoutLeaderFail");
     };
     fixture.proposals.expire(109, errorFor);
@@ -117,7 +117,7 @@ suite("WaitingProposals", () => {
     fixture.proposals.expire(120, errorFor);
     await assert.rejects(sent, { code: "Timeout" });
     await assert.rejects(unsent, { code: "TimeoutLeaderFail" });
-    assert.deepEqual([asked, fixture.proposals.size], [[10, 20], 1]);
+    assert.deepEqual([requests, fixture.proposals.size], [[10, 20], 1]);
     fixture.takeSent();
     fixture.outcome = "accepted";
     fixture.proposals.sendUnsent();

@@ -6,7 +6,7 @@ const options = { deadlineMs: 100, caller: new AbortController() };
 
 /** WaitingReads with a fake core that accepts every read index request. */
 class Fixture {
-  readonly asked: bigint[] = [];
+  readonly requests: bigint[] = [];
   readonly served: string[] = [];
   readonly reads: WaitingReads;
   #context = 0n;
@@ -20,7 +20,7 @@ class Fixture {
 
   requestIndex(nowMs = 0): void {
     this.reads.requestIndex((context) => {
-      this.asked.push(context);
+      this.requests.push(context);
       return "accepted";
     }, nowMs);
   }
@@ -40,7 +40,7 @@ suite("WaitingReads", () => {
     fixture.requestIndex();
     const late = fixture.add("late");
     fixture.requestIndex();
-    assert.deepEqual(fixture.asked, [1n], "one batch at a time");
+    assert.deepEqual(fixture.requests, [1n], "one batch at a time");
     reads.handleReadState({ context: 1n, index: 5 });
     reads.appliedTo(4);
     assert.equal(reads.size, 2);
@@ -51,7 +51,7 @@ suite("WaitingReads", () => {
     reads.handleReadState({ context: 2n, index: 5 });
     reads.appliedTo(5);
     await late;
-    assert.deepEqual([fixture.asked, reads.size], [[1n, 2n], 0]);
+    assert.deepEqual([fixture.requests, reads.size], [[1n, 2n], 0]);
   });
 
   for (const refusal of ["noLeader", "tooMany"] as const) {
@@ -61,7 +61,7 @@ suite("WaitingReads", () => {
       fixture.reads.requestIndex(() => refusal, 0);
       const joined = fixture.add("joined");
       fixture.requestIndex();
-      assert.deepEqual(fixture.asked, [2n]);
+      assert.deepEqual(fixture.requests, [2n]);
       fixture.reads.handleReadState({ context: 2n, index: 1 });
       fixture.reads.appliedTo(1);
       await Promise.all([reader, joined]);
@@ -71,7 +71,7 @@ suite("WaitingReads", () => {
   test("requestIndex() sends nothing if no reader is waiting", () => {
     const fixture = new Fixture();
     fixture.requestIndex();
-    assert.deepEqual(fixture.asked, []);
+    assert.deepEqual(fixture.requests, []);
   });
 
   test("retry() repeats only a request that was sent before the given time", () => {
@@ -80,13 +80,13 @@ suite("WaitingReads", () => {
     fixture.requestIndex(100);
     fixture.reads.retry(100);
     fixture.requestIndex(150);
-    assert.deepEqual(fixture.asked, [1n]);
+    assert.deepEqual(fixture.requests, [1n]);
     fixture.reads.retry(101);
     fixture.requestIndex(150);
-    assert.deepEqual(fixture.asked, [1n, 2n]);
+    assert.deepEqual(fixture.requests, [1n, 2n]);
     fixture.reads.retry(150);
     fixture.requestIndex(200);
-    assert.deepEqual(fixture.asked, [1n, 2n], "it is as young as its last question");
+    assert.deepEqual(fixture.requests, [1n, 2n], "it is as young as its last question");
   });
 
   test("retry() merges newer readers into the batch, and ignores a late response to the old request", async () => {
@@ -103,7 +103,7 @@ suite("WaitingReads", () => {
     fixture.reads.handleReadState({ context: 2n, index: 9 });
     fixture.reads.appliedTo(3);
     await Promise.all([first, second]);
-    assert.deepEqual([fixture.asked, fixture.reads.size], [[1n, 2n], 0]);
+    assert.deepEqual([fixture.requests, fixture.reads.size], [[1n, 2n], 0]);
   });
 
   test("retry() skips readers whose index is known", async () => {
@@ -113,7 +113,7 @@ suite("WaitingReads", () => {
     fixture.reads.handleReadState({ context: 1n, index: 4 });
     fixture.reads.retry();
     fixture.requestIndex();
-    assert.deepEqual(fixture.asked, [1n]);
+    assert.deepEqual(fixture.requests, [1n]);
     fixture.reads.appliedTo(4);
     await reader;
   });
@@ -144,14 +144,14 @@ suite("WaitingReads", () => {
     const indexed = reads.add(options);
     reads.requestIndex(() => "accepted", 0);
     reads.handleReadState({ context: 1n, index: 9 });
-    const asked = reads.add({ ...options, deadlineMs: 200 });
+    const requests = reads.add({ ...options, deadlineMs: 200 });
     reads.requestIndex(() => "accepted", 0);
     const gathering = reads.add({ ...options, deadlineMs: 300 });
     reads.expire(99);
     assert.equal(reads.size, 3);
     reads.expire(250);
     await assert.rejects(indexed, { code: "Timeout" });
-    await assert.rejects(asked, { code: "Timeout" });
+    await assert.rejects(requests, { code: "Timeout" });
     assert.equal(reads.size, 1);
     reads.expire(300);
     await assert.rejects(gathering, { code: "Timeout" });

@@ -38,12 +38,12 @@ async function call(
   const { path, encode, decode } = method(name);
   const handler = fixture.services.table.get(path) ?? assert.fail(`no ${path}`);
   if (handler.kind === "unary") return decode(await handler.call(encode(request), contextOf(caller)));
-  const answers: Message[] = [];
+  const responses: Message[] = [];
   async function* requests(): AsyncGenerator<Uint8Array> {
     yield encode(request);
   }
-  await handler.call(requests(), async (bytes) => void answers.push(decode(bytes)), contextOf(caller));
-  return answers[0] ?? assert.fail("no answer");
+  await handler.call(requests(), async (bytes) => void responses.push(decode(bytes)), contextOf(caller));
+  return responses[0] ?? assert.fail("no answer");
 }
 
 /** Adds root, and ann, who may read and write the range from "a" to "b". */

@@ -37,11 +37,11 @@ function memberAmong(members = [started(1n), started(2n), started(3n)]) {
 }
 
 test("createCallLeader() calls the leader at its peer URLs, and returns its response", async () => {
-  const answer: CallHandler = async ({ method, body }) => {
+  const response: CallHandler = async ({ method, body }) => {
     if (method === "refused") throw new StoreError("MemberNotFound");
     return Buffer.concat([body, Buffer.from(" and more")]);
   };
-  await using leader = await TestMember.start(2n, { onCall: answer });
+  await using leader = await TestMember.start(2n, { onCall: response });
   const replica = memberAmong([{ ...started(2n), peerUrls: ["http://127.0.0.1:1", leader.url] }]);
   replica.follow(2n);
   const callLeader = createCallLeader({
@@ -60,10 +60,10 @@ test("createCallLeader() calls the leader at its peer URLs, and returns its resp
 
 test("createCallLeader() handles the call locally if this member is the leader", async () => {
   const replica = memberAmong();
-  const answer: CallHandler = async () => Buffer.from("mine");
+  const response: CallHandler = async () => Buffer.from("mine");
   const callLeader = createCallLeader({
     replica,
-    handle: answer,
+    handle: response,
     callMember: unexpected,
     timeoutMs: 5_000,
     clock: new SettlingClock(),
@@ -88,9 +88,9 @@ test("createCallLeader() retries errors caused by a leader change", async () => 
       timeoutMs: 5_000,
       clock,
     });
-    const asked = callLeader(CALL, { signal });
+    const requests = callLeader(CALL, { signal });
     await clock.advance(1_000);
-    await asked;
+    await requests;
     assert.equal(tries, 3, code);
   }
 });
@@ -98,13 +98,13 @@ test("createCallLeader() retries errors caused by a leader change", async () => 
 test("createCallLeader() switches to a new leader immediately, abandoning a pending call", async () => {
   const replica = memberAmong();
   const clock = new SettlingClock();
-  const asked: bigint[] = [];
+  const requests: bigint[] = [];
   const callLeader = createCallLeader({
     replica,
     handle: unexpected,
     callMember: ({ peerUrls }, _, options) => {
       const id = replica.state.members.find((member) => member.peerUrls === peerUrls)?.id ?? 0n;
-      asked.push(id);
+      requests.push(id);
       if (id === 3n) return Promise.resolve(Buffer.from("three"));
       return new Promise((_resolve, reject) =>
         options.signal.addEventListener("abort", () => reject(options.signal.reason), { once: true }),
@@ -114,14 +114,14 @@ test("createCallLeader() switches to a new leader immediately, abandoning a pend
     clock,
   });
   replica.follow(2n);
-  const answer = callLeader(CALL, { signal });
+  const response = callLeader(CALL, { signal });
   await clock.advance(0);
   replica.follow(0n);
   await clock.advance(0);
   replica.follow(3n);
   await clock.advance(0);
-  assert.equal((await answer).toString(), "three");
-  assert.deepEqual(asked, [2n, 3n]);
+  assert.equal((await response).toString(), "three");
+  assert.deepEqual(requests, [2n, 3n]);
   assert.equal(replica.listeners.size, 0);
 });
 
@@ -142,9 +142,9 @@ test("createCallLeader() times out with etcd's errors: no leader, or request tim
     [2n, "etcdserver: request timed out"],
   ] as const) {
     replica.follow(leader);
-    const asked = assert.rejects(callLeader(CALL, { signal }), { message });
+    const requests = assert.rejects(callLeader(CALL, { signal }), { message });
     await clock.advance(2_000);
-    await asked;
+    await requests;
   }
 });
 
@@ -161,9 +161,9 @@ test("createCallLeader() rejects when its signal aborts", async () => {
     clock,
   });
   const gone = new Error("the client is gone");
-  const asked = assert.rejects(callLeader(CALL, call), gone);
+  const requests = assert.rejects(callLeader(CALL, call), gone);
   await clock.advance(10);
   call.abort(gone);
-  await asked;
+  await requests;
   assert.equal(replica.listeners.size, 0);
 });

@@ -212,14 +212,14 @@ test("MemberPromote rejects a voter, an unknown member, and a cluster with too f
 test("MemberPromote on a follower is forwarded to the leader", async () => {
   const fixture = new ClusterFixture([started(1n), started(2n), started(4n, true)]);
   fixture.leader = 2n;
-  const asked: bigint[] = [];
+  const requests: bigint[] = [];
   fixture.forwardPromote = async (id) => {
-    asked.push(id);
+    requests.push(id);
     const members = [{ ID: 4n, name: "", peerURLs: [], clientURLs: [], isLearner: false }];
     return MemberPromoteResponse.encode({ header: undefined, members }).finish();
   };
   const { header, members } = await call(fixture.table(), "MemberPromote", PROMOTE, { ID: 4n });
-  assert.deepEqual([asked, header?.memberId, members.length], [[4n], 1n, 1]);
+  assert.deepEqual([requests, header?.memberId, members.length], [[4n], 1n, 1]);
   fixture.forwardPromote = () => Promise.reject(new StoreError("LearnerNotReady"));
   await assert.rejects(call(fixture.table(), "MemberPromote", PROMOTE, { ID: 4n }), {
     code: "LearnerNotReady",

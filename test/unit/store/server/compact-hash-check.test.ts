@@ -23,7 +23,7 @@ type Hashes = Readonly<Record<number, readonly [hash: number, compactRevision: n
 
 /** Runs the check on leader 1n against fake peers. A member without hashes is offline. */
 class CheckFixture {
-  readonly asked: string[] = [];
+  readonly requests: string[] = [];
   readonly alarms: bigint[] = [];
   members: readonly (Hashes | undefined)[];
   readonly #check = new CompactionHashCheck();
@@ -54,7 +54,7 @@ class CheckFixture {
         assert.equal(method, COMPACTION_HASH_CALL);
         const { revision } = HashKVRequest.decode(body);
         const index = members.findIndex(({ peerUrls }) => peerUrls[0] === url);
-        this.asked.push(`${index + 1} at ${revision}`);
+        this.requests.push(`${index + 1} at ${revision}`);
         const hashes = this.members[index];
         if (hashes?.[revision] === undefined) throw new CodedError("EPEERCALL", "there is none");
         return HashKVResponse.encode({ header: undefined, ...hashAt(hashes, revision) }).finish();
@@ -106,14 +106,14 @@ suite("CompactionHashCheck.check()", () => {
     const both: Hashes = { ...old, 9: [5, 4] };
     const fixture = new CheckFixture(both, both, old);
     await fixture.check();
-    assert.deepEqual(fixture.asked.splice(0), ["2 at 9", "3 at 9", "2 at 4", "3 at 4"]);
+    assert.deepEqual(fixture.requests.splice(0), ["2 at 9", "3 at 9", "2 at 4", "3 at 4"]);
     await fixture.check();
-    assert.deepEqual(fixture.asked.splice(0), ["2 at 9", "3 at 9"]);
+    assert.deepEqual(fixture.requests.splice(0), ["2 at 9", "3 at 9"]);
     fixture.members = [both, both, both];
     await fixture.check();
-    assert.deepEqual(fixture.asked.splice(0), ["2 at 9", "3 at 9"]);
+    assert.deepEqual(fixture.requests.splice(0), ["2 at 9", "3 at 9"]);
     await fixture.check();
-    assert.deepEqual(fixture.asked, []);
+    assert.deepEqual(fixture.requests, []);
   });
 });
 

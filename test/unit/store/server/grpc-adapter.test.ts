@@ -228,25 +228,25 @@ for (const { name, withAdapter } of ADAPTERS) {
       return request;
     });
     await withAdapter(table, async ({ client }) => {
-      const answers = await Promise.all(requests.map((request) => unary(client, "/s.S/One", request)));
+      const responses = await Promise.all(requests.map((request) => unary(client, "/s.S/One", request)));
       for (const [i, size] of sizes.entries())
-        assert.ok(answers[i]?.equals(patterned(size)), `${size} bytes`);
+        assert.ok(responses[i]?.equals(patterned(size)), `${size} bytes`);
 
       const call = client.makeBidiStreamRequest("/s.S/Many", identity, identity);
       for (const request of requests) call.write(request);
       call.end();
       const streamed: Buffer[] = await call.toArray();
       assert.deepEqual(
-        streamed.map((answer) => answer.length),
+        streamed.map((response) => response.length),
         sizes,
       );
-      assert.ok(streamed.every((answer) => answer.equals(patterned(answer.length))));
+      assert.ok(streamed.every((response) => response.equals(patterned(response.length))));
     });
   });
 
   test(`${name} never copies a large response into a second buffer`, async ({ mock }) => {
-    const answer = Buffer.alloc(32 * MIB);
-    const table: Record<string, Handler> = { "/s.S/Large": { kind: "unary", call: async () => answer } };
+    const response = Buffer.alloc(32 * MIB);
+    const table: Record<string, Handler> = { "/s.S/Large": { kind: "unary", call: async () => response } };
     await withAdapter(table, async ({ port }) => {
       const allocated = [
         mock.method(Buffer, "allocUnsafe"),
@@ -258,7 +258,7 @@ for (const { name, withAdapter } of ADAPTERS) {
       let received = 0;
       for await (const chunk of stream) received += chunk.length;
       session.close();
-      assert.equal(received, 5 + answer.length);
+      assert.equal(received, 5 + response.length);
       const largest = allocated.flatMap(({ mock: { calls } }) => calls.map(({ arguments: [size] }) => size));
       assert.ok(Math.max(...largest) <= MIB, `allocated ${Math.max(...largest)} bytes at once`);
     });

@@ -13,7 +13,9 @@ import { damage } from "./damage.ts";
 import { type FixtureMember, MembersFixture } from "./members-fixture.ts";
 
 /** Runs the check on member 1n against fake peers 2n and 3n. Returns the log messages. */
-async function check(answers: Readonly<Record<string, (own: KvHash) => Partial<KvHash>>>): Promise<string[]> {
+async function check(
+  responses: Readonly<Record<string, (own: KvHash) => Partial<KvHash>>>,
+): Promise<string[]> {
   const fixture = new StateFixture();
   fixture.put("a");
   const own = fixture.hash();
@@ -24,8 +26,8 @@ async function check(answers: Readonly<Record<string, (own: KvHash) => Partial<K
     run: async (steps) => runAtOnce(steps),
     callMember: async ({ peerUrls: [url = ""] }, { body }) => {
       assert.equal(HashKVRequest.decode(body).revision, 2);
-      const answer = answers[url] ?? assert.fail(url);
-      return HashKVResponse.encode({ header: undefined, ...own, ...answer(own) }).finish();
+      const response = responses[url] ?? assert.fail(url);
+      return HashKVResponse.encode({ header: undefined, ...own, ...response(own) }).finish();
     },
     logger: pino({ base: null }, { write: (line) => void logged.push(JSON.parse(line).msg) }),
   });

@@ -67,20 +67,20 @@ async function openJoining(
   dataFolder: string,
   whenJoining: () => BootstrapPlan = () => JOIN,
   options = singleMemberOptions(dataFolder),
-): Promise<{ readonly known: readonly bigint[]; readonly asked: readonly boolean[] }> {
-  const asked: boolean[] = [];
+): Promise<{ readonly known: readonly bigint[]; readonly requests: readonly boolean[] }> {
+  const requests: boolean[] = [];
   await using member = await openMember({
     ...options,
     bootstrap: { ...options.bootstrap, isNew: false },
     plan: async (hasData) => {
-      asked.push(hasData);
+      requests.push(hasData);
       return hasData ? { kind: "restart" } : whenJoining();
     },
     random: systemRandom,
   });
   assert.equal(member.replica.memberId, MEMBER_ID);
   assert.equal(member.replica.clusterId, CLUSTER_ID);
-  return { known: [...member.transport.counters().keys()], asked };
+  return { known: [...member.transport.counters().keys()], requests };
 }
 
 test("openMember() fetches the members again if it joined but received no entries", async () => {

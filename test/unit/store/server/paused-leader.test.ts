@@ -21,12 +21,12 @@ async function leased() {
   const signal = AbortSignal.timeout(50_000);
   const { id } = await client.leaseGrant(TTL_SECONDS, { signal });
   await client.put("k", "v", { lease: id, signal });
-  const answers: number[] = [];
+  const responses: number[] = [];
   const stopping = new AbortController();
   const renewing = (async () => {
     while (!stopping.signal.aborted) {
       await client.leaseKeepAlive(id, { signal }).then(
-        ({ ttlSeconds }) => answers.push(ttlSeconds),
+        ({ ttlSeconds }) => responses.push(ttlSeconds),
         () => undefined,
       );
       await sleep(RENEW_MS);
@@ -42,7 +42,7 @@ async function leased() {
     client.close();
     await cluster.close();
   };
-  return { cluster, answers, isThere, stop, [Symbol.asyncDispose]: close };
+  return { cluster, answers: responses, isThere, stop, [Symbol.asyncDispose]: close };
 }
 
 suite("paused members", () => {

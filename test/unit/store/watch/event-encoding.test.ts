@@ -30,19 +30,19 @@ suite("EncodedChange", () => {
       ["update", after, 0],
       ["delete", bare, 1],
     ] as const) {
-      const { change, asked } = changeOf(kind, bytes);
+      const { change, asked: requests } = changeOf(kind, bytes);
       const event = change.event(true);
       const kv = kind === "delete" ? { ...KeyValue.decode(bytes), modRevision: 9 } : KeyValue.decode(bytes);
       assert.deepEqual(event, eventOf({ type, kv, prevKv: KeyValue.decode(before) }));
       assert.equal(change.event(true), event);
-      assert.deepEqual(asked, [`${KEY.toString("latin1")}@8`]);
+      assert.deepEqual(requests, [`${KEY.toString("latin1")}@8`]);
     }
   });
 
   test("event() with prevKv skips the lookup for a new key", () => {
-    const { change, asked } = changeOf("create", after);
+    const { change, asked: requests } = changeOf("create", after);
     assert.equal(change.event(true), change.event(false));
-    assert.deepEqual(asked, []);
+    assert.deepEqual(requests, []);
   });
 
   test("event() omits a previous value that is compacted", () => {
@@ -81,18 +81,18 @@ function targetEvents(): TargetEvents {
 }
 
 function changeOf(kind: Change["kind"], bytes: Uint8Array, previous: Uint8Array | null = before) {
-  const asked: string[] = [];
+  const requests: string[] = [];
   const history: History = {
     revision: 9,
     compactRevision: -1,
     recordAt: (key, revision) => {
-      asked.push(`${key}@${revision}`);
+      requests.push(`${key}@${revision}`);
       return previous ?? undefined;
     },
     history: () => assert.fail("an event does not read history"),
   };
   const change: Change = { key: KEY.toString("latin1"), revision: 9, kind, record: bytes };
-  return { change: new EncodedChange(change, history), asked };
+  return { change: new EncodedChange(change, history), asked: requests };
 }
 
 function record(parts: Partial<KeyValue>): Buffer {

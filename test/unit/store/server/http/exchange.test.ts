@@ -15,7 +15,7 @@ import { MIB, withAdapterOf } from "../adapter-fixture.ts";
 
 interface ClientCall {
   readonly upload: Writable;
-  readonly answer: Promise<{ status: number; headers: Record<string, unknown>; body: Readable }>;
+  readonly response: Promise<{ status: number; headers: Record<string, unknown>; body: Readable }>;
   readonly leave: () => void;
 }
 
@@ -23,21 +23,21 @@ const VERSIONS: Record<string, (port: number) => ClientCall> = {
   "HTTP/1": (port) => {
     const upload = requestHttp1({ host: "127.0.0.1", port, method: "POST", path: "/a?b", agent: false });
     upload.on("error", () => undefined).flushHeaders();
-    const answer = once(upload, "response").then(([body]) => {
+    const response = once(upload, "response").then(([body]) => {
       body.on("error", () => undefined);
       return { status: body.statusCode, headers: body.headers, body };
     });
-    return { upload, answer, leave: () => upload.destroy() };
+    return { upload, response, leave: () => upload.destroy() };
   },
   "HTTP/2": (port) => {
     const session = connectHttp2(`http://127.0.0.1:${port}`).on("error", () => undefined);
     const upload = session.request({ ":method": "POST", ":path": "/a?b" }).on("error", () => undefined);
-    const answer = once(upload, "response").then(([headers]) => ({
+    const response = once(upload, "response").then(([headers]) => ({
       status: headers[":status"],
       headers,
       body: upload,
     }));
-    return { upload, answer, leave: () => session.destroy() };
+    return { upload, response, leave: () => session.destroy() };
   },
 };
 
@@ -62,9 +62,9 @@ for (const [version, startCall] of Object.entries(VERSIONS)) {
     };
 
     test("carries a body that is larger than a window, and the headers of both sides", () =>
-      withCall(measure, async ({ upload, answer }, port) => {
+      withCall(measure, async ({ upload, response }, port) => {
         upload.end(Buffer.alloc(MIB));
-        const { status, headers, body } = await answer;
+        const { status, headers, body } = await response;
         assert.deepEqual(
           [status, headers["x-kind"], (await body.toArray()).join("")],
           [201, "size", `/a?b 127.0.0.1:${port} ${MIB}\n`],
@@ -72,15 +72,15 @@ for (const [version, startCall] of Object.entries(VERSIONS)) {
       }));
 
     test("rejects an oversized body before the upload ends", () =>
-      withCall(measure, async ({ upload, answer }) => {
+      withCall(measure, async ({ upload, response }) => {
         upload.write(Buffer.alloc(2 * MIB));
-        assert.equal((await answer).status, 413);
+        assert.equal((await response).status, 413);
       }));
 
     test("drains a rejected request, so that the client can finish sending", () =>
-      withCall(measure, async ({ upload, answer }) => {
+      withCall(measure, async ({ upload, response }) => {
         const sent = once(upload.end(Buffer.alloc(2 * MIB)), "finish");
-        assert.equal((await answer).status, 413);
+        assert.equal((await response).status, 413);
         await sent;
       }));
 
@@ -93,8 +93,8 @@ for (const [version, startCall] of Object.entries(VERSIONS)) {
         };
         return { status: 200, type: "text/plain", body: pieces() };
       };
-      return withCall(echo, async ({ upload, answer, leave }) => {
-        const { body } = await answer;
+      return withCall(echo, async ({ upload, response, leave }) => {
+        const { body } = await response;
         for (const word of ["one", "two"]) {
           upload.write(word);
           assert.equal(String(await once(body, "data")), word.toUpperCase());
@@ -117,9 +117,9 @@ for (const [version, startCall] of Object.entries(VERSIONS)) {
       };
       return withCall(
         async () => ({ status: 200, type: "text/plain", body: endless() }),
-        async ({ upload, answer, leave }) => {
+        async ({ upload, response, leave }) => {
           upload.end();
-          await answer;
+          await response;
           leave();
           await eventually(() => assert.ok(hasEnded));
           assert.ok(pieces < 100, `${pieces} MiB were made for a client that read nothing`);

@@ -59,14 +59,14 @@ test("Tree.write() is serializable with a write that lands between its read and 
   const outcomeOf = async (start: string, play: () => Promise<string>) => {
     const base = (await calls.deleteRange(WHOLE_PREFIX)).header?.revision ?? 0;
     await execute(start, plain);
-    const answer = await play();
+    const response = await play();
     const listing = await new Tree(plain, OPTIONS).get({
       kind: "get",
       path: "",
       isRecursive: true,
       needsQuorum: false,
     });
-    return `${answer}${listingJson(listing, NOW_MS)}`
+    return `${response}${listingJson(listing, NOW_MS)}`
       .replace(/\d{20}/g, "name")
       .replace(/(?<=Index":)\d+/g, (index) => `${Number(index) - base}`);
   };
