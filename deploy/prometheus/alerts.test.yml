@@ -165,7 +165,7 @@ tests:
               summary: 20% of the agents of logagent do not answer.
               description: >-
                 Run "logctl agents". If it shows them alive, Prometheus cannot reach them, and their lines are shipped.
-                Otherwise read the log of one of them, and take back what was changed last.
+                Otherwise read the log of one of them, and roll back the last change.
               runbook: docs/operations/does-not-start.md#the-agent
 
   - name: one agent in ten that cannot deliver wakes nobody, and two do, an older one among them
@@ -234,7 +234,7 @@ tests:
         eval_time: 22m
         exp_samples: [{ labels: '{alertname="LogagentSinkErrors",code="EIO"}', value: 1 }]
 
-  - name: a rollout that is refused and taken back fires nothing, although the revision goes down
+  - name: a rollout that is refused and rolled back fires nothing, although the revision goes down
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="a"}', values: 1x30 }

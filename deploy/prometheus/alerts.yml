@@ -51,7 +51,7 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the agents of {{ $labels.job }} do not answer."
           description: >-
             Run "logctl agents". If it shows them alive, Prometheus cannot reach them, and their lines are shipped.
-            Otherwise read the log of one of them, and take back what was changed last.
+            Otherwise read the log of one of them, and roll back the last change.
           runbook: docs/operations/does-not-start.md#the-agent
 
   - name: logagent-warning
@@ -160,7 +160,7 @@ groups:
           )
         labels: { severity: warning }
         annotations:
-          summary: "The destination refuses lines of {{ $labels.instance }} for good."
+          summary: "The destination permanently rejects lines of {{ $labels.instance }}."
           description: >-
             They are in dead-letters/ of the agent's data folder. Raise max.message.bytes of the topic, or lower
             maxLineBytes of the entry.
@@ -191,14 +191,14 @@ groups:
           runbook: docs/operations/kafka.md
 
       - alert: LogagentConfigRefused
-        # The applied revision says nothing here: it goes down when a rollout is taken back, or a list is deleted.
+        # The applied revision says nothing here: it goes down when a rollout is rolled back, or a list is deleted.
         expr: count by (job) (logagent_config_revision_failed > 0)
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Agents of {{ $labels.job }} refuse their config: {{ $value }}."
           description: >-
-            They run their last good config, and take no other change until this one is mended. Run "logctl agents" for the
+            They run their last good config, and take no other change until this one is fixed. Run "logctl agents" for the
             entry and the field. Then correct the list, or take the change back.
           runbook: docs/operations/config.md
 
