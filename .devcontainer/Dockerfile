@@ -1,0 +1,10 @@
+# Debian 12 with the tools of every test suite. Kafka, etcd and Chromium are downloaded by the suites themselves.
+FROM node:24-bookworm
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends \
+      acl ca-certificates gcc git iproute2 kcat libc6-dev maven openjdk-17-jdk-headless openssl procps \
+      python3 python3-pip uidmap xz-utils
+COPY --from=golang:1.26-bookworm /usr/local/go /usr/local/go
+COPY --from=rust:1-bookworm /usr/local/cargo /usr/local/cargo
+COPY --from=rust:1-bookworm /usr/local/rustup /usr/local/rustup
+ENV CARGO_HOME=/usr/local/cargo RUSTUP_HOME=/usr/local/rustup PATH=/usr/local/go/bin:/usr/local/cargo/bin:$PATH
