@@ -7,14 +7,14 @@ import { root } from "../../../scripts/build/dependency-cache.js";
 
 const FOLDERS = "base conf store logagent ctl console scripts test bench deploy docs examples".split(" ");
 const filesEndingIn = (endings: string) =>
-  globSync([`*.{${endings}}`, `{${FOLDERS.join(",")}}/**/*.{${endings}}`], {
+  globSync([`*.@(${endings})`, `{${FOLDERS.join(",")}}/**/*.@(${endings})`], {
     cwd: root,
     exclude: ["**/node_modules/**", "store/proto/gen/**"],
   });
 const read = (file: string) => readFileSync(path.join(root, file), "utf8");
 
 test("every path that a document names exists", () => {
-  const documents = filesEndingIn("md,markdown");
+  const documents = filesEndingIn("md");
   assert.ok(documents.includes("README.md") && documents.includes("docs/architecture.md"));
   const missing = documents.flatMap((file) =>
     pathsIn(file, read(file))
@@ -40,15 +40,22 @@ test("pathsIn() finds links, code spans and folder listings", () => {
 });
 
 test("no file marks unfinished work", () => {
-  const marked = filesEndingIn("ts,tsx,js,md").filter((file) => /\b(?:TO[D]O|FIX[M]E)\b/.test(read(file)));
+  const marked = filesEndingIn("ts|tsx|js|md").filter((file) => /\b(?:TO[D]O|FIX[M]E)\b/.test(read(file)));
   assert.deepEqual(marked, []);
+});
+
+test("no interface has the prefix I", () => {
+  assert.deepEqual(
+    filesEndingIn("ts|tsx").filter((file) => /\binterface I[A-Z][a-z]/.test(read(file))),
+    [],
+  );
 });
 
 test("folder names are kebab-case, and no file has a name like utils.ts", () => {
   const isBad = (file: string) =>
     /[^a-z0-9/.-]/.test(path.dirname(file)) ||
     /^(?:utils?|helpers?|misc|common|stuff)\./.test(path.basename(file));
-  assert.deepEqual(filesEndingIn("ts,tsx,js").filter(isBad), []);
+  assert.deepEqual(filesEndingIn("ts|tsx|js").filter(isBad), []);
 });
 
 /** The paths in a Markdown file, relative to the root, without line number or anchor, and up to the first wildcard. */
