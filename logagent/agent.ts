@@ -39,7 +39,7 @@ import { ScanQueue } from "./inputs/file/shared/scan-queue.ts";
 import { startTask } from "./inputs/start-task.ts";
 import { LazySyslog } from "./inputs/syslog/lazy-syslog.ts";
 import type { BatchedSink } from "./outputs/batching/batched-sink.ts";
-import { clientIdOf } from "./outputs/kafka/common.ts";
+import { clientIdOf } from "./outputs/kafka/producer-settings.ts";
 import { openSink } from "./outputs/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "./outputs/options.ts";
 import type { Sink } from "./outputs/output.ts";

@@ -6,9 +6,9 @@ import { splitHostPort } from "../../../base/net/address.ts";
 import { LOOKUP_TIMEOUT_MS } from "../../../base/net/lookup.ts";
 import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
 import { compress, decompress } from "../../pipeline/encode/compress.ts";
-import { clientIdOf, type KafkaOptions, REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/common.ts";
 import { CONNECT_TIMEOUT_MS, dialBroker } from "../kafka/connection/dial.ts";
 import { tlsFileError } from "../kafka/kafka-errors.ts";
+import { clientIdOf, type KafkaOptions, REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/producer-settings.ts";
 import type { SinkDeps } from "../options.ts";
 
 /**

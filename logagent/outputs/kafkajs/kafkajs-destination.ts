@@ -10,10 +10,10 @@ import {
   type SendTarget,
   type TopicInfo,
 } from "../batching/destination.ts";
-import { BATCH_BYTES_MAX, type KafkaOptions, missingTopic, warningsOf } from "../kafka/common.ts";
 import { OauthTokens } from "../kafka/connection/oauth-tokens.ts";
 import { CODES } from "../kafka/error-codes.ts";
 import { connectionError, loginError, protocolError, rootCause } from "../kafka/kafka-errors.ts";
+import { BATCH_BYTES_MAX, type KafkaOptions, missingTopic, warningsOf } from "../kafka/producer-settings.ts";
 import { Timestamps } from "../kafka/timestamps.ts";
 import type { SinkDeps } from "../options.ts";
 import { loadKafkajs } from "./client.ts";

@@ -1,7 +1,7 @@
 import { pino } from "pino";
 import { seededRandom } from "../../../base/random.ts";
 import { MemoryBudget } from "../../../logagent/outputs/batching/memory-budget.ts";
-import type { KafkaOptions } from "../../../logagent/outputs/kafka/common.ts";
+import type { KafkaOptions } from "../../../logagent/outputs/kafka/producer-settings.ts";
 import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transactional-destination.ts";
 import type { TransactionalSink } from "../../../logagent/outputs/output.ts";
 import { TransactionSink } from "../../../logagent/outputs/transactions/transaction-sink.ts";

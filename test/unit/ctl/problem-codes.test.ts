@@ -10,8 +10,8 @@ import { buildStatus, encodeStatus } from "../../../logagent/control/status/buil
 import { createMetrics } from "../../../logagent/control/status/metrics.ts";
 import { fileErrorProblem } from "../../../logagent/inputs/file/disk/file-problems.ts";
 import { DeliveryError } from "../../../logagent/outputs/batching/destination.ts";
-import { missingTopic } from "../../../logagent/outputs/kafka/common.ts";
 import { connectionError, protocolError } from "../../../logagent/outputs/kafka/kafka-errors.ts";
+import { missingTopic } from "../../../logagent/outputs/kafka/producer-settings.ts";
 import { authorizationError } from "../../../logagent/outputs/kafka/transactions/positions-topic.ts";
 import {
   transactionError,

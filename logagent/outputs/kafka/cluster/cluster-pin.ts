@@ -5,7 +5,7 @@ import type { Logger } from "../../../../base/log/logger.ts";
 import type { VersionedFile } from "../../../state/versioned-file.ts";
 import { versionedFile } from "../../../state/versioned-file.ts";
 import { DeliveryError } from "../../batching/destination.ts";
-import type { KafkaOptions } from "../common.ts";
+import type { KafkaOptions } from "../producer-settings.ts";
 
 const PIN_VERSION = 1;
 const pinSchema = z.object({ clusterId: z.string(), brokers: z.array(z.string()) });

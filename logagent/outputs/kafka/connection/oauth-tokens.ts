@@ -10,8 +10,8 @@ import { clientContext } from "../../../../base/net/tls-client.ts";
 import { readTlsFiles } from "../../../../base/net/tls-files.ts";
 import { tryParseJson } from "../../../../base/text/json.ts";
 import { DeliveryError } from "../../batching/destination.ts";
-import type { KafkaOptions } from "../common.ts";
 import { rootCause, tlsFileError } from "../kafka-errors.ts";
+import type { KafkaOptions } from "../producer-settings.ts";
 
 const FETCH_TIMEOUT_MS = 10_000;
 /** Applies to a token file and to a token endpoint's response. */

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { DeliveryError } from "../../batching/destination.ts";
-import type { KafkaOptions } from "../common.ts";
 import { CODES, outcomeOf } from "../error-codes.ts";
 import { loginError } from "../kafka-errors.ts";
+import type { KafkaOptions } from "../producer-settings.ts";
 import { SASL_AUTHENTICATE, SASL_HANDSHAKE } from "../protocol/session.ts";
 import type { KafkaConnection } from "./connection.ts";
 import { OauthTokens } from "./oauth-tokens.ts";

@@ -9,8 +9,8 @@ import type {
 } from "../../transactions/transactional-destination.ts";
 import { ProducerLost } from "../../transactions/transactional-destination.ts";
 import type { Cluster } from "../cluster/cluster.ts";
-import type { KafkaOptions } from "../common.ts";
 import { KafkaDestination } from "../kafka-destination.ts";
+import type { KafkaOptions } from "../producer-settings.ts";
 import { Coordinator } from "./coordinator.ts";
 import { KafkaProducer } from "./kafka-producer.ts";
 import { PositionsReader } from "./positions-reader.ts";
