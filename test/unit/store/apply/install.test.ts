@@ -228,7 +228,7 @@ suite("watchers during StateMachine.install()", () => {
     assert.equal(calls, 0);
     await done;
     assert.equal(calls, 1);
-    assert.equal(received.watcher.notifyProgress(), false, "it has not been told of all yet");
+    assert.equal(received.watcher.notifyProgress(), false, "it has not caught up yet");
     while (watchHub.catchUpStep());
     assert.equal(received.watcher.notifyProgress(), true);
     assert.deepEqual(received.texts, ["32 put k30=v30 (32..32 v1)", "progress 51"]);
@@ -301,7 +301,7 @@ async function checkWatchersDuringInstall(
     own.watcher?.resume();
   }
   while (member.opened.watchHub.catchUpStep());
-  assert.equal(cancelled?.own.outputs.length, outputsBefore, "a cancelled one is told nothing");
+  assert.equal(cancelled?.own.outputs.length, outputsBefore, "a cancelled watcher gets no output");
   for (const pair of pairs) {
     const name = `seed ${seed}, ${JSON.stringify(pair.spec)} from ${pair.from}`;
     const expected = pair.ideal.texts;

@@ -62,7 +62,7 @@ export class ModelWatcher {
   assertCaughtUp(): void {
     const isAhead = this.#startedAt > this.#model.revision;
     assert.equal(this.#watcher?.synced, !isAhead, "the watcher is synced, unless its start is still to come");
-    this.#assertNothingLeft("no event is left that it was not told of");
+    this.#assertNothingLeft("every event was delivered");
   }
 
   #offer(output: WatchOutput): boolean {
@@ -71,13 +71,13 @@ export class ModelWatcher {
     this.room -= 1;
     if (output.kind === "compacted") {
       assert.equal(output.compactRevision, this.#model.compactRevision);
-      assert.ok(this.#next < output.compactRevision, "told of a compaction that concerns it");
+      assert.ok(this.#next < output.compactRevision, "only a watcher that is behind is compacted");
       this.#next = output.compactRevision;
       this.#watcher = undefined;
       return true;
     }
     if (output.kind === "progress") {
-      this.#assertNothingLeft("progress is told with nothing left");
+      this.#assertNothingLeft("progress follows all earlier events");
       return true;
     }
     for (const { revision, events } of output.batches) this.#take(revision, events);
@@ -93,7 +93,7 @@ export class ModelWatcher {
     const kept = whole.filter((event) => !this.#mayBeGone(event));
     assert.ok(whole.length > 0, `an event is expected at ${revision}`);
     const expected = events.length === whole.length ? whole : kept;
-    assert.equal(events.length, expected.length, `revision ${revision} is told as a whole`);
+    assert.equal(events.length, expected.length, `revision ${revision} is delivered whole`);
     events.forEach((event, i) => {
       this.#assertEvent(Event.decode(Buffer.from(event)), expected[i] as ModelEvent);
     });

@@ -307,9 +307,9 @@ it("StateMachine.readTxn() reads every range at one revision, despite a compacti
   fixture.put("k1", "later");
   fixture.compact(fixture.state.revision);
   for (let i = 0; i < 50; i++) fixture.state.compactStep();
-  const answer = runAtOnce(reading);
-  assert.equal(answer.revision, revision);
-  for (const { response } of TxnResponse.decode(answer.response).responses) {
+  const result = runAtOnce(reading);
+  assert.equal(result.revision, revision);
+  for (const { response } of TxnResponse.decode(result.response).responses) {
     assert.equal(response?.$case === "responseRange" && response.value.kvs.length, 6000);
     assert.ok(
       response?.$case === "responseRange" && response.value.kvs.every((kv) => kv.modRevision <= revision),

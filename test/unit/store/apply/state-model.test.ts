@@ -384,19 +384,19 @@ function compareBy(target: number, a: ModelKv, b: ModelKv): number {
 it("StateMachine matches a full-history model under crashes, compactions and slow watchers", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 250, size: "max" }), async (steps) => {
-      const run = new ModelRun();
-      for (const one of steps) await run.run(one);
-      run.settle();
-      const before = run.fixture.hash();
-      run.crash();
-      run.settle();
-      assert.deepEqual(run.fixture.hash(), before, "a replay gives the same hash");
+      const modelRun = new ModelRun();
+      for (const one of steps) await modelRun.run(one);
+      modelRun.settle();
+      const before = modelRun.fixture.hash();
+      modelRun.crash();
+      modelRun.settle();
+      assert.deepEqual(modelRun.fixture.hash(), before, "a replay gives the same hash");
       const other = new StateFixture();
-      for (const entry of run.fixture.log) other.applyEntry(entry);
+      for (const entry of modelRun.fixture.log) other.applyEntry(entry);
       assert.deepEqual(other.hash(), before, "another member that applied the same log has the same hash");
-      while (run.fixture.state.compactStep());
-      assert.deepEqual(run.fixture.hash(), before, "a finished compaction does not change the hash");
-      run.settle();
+      while (modelRun.fixture.state.compactStep());
+      assert.deepEqual(modelRun.fixture.hash(), before, "a finished compaction does not change the hash");
+      modelRun.settle();
     }),
     { numRuns: 300 },
   );

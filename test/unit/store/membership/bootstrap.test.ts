@@ -163,7 +163,7 @@ refused(
     },
   });
   refused(
-    "to begin anew as a member that has run, and lost its data",
+    "to bootstrap again a member that has lost its data",
     {},
     `member ${own.toString(16)} has already been bootstrapped`,
     known(["http://a:2379"]),
@@ -187,7 +187,7 @@ test("bootstrapPlan() gives a joining member the cluster's ids, matched by peer 
 
 const JOIN = { isNew: false };
 refused(
-  "to join where nobody answers",
+  "to join if no peer responds",
   JOIN,
   "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs",
 );
@@ -198,7 +198,7 @@ refused(
   { clusters: { "http://b:2380": { clusterId: 1n, members: [] } } },
 );
 refused(
-  "to join a cluster that has not been told of it",
+  "to join a cluster that has not added it",
   JOIN,
   "error validating peerURLs {ClusterID:c1 Members:[&{ID:b RaftAttributes:{PeerURLs:[http://b:2381 http://b:2380] IsLearner:false} Attributes:{Name:b ClientURLs:[http://b:2379]}}] RemovedMemberIDs:[]}: member count is unequal",
   { clusters: { "http://b:2380": { clusterId: 0xc1n, members: running.members.slice(0, 1) } } },

@@ -19,9 +19,9 @@ function tableOf(...members: Member[]): MemberTable {
 }
 
 const refused: readonly [what: string, MemberTable, MemberChange, expected: string][] = [
-  ["an id that is there", tableOf(one), add(one), "etcdserver: member ID already exist"],
+  ["a duplicate id", tableOf(one), add(one), "etcdserver: member ID already exist"],
   [
-    "a peer URL that another has",
+    "a peer URL that is in use",
     tableOf(one, two),
     add(unstartedMember(9n, ["http://new:1", "http://two:2382"])),
     "etcdserver: Peer URLs already exists",
@@ -32,14 +32,24 @@ const refused: readonly [what: string, MemberTable, MemberChange, expected: stri
     add(unstartedMember(9n, ["http://new:1"], true)),
     "etcdserver: too many learner members in cluster",
   ],
-  ["the promotion of nobody", tableOf(one), { kind: "promote", id: 9n }, "etcdserver: member not found"],
+  [
+    "the promotion of an unknown member",
+    tableOf(one),
+    { kind: "promote", id: 9n },
+    "etcdserver: member not found",
+  ],
   [
     "the promotion of a voter",
     tableOf(one, two),
     { kind: "promote", id: 2n },
     "etcdserver: can only promote a learner member",
   ],
-  ["the removal of nobody", tableOf(one), { kind: "remove", id: 9n }, "etcdserver: member not found"],
+  [
+    "the removal of an unknown member",
+    tableOf(one),
+    { kind: "remove", id: 9n },
+    "etcdserver: member not found",
+  ],
   [
     "the removal of the last voter",
     tableOf(one, learner),
@@ -47,13 +57,13 @@ const refused: readonly [what: string, MemberTable, MemberChange, expected: stri
     "etcdserver: re-configuration failed due to not enough started members",
   ],
   [
-    "an update of nobody",
+    "an update of an unknown member",
     tableOf(one),
     { kind: "update", id: 9n, peerUrls: ["http://new:1"] },
     "etcdserver: member not found",
   ],
   [
-    "an update to a URL of another",
+    "an update to a URL that is in use",
     tableOf(one, two),
     { kind: "update", id: one.id, peerUrls: ["http://two:2380"] },
     "etcdserver: Peer URLs already exists",

@@ -121,7 +121,7 @@ suite("refusals on both sides", () => {
     assert.match(String(line?.remote), /^127\.0\.0\.1:\d+$/);
     assert.equal(one.transport.isActive(2n), false);
     assert.equal(two.transport.isActive(1n), false);
-    await until(() => one.unreachables.length > 0, "it was told");
+    await until(() => one.unreachables.length > 0, "it was reported");
     assert.deepEqual(one.unreachables, [2n]);
   });
 

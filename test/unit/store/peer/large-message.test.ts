@@ -142,7 +142,7 @@ suite("TcpTransport and large messages", () => {
       one.transport.send([large]);
       await until(() => one.countersOf(2n).sentBytes > before + MIB, "some of it has left");
       proxy.cut();
-      await until(() => one.unreachables.length === round, "its loss was told");
+      await until(() => one.unreachables.length === round, "the disconnect was reported");
       proxy.heal();
       await until(() => one.transport.isActive(2n), "it is connected again");
       assert.equal(one.transport.waitingBytes(2n), 0);

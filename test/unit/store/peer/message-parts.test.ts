@@ -124,27 +124,23 @@ suite("MessageAssembler", () => {
     ["without a start", [part({ total: 100, at: 40, bytes: 10 })], "expected the bytes at 0, not at 40"],
     ["with two starts", [started, started], "expected the bytes at 40, not at 0"],
     [
-      "with a part left out",
+      "with a missing part",
       [started, part({ total: 100, at: 50, bytes: 50 })],
       "expected the bytes at 40, not at 50",
     ],
     [
-      "with a part of another",
+      "with a part of another message",
       [started, part({ total: 101, at: 40, bytes: 61 })],
       "expected it to belong to 100 bytes, not 101",
     ],
     [
-      "that goes on too long",
+      "that overruns its length",
       [started, part({ total: 100, at: 40, bytes: 61 })],
       "expected at most 60 bytes at byte 40, not 61",
     ],
-    ["of no bytes", [part({ total: 0, at: 0, bytes: 1 })], "expected at most 0 bytes at byte 0, not 1"],
-    [
-      "with a part of no bytes",
-      [part({ total: 100, at: 0, bytes: 0 })],
-      "expected more than 16 bytes, not 16",
-    ],
-    ["whose part is cut off", [started.subarray(0, 7)], "expected more than 16 bytes, not 7"],
+    ["of length zero", [part({ total: 0, at: 0, bytes: 1 })], "expected at most 0 bytes at byte 0, not 1"],
+    ["with an empty part", [part({ total: 100, at: 0, bytes: 0 })], "expected more than 16 bytes, not 16"],
+    ["with a truncated part", [started.subarray(0, 7)], "expected more than 16 bytes, not 7"],
     [
       "that is too long",
       [part({ total: MESSAGE_BYTES_MAX + 1, at: 0, bytes: 1 })],

@@ -336,14 +336,14 @@ suite("receiving a snapshot", () => {
   damaged[500]! ^= 4;
 
   const cases: [string, Buffer[], RegExp][] = [
-    ["one that is damaged on the way", [START, CHUNK, damaged, END], /Cannot read frame: expected a CRC/],
+    ["one that is corrupted in transit", [START, CHUNK, damaged, END], /Cannot read frame: expected a CRC/],
     ["one that ends too early", [START, CHUNK, END], /1000 bytes came, expected 2000/],
-    ["one that goes on too long", [START, CHUNK, CHUNK, CHUNK], /3000 bytes came, expected 2000/],
+    ["one that overruns its length", [START, CHUNK, CHUNK, CHUNK], /3000 bytes came, expected 2000/],
     ["one without a start", [CHUNK], /a frame of type 7 came/],
     ["one with two starts", [START, CHUNK, START], /a frame of type 6 came/],
     ["one from another member", [other], /from 3 to 2: expected a snapshot from 1 to 2/],
     [
-      "one whose start is no message",
+      "one with a malformed start",
       [encodeFrame(FRAME_TYPE.snapshotStart)],
       /Cannot decode a snapshot's start/,
     ],

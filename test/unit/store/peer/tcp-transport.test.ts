@@ -83,7 +83,7 @@ suite("TcpTransport", () => {
     one.setPeers([2n, "http://127.0.0.1:9"]);
     one.transport.send([heartbeat(1n, 2n, 1)]);
     assert.deepEqual(one.unreachables, []);
-    await until(() => one.unreachables.length === 1, "it was told");
+    await until(() => one.unreachables.length === 1, "it was reported");
   });
 
   test("reconnects to a restarted peer, and reports each disconnect", async () => {
@@ -98,7 +98,7 @@ suite("TcpTransport", () => {
       one.transport.send([heartbeat(1n, 2n, round)]);
       await until(() => again.received.length > 0, "it is heard");
       assert.deepEqual(again.received, [heartbeat(1n, 2n, round)]);
-      await until(() => one.unreachables.length === round, "its loss was told");
+      await until(() => one.unreachables.length === round, "the disconnect was reported");
     }
     assert.deepEqual(one.unreachables.slice(0, 3), [2n, 2n, 2n]);
     assert.ok(one.countersOf(2n).disconnects >= 3);
@@ -137,7 +137,7 @@ suite("TcpTransport", () => {
     one.setPeers(moved);
     await until(() => one.transport.isActive(2n), "it has followed");
     one.transport.send([heartbeat(1n, 2n, 1)]);
-    await until(() => moved.received.length === 1, "the new place heard it");
+    await until(() => moved.received.length === 1, "it arrived at the new URL");
     assert.deepEqual(two.received, []);
     one.removed.add(2n);
     one.setPeers();
@@ -193,8 +193,8 @@ suite("TcpTransport under pressure", () => {
     const dropped = one.countersOf(2n).droppedMessages;
     assert.ok(dropped > 0 && dropped < 600, `${dropped} of 600 were dropped`);
     assert.ok(most > outgoingBytesMax / 2 && most < outgoingBytesMax + 1_000, `${most} bytes waited`);
-    const told = one.unreachables.length;
-    assert.ok(told > 0 && told < dropped, `${dropped} dropped messages were told of ${told} times`);
+    const reports = one.unreachables.length;
+    assert.ok(reports > 0 && reports < dropped, `${dropped} dropped messages were reported ${reports} times`);
     proxy.heal();
     await until(() => two.received.length === 600 - dropped, "the others arrived");
     const indexes = indexesOf(two.received);
@@ -209,7 +209,7 @@ suite("TcpTransport under pressure", () => {
       one.transport.send([append(1n, 2n, index, 50_000)]);
       await new Promise((resolve) => setImmediate(resolve));
     }
-    assert.ok(one.unreachables.length > told);
+    assert.ok(one.unreachables.length > reports);
   });
 
   test("a buffer drops messages beyond outgoingMessagesMax", async () => {
@@ -289,7 +289,7 @@ suite("TcpTransport idle detection", () => {
     // The side that notices first closes the connection for both.
     const reasons = [one.logged("lost connection")[0]?.reason, two.logged("closed connection")[0]?.reason];
     assert.match(reasons.join("\n"), /was silent for 50 ms$/m);
-    await until(() => one.unreachables.length > 0, "it was told");
+    await until(() => one.unreachables.length > 0, "it was reported");
     assert.deepEqual(one.unreachables, [2n]);
     proxy.heal();
     await until(() => one.transport.isActive(2n), "it is connected again");

@@ -17,13 +17,13 @@ import { eventually } from "../../../support/process.ts";
 function fixture() {
   const streams: { readonly ids: bigint[]; readonly responses: PassThrough }[] = [];
   const call = async (_plan: unknown, _options: unknown, use: (call: object) => Promise<void>) => {
-    const stream = { ids: [] as bigint[], answers: new PassThrough({ objectMode: true }) };
+    const stream = { ids: [] as bigint[], responses: new PassThrough({ objectMode: true }) };
     streams.push(stream);
     await Promise.resolve();
     return use({
       send: (bytes: Uint8Array) => stream.ids.push(LeaseKeepAliveRequest.decode(bytes).ID),
-      responses: () => stream.answers,
-      endRequests: () => stream.answers.end(),
+      responses: () => stream.responses,
+      endRequests: () => stream.responses.end(),
     });
   };
   const time = { ms: 0 };

@@ -4,7 +4,7 @@ import type { RaftLimits } from "../../../../store/raft/types.ts";
 import { RaftNetwork } from "../../../support/raft/network.ts";
 
 /** Two members, led by 1. `lost` drops either the appends to member 2 or its responses. */
-function leaderOf({ limits = {}, lost }: { limits?: Partial<RaftLimits>; lost?: "appends" | "answers" }) {
+function leaderOf({ limits = {}, lost }: { limits?: Partial<RaftLimits>; lost?: "appends" | "responses" }) {
   const network = new RaftNetwork({
     voters: [1n, 2n],
     policy: { preVote: false, checkQuorum: false },
@@ -50,7 +50,7 @@ suite("Raft: flow control", () => {
   });
 
   test("appends are pipelined without waiting for responses", () => {
-    const network = leaderOf({ lost: "answers" });
+    const network = leaderOf({ lost: "responses" });
     proposeAll(network, ABC);
     assert.deepEqual(sizesOf(network), [1, 1, 1]);
     const { match, next, inflights } = progressOf(network);
@@ -58,7 +58,7 @@ suite("Raft: flow control", () => {
   });
 
   test("an append holds up to appendBytes, and at least one entry", () => {
-    const network = leaderOf({ limits: { appendBytes: 5 }, lost: "answers" });
+    const network = leaderOf({ limits: { appendBytes: 5 }, lost: "responses" });
     network.isolate(2n);
     network.tick(1, [1n]);
     network.member(1n).core.reportUnreachable(2n);
@@ -74,7 +74,7 @@ suite("Raft: flow control", () => {
   });
 
   test("inflightMessages limits unacknowledged appends, and a response frees a slot", () => {
-    const network = leaderOf({ limits: { inflightMessages: 3 }, lost: "answers" });
+    const network = leaderOf({ limits: { inflightMessages: 3 }, lost: "responses" });
     proposeAll(network, ["a", "b", "c", "d", "e"]);
     assert.deepEqual([sizesOf(network), progressOf(network).isPaused], [[1, 1, 1], true]);
     // Acknowledge only the first append. The unsent entries then go out in one message.
@@ -93,7 +93,7 @@ suite("Raft: flow control", () => {
   });
 
   test("a duplicate response frees no slot", () => {
-    const network = leaderOf({ limits: { inflightMessages: 2 }, lost: "answers" });
+    const network = leaderOf({ limits: { inflightMessages: 2 }, lost: "responses" });
     proposeAll(network, ABC);
     network.forgetSent();
     const { core } = network.member(1n);
@@ -103,7 +103,7 @@ suite("Raft: flow control", () => {
   });
 
   test("inflightBytes limits unacknowledged bytes", () => {
-    const network = leaderOf({ limits: { inflightBytes: 10, appendBytes: 8 }, lost: "answers" });
+    const network = leaderOf({ limits: { inflightBytes: 10, appendBytes: 8 }, lost: "responses" });
     proposeAll(network, ["aaaa", "bbbb", "cccc", "dddd"]);
     assert.deepEqual([sizesOf(network), progressOf(network).inflights.isFull], [[1, 1, 1], true]);
     network.heal();
@@ -135,7 +135,7 @@ suite("Raft: flow control", () => {
   });
 
   test("a heartbeat response also recovers from lost append responses", () => {
-    const network = leaderOf({ lost: "answers" });
+    const network = leaderOf({ lost: "responses" });
     proposeAll(network, ABC);
     network.heal();
     network.tick(1, [1n]);

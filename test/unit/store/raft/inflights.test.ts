@@ -10,7 +10,7 @@ suite("Inflights", () => {
   for (const { name, messages, bytes, fullAt, freeTo, fullAgainAt } of [
     { name: "one message", messages: 1, bytes: NO_LIMIT, fullAt: 1, freeTo: 1, fullAgainAt: 2 },
     {
-      name: "one that is larger than the bytes",
+      name: "one message above the byte limit",
       messages: 1,
       bytes: 10,
       fullAt: 1,
@@ -18,9 +18,9 @@ suite("Inflights", () => {
       fullAgainAt: 2,
     },
     { name: "messages", messages: 15, bytes: NO_LIMIT, fullAt: 15, freeTo: 6, fullAgainAt: 22 },
-    { name: "bytes, just passed", messages: 8, bytes: 400, fullAt: 4, freeTo: 2, fullAgainAt: 7 },
+    { name: "bytes, just over", messages: 8, bytes: 400, fullAt: 4, freeTo: 2, fullAgainAt: 7 },
     { name: "bytes, exactly", messages: 8, bytes: 406, fullAt: 4, freeTo: 3, fullAgainAt: 8 },
-    { name: "bytes, passed by more", messages: 15, bytes: 408, fullAt: 5, freeTo: 1, fullAgainAt: 6 },
+    { name: "bytes, far over", messages: 15, bytes: 408, fullAt: 5, freeTo: 1, fullAgainAt: 6 },
   ]) {
     test(`is full at its limit and accepts more after freeTo(): ${name}`, () => {
       const inflights = new Inflights({ messages, bytes });

@@ -85,7 +85,7 @@ suite("Raft: pre-votes (thesis §9.6)", () => {
     });
     network.isolate(3n);
     network.elect(1n);
-    assert.equal(network.member(1n).core.status.term, 4, "the refusal told the term");
+    assert.equal(network.member(1n).core.status.term, 4, "the rejection carried the term");
     network.elect(1n);
     assert.deepEqual(statusOf(network, 1n), ["leader", 5, 1n]);
     assert.deepEqual(network.member(2n).terms, [1, 1, 1, 5]);

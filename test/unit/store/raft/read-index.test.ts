@@ -92,6 +92,6 @@ suite("ReadIndexQueue", () => {
     assert.deepEqual([queue.isFull, queue.hasPostponed, queue.position], [false, false, 0]);
     queue.add({ from: 1n, context: 3n }, 5);
     assert.equal(queue.position, 1);
-    assert.deepEqual(queue.takeConfirmed(voters(1n)), [], "an answer of an earlier reign does not count");
+    assert.deepEqual(queue.takeConfirmed(voters(1n)), [], "a response from an earlier term does not count");
   });
 });

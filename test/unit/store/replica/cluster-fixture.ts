@@ -239,14 +239,14 @@ export class Member {
     const state = new ListState(image);
     this.prepareState(state);
     const snapshots = new ListSnapshots({ disk, folder: SNAPSHOTS, state });
-    const life = new ProcessClock(clock);
-    let end = () => life.end();
+    const processClock = new ProcessClock(clock);
+    let end = () => processClock.end();
     let setPeers: PeerTransport["setPeers"] = () => undefined;
     const replica = await openReplica({
       disk,
       folder: WAL,
-      clock: life,
-      later: (work) => life.later(work),
+      clock: processClock,
+      later: (work) => processClock.later(work),
       random: seededRandom(Math.floor(random.next() * 2 ** 32)),
       logger: pino({ level: "silent" }),
       clusterId: 0xc1n,
@@ -257,7 +257,7 @@ export class Member {
         const connected = network.connect(id, handler);
         setPeers = (peers) => connected.transport.setPeers(peers);
         end = () => {
-          life.end();
+          processClock.end();
           connected.end();
         };
         return connected.transport;
@@ -270,11 +270,11 @@ export class Member {
         if (ids.includes(id)) setPeers(new Map(ids.map((peer) => [peer, { peerUrls: [] }])));
       },
       onFatal: (error) => {
-        if (!life.isOver) this.fatal.push(error);
+        if (!processClock.isOver) this.fatal.push(error);
       },
       limits,
     });
-    this.#incarnation = { replica, snapshots, ended: life.ended, end };
+    this.#incarnation = { replica, snapshots, ended: processClock.ended, end };
   }
 
   /** Simulates a power loss, which may drop anything not synced or flushed. */
@@ -293,12 +293,12 @@ export class Member {
   }
 
   async close(): Promise<void> {
-    const life = this.#incarnation;
-    if (life === undefined) return;
-    await life.replica.close();
-    if (this.#incarnation !== life) return;
-    this.#image = life.replica.state.image;
-    life.end();
+    const incarnation = this.#incarnation;
+    if (incarnation === undefined) return;
+    await incarnation.replica.close();
+    if (this.#incarnation !== incarnation) return;
+    this.#image = incarnation.replica.state.image;
+    incarnation.end();
     this.#incarnation = undefined;
   }
 

@@ -10,7 +10,7 @@ suite("ReadyLoop in a three-member cluster", () => {
     const leader = await fixture.elected();
     for (const member of fixture.members) {
       assert.equal(await fixture.result(put(member.replica, `at ${member.id}`)), `at ${member.id}`);
-      assert.ok(member.state.values.includes(`at ${member.id}`), "who answers has applied it");
+      assert.ok(member.state.values.includes(`at ${member.id}`), "the proposer has applied it");
     }
     assert.deepEqual(await fixture.settled(), ["at 1", "at 2", "at 3"]);
     assert.equal(fixture.leader, leader);

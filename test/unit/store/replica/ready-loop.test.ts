@@ -53,7 +53,7 @@ suite("openReplica()", () => {
     const fixture = new ReplicaFixture();
     fixture.memory.failNth("sync", 2, "EIO");
     await assert.rejects(fixture.open(), { code: "EWALWRITE" });
-    assert.deepEqual(fixture.fatal, [], "who opens it is told");
+    assert.deepEqual(fixture.fatal, [], "only the caller gets the error");
   });
 
   test("rejects with the disk error if the first write after bootstrap fails, and reports it once", async () => {

@@ -168,7 +168,7 @@ suite("SnapshotExchange.send()", () => {
     await turns(1);
     fixture.events.length = 0;
     await fail();
-    assert.deepEqual(fixture.events, ["removed", "failed to 2"], "one that arrived ends the row");
+    assert.deepEqual(fixture.events, ["removed", "failed to 2"], "a delivery resets the backoff");
   });
 });
 

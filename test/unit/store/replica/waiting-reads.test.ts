@@ -98,7 +98,7 @@ suite("WaitingReads", () => {
     fixture.requestIndex();
     fixture.reads.handleReadState({ context: 1n, index: 1 });
     fixture.reads.appliedTo(1);
-    assert.equal(fixture.reads.size, 2, "an answer to the lost question counts no more");
+    assert.equal(fixture.reads.size, 2, "a response to the old request is ignored");
     fixture.reads.handleReadState({ context: 2n, index: 3 });
     fixture.reads.handleReadState({ context: 2n, index: 9 });
     fixture.reads.appliedTo(3);
@@ -118,7 +118,7 @@ suite("WaitingReads", () => {
     await reader;
   });
 
-  for (const state of ["gathering", "asked", "indexed", "merged", "merged and asked"] as const) {
+  for (const state of ["queued", "requested", "indexed", "merged", "merged and requested"] as const) {
     test(`a reader that aborts while it is ${state} is removed`, async () => {
       const fixture = new Fixture();
       const controller = new AbortController();
@@ -129,7 +129,8 @@ suite("WaitingReads", () => {
       }
       const reader = fixture.add("quitter", controller.signal);
       if (state.startsWith("merged")) fixture.reads.retry();
-      if (state === "asked" || state === "indexed" || state === "merged and asked") fixture.requestIndex();
+      if (state === "requested" || state === "indexed" || state === "merged and requested")
+        fixture.requestIndex();
       if (state === "indexed") fixture.reads.handleReadState({ context: 1n, index: 9 });
       const others = state.startsWith("merged") ? 1 : 0;
       assert.equal(fixture.reads.size, others + 1);

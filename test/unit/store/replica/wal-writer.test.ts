@@ -128,7 +128,7 @@ suite("WalWriter", () => {
     assert.deepEqual(
       fixture.persisted,
       [[writes[0]], [writes[1], writes[2], writes[3]]],
-      "in the order of rounds",
+      "in the order of the writes",
     );
     assert.equal(fixture.writer.isIdle, true);
   });

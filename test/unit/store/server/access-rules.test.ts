@@ -43,7 +43,7 @@ async function call(
     yield encode(request);
   }
   await handler.call(requests(), async (bytes) => void responses.push(decode(bytes)), contextOf(caller));
-  return responses[0] ?? assert.fail("no answer");
+  return responses[0] ?? assert.fail("no response");
 }
 
 /** Adds root, and ann, who may read and write the range from "a" to "b". */

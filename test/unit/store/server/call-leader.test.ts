@@ -12,7 +12,7 @@ import { ClusterFixture, started } from "./cluster-fixture.ts";
 
 const { signal } = new AbortController();
 const CALL = { method: "what", body: Buffer.from("ever") };
-const unexpected = () => assert.fail("nobody else is asked");
+const unexpected = () => assert.fail("unexpected call");
 
 /** A fake replica for member 1n, whose leader the test sets. */
 function memberAmong(members = [started(1n), started(2n), started(3n)]) {
@@ -37,11 +37,11 @@ function memberAmong(members = [started(1n), started(2n), started(3n)]) {
 }
 
 test("createCallLeader() calls the leader at its peer URLs, and returns its response", async () => {
-  const response: CallHandler = async ({ method, body }) => {
+  const handle: CallHandler = async ({ method, body }) => {
     if (method === "refused") throw new StoreError("MemberNotFound");
     return Buffer.concat([body, Buffer.from(" and more")]);
   };
-  await using leader = await TestMember.start(2n, { onCall: response });
+  await using leader = await TestMember.start(2n, { onCall: handle });
   const replica = memberAmong([{ ...started(2n), peerUrls: ["http://127.0.0.1:1", leader.url] }]);
   replica.follow(2n);
   const callLeader = createCallLeader({
@@ -60,10 +60,10 @@ test("createCallLeader() calls the leader at its peer URLs, and returns its resp
 
 test("createCallLeader() handles the call locally if this member is the leader", async () => {
   const replica = memberAmong();
-  const response: CallHandler = async () => Buffer.from("mine");
+  const handle: CallHandler = async () => Buffer.from("mine");
   const callLeader = createCallLeader({
     replica,
-    handle: response,
+    handle,
     callMember: unexpected,
     timeoutMs: 5_000,
     clock: new SettlingClock(),

@@ -33,7 +33,7 @@ export class ClusterFixture {
   /** How long each member has been connected. The default is forever. */
   readonly connectedMs = new Map<bigint, number>();
   progress = new Map<bigint, ProgressView>();
-  forwardPromote: ForwardPromote = () => Promise.reject(new Error("no leader is asked here"));
+  forwardPromote: ForwardPromote = () => Promise.reject(new Error("unexpected call to the leader"));
   #requestId = 0n;
 
   constructor(members: readonly Member[]) {

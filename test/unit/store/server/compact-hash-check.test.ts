@@ -39,13 +39,13 @@ class CheckFixture {
       replica: {
         memberId: 1n,
         get status() {
-          return assert.fail("what it leads is known");
+          return assert.fail("unexpected read of the status");
         },
-        readIndex: () => Promise.reject(new Error("no read is asked for")),
+        readIndex: () => Promise.reject(new Error("unexpected readIndex()")),
         state: { members, alarms: [], revision: 1_000 },
       },
       hashes: {
-        compute: () => Promise.reject(new Error("nothing is hashed for it")),
+        compute: () => Promise.reject(new Error("unexpected compute()")),
         compactions: Object.keys(own)
           .map((revision) => hashAt(own, Number(revision)))
           .reverse(),
@@ -83,14 +83,22 @@ suite("CompactionHashCheck.check()", () => {
     members: readonly (Hashes | undefined)[],
     alarms: readonly bigint[],
   ][] = [
-    ["finds nothing where all agree", [{ 9: [5, 3] }, { 9: [5, 3] }, { 9: [5, 3] }], []],
+    ["raises no alarm if all agree", [{ 9: [5, 3] }, { 9: [5, 3] }, { 9: [5, 3] }], []],
     ["names a member that differs from a quorum", [{ 9: [5, 3] }, { 9: [6, 3] }, { 9: [5, 3] }], [2n]],
-    ["names itself", [{ 9: [6, 3] }, { 9: [5, 3] }, { 9: [5, 3] }], [1n]],
-    ["names the cluster where no quorum agrees", [{ 9: [5, 3] }, { 9: [6, 3] }, { 9: [7, 3] }], [0n]],
-    ["names the cluster where who is away would decide", [{ 9: [5, 3] }, { 9: [6, 3] }, undefined], [0n]],
-    ["passes over who is away", [{ 9: [5, 3] }, { 9: [5, 3] }, undefined], []],
-    ["passes over another compaction before", [{ 9: [5, 3] }, { 9: [6, 4] }, { 9: [5, 3] }], []],
-    ["finds it at an older compaction", [{ 4: [1, -1], 9: [5, 4] }, { 4: [2, -1] }, { 4: [1, -1] }], [2n]],
+    ["names the leader itself", [{ 9: [6, 3] }, { 9: [5, 3] }, { 9: [5, 3] }], [1n]],
+    ["names the cluster if no quorum agrees", [{ 9: [5, 3] }, { 9: [6, 3] }, { 9: [7, 3] }], [0n]],
+    ["names the cluster if an offline member would decide", [{ 9: [5, 3] }, { 9: [6, 3] }, undefined], [0n]],
+    ["skips an offline member", [{ 9: [5, 3] }, { 9: [5, 3] }, undefined], []],
+    [
+      "skips a member with a different previous compaction",
+      [{ 9: [5, 3] }, { 9: [6, 4] }, { 9: [5, 3] }],
+      [],
+    ],
+    [
+      "finds a mismatch at an older compaction",
+      [{ 4: [1, -1], 9: [5, 4] }, { 4: [2, -1] }, { 4: [1, -1] }],
+      [2n],
+    ],
     ["has nothing to compare before a compaction", [{}, { 9: [6, 3] }, { 9: [5, 3] }], []],
   ];
   for (const [what, members, alarms] of table) {

@@ -277,11 +277,11 @@ export class MembersFixture implements AsyncDisposable {
     const addresses = await Promise.all(
       names.map(async (name) => {
         const peerPort = await freePort();
-        return { name, peerPort, clientPort: await freePort(), wires: await PeerProxy.start(peerPort) };
+        return { name, peerPort, clientPort: await freePort(), peerProxy: await PeerProxy.start(peerPort) };
       }),
     );
-    const cluster = addresses.map(({ name, wires: peerProxy }) => `${name}=${peerProxy.url}`).join(",");
-    const members = addresses.map(({ name, peerPort, clientPort, wires: peerProxy }) => {
+    const cluster = addresses.map(({ name, peerProxy }) => `${name}=${peerProxy.url}`).join(",");
+    const members = addresses.map(({ name, peerPort, clientPort, peerProxy }) => {
       const url = `http://127.0.0.1:${clientPort}`;
       const argv = [
         `--name=${name}`,

@@ -85,7 +85,7 @@ async function openJoining(
 
 test("openMember() fetches the members again if it joined but received no entries", async () => {
   const folder = temporaryFolder("join");
-  const expected = { known: [OTHER_ID], asked: [false] };
+  const expected = { known: [OTHER_ID], requests: [false] };
   assert.deepEqual(await openJoining(folder), expected);
   assert.deepEqual(await openJoining(folder), expected);
 });
@@ -98,7 +98,7 @@ test("openMember() starts and logs the error if it joined, received no entries, 
     throw new CodedError("EBOOTSTRAP", "nobody is there");
   };
   const found = await openJoining(folder, nobody, { ...singleMemberOptions(folder), logger: log });
-  assert.deepEqual(found, { known: [], asked: [false, true] });
+  assert.deepEqual(found, { known: [], requests: [false, true] });
   assert.ok(
     lines.some(({ msg, reason }) => reason === "nobody is there" && /waiting to hear/.test(`${msg}`)),
   );

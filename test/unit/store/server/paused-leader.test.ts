@@ -42,7 +42,7 @@ async function leased() {
     client.close();
     await cluster.close();
   };
-  return { cluster, answers: responses, isThere, stop, [Symbol.asyncDispose]: close };
+  return { cluster, responses, isThere, stop, [Symbol.asyncDispose]: close };
 }
 
 suite("paused members", () => {
@@ -57,8 +57,8 @@ suite("paused members", () => {
     await sleep(2_000);
     assert.ok(await lease.isThere());
     assert.ok(
-      lease.answers.length > 0 && lease.answers.every((ttl) => ttl === TTL_SECONDS),
-      `${lease.answers}`,
+      lease.responses.length > 0 && lease.responses.every((ttl) => ttl === TTL_SECONDS),
+      `${lease.responses}`,
     );
     await lease.stop();
     await eventually(async () => assert.equal(await lease.isThere(), false), { timeoutMs: 15_000 });
@@ -72,8 +72,8 @@ suite("paused members", () => {
     await sleep(3_000);
     assert.ok(await lease.isThere());
     assert.ok(
-      lease.answers.every((ttl) => ttl === TTL_SECONDS),
-      `${lease.answers}`,
+      lease.responses.every((ttl) => ttl === TTL_SECONDS),
+      `${lease.responses}`,
     );
   });
 });

@@ -19,7 +19,7 @@ const refuses = {
   changes: { promote: () => assert.fail("nobody is promoted") },
   leases: {
     renew: () => assert.fail("nothing is renewed"),
-    remainingSeconds: () => assert.fail("no lease is asked for"),
+    remainingSeconds: () => assert.fail("unexpected remainingSeconds()"),
   },
 };
 
@@ -34,7 +34,7 @@ test("fetchMembers() returns the cluster id and members from the peer at a URL",
     ...refuses,
     hashes: {
       compute: () => assert.fail("nothing is hashed"),
-      ofCompaction: () => assert.fail("no hash is asked for"),
+      ofCompaction: () => assert.fail("unexpected ofCompaction()"),
     },
   });
   assert.deepEqual(await query(), { clusterId: CLUSTER, members: fixture.fixture.state.members });

@@ -358,7 +358,7 @@ test("WatchStream sends periodic progress to idle watchers with progressNotify",
   assert.equal(count(), 2);
   fixture.clock.advance(PROGRESS_MS * 1.1);
   await settled();
-  assert.equal(count(), 2, "events told enough");
+  assert.equal(count(), 2, "no progress is due after events");
   fixture.clock.advance(PROGRESS_MS * 1.1);
   await settled();
   assert.equal(count(), 3);

@@ -21,17 +21,17 @@ import { temporaryFolder } from "../../../support/process.ts";
 const logsIn = (folder: string) => readdirSync(folder).filter((name) => !name.includes(".owner"));
 
 function fixture() {
-  const root = realpathSync(temporaryFolder("place"));
+  const root = realpathSync(temporaryFolder("wal-dir"));
   const path = join(root, "member", "wal");
   mkdirSync(path, { recursive: true });
   writeFileSync(join(path, "segment"), "first");
   const setUp = (walDir: string | undefined, disk: Disk = nodeDisk) =>
     setUpWalDir(path, { walDir: walDir && join(root, walDir), disk, random: systemRandom });
-  return { root, path, place: setUp, segment: join(path, "segment") };
+  return { root, path, setUp, segment: join(path, "segment") };
 }
 
 test("setUpWalDir() moves a log between disks, deletes none outside the data folder, and leaves it in place without the flag", async () => {
-  const { root, path, place: setUp, segment } = fixture();
+  const { root, path, setUp, segment } = fixture();
   await setUp("a");
   const first = realpathSync(path);
   assert.equal(dirname(first), join(root, "a"));
@@ -45,7 +45,7 @@ test("setUpWalDir() moves a log between disks, deletes none outside the data fol
 });
 
 test("setUpWalDir() removes no folder that an operator has linked the log to", async () => {
-  const { root, path, place: setUp, segment } = fixture();
+  const { root, path, setUp, segment } = fixture();
   const own = join(root, "logstore-db");
   renameSync(path, own);
   symlinkSync(own, path);
@@ -58,7 +58,7 @@ test("setUpWalDir() removes no folder that an operator has linked the log to", a
 });
 
 test("setUpWalDir() gives a new member a new folder, whatever is in --wal-dir", async () => {
-  const { root, path, place: setUp } = fixture();
+  const { root, path, setUp } = fixture();
   await setUp("a");
   rmSync(path);
   await setUp("a");
@@ -66,7 +66,7 @@ test("setUpWalDir() gives a new member a new folder, whatever is in --wal-dir", 
 });
 
 test("setUpWalDir() fails if the log's disk is missing", async () => {
-  const { root, place: setUp } = fixture();
+  const { root, setUp } = fixture();
   await setUp("a");
   rmSync(join(root, "a"), { recursive: true });
   for (const walDir of ["a", "b", undefined])
@@ -74,7 +74,7 @@ test("setUpWalDir() fails if the log's disk is missing", async () => {
 });
 
 test("setUpWalDir() refuses to move a log into itself", async () => {
-  const { place: setUp, segment } = fixture();
+  const { setUp, segment } = fixture();
   await assert.rejects(setUp("member/wal/below"), /it lies inside the folder of the log/);
   assert.equal(readFileSync(segment, "utf8"), "first");
 });
@@ -82,7 +82,7 @@ test("setUpWalDir() refuses to move a log into itself", async () => {
 test("setUpWalDir() keeps the log if interrupted at any step, even if the member then runs without the flag", async () => {
   let hasFinished = false;
   for (let steps = 0; !hasFinished; steps += 1) {
-    const { root, place: setUp, segment } = fixture();
+    const { root, setUp, segment } = fixture();
     let left = steps;
     const step = () => (left-- === 0 ? Promise.reject(new Error("stopped")) : Promise.resolve());
     const dying: Disk = {
@@ -104,7 +104,7 @@ test("setUpWalDir() keeps the log if interrupted at any step, even if the member
 });
 
 test("setUpWalDir() prevents a copied data folder from using or moving the original's log", async () => {
-  const { root, path, place: setUp } = fixture();
+  const { root, path, setUp } = fixture();
   await setUp("a");
   cpSync(dirname(path), join(root, "copy"), { recursive: true, verbatimSymlinks: true });
   const setUpCopy = (walDir?: string) =>
@@ -123,7 +123,7 @@ test("setUpWalDir() prevents a copied data folder from using or moving the origi
 });
 
 test("setUpWalDir() finds the log when both folders have new paths", async () => {
-  const { root, place: setUp } = fixture();
+  const { root, setUp } = fixture();
   await setUp("a");
   renameSync(join(root, "a"), join(root, "b"));
   renameSync(join(root, "member"), join(root, "moved"));

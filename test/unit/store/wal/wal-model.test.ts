@@ -13,10 +13,10 @@ suite("Wal under power loss", () => {
     let torn = 0;
     let interruptedOpens = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const run = new ModelRun(seed);
-      await run.run();
-      torn += run.tornFrames;
-      interruptedOpens += run.interruptedOpens;
+      const model = new ModelRun(seed);
+      await model.run();
+      torn += model.tornFrames;
+      interruptedOpens += model.interruptedOpens;
     }
     // Guard against a vacuous run: each case must have occurred.
     assert.ok(torn > 20, `${torn} torn frames`);
@@ -78,7 +78,7 @@ class ModelRun {
     );
     assert.ok(
       fits !== undefined,
-      `seed ${this.#seed}, life ${restart}: found\n${found}\nexpected\n${behind(this.#acknowledged)}`,
+      `seed ${this.#seed}, restart ${restart}: found\n${found}\nexpected\n${behind(this.#acknowledged)}`,
     );
     this.#acknowledged = fits;
     this.#maybe = undefined;

@@ -30,7 +30,7 @@ suite("EncodedChange", () => {
       ["update", after, 0],
       ["delete", bare, 1],
     ] as const) {
-      const { change, asked: requests } = changeOf(kind, bytes);
+      const { change, requests } = changeOf(kind, bytes);
       const event = change.event(true);
       const kv = kind === "delete" ? { ...KeyValue.decode(bytes), modRevision: 9 } : KeyValue.decode(bytes);
       assert.deepEqual(event, eventOf({ type, kv, prevKv: KeyValue.decode(before) }));
@@ -40,7 +40,7 @@ suite("EncodedChange", () => {
   });
 
   test("event() with prevKv skips the lookup for a new key", () => {
-    const { change, asked: requests } = changeOf("create", after);
+    const { change, requests } = changeOf("create", after);
     assert.equal(change.event(true), change.event(false));
     assert.deepEqual(requests, []);
   });
@@ -92,7 +92,7 @@ function changeOf(kind: Change["kind"], bytes: Uint8Array, previous: Uint8Array 
     history: () => assert.fail("an event does not read history"),
   };
   const change: Change = { key: KEY.toString("latin1"), revision: 9, kind, record: bytes };
-  return { change: new EncodedChange(change, history), asked: requests };
+  return { change: new EncodedChange(change, history), requests };
 }
 
 function record(parts: Partial<KeyValue>): Buffer {

@@ -28,7 +28,7 @@ suite("IntervalTree", () => {
     const found: string[] = [];
     tree.visit("host-04711/task", (value) => found.push(value));
     assert.deepEqual(found, ["host-04711/"]);
-    assert.ok(reads < 100, `${reads} looks`);
+    assert.ok(reads < 100, `${reads} reads`);
   });
 });
 

@@ -182,7 +182,8 @@ class ModelRun {
   #notifyProgress(): void {
     const tracked = this.#pick(this.#watchers);
     const isSent = tracked?.received.watcher?.notifyProgress();
-    if (isSent === true) assert.ok(tracked?.received.synced, this.#at("progress is told to synced watchers"));
+    if (isSent === true)
+      assert.ok(tracked?.received.synced, this.#at("progress is sent only to synced watchers"));
   }
 
   #compact(): void {

@@ -87,8 +87,8 @@ for (const [what, lost] of [
     const leaving = new AbortController();
     const again = call(fixture, what, { name, lease: 1n }, { signal: leaving.signal });
     const { proposals } = fixture.services;
-    const response = proposals.proposeForClient.bind(proposals);
-    proposals.proposeForClient = (...proposal) => response(...proposal).finally(() => leaving.abort());
+    const propose = proposals.proposeForClient.bind(proposals);
+    proposals.proposeForClient = (...proposal) => propose(...proposal).finally(() => leaving.abort());
     await assert.rejects(again, { name: "AbortError" });
     assert.deepEqual(await queue(fixture), ["q/1"]);
   });
