@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { etcdctl } from "../test/support/etcd/etcd.ts";
-import { TestCa } from "../test/unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../test/support/store-tls.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";
 import { bothStores, type Cluster } from "./store/cluster.ts";

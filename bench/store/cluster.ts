@@ -11,7 +11,7 @@ import {
   startProcess,
   temporaryFolder,
 } from "../../test/support/process.ts";
-import type { TestCa } from "../../test/unit/store/tls/tls-fixture.ts";
+import type { TestCa } from "../../test/support/store-tls.ts";
 import type { Row, Setting } from "../runner/row.ts";
 import { type Usage, usageOf } from "../runner/usage.ts";
 import { LeanClient, type Target } from "./lean-client.ts";

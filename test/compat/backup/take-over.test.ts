@@ -9,7 +9,7 @@ import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { openMember } from "../../../store/server/bootstrap/open-member.ts";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { runBin, temporaryFolder } from "../../support/process.ts";
-import { singleMemberOptions } from "../../unit/store/server/lone-member.ts";
+import { singleMemberOptions } from "../../unit/store/server/single-member.ts";
 import {
   clientOf,
   fill,

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
 import { residentBytes } from "../../../ctl/maintenance/check/resident-bytes.ts";
 import { Certificates } from "../../support/certificates.ts";
+import { STORES } from "../../support/etcd/stores.ts";
 import { eventually, freePort, runBin, temporaryFolder } from "../../support/process.ts";
 import { startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { STORES } from "../../unit/store/client/stores.ts";
 
 for (const { name, start } of STORES) {
   test(`logctl logs in to ${name} by a certificate: as root, as an enrolled agent, and at a mirror's destination`, async () => {

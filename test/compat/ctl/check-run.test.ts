@@ -14,8 +14,8 @@ import { residentBytes } from "../../../ctl/maintenance/check/resident-bytes.ts"
 import { createProgram } from "../../../ctl/program.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { etcdctl } from "../../support/etcd/etcd.ts";
+import { STORES } from "../../support/etcd/stores.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { STORES } from "../../unit/store/client/stores.ts";
 import { type Logstore, startLogstore } from "../etcd/logstore.ts";
 
 /** The runner limits the time of each test. */

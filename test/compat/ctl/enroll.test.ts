@@ -4,9 +4,9 @@ import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { parse } from "yaml";
 import { StoreClient } from "../../../store/client/client.ts";
+import { type RunningStore, STORES } from "../../support/etcd/stores.ts";
 import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { type RunningStore, STORES } from "../../unit/store/client/stores.ts";
 
 const signal = AbortSignal.timeout(240_000);
 const WAIT = { timeoutMs: 60_000 };

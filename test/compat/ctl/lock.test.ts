@@ -4,10 +4,10 @@ import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
 import { etcdctl } from "../../support/etcd/etcd.ts";
+import { type RunningStore, STORES } from "../../support/etcd/stores.ts";
 import { eventually, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { type Background, startEtcdctl, startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { type RunningStore, STORES } from "../../unit/store/client/stores.ts";
 
 const signal = AbortSignal.timeout(240_000);
 

@@ -4,9 +4,9 @@ import { once } from "node:events";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
+import { type RunningStore, STORES } from "../../support/etcd/stores.ts";
 import { freePort, runBin, spawnBin } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { type RunningStore, STORES } from "../../unit/store/client/stores.ts";
 
 const signal = AbortSignal.timeout(120_000);
 

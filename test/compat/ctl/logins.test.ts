@@ -5,10 +5,10 @@ import { Connection } from "../../../store/client/connection.ts";
 import { parseEndpoint } from "../../../store/client/endpoint.ts";
 import { clientLimits } from "../../../store/client/limits.ts";
 import { METHODS } from "../../../store/client/method.ts";
+import { type RunningStore, STORES } from "../../support/etcd/stores.ts";
 import { freePort } from "../../support/process.ts";
 import { logctlOnTerminal } from "../../unit/ctl/on-terminal.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { type RunningStore, STORES } from "../../unit/store/client/stores.ts";
 
 for (const { name, start } of STORES) {
   suite(`logctl reaches ${name}, and logs in`, () => {

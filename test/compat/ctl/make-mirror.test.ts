@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
 import { etcdctl } from "../../support/etcd/etcd.ts";
+import { type RunningStore, STORES } from "../../support/etcd/stores.ts";
 import { eventually } from "../../support/process.ts";
 import { startEtcdctl, startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { type RunningStore, STORES } from "../../unit/store/client/stores.ts";
 
 const signal = AbortSignal.timeout(240_000);
 const WAIT = { timeoutMs: 60_000 };

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { nearMiss, nearMissOfConfig } from "../../../ctl/fleet/guards/near-miss.ts";
+import { type RunningStore, STORES } from "../../support/etcd/stores.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { type RunningStore, STORES } from "../../unit/store/client/stores.ts";
 
 const KEY = "/logagent/10.0.0.7/collect_config";
 const VALUE = '[{"path": "/var/log/a.log", "topic": "t"}]';

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
 import { etcdProgram } from "../../support/etcd/etcd.ts";
+import { type RunningStore, STORES } from "../../support/etcd/stores.ts";
 import { eventually, startProcess } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { type RunningStore, STORES } from "../../unit/store/client/stores.ts";
 
 const signal = AbortSignal.timeout(120_000);
 /** The value of the last event: when it was printed, all was. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { startProcess } from "../../support/process.ts";
-import { ctlAt, memberSpec, READY, startMember, TestCa } from "../../unit/store/tls/tls-fixture.ts";
+import { ctlAt, memberSpec, READY, startMember, TestCa } from "../../support/store-tls.ts";
 
 const SETUP = [
   "user add root --no-password",

@@ -5,12 +5,12 @@ import { test } from "node:test";
 import { localAddresses } from "../../../scripts/demo/cluster/local-addresses.ts";
 import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
 import { Permission_Type } from "../../../store/proto/gen/auth.ts";
+import { STORES } from "../../support/etcd/stores.ts";
 import { AGENT_IP, CONFIG_KEY, startAgent } from "../../support/harness.ts";
 import { eventually, run, startProcess, temporaryFolder } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
 import { keys, type Message } from "../../unit/store/auth/methods.ts";
-import { TokenClient } from "../../unit/store/auth/token-client.ts";
-import { STORES } from "../../unit/store/client/stores.ts";
+import { TokenClient } from "./token-client.ts";
 
 const CHEAP = "--bcrypt-cost=4";
 const PATIENT = { timeoutMs: 60_000, intervalMs: 100 };

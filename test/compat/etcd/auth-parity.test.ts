@@ -9,8 +9,8 @@ import { Passwords } from "../../../store/auth/passwords.ts";
 import { etcdctl, startEtcd } from "../../support/etcd/etcd.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { keys, type Message } from "../../unit/store/auth/methods.ts";
-import { TokenClient } from "../../unit/store/auth/token-client.ts";
 import { BothStores } from "./both-stores.ts";
+import { TokenClient } from "./token-client.ts";
 
 const CHEAP = "--bcrypt-cost=4";
 const SEED = Number(process.env.TEST_SEED ?? 1);

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startEtcd } from "../../support/etcd/etcd.ts";
 import { freePort, temporaryFolder } from "../../support/process.ts";
-import { base64, send } from "../../unit/store/server/json/http-client.ts";
-import { TestCa } from "../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../support/store-tls.ts";
+import { base64, send } from "../../unit/store/server/transport/json/http-client.ts";
 import { BothStores } from "./both-stores.ts";
 import { startLogstore } from "./logstore.ts";
 

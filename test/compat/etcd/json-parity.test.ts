@@ -6,7 +6,12 @@ import { after, test } from "node:test";
 import { ROUTES } from "../../../store/server/transport/json/routes.ts";
 import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { eventually } from "../../support/process.ts";
-import { base64, type HttpResult, StreamingRequest, send } from "../../unit/store/server/json/http-client.ts";
+import {
+  base64,
+  type HttpResult,
+  StreamingRequest,
+  send,
+} from "../../unit/store/server/transport/json/http-client.ts";
 import { BothStores } from "./both-stores.ts";
 
 const stores = await BothStores.start(["--bcrypt-cost=4"]);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { READY, TestCa } from "../../unit/store/tls/tls-fixture.ts";
+import { READY, TestCa } from "../../support/store-tls.ts";
 
 const PATIENCE = { timeoutMs: 60_000 };
 

@@ -4,7 +4,7 @@ import { before, suite, test } from "node:test";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { startDnsServer } from "../../support/fakes/dns-server.ts";
 import { eventually, freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { TestCa } from "../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../support/store-tls.ts";
 import { becomes, bytes, metric, PATIENT, Peer, STORES, startProxy } from "./proxy-fixture.ts";
 
 suite("the proxies with TLS", { timeout: 300_000 }, () => {

@@ -5,12 +5,12 @@ import { parse } from "yaml";
 import { groupListKey, hostKeys, seenKey, stagedKey, switchKey } from "../../../conf/fleet/keys.ts";
 import { digestOf, rolloutPercentile } from "../../../conf/fleet/staging.ts";
 import { StoreClient } from "../../../store/client/client.ts";
+import { STORES } from "../../support/etcd/stores.ts";
 import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import { type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { STORES } from "../../unit/store/client/stores.ts";
 import { change, PATIENT, Server, signal, statusAt } from "./groups-fixture.ts";
 
 const { list: OWN, groups: MEMBER } = hostKeys("/logagent", "one");

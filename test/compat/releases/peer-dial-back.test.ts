@@ -13,7 +13,7 @@ import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import { eventually, freePort } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
 import { append, CLUSTER, dialAs, heartbeat, TestMember, until } from "../../unit/store/peer/peer-fixture.ts";
-import { PeerProxy } from "../../unit/store/server/peer-wires.ts";
+import { PeerProxy } from "../../unit/store/server/peer-proxy.ts";
 
 const { signal } = new AbortController();
 const CALLING = { timeoutMs: 30_000, signal };

@@ -6,7 +6,7 @@ import { ensurePythonPackages } from "../../support/deps/language-packages.js";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { HANDLERS } from "../../unit/store/http2/connection-fixture.ts";
-import { ADAPTERS } from "../../unit/store/server/adapter-fixture.ts";
+import { ADAPTERS } from "../../unit/store/server/transport/adapter-fixture.ts";
 import { startLogstore } from "../etcd/logstore.ts";
 
 test("logstore passes all of h2spec, with its strict case", async () => {
@@ -59,10 +59,7 @@ for (const { name, withAdapter } of ADAPTERS) {
       path.join(import.meta.dirname, "../../support/deps/recipes/grpcio"),
     );
     await withAdapter(HANDLERS, async ({ port }) => {
-      const args = [
-        path.join(import.meta.dirname, "../../unit/store/server/grpc/client.py"),
-        `127.0.0.1:${port}`,
-      ];
+      const args = [path.join(import.meta.dirname, "grpc-client.py"), `127.0.0.1:${port}`];
       const { code, stdout, stderr } = await run("python3", args, { env: { PYTHONPATH } });
       assert.equal(code, 0, stderr);
       assert.deepEqual(JSON.parse(stdout), {

@@ -3,7 +3,7 @@ import { after, test } from "node:test";
 import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { initialCluster, memberSpec, READY, startMember } from "../../unit/store/tls/tls-fixture.ts";
+import { initialCluster, memberSpec, READY, startMember } from "../../support/store-tls.ts";
 import { summaryOf, type V2Answer, V2Client, type Waiter } from "./v2-client.ts";
 
 const SLOW = { timeoutMs: 60_000, intervalMs: 100 };

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually } from "../../support/process.ts";
-import { ctlAt, memberSpec, READY, startMember, TestCa } from "../../unit/store/tls/tls-fixture.ts";
+import { ctlAt, memberSpec, READY, startMember, TestCa } from "../../support/store-tls.ts";
 import { startV2Store, summaryOf, type V2Answer, V2Client, v2ctl } from "./v2-client.ts";
 
 const GRANTS = { writer: "readwrite __v2/", reader: "read __v2/", other: "readwrite /other/" };

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { after, test } from "node:test";
 import { startLogstore } from "../../compat/etcd/logstore.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
-import { base64, StreamingRequest, send } from "../../unit/store/server/json/http-client.ts";
+import { base64, StreamingRequest, send } from "../../unit/store/server/transport/json/http-client.ts";
 
 const [httpUrl, metricsUrl] = [
   `http://127.0.0.1:${await freePort()}`,

@@ -267,7 +267,7 @@ describe("bytes that Go wrote", () => {
 
 describe("store/proto against the published interface", () => {
   const published = new Set(
-    readFileSync(join(import.meta.dirname, "../../unit/store/etcd-interface.txt"), "utf8")
+    readFileSync(join(import.meta.dirname, "etcd-interface.txt"), "utf8")
       .split("\n")
       .filter((line) => line !== "" && !line.startsWith("#")),
   );

@@ -5,7 +5,7 @@ import { listenOn } from "../../../base/net/listen.ts";
 import { CertificateCache, REFRESH_MS, RETRY_MS } from "../../../console/server/store/certificate-cache.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { freePort } from "../../support/process.ts";
-import { TestCa } from "../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../support/store-tls.ts";
 
 const files = (await TestCa.make()).contents("members/m1");
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../../store/client/client.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
-import { type RunningStore, STORES } from "../../../unit/store/client/stores.ts";
+import { type RunningStore, STORES } from "../../../support/etcd/stores.ts";
 
 const signal = AbortSignal.timeout(120_000);
 

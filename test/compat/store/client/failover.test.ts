@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient, type StoreClientOptions } from "../../../../store/client/client.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
+import { type RunningStore, STORES } from "../../../support/etcd/stores.ts";
 import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { freePort } from "../../../support/process.ts";
-import { type RunningStore, STORES } from "../../../unit/store/client/stores.ts";
 
 const signal = AbortSignal.timeout(240_000);
 const LIMITS = {

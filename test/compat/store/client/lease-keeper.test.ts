@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../../store/client/client.ts";
 import { LeaseKeeper, type LeaseState } from "../../../../store/client/lease-keeper.ts";
+import { type RunningStore, STORES } from "../../../support/etcd/stores.ts";
 import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { eventually } from "../../../support/process.ts";
-import { type RunningStore, STORES } from "../../../unit/store/client/stores.ts";
 
 const signal = AbortSignal.timeout(240_000);
 const LIMITS = { backoffBaseMs: 10, backoffMaxMs: 100, dialTimeoutMs: 500, tryTimeoutMs: 1_000 };

@@ -3,10 +3,10 @@ import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../../store/client/client.ts";
 import { isDenied } from "../../../../store/client/client-error.ts";
 import type { WatchedRange, WatchItem } from "../../../../store/client/types.ts";
+import { STORES } from "../../../support/etcd/stores.ts";
 import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { eventually } from "../../../support/process.ts";
 import { logctl } from "../../../unit/ctl/run-logctl.ts";
-import { STORES } from "../../../unit/store/client/stores.ts";
 import { metric, PATIENT, startProxy } from "../../proxy/proxy-fixture.ts";
 
 const signal = AbortSignal.timeout(240_000);

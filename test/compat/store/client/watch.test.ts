@@ -3,9 +3,9 @@ import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../../store/client/client.ts";
 import type { ConnectionState, WatchItem, WatchOptions } from "../../../../store/client/types.ts";
 import { startEtcd } from "../../../support/etcd/etcd.ts";
+import { type RunningStore, STORES } from "../../../support/etcd/stores.ts";
 import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { freePort } from "../../../support/process.ts";
-import { type RunningStore, STORES } from "../../../unit/store/client/stores.ts";
 
 const signal = AbortSignal.timeout(240_000);
 const LIMITS = { backoffBaseMs: 10, backoffMaxMs: 100, dialTimeoutMs: 500, tryTimeoutMs: 2_000 };

@@ -17,7 +17,7 @@ import {
   READY,
   startMember,
   TestCa,
-} from "../../../unit/store/tls/tls-fixture.ts";
+} from "../../../support/store-tls.ts";
 
 async function startOne(
   flags: readonly string[],

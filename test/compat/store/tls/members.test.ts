@@ -3,14 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { eventually } from "../../../support/process.ts";
-import {
-  ctlAt,
-  initialCluster,
-  memberSpec,
-  READY,
-  startMember,
-  TestCa,
-} from "../../../unit/store/tls/tls-fixture.ts";
+import { ctlAt, initialCluster, memberSpec, READY, startMember, TestCa } from "../../../support/store-tls.ts";
 
 const PATIENCE = { timeoutMs: 60_000 };
 const ONLY_MEMBERS = "--peer-cert-allowed-cn=logstore-member";

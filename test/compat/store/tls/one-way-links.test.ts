@@ -1,13 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually, freePort } from "../../../support/process.ts";
-import {
-  ctlAt,
-  initialCluster,
-  memberSpec,
-  startMember,
-  TestCa,
-} from "../../../unit/store/tls/tls-fixture.ts";
+import { ctlAt, initialCluster, memberSpec, startMember, TestCa } from "../../../support/store-tls.ts";
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 

@@ -14,7 +14,7 @@ import type { MemberPool } from "../../../../store/proxy/grpc/member-pool.ts";
 import { syncEndpoints } from "../../../../store/proxy/grpc/sync-endpoints.ts";
 import { Peer, startProxy } from "../../../compat/proxy/proxy-fixture.ts";
 import { freePort, temporaryFolder } from "../../../support/process.ts";
-import { TestCa } from "../../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../../support/store-tls.ts";
 
 test("syncEndpoints() leaves out the proxy's own address, which a member advertises", async () => {
   const stop = new AbortController();

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { root } from "../../../../scripts/build/dependency-cache.js";
 import { run, temporaryFolder } from "../../../support/process.ts";
-import { TestCa } from "../../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../../support/store-tls.ts";
 
 suite("deploy/certificates", () => {
   test("adds holders under the same authority, also from a list that Windows has saved", async () => {

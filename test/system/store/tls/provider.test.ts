@@ -12,7 +12,7 @@ import type { TlsSettings } from "../../../../base/net/tls-settings.ts";
 import { openTlsProvider, type TlsProvider } from "../../../../store/tls/provider.ts";
 import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 import { eventually } from "../../../support/process.ts";
-import { TestCa } from "../../../unit/store/tls/tls-fixture.ts";
+import { TestCa } from "../../../support/store-tls.ts";
 
 const HOST = "127.0.0.1";
 const named = (path: string) => ({ path, flag: "flag" });

@@ -4,7 +4,7 @@ import { type OpenedMember, openMember } from "../../../../store/server/bootstra
 import { MemberServices, type MemberServicesOptions } from "../../../../store/server/member-services.ts";
 import type { CallContext, StreamHandler } from "../../../../store/server/rpc/service.ts";
 import { temporaryFolder } from "../../../support/process.ts";
-import { singleMemberOptions } from "./lone-member.ts";
+import { singleMemberOptions } from "./single-member.ts";
 
 interface RequestType {
   encode(message: never): { finish(): Buffer };

@@ -16,7 +16,7 @@ import {
 } from "../../../../store/proto/gen/rpc.ts";
 import { StoreServer } from "../../../../store/server/store-server.ts";
 import { eventually, freePort, temporaryFolder } from "../../../support/process.ts";
-import { PeerProxy } from "./peer-wires.ts";
+import { PeerProxy } from "./peer-proxy.ts";
 
 interface RequestType<Request> {
   encode(message: Request): { finish(): Buffer };

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+} from "../../../../../store/proto/gen/rpc.ts";
+import { eventually } from "../../../../support/process.ts";
+import { type FixtureMember, MembersFixture } from "../members-fixture.ts";
+
+const PATIENT = { timeoutMs: 30_000 };
+
+test("a leader that cannot be dialled still serves its followers' puts and lease renewals", async () => {
+  await using fixture = await MembersFixture.open();
+  const leader = await fixture.leader();
+  const [follower] = (await fixture.followers()) as [FixtureMember];
+  const { ID } = await leader.call("Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL: 600 });
+  leader.peerProxy.allow(() => false);
+  await eventually(() => assert.match(follower.logged.join("\n"), /so it has dialled back/), PATIENT);
+  await eventually(async () => {
+    // A busy machine may have caused an election.
+    const present = await fixture.leader();
+    if (present !== leader) await present.replica.transferLeader(leader.id, new AbortController());
+    await follower.put("k", "v");
+    using renewals = follower.stream("Lease/LeaseKeepAlive", [LeaseKeepAliveRequest, LeaseKeepAliveResponse]);
+    renewals.send({ ID });
+    assert.equal((await renewals.next())?.TTL, 600);
+    assert.ok(leader.isLeader);
+  }, PATIENT);
+});
+
+test("a follower that cannot be dialled catches up from a snapshot", async () => {
+  await using fixture = await MembersFixture.open({ flags: ["--snapshot-count=20"] });
+  const [follower] = (await fixture.followers()) as [FixtureMember];
+  await follower.stop();
+  const leader = await fixture.leader();
+  await Promise.all(Array.from({ length: 150 }, (_, index) => leader.put(`k${index}`)));
+  await leader.put("last", "one");
+  // The log is not compacted until the state is flushed.
+  await eventually(() => {
+    for (const { replica } of fixture.running)
+      assert.equal(replica.state.flushedIndex, leader.replica.state.appliedIndex);
+  });
+  follower.peerProxy.allow(() => false);
+  await follower.start();
+  await eventually(async () => assert.equal(await follower.get("last"), "one"), PATIENT);
+  await eventually(() => assert.ok(follower.logged.includes("snapshot was installed")));
+});
