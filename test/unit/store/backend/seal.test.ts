@@ -6,6 +6,7 @@ import { LmdbBackend } from "../../../../store/backend/lmdb-backend.ts";
 import { LmdbEnvironment, lockFileOf } from "../../../../store/backend/lmdb-environment.ts";
 import { checkLmdbFile } from "../../../../store/backend/lmdb-file.ts";
 import { META, readNumber } from "../../../../store/backend/lmdb-layout.ts";
+import { checksumOf } from "../../../../store/backend/seal.ts";
 import { forSeeds } from "../../../simulation/fuzz/seeds.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 import { flipIn, PAGE_BYTES, writtenFile } from "../../../system/crash/backend-fixture.ts";
@@ -111,4 +112,14 @@ test("LmdbBackend.open() writes nothing to a sealed file, and tolerates a damage
   writeFileSync(lockFileOf(fixture.path), Buffer.alloc(9_000, 0xa5));
   await (await LmdbBackend.open(fixture.path)).close();
   assert.ok(readFileSync(fixture.path).equals(before));
+});
+
+test("checksumOf() is stable, because a change would make every sealed file look damaged", () => {
+  for (const [bytes, expected] of [
+    [0, 0xa3df7565],
+    [7, 0x180679f9],
+    [1023, 0x933cb50e],
+    [1024, 0x15df8bb2],
+  ] as const)
+    assert.equal(checksumOf("key\xff", Buffer.alloc(bytes, "value")) >>> 0, expected);
 });
