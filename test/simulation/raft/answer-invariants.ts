@@ -3,7 +3,7 @@ import { Violation } from "../../support/simulation/violation.ts";
 import type { Chronicle, Span } from "./chronicle.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** A range's answer is what the history says of its revision. */
+/** Checks that a Range response matches the history at the response's revision. */
 export function assertRange(
   chronicle: Chronicle,
   span: Span,
@@ -37,7 +37,7 @@ function assertToldRange(
   throw new Violation("linearizable", `${what} at revision ${revision} saw [${found}], expected [${told}]`);
 }
 
-/** A compare-and-swap has compared with what was there just before it. */
+/** Checks that a compare-and-swap was evaluated against the state immediately before it. */
 export function assertTxn(
   chronicle: Chronicle,
   answer: {
@@ -57,7 +57,7 @@ export function assertTxn(
   );
 }
 
-/** A deletion has taken away, in its revision, all that was in its range just before, and told how much that was. */
+/** Checks that a DeleteRange removed every key in its range in one revision, and reported the right count. */
 export function assertCleared(
   chronicle: Chronicle,
   span: Span,
@@ -75,7 +75,7 @@ export function assertCleared(
 
 const lastSeen = new WeakMap<SimProcess, WeakMap<object, number>>();
 
-/** One client that reads one life of one member without a quorum never sees it go back. */
+/** Checks that one client's serializable reads from one member process never go back in revision. */
 export function assertSerializable(client: object, process: SimProcess, revision: number): void {
   const ofProcess = lastSeen.get(process) ?? new WeakMap<object, number>();
   lastSeen.set(process, ofProcess);

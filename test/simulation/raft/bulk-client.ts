@@ -20,24 +20,24 @@ import type { WriteOperation } from "./operations.ts";
 
 const SERVICE = "/etcdserverpb.";
 const TIMEOUT_MS = 5000;
-/** Operations that a transaction may have. */
+/** The maximum number of operations in a transaction. */
 const PUTS_MAX = 128;
 const LEASE_SECONDS = 4;
 const ALL: Span = { start: "m", end: "n" };
-/** Outside of it. */
+/** A key outside ALL. */
 const MARKER = "n";
 
 export interface BulkLoad {
-  /** Of one filling. */
+  /** Keys written per fill. */
   readonly keys: number;
-  /** Between two fillings, typically. */
+  /** Typical pause between fills. */
   readonly pauseMs: number;
 }
 
 /**
- * A client whose requests change many keys at once: it fills a range by large transactions and takes it away in one
- * revision, by a deletion, in a transaction, or with a lease. It looks at the range meanwhile: whoever applies such a
- * request in several turns shows all of it or nothing.
+ * A client whose requests change many keys. It fills a range with large transactions, then deletes it in one revision
+ * by DeleteRange, Txn or lease revocation. Concurrent reads check that such a request is atomic even though applying it
+ * takes several event loop turns.
  */
 export class BulkClient {
   readonly #world: ClientWorld;
@@ -102,7 +102,7 @@ export class BulkClient {
     operations.read(operation.what, operation.floor, revision);
   }
 
-  /** In one transaction with a write elsewhere, which finds it in the history. */
+  /** Deletes in a transaction that also puts a marker, whose unique value identifies it in the history. */
   async #clearAndMark(): Promise<void> {
     const { newValue, chronicle } = this.#world;
     const value = newValue();
@@ -131,7 +131,7 @@ export class BulkClient {
     await this.#call("Lease/LeaseRevoke", LeaseRevokeRequest.encode({ ID: lease }).finish());
   }
 
-  /** Reads of single members, a few in a row, while they apply. */
+  /** Sends a few serializable reads to random members while they apply the deletion. */
   async #look(): Promise<void> {
     const { caller, chance, chronicle } = this.#world;
     const what = `serializable range ${textOf(ALL)}`;
@@ -148,7 +148,7 @@ export class BulkClient {
     }
   }
 
-  /** All of the range, or a part of it. */
+  /** Picks the whole range or a random subrange. */
   #span(): Span {
     const { chance } = this.#world;
     if (chance.hits(0.6)) return ALL;
@@ -178,7 +178,7 @@ export class BulkClient {
     return this.#world.operations.beginPut(value, what, this.#world.caller.process.nowMs);
   }
 
-  /** False: there is no answer that tells what became of it, or one that it did not happen. */
+  /** On an error, records the operation as failed or unknown and returns false. */
   #isAnswered(answer: Answer, operation: WriteOperation): answer is Extract<Answer, { kind: "answer" }> {
     if (answer.kind === "answer") return true;
     if (isRefusal(answer.code)) this.#world.operations.endFailed(operation, answer.code);

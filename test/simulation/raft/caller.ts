@@ -3,39 +3,38 @@ import type { CallContext, Handler, ServiceTable } from "../../../store/server/r
 import type { Chance } from "./chance.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** A member as clients see it: a process that listens, with a table of services. */
+/** A member as seen by clients: a listening process and its service table. */
 export interface Endpoint {
   readonly name: string;
   readonly process: SimProcess;
   readonly table: ServiceTable;
-  /** It serves nobody any more. */
   isClosed: boolean;
-  /** What breaks when it closes. */
+  /** One callback per open connection, called when the endpoint closes. */
   readonly connections: Set<() => void>;
 }
 
 export type Answer =
   | { readonly kind: "answer"; readonly bytes: Uint8Array }
-  /** `code` of the store's error; "unreachable", "broken" (the connection) or "deadline" where there is none. */
+  /** `code` is the store's error code, or "unreachable", "broken" (connection) or "deadline". */
   | { readonly kind: "error"; readonly code: string; readonly message: string };
 
-/** Breaks what is open to it, and takes nothing more. */
+/** Breaks the open connections and refuses new ones. */
 export function closeEndpoint(endpoint: Endpoint): void {
   endpoint.isClosed = true;
   for (const onBroken of endpoint.connections) onBroken();
   endpoint.connections.clear();
 }
 
-/** A call that is under way at a client; what its member still sends after it has ended goes nowhere. */
+/** The client side of a call in progress. Messages that arrive after `close()` are dropped. */
 export interface OpenStream {
   close(): void;
 }
 
 const GONE = new Error("the client has gone");
 
-/** A client's calls: requests and answers take time, connections break, and nobody waits for ever. */
+/** The clients' RPC layer, with latency, broken connections and deadlines. */
 export class Caller {
-  /** Of the clients; never dies. */
+  /** The process that runs the clients. It is never killed. */
   readonly process: SimProcess;
   readonly #chance: Chance;
   readonly #delayMs: number;
@@ -46,7 +45,7 @@ export class Caller {
     this.#delayMs = options.delayMs;
   }
 
-  /** One request, one answer; of a stream method, the first. */
+  /** Makes a unary call. For a streaming method, returns the first response. */
   call(
     endpoint: Endpoint | undefined,
     path: string,
@@ -67,7 +66,7 @@ export class Caller {
     });
   }
 
-  /** A stream with one request; `onEnd` is told once, unless the client has closed it. */
+  /** Opens a stream and sends one request. `onEnd` is called once, unless the client closes the stream first. */
   open(
     endpoint: Endpoint | undefined,
     path: string,
@@ -75,13 +74,13 @@ export class Caller {
     on: {
       readonly onMessage: (bytes: Uint8Array) => void;
       readonly onEnd: (code: string, message: string) => void;
-      /** How long the client takes for a message: backpressure. */
+      /** The time the client takes to consume each message, which simulates backpressure. */
       readonly slownessMs?: number;
     },
   ): OpenStream {
     let isOver = false;
     let arrivalMs = 0;
-    /** What comes on one connection comes in order. */
+    /** Preserves the order of messages on this connection. */
     const arrive = (run: () => void) => {
       arrivalMs = Math.max(arrivalMs, this.process.nowMs + this.#delay());
       this.process.after(arrivalMs - this.process.nowMs, () => {

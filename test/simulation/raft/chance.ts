@@ -1,6 +1,6 @@
 import { type Random, seededRandom } from "../../../base/random.ts";
 
-/** Dice of a simulation. Each part throws its own, so that a change in one leaves the others' throws as they were. */
+/** A seeded PRNG. Each component forks its own, so that an extra draw in one does not shift the others' sequences. */
 export class Chance implements Random {
   readonly #random: Random;
 
@@ -16,17 +16,16 @@ export class Chance implements Random {
     return this.#random.uint64();
   }
 
-  /** Dice of a part. */
   fork(): Chance {
     return new Chance(Math.floor(this.next() * 2 ** 32));
   }
 
-  /** True once in 1/`probability` times. */
+  /** Returns true with the given probability. */
   hits(probability: number): boolean {
     return this.next() < probability;
   }
 
-  /** An integer from 0, below `limit`. */
+  /** Returns an integer in [0, limit). */
   below(limit: number): number {
     return Math.floor(this.next() * limit);
   }
@@ -39,7 +38,7 @@ export class Chance implements Random {
     return from[this.below(from.length)] as T;
   }
 
-  /** Mostly near `typical`, now and then a hundred times that: how delays are. */
+  /** Returns a heavy-tailed delay, between 0.3 and about 10 times `typical`. */
   longTail(typical: number): number {
     return typical * (0.2 + 1 / (0.01 + this.next()) / 10);
   }
@@ -54,7 +53,7 @@ export class Chance implements Random {
   }
 }
 
-/** Seeds that differ by one give dice that have nothing in common. */
+/** The MurmurHash3 finalizer, which decorrelates consecutive seeds. */
 function scramble(seed: number): number {
   let x = seed >>> 0;
   x = Math.imul(x ^ (x >>> 16), 0x85ebca6b);

@@ -1,11 +1,11 @@
 import { Event, Event_EventType } from "../../../store/proto/gen/kv.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 
-/** What a key is from one revision on, until its next change. Texts are latin1. */
+/** The state of a key from `revision` until its next change. Strings are latin1. */
 export interface KeyState {
   readonly key: string;
   readonly revision: number;
-  /** Undefined: it is deleted. */
+  /** Undefined if the key was deleted. */
   readonly value: string | undefined;
   readonly createRevision: number;
   readonly version: number;
@@ -14,22 +14,22 @@ export interface KeyState {
 
 export interface Chapter {
   readonly revision: number;
-  /** When the first member had applied it. */
+  /** When the first member applied it. */
   readonly atMs: number;
   readonly changes: readonly KeyState[];
   readonly events: readonly Uint8Array[];
 }
 
 /**
- * The one history that all members have to tell: the events of each revision, as the first member that applied it told
- * them. Every other member is held to it, byte by byte; clients' answers and watches are held to what follows from it.
+ * The reference history: the events of each revision, as reported by the first member to apply it. All other members
+ * must report the same bytes. Client responses and watch events are checked against it.
  */
 export class Chronicle {
-  /** The chapter of revision r is at r - 2: revision 1 is the empty store. */
+  /** Revision r is at index r - 2, because revision 1 is the empty store. */
   readonly #chapters: Chapter[] = [];
   readonly #keys = new Map<string, KeyState[]>();
   readonly #onChapter: (chapter: Chapter) => void;
-  /** By revision, what waits for it. */
+  /** Deferred checks, by the revision that they wait for. */
   readonly #awaited = new Map<number, (() => void)[]>();
 
   constructor(onChapter: (chapter: Chapter) => void) {
@@ -44,7 +44,7 @@ export class Chronicle {
     return this.#chapters[revision - 2];
   }
 
-  /** A member tells the events of a revision. */
+  /** Adds a member's events for a revision, or compares them if the revision is already known. */
   tell(member: string, revision: number, events: readonly Uint8Array[], atMs: number): void {
     const known = this.chapter(revision);
     if (known !== undefined) {
@@ -67,8 +67,8 @@ export class Chronicle {
   }
 
   /**
-   * Runs a check of what a client was told, once a revision is in the history: a member that has applied it shows it to
-   * readers, and tells its watchers, one after another, this chronicle not the first.
+   * Runs `check` once the history has `revision`. A member notifies its watchers one at a time, so a client can see a
+   * revision before the history does.
    */
   whenTold(revision: number, check: () => void): void {
     const awaiting = this.#awaited.get(revision);
@@ -77,12 +77,12 @@ export class Chronicle {
     else awaiting.push(check);
   }
 
-  /** The lowest revision that some client saw, and nobody has applied. */
+  /** The lowest revision that a client has seen but that is not in the history. */
   get firstAwaited(): number | undefined {
     return this.#awaited.size === 0 ? undefined : Math.min(...this.#awaited.keys());
   }
 
-  /** A key as of a revision; undefined when it did not exist, or was deleted. */
+  /** Returns a key's state at a revision, or undefined if the key did not exist then. */
   at(key: string, revision: number): KeyState | undefined {
     const states = this.#keys.get(key) ?? [];
     for (let i = states.length - 1; i >= 0; i -= 1) {
@@ -92,26 +92,26 @@ export class Chronicle {
     return undefined;
   }
 
-  /** The keys of a range as of a revision, in order. */
+  /** Returns the keys in a range at a revision, sorted. */
   range(range: Span, revision: number): readonly KeyState[] {
     const keys = [...this.#keys.keys()].filter((key) => isIn(range, key)).sort();
     return keys.flatMap((key) => this.at(key, revision) ?? []);
   }
 
-  /** Events of a range in one revision. */
+  /** Returns the encoded events of one revision that fall in the range. */
   eventsOf(range: Span, revision: number): readonly Uint8Array[] {
     const chapter = this.chapter(revision);
     if (chapter === undefined) return [];
     return chapter.events.filter((_, i) => isIn(range, (chapter.changes[i] as KeyState).key));
   }
 
-  /** Keys of a range that were deleted in one revision. */
+  /** Counts the keys in the range that one revision deleted. */
   deletedIn(range: Span, revision: number): number {
     const { changes } = this.chapter(revision) ?? { changes: [] };
     return changes.filter(({ key, value }) => value === undefined && isIn(range, key)).length;
   }
 
-  /** The first revision from `from` up to `through` with an event in the range. */
+  /** Returns the first revision in [from, through] with an event in the range. */
   nextIn(range: Span, from: number, through: number): number | undefined {
     for (let revision = Math.max(from, 2); revision <= through; revision += 1) {
       const { changes } = this.chapter(revision) ?? { changes: [] };
@@ -139,7 +139,7 @@ export class Chronicle {
   }
 }
 
-/** Keys from `start` to before `end`; without an end, the one key. Latin1. */
+/** The key range [start, end), or the single key `start` if `end` is undefined. Strings are latin1. */
 export interface Span {
   readonly start: string;
   readonly end: string | undefined;

@@ -3,23 +3,23 @@ import type { Chance } from "./chance.ts";
 import type { Chronicle } from "./chronicle.ts";
 import type { Operations } from "./operations.ts";
 
-/** What every client works with. */
+/** The dependencies of a simulated client. */
 export interface ClientWorld {
   readonly caller: Caller;
   readonly chance: Chance;
   readonly chronicle: Chronicle;
   readonly operations: Operations;
-  /** Members that clients know of, up or down. */
+  /** The members that clients know of. Undefined stands for one that is down. */
   readonly endpoints: () => readonly (Endpoint | undefined)[];
-  /** Keys that clients use, in order. */
+  /** The keys that clients use, sorted. */
   readonly keys: readonly string[];
-  /** A value that nobody has used. */
+  /** Returns a unique value. */
   readonly newValue: () => string;
-  /** Told what a violation that is seen in a promise would not tell anybody else. */
+  /** Reports a violation found in async code, where a throw would not reach the timeline. */
   readonly onViolation: (violation: unknown) => void;
 }
 
-/** Codes that say for sure that a write has not happened, and will not. */
+/** Error codes which guarantee that a write was not applied and never will be. */
 const REFUSALS: ReadonlySet<string> = new Set([
   "unreachable",
   "NoLeader",
@@ -36,7 +36,7 @@ export function isRefusal(code: string): boolean {
   return REFUSALS.has(code);
 }
 
-/** A client stays with a member while that answers, and goes to another one when it does not. */
+/** Sticks to one member until `change()` is called, then picks a random one. */
 export class MemberChoice {
   readonly #world: ClientWorld;
   #chosen: Endpoint | undefined;

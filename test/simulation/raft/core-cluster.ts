@@ -16,13 +16,13 @@ interface Place {
   member: CoreMember | undefined;
 }
 
-/** A proposal or a read that waits, and what it has to see. */
+/** A pending linearizable read. It must observe at least `atIndex`. */
 interface Asked {
   readonly member: CoreMember;
   readonly atIndex: number;
 }
 
-/** After this the sender of a snapshot gives up. */
+/** The timeout for sending a snapshot. */
 const SNAPSHOT_MS_MAX = 3000;
 
 export interface CoreClusterOptions {
@@ -31,14 +31,14 @@ export interface CoreClusterOptions {
   readonly wrap?: ((core: RaftCore) => RaftCore) | undefined;
 }
 
-/** Bare cores on a network: no WAL, no store. The fast simulator of the core alone. */
+/** A cluster of bare Raft cores without WAL or store, for fast simulation of Raft alone. */
 export class CoreCluster {
   readonly timeline = new Timeline();
   readonly invariants = new RaftInvariants();
   readonly log: MessageLog;
   readonly chance: Chance;
   readonly network: Network;
-  /** Of the clients and the operator, who never die. */
+  /** The process that runs the clients and the fault injector. It is never killed. */
   readonly outside: SimProcess;
   readonly places = new Map<bigint, Place>();
   acknowledged = 0;
@@ -50,7 +50,7 @@ export class CoreCluster {
   readonly #proposed = new Map<string, CoreMember>();
   readonly #indexOf = new Map<string, number>();
   readonly #reads = new Map<bigint, Asked>();
-  /** Highest index whose proposer was told. */
+  /** The highest index that was acknowledged to its proposer. */
   #acknowledgedIndex = 0;
   #nextId: bigint;
 
@@ -126,7 +126,7 @@ export class CoreCluster {
     member.schedule();
   }
 
-  /** Through the member that it is asked of; lost without a word when that has no leader. */
+  /** Proposes a configuration change at member `at`. It is silently dropped if that member knows no leader. */
   change(at: bigint, change: ConfChange): void {
     const member = this.places.get(at)?.member;
     if (member === undefined || member.process.fate !== "alive") return;
@@ -134,7 +134,7 @@ export class CoreCluster {
     member.schedule();
   }
 
-  /** A member that joins: no log, no configuration. */
+  /** Starts a new member with an empty log and no configuration. */
   join(): bigint {
     const id = this.#nextId;
     this.#nextId += 1n;
@@ -143,7 +143,7 @@ export class CoreCluster {
     return id;
   }
 
-  /** The configuration as the member knows it that has applied most. */
+  /** Returns the configuration of the member with the highest applied index. */
   confState(): ConfState | undefined {
     return [...this.members].sort((a, b) => b.appliedIndex - a.appliedIndex)[0]?.confState;
   }
@@ -168,7 +168,7 @@ export class CoreCluster {
     }
   }
 
-  /** As a transport does, the sender is told how it went, sooner or later. */
+  /** Like the real transport, always reports the outcome to the sender eventually. */
   #sendSnapshot(sender: CoreMember, message: Message, content: ListSnapshot): void {
     const receiver = this.places.get(message.to)?.member;
     let isOver = false;

@@ -10,21 +10,21 @@ import type {
 
 const NOTHING: EntryId = { term: 0, index: 0 };
 
-/** A state that a {@link CoreDisk} holds: the values applied up to a place in the log, and the configuration there. */
+/** A snapshot of the list state machine: the values applied up to `meta.index`. */
 export interface ListSnapshot {
   readonly meta: SnapshotMeta;
   readonly values: readonly string[];
 }
 
-/** What one bare core has on disk: hard state, log, and the state that its log goes on from. */
+/** The stable storage of a bare core: hard state, log and snapshot. */
 export class CoreDisk {
   #hardState: HardState;
-  /** The last entry that the log no longer has. */
+  /** The last compacted entry. */
   #compacted = NOTHING;
   #entries: Entry[];
   #snapshot: ListSnapshot;
 
-  /** `bootstrap`: the entries that name the first members, committed; none for a member that joins. */
+  /** `bootstrap` holds the committed entries that add the initial members. It is empty for a joining member. */
   constructor(bootstrap: readonly Entry[]) {
     this.#entries = [...bootstrap];
     this.#hardState = { term: bootstrap.length > 0 ? 1 : 0, vote: 0n, commit: bootstrap.length };
@@ -35,7 +35,7 @@ export class CoreDisk {
     return this.#snapshot;
   }
 
-  /** Takes a write in; `content` is what its snapshot holds. */
+  /** Persists a write. `content` is the data of its snapshot, if it has one. */
   write({ hardState, entries, snapshot }: Write, content: ListSnapshot | undefined): void {
     if (snapshot !== undefined && content !== undefined) {
       this.#snapshot = content;
@@ -51,12 +51,12 @@ export class CoreDisk {
     this.#hardState = hardState ?? this.#hardState;
   }
 
-  /** Takes the state that was applied so far. */
+  /** Persists the applied state. */
   flush(snapshot: ListSnapshot): void {
     this.#snapshot = snapshot;
   }
 
-  /** Forgets the log up to `index`. */
+  /** Discards the log up to and including `index`. */
   cut(index: number): void {
     const last = this.#entries[index - this.#compacted.index - 1];
     if (last === undefined) return;

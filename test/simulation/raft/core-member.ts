@@ -16,7 +16,7 @@ import { ObservedCore } from "./observed-core.ts";
 import type { RaftInvariants } from "./raft-invariants.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** Of the log, below what is flushed. */
+/** How much of the log to keep below the flushed index. */
 const KEPT = { entries: 5, bytes: 1000 };
 
 export interface CoreMemberOptions {
@@ -27,21 +27,21 @@ export interface CoreMemberOptions {
   readonly invariants: RaftInvariants;
   readonly tickMs: number;
   readonly limits: RaftLimits;
-  /** `snapshot` is what a snapshot message among them goes with. */
+  /** `snapshot` is the data that accompanies any snapshot message in `messages`. */
   readonly send: (messages: readonly Message[], snapshot: ListSnapshot, member: CoreMember) => void;
   readonly onApplied: (entry: Entry, member: CoreMember) => void;
   readonly onRead: (context: bigint, member: CoreMember) => void;
-  /** Replaces the core by one with a fault. */
+  /** Wraps the core to inject a bug. */
   readonly wrap?: (core: RaftCore) => RaftCore;
 }
 
-/** One life of a bare core: its driver, with a disk that takes time and a state machine that is a list. */
+/** One incarnation of a bare core: its Ready loop, a disk with latency, and a list as the state machine. */
 export class CoreMember {
   readonly id: bigint;
   readonly process: SimProcess;
   readonly core: RaftCore;
   readonly disk: CoreDisk;
-  /** Typical time of a write. */
+  /** Typical disk write latency. */
   writeMs = 0.5;
   readonly #options: CoreMemberOptions;
   readonly #writes: Write[] = [];
@@ -49,7 +49,7 @@ export class CoreMember {
   #turnIsDue = false;
   #values: string[];
   #applied: SnapshotMeta;
-  /** Contents of snapshots that have come, by index. */
+  /** The data of received snapshots, by index. */
   readonly #contents = new Map<number, ListSnapshot>();
   readonly #reads: { readonly index: number; readonly context: bigint }[] = [];
 
@@ -98,7 +98,7 @@ export class CoreMember {
     this.schedule();
   }
 
-  /** Work is taken a turn later, with what comes meanwhile. */
+  /** Defers the Ready loop to a later turn, so that work is batched. */
   schedule(): void {
     if (this.#turnIsDue) return;
     this.#turnIsDue = true;
@@ -108,7 +108,7 @@ export class CoreMember {
     });
   }
 
-  /** What the disk keeps of writes under way when the power goes: the first ones. */
+  /** Simulates power loss: a random prefix of the pending writes reaches the disk. */
   crash(): void {
     const kept = this.#options.chance.below(this.#writes.length + 1);
     for (const write of this.#writes.slice(0, kept)) this.#toDisk(write);
@@ -125,7 +125,7 @@ export class CoreMember {
     });
   }
 
-  /** One that was removed leads only until another one can (the driver's part, as stepDownOnRemoval is off). */
+  /** A removed leader transfers leadership. This is the caller's job, because stepDownOnRemoval is off. */
   #handOver(): void {
     const { voters } = this.#applied.confState;
     const { role, transferee } = this.core.status;
@@ -155,7 +155,7 @@ export class CoreMember {
     }
   }
 
-  /** A change that does not fit has no effect, on any member. */
+  /** An invalid configuration change is a no-op on every member. */
   #configure(data: Uint8Array): ConfState {
     try {
       return this.core.applyConfChange(decodeConfChange(data));
@@ -172,7 +172,7 @@ export class CoreMember {
     }
   }
 
-  /** One write at a time, in order. */
+  /** Performs the writes one at a time, in order. */
   #write(): void {
     const [write] = this.#writes;
     if (this.#isWriting || write === undefined) return;

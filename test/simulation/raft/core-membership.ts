@@ -5,7 +5,7 @@ import type { Fault } from "./faults.ts";
 
 const MEMBERS_MAX = 5;
 
-/** Changes of who votes and who listens, single and joint, asked of anybody. */
+/** Membership changes, both simple and by joint consensus, and leadership transfers. */
 export function coreMembership(cluster: CoreCluster, chance: Chance): readonly Fault[] {
   return [
     {
@@ -44,7 +44,7 @@ export function coreMembership(cluster: CoreCluster, chance: Chance): readonly F
 }
 
 function nothing(): void {
-  // What was asked for is over.
+  // Instantaneous faults need no healing.
 }
 
 function oneChange(now: {

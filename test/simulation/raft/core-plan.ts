@@ -2,16 +2,16 @@ import type { RaftLimits } from "../../../store/raft/types.ts";
 import { Chance } from "./chance.ts";
 import type { Intensity } from "./faults.ts";
 
-/** What a seed decides for bare cores before anything happens. */
+/** The parameters of a bare-core run, derived from the seed. */
 export interface CorePlan extends Intensity {
   readonly chance: Chance;
-  /** "elections": leaders that live for a moment, on a slow network, and entries that travel alone (Raft, figure 8). */
+  /** "elections": short-lived leaders, a slow network and one entry per append (Raft paper, figure 8). */
   readonly theme: "any" | "elections";
   readonly members: number;
   readonly virtualMs: number;
-  /** Calls a second. */
+  /** Client calls per second. */
   readonly callRate: number;
-  /** Typical time between two members. */
+  /** Typical latency between members. */
   readonly delayMs: number;
   readonly limits: RaftLimits;
 }
@@ -39,7 +39,7 @@ export function corePlanOf(seed: number): CorePlan {
   };
 }
 
-/** Small, so that they are met. */
+/** The limits are small so that runs reach them. */
 function limitsOf(chance: Chance): RaftLimits {
   return {
     electionTicks: 10,

@@ -1,6 +1,6 @@
-/** CPU times of lives, as counts by their length: a total over many runs keeps no list of them. */
+/** A histogram of CPU time per run. */
 export interface CpuTimes {
-  /** By tens of milliseconds, rounded up. */
+  /** Counts by 10 ms bucket, rounded up. */
   readonly counts: Readonly<Record<number, number>>;
   readonly slowest: { readonly seed: number; readonly ms: number };
 }
@@ -17,7 +17,7 @@ export function withTime({ counts, slowest }: CpuTimes, seed: number, ms: number
   };
 }
 
-/** The time, to ten milliseconds, that `part` (0 to 1) of the lives do not exceed. */
+/** Returns the quantile `part` (0 to 1), with a resolution of 10 ms. */
 export function percentileMs({ counts }: CpuTimes, part: number): number {
   const steps = Object.entries(counts).map(([step, count]) => ({ step: Number(step), count }));
   let left = part * steps.reduce((sum, { count }) => sum + count, 0);

@@ -11,7 +11,7 @@ import type {
   Write,
 } from "../../../store/raft/types.ts";
 
-/** A core that does what another one does: for those that watch one, or do one thing otherwise. */
+/** Forwards every call to another core. The base class for observers and mutations. */
 export class DelegatingCore implements RaftCore {
   protected readonly inner: RaftCore;
 

@@ -1,9 +1,8 @@
 import { invariant } from "../../../base/invariant.ts";
 
 /**
- * Runs every microtask that is ready, and those that they make ready, before it returns. Node's own way between two
- * callbacks, called by hand: a turn of the event loop (`setImmediate`) does the same for 1 µs, this one for 25 ns. It
- * works only outside of a microtask: see {@link outsideOfMicrotasks}.
+ * Synchronously runs the microtask queue until it is empty, as Node does between callbacks. This takes 25 ns, compared
+ * with 1 µs for `setImmediate`. It does not work from inside a microtask: see {@link outsideOfMicrotasks}.
  */
 export const drainMicrotasks: () => void = (() => {
   const drain: unknown = Reflect.get(process, "_tickCallback");
@@ -13,7 +12,7 @@ export const drainMicrotasks: () => void = (() => {
   };
 })();
 
-/** Runs `work` where {@link drainMicrotasks} works: in a callback of the event loop, not in a promise's. */
+/** Runs `work` in a `setImmediate` callback, where {@link drainMicrotasks} works. */
 export function outsideOfMicrotasks<Result>(work: () => Result): Promise<Result> {
   return new Promise((resolve, reject) => {
     setImmediate(() => {
@@ -27,7 +26,7 @@ export function outsideOfMicrotasks<Result>(work: () => Result): Promise<Result>
   });
 }
 
-/** Without it a simulation would go on with half of its work undone, and say nothing. */
+/** If draining failed, the simulation would silently skip work. */
 function assertDrains(): void {
   let hops = 0;
   const hop = async () => {

@@ -9,12 +9,12 @@ import { digestOf, type World } from "./world.ts";
 
 const FROM_FIRST_KEY = Buffer.from([0]);
 
-/** All members are open and have applied everything, it is flushed, no lease is left, and every watch has been told all. */
+/** True once all members are up, caught up and flushed, all leases have ended, and all watches are current. */
 export function isQuiet(world: World): boolean {
   return unquiet(world) === "";
 }
 
-/** Why it is not; empty when it is. */
+/** Lists what keeps the cluster from being quiescent. Empty if nothing does. */
 export function unquiet(world: World): string {
   const { cluster, invariants, chronicle, leases } = world;
   const reasons: string[] = [];
@@ -37,7 +37,7 @@ export function unquiet(world: World): string {
   return reasons.join("; ");
 }
 
-/** At rest, everybody has the same, to the byte; and what is gone was deleted by somebody. */
+/** Checks that all members have identical state, and that a client request explains every deletion. */
 export function assertAgreement(world: World): void {
   const [first, ...others] = world.cluster.living();
   if (first === undefined) return;
@@ -53,7 +53,7 @@ export function assertAgreement(world: World): void {
   world.operations.assertDeletesExplained();
 }
 
-/** What was acknowledged is there, and nothing else: the content is what the history makes of it. */
+/** Checks that the member's key space equals the history at its final revision. */
 function assertContent({ chronicle }: World, { replica }: SimMember): void {
   const everything = RangeRequest.fromPartial({ key: FROM_FIRST_KEY, rangeEnd: FROM_FIRST_KEY });
   const { kvs, revision } = runAtOnce(replica.state.range(everything));
@@ -61,7 +61,7 @@ function assertContent({ chronicle }: World, { replica }: SimMember): void {
   assertRange(chronicle, { start: "", end: "\xff\xff" }, answer);
 }
 
-/** HashKV, which is the same whatever a compaction has got to; and the buckets that compaction leaves alone. */
+/** Combines HashKV, which is independent of compaction progress, with digests of the uncompacted buckets. */
 function hashOf({ replica, backend }: SimMember): string {
   const { hash, hashRevision, compactRevision } = runAtOnce(replica.state.hashKv(0));
   const digests = BUCKETS.filter((bucket) => bucket !== "key" && bucket !== "meta").map((bucket) => {

@@ -5,18 +5,18 @@ import type { Entry } from "../../../store/raft/types.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 
 interface Line {
-  /** Of what applying it gave, revision included. */
+  /** A checksum of the apply result, including its revision. */
   readonly outcome: number;
 }
 
-/** What an entry asked for, told once, by the first member that applied it. */
+/** An entry's request and result, reported by the first member to apply it. */
 export interface FirstApplied {
   readonly index: number;
   readonly request: InternalRaftRequest["request"];
   readonly applied: Applied;
 }
 
-/** What applying each entry of the log gave, which must be the same on every member, in each of its lives. */
+/** Checks that applying a log entry gives the same result on every member, also after restarts. */
 export class EntryLedger {
   readonly #lines: (Line | undefined)[] = [];
   readonly #requestIds = new Map<bigint, number>();

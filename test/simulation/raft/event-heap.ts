@@ -1,10 +1,10 @@
-/** What happens at a moment of virtual time; of two at one moment, the one that was asked for first comes first. */
+/** An event in virtual time. `sequence` breaks ties in scheduling order. */
 export interface HeapEvent {
   readonly atMs: number;
   readonly sequence: number;
 }
 
-/** A binary heap: the earliest event first. */
+/** A binary min-heap of events. */
 export class EventHeap<Event extends HeapEvent> {
   readonly #events: Event[] = [];
 

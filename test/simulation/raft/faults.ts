@@ -2,30 +2,30 @@ import type { Chance } from "./chance.ts";
 import type { MessageLog } from "./message-log.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** Something bad that can be done to a cluster, and taken back. */
+/** A kind of fault that can be injected into a cluster and healed later. */
 export interface Fault {
   readonly name: string;
-  /** How often it is chosen, beside the others. */
+  /** Its relative probability. */
   readonly weight: number;
-  /** Undefined: it cannot be done now. */
+  /** Returns undefined if the fault does not apply right now. */
   strike(): Struck | undefined;
 }
 
 export interface Struck {
-  /** To whom it was done, for the log. */
+  /** The target and parameters, for the log. */
   readonly what: string;
-  /** Ends it. Nothing to do for what happens in a moment. */
+  /** Ends the fault. A no-op for instantaneous faults. */
   mend(): void;
 }
 
 export interface Intensity {
-  /** From one fault to the next, on average. */
+  /** Typical time between faults. */
   readonly pauseMs: number;
-  /** How long one lasts, typically; several overlap when it is longer than the pause. */
+  /** Typical duration of a fault. Faults overlap if it exceeds `pauseMs`. */
   readonly durationMs: number;
 }
 
-/** Does bad things at random until it is told to stop, and then mends all. */
+/** Injects random faults until `stop()`, which heals them all. Jepsen calls this the nemesis. */
 export class FaultDirector {
   readonly #process: SimProcess;
   readonly #chance: Chance;

@@ -21,20 +21,20 @@ const TIMEOUT_MS = 5000;
 const KV = "/etcdserverpb.KV/";
 
 export interface KvLoad {
-  /** Between two calls of one client, on average. */
+  /** Typical think time between a client's calls. */
   readonly thinkMs: number;
-  /** Part of the calls that write. */
+  /** The fraction of calls that are writes. */
   readonly writeRate: number;
   readonly compacts: boolean;
   readonly valueBytes: number;
 }
 
-/** A client that puts, deletes, swaps and reads, one call after another. */
+/** A client that issues puts, deletes, compare-and-swaps and reads, one at a time. */
 export class KvClient {
   readonly #world: ClientWorld;
   readonly #load: KvLoad;
   readonly #members: MemberChoice;
-  /** What it last saw of each key. */
+  /** The last mod revision that it saw for each key. */
   readonly #seen = new Map<string, number>();
   #isOver = false;
 
@@ -99,7 +99,7 @@ export class KvClient {
     operations.read(operation.what, operation.floor, revision);
   }
 
-  /** Compare and swap, with what this client last saw of the key. */
+  /** Compare-and-swap on the mod revision that this client last saw. */
   async #swap(key: string): Promise<void> {
     const value = this.#value();
     const expected = this.#seen.get(key) ?? 0;
@@ -138,7 +138,7 @@ export class KvClient {
     this.#world.operations.read(operation.what, operation.floor, revision);
   }
 
-  /** Two keys with one value, in one revision. */
+  /** Puts the same value under two keys in one transaction. */
   async #putTwo(): Promise<void> {
     const keys = this.#world.chance.shuffled(this.#world.keys).slice(0, 2);
     const value = this.#value();
@@ -193,7 +193,7 @@ export class KvClient {
     return this.#world.operations.beginPut(value, what, this.#world.caller.process.nowMs);
   }
 
-  /** False: there is no answer that tells what became of it, or one that it did not happen. */
+  /** On an error, records the operation as failed or unknown and returns false. */
   #isAnswered(answer: Answer, operation: WriteOperation): answer is Extract<Answer, { kind: "answer" }> {
     if (answer.kind === "answer") return true;
     if (isRefusal(answer.code)) this.#world.operations.endFailed(operation, answer.code);

@@ -13,7 +13,7 @@ import type { LeaseInvariants } from "./lease-invariants.ts";
 const LEASE = "/etcdserverpb.Lease/";
 const TIMEOUT_MS = 3000;
 
-/** A client that takes a lease, keeps a key under it alive for a while, and lets it end or ends it. Again and again. */
+/** A client that repeatedly grants a lease, attaches a key, renews for a while, and revokes it or lets it expire. */
 export class LeaseClient {
   readonly #world: ClientWorld;
   readonly #invariants: LeaseInvariants;

@@ -1,28 +1,28 @@
 import { Violation } from "../../support/simulation/violation.ts";
 
-/** A process may think it later than it is by this, where looking at the clock takes time: what it does in one turn. */
+/** Slack for clock reads, which cost simulated time and can put a process's clock ahead within one turn. */
 const READINGS_MS = 200;
 
 interface LeasePromise {
-  /** Until when a client may rely on it. */
+  /** The lease must not expire before this time. */
   untilMs: number;
-  /** Somebody asked for its end. */
+  /** A client has requested revocation. */
   isRevoked: boolean;
-  /** When the first member applied its end. */
+  /** When the first member applied the revocation. */
   endedMs: number | undefined;
 }
 
-/** Leases end no sooner than their clients were promised, whoever leads. */
+/** Checks that no lease expires before its TTL, even across leader changes. */
 export class LeaseInvariants {
   readonly #leases = new Map<bigint, LeasePromise>();
-  /** How fast the fastest clock runs. */
+  /** The highest clock rate of any machine. */
   readonly #rateMax: number;
 
   constructor(options: { readonly rateMax: number }) {
     this.#rateMax = options.rateMax;
   }
 
-  /** A client is told that a lease, which it asked for (or to renew) at `askedMs`, lives for a TTL. */
+  /** Records a successful grant or renewal. The TTL counts from when the request was sent. */
   promised(id: bigint, askedMs: number, ttlSeconds: number): void {
     const lease = this.#leases.get(id) ?? { untilMs: 0, isRevoked: false, endedMs: undefined };
     this.#leases.set(id, lease);
@@ -30,13 +30,13 @@ export class LeaseInvariants {
     assertKept(id, lease);
   }
 
-  /** A client asks for its end. */
+  /** Records that a client is revoking the lease. */
   revoking(id: bigint): void {
     const lease = this.#leases.get(id);
     if (lease !== undefined) lease.isRevoked = true;
   }
 
-  /** A member has applied its end. */
+  /** Records that a member has applied the lease's revocation. */
   ended(id: bigint, atMs: number): void {
     const lease = this.#leases.get(id) ?? { untilMs: 0, isRevoked: false, endedMs: undefined };
     this.#leases.set(id, lease);
@@ -44,7 +44,7 @@ export class LeaseInvariants {
     assertKept(id, lease);
   }
 
-  /** Promised leases that have not ended. */
+  /** The number of granted leases that have not ended. */
   get open(): number {
     return [...this.#leases.values()].filter(({ endedMs }) => endedMs === undefined).length;
   }

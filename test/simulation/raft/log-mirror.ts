@@ -1,9 +1,9 @@
 import type { Entry, EntryId, SnapshotMeta } from "../../../store/raft/types.ts";
 
-/** The terms of a member's log as it has handed it to its disk: what the invariants compare between members. */
+/** Mirrors the terms of the entries that a member has handed to its disk, for comparison between members. */
 export class LogMirror {
   #compacted: EntryId;
-  /** Of the entries behind it. */
+  /** The terms of the entries after `#compacted`. */
   #terms: number[];
 
   constructor(start: { readonly compacted: EntryId; readonly entries: readonly Entry[] }) {
@@ -15,7 +15,7 @@ export class LogMirror {
     return this.#compacted.index + this.#terms.length;
   }
 
-  /** Undefined: not in the log any more, or not yet. */
+  /** Returns undefined if the index is compacted or beyond the end of the log. */
   termAt(index: number): number | undefined {
     if (index === this.#compacted.index) return this.#compacted.term;
     return this.#terms[index - this.#compacted.index - 1];
@@ -25,7 +25,7 @@ export class LogMirror {
     return this.#compacted.index;
   }
 
-  /** Takes an entry, which replaces what is there from its index on. Returns the term before it; undefined: unknown. */
+  /** Truncates the log at the entry's index and appends it. Returns the previous entry's term, if known. */
   append({ index, term }: Entry): number | undefined {
     const place = index - this.#compacted.index - 1;
     if (place < 0) return undefined;

@@ -6,11 +6,11 @@ import { type Inhabitants, victim } from "./network-faults.ts";
 import type { SimCluster } from "./sim-cluster.ts";
 import type { SimMachine } from "./sim-machine.ts";
 
-/** Fastest and slowest that a clock runs. */
+/** The bounds of clock drift. */
 export const CLOCK_RATE_MAX = 1.1;
 const CLOCK_RATE_MIN = 0.9;
 
-/** Disks that are slow, full or broken, clocks that drift and jump, and leaders that are told to go. */
+/** Slow, full and failing disks, clock drift and jumps, MoveLeader requests and graceful stops. */
 export function machineFaults(cluster: SimCluster, caller: Caller, chance: Chance): readonly Fault[] {
   const who: Inhabitants = { ids: () => cluster.ids(), leader: () => cluster.leader() };
   const onOne = (strike: (machine: SimMachine) => { readonly what: string; mend(): void }) => () => {
@@ -103,5 +103,5 @@ export function machineFaults(cluster: SimCluster, caller: Caller, chance: Chanc
 }
 
 function nothing(): void {
-  // What was done is over.
+  // Instantaneous faults need no healing.
 }

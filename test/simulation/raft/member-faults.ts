@@ -3,24 +3,24 @@ import type { Fault } from "./faults.ts";
 import { type Inhabitants, victim } from "./network-faults.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** What can be done to members as processes. */
+/** Controls the members' processes. */
 export interface Mortals extends Inhabitants {
-  /** Its present life; undefined while it is down. */
+  /** The member's current process, or undefined while it is down. */
   processOf(id: bigint): SimProcess | undefined;
   crash(id: bigint): void;
   start(id: bigint): void;
-  /** Told of each new leader. Returns how to end that. */
+  /** Subscribes to leader elections. Returns a function that unsubscribes. */
   onLeader(listener: (id: bigint) => void): () => void;
-  /** Told of each pause in the middle of an entry, when any takes several turns to apply. Returns how to end that. */
+  /** Subscribes to yields in the middle of applying an entry. Returns a function that unsubscribes. */
   onHalfEntry?(listener: (id: bigint) => void): () => void;
-  /** In virtual time, whoever dies meanwhile. */
+  /** Schedules `run` in virtual time, independently of any member's process. */
   after(ms: number, run: () => void): void;
 }
 
-/** By one fault: a lone voter leads as soon as it is up, thousands of times, and nothing new comes of it. */
+/** The limit per fault. A single voter leads as soon as it starts, so it would crash thousands of times. */
 const CRASHES_MAX = 30;
 
-/** Crashes of one and of all, and pauses. */
+/** Crashes of one or all members, and process pauses. */
 export function memberFaults(who: Mortals, chance: Chance): readonly Fault[] {
   const up = () => who.ids().filter((id) => who.processOf(id) !== undefined);
   const crash = (ids: readonly bigint[]) => {
@@ -33,7 +33,7 @@ export function memberFaults(who: Mortals, chance: Chance): readonly Fault[] {
       },
     };
   };
-  /** Of one fault: who is given to it does not live long, until there were too many. */
+  /** Returns a function that crashes a member shortly and restarts it, at most CRASHES_MAX times. */
   const crashes: Crashes = ({ restartMs, lifeMs }) => {
     let left = CRASHES_MAX;
     return (id: bigint) => {
@@ -58,7 +58,7 @@ export function memberFaults(who: Mortals, chance: Chance): readonly Fault[] {
       },
     },
     {
-      // An election is where most can go wrong: each leader, for a while, lives only for a moment.
+      // Elections are where most bugs hide, so crash each new leader right after it wins.
       name: "crash new leaders",
       weight: 3,
       strike: () => {
@@ -96,7 +96,7 @@ export function memberFaults(who: Mortals, chance: Chance): readonly Fault[] {
 
 type Crashes = (how: { readonly restartMs: number; readonly lifeMs: number }) => (id: bigint) => void;
 
-/** What is durable of an entry's half, and what another half is made of. */
+/** Crashes a member partway through an entry, to check that a half-applied entry never becomes durable. */
 function whileApplying(who: Mortals, chance: Chance, crashes: Crashes): readonly Fault[] {
   if (who.onHalfEntry === undefined) return [];
   const { onHalfEntry } = who;

@@ -1,7 +1,7 @@
 import type { Message } from "../../../store/raft/types.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** Codes of the kinds in the trace's hash. */
+/** The number of each message kind in the trace hash. */
 const KINDS: Readonly<Record<Message["kind"], number>> = {
   append: 1,
   appendResponse: 2,
@@ -25,7 +25,7 @@ interface Line {
   readonly what: Message | string;
 }
 
-/** The last things that were said and done, for the report of a failure: kept as they are, and put into words only then. */
+/** The most recent messages and events, for failure reports. Messages are formatted only on demand. */
 export class MessageLog {
   readonly #timeline: Timeline;
   readonly #messages: Ring<Line>;
@@ -44,12 +44,12 @@ export class MessageLog {
     if (!isRoutine(message)) this.#messages.add(this.#line(message));
   }
 
-  /** A sentence: faults, restarts, leaders. */
+  /** Logs an event such as a fault or a restart. */
   note(text: string): void {
     this.#notes.add(this.#line(text));
   }
 
-  /** Oldest first; heartbeats that ask nothing are left out. */
+  /** Returns the log, oldest first. Heartbeats are omitted unless they confirm reads. */
   lines(): readonly string[] {
     const all = [...this.#messages.inOrder(), ...this.#notes.inOrder()].sort((a, b) => a.number - b.number);
     return all.map(({ atMs, what }) => {
@@ -68,7 +68,7 @@ function isRoutine(message: Message): boolean {
   return (message.kind === "heartbeat" || message.kind === "heartbeatResponse") && message.readPosition === 0;
 }
 
-/** The last items that were added. */
+/** A ring buffer. */
 class Ring<Item> {
   readonly #kept: number;
   readonly #items: Item[] = [];
@@ -88,7 +88,7 @@ class Ring<Item> {
   }
 }
 
-/** "a1→a2 t3 append prev 2/7 +2 commit 7". */
+/** For example "a1→a2 t3 append prev 2/7 +2 commit 7". */
 export function formatMessage(message: Message): string {
   const { from, to, term, kind } = message;
   const head = `${from.toString(16)}→${to.toString(16)} t${term} ${kind}`;

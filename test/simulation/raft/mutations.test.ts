@@ -8,9 +8,9 @@ import { type Plan, planOf } from "./plan.ts";
 import { runSeed } from "./run-seed.ts";
 import type { Mutation } from "./watchers.ts";
 
-/** A bug that is not found in so many lives would not be found by any run that somebody waits for. */
+/** A bug that survives this many seeds would also survive any run of practical length. */
 const SEEDS_MAX = 1000;
-/** The search begins at the seed that found the bug last, which saves time. If that finds it no more, all others are tried. */
+/** The search starts at the seed that last found each bug, to save time, and falls back to the other seeds. */
 const FIRST_SEEDS = new Map<Mutation, number>([
   [MUTATIONS.earlierTermCommitted, 29],
   [MUTATIONS.walCutTooFar, 11],
@@ -18,7 +18,7 @@ const FIRST_SEEDS = new Map<Mutation, number>([
   [MUTATIONS.appliedIndexTooEarly, 21],
 ]);
 
-/** What comes of half an entry. */
+/** The invariants that a partially applied entry can violate. */
 const HALVES = [
   "equal state",
   "watch atomic",
@@ -28,7 +28,7 @@ const HALVES = [
   "no reason to end",
 ];
 
-suite("the simulator finds", () => {
+suite("the simulator detects", () => {
   test("a vote that is not persisted", async () => {
     const invariants = [
       "one leader by term",
@@ -56,12 +56,12 @@ suite("the simulator finds", () => {
 
   test("an event that is sent twice", () => assertFound(MUTATIONS.eventSentTwice, ["watch once"]));
 
-  test("a WAL that is cut above the flushed index", () =>
+  test("a WAL that is truncated beyond the flushed index", () =>
     assertFound(MUTATIONS.walCutTooFar, ["no reason to end"]));
 
   test("a flush in the middle of an entry", () => assertFound(MUTATIONS.flushWithinEntry, HALVES));
 
-  test("an applied index that is durable with half of its entry", () =>
+  test("an applied index that becomes durable with only half of its entry", () =>
     assertFound(MUTATIONS.appliedIndexTooEarly, HALVES));
 });
 

@@ -16,25 +16,25 @@ import type { WatchHub } from "../../../store/watch/types.ts";
 import { DelegatingCore } from "./delegating-core.ts";
 import type { Mutation } from "./watchers.ts";
 
-/** Deliberate bugs, each a part that takes a sound one's place: the simulator is worth what it finds of them. */
+/** Deliberate bugs for mutation testing: the simulator must detect each one. */
 export const MUTATIONS = {
-  /** A member that restarts has forgotten for whom it voted (Raft, figure 2). */
+  /** The vote is not persisted, so a restarted member can vote twice in a term (Raft paper, figure 2). */
   voteNotPersisted: { core: (core) => new ForgetsVotes(core) },
-  /** A leader answers reads from what it knows, and does not ask whether it leads still (Raft §6.4). */
+  /** A leader serves reads without confirming its leadership with a quorum (Raft thesis §6.4). */
   readWithoutQuorum: { core: (core) => new ReadsAtOnce(core) },
-  /** A watch that goes on where another one broke off begins with what that one has told. */
+  /** A resumed watch starts one revision too early. */
   eventSentTwice: { hub: (hub) => beginsTooEarly(hub) },
-  /** Segments go whose entries the backend has not flushed. */
+  /** WAL segments are deleted before the backend has flushed their entries. */
   walCutTooFar: { core: (core) => new ForgetsAll(core) },
-  /** A leader commits an entry of an earlier term because a quorum holds it (Raft §5.4.2). */
+  /** A leader commits an entry from an earlier term by counting replicas (Raft paper §5.4.2). */
   earlierTermCommitted: { classes: countsReplicasOfAnyTerm },
-  /** A flush does not wait for the end of an entry: after a crash, its first half is applied twice. */
+  /** A flush does not wait for the end of an entry, so after a crash its first half is applied twice. */
   flushWithinEntry: { classes: ignoresEntryBoundaries },
-  /** Such a flush says that the entry is applied: after a crash, its second half never is. */
+  /** Such a flush also marks the entry as applied, so after a crash its second half is never applied. */
   appliedIndexTooEarly: { classes: ignoresEntryBoundaries, state: recordsIndexFirst },
 } as const satisfies Record<string, Mutation>;
 
-/** A core hides its node. Each leader shows it by `sendAfterPersist()`, when it acknowledges the entry that opens its term. */
+/** The Raft instance is private, so hook `sendAfterPersist()`, which every new leader calls for its first entry. */
 function countsReplicasOfAnyTerm(): Disposable {
   const { sendAfterPersist } = Raft.prototype;
   return replaceMethod(Raft.prototype, "sendAfterPersist", function (this: Raft, message) {
@@ -91,7 +91,7 @@ function beginsTooEarly(hub: WatchHub): WatchHub {
 }
 
 class ForgetsVotes extends DelegatingCore {
-  /** By what is written in their place. */
+  /** Maps each substituted write to the original. */
   readonly #writes = new Map<Write, Write>();
 
   override ready(): Ready | undefined {

@@ -4,13 +4,13 @@ import type { LinkWeather, Network } from "./network.ts";
 
 type Way = readonly [from: bigint, to: bigint];
 
-/** Who is on the network now. */
+/** The current members and their leader. */
 export interface Inhabitants {
   ids(): readonly bigint[];
   leader(): bigint | undefined;
 }
 
-/** What can happen to a network: cuts in one direction and in both, partitions, and bad weather. */
+/** One-way and two-way link cuts, partitions, and lossy or slow links. */
 export function networkFaults(network: Network, who: Inhabitants, chance: Chance): readonly Fault[] {
   const cut = (what: string, ways: readonly Way[]) =>
     ways.length === 0 ? undefined : { what, mend: network.cut(ways) };
@@ -79,7 +79,7 @@ export function networkFaults(network: Network, who: Inhabitants, chance: Chance
   ];
 }
 
-/** The leader more often than chance would have it: what happens to it matters most. */
+/** Picks the target of a fault, with a bias toward the leader. */
 export function victim(who: Inhabitants, chance: Chance): bigint | undefined {
   const ids = who.ids();
   if (ids.length === 0) return undefined;

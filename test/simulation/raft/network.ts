@@ -2,42 +2,42 @@ import type { Chance } from "./chance.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** How one direction between two members behaves. */
+/** The conditions on a one-way link between two members. */
 export interface LinkWeather {
-  /** Of each message. */
+  /** Probabilities are per message. */
   readonly dropRate: number;
   readonly duplicateRate: number;
-  /** Of each message: it may be overtaken, by much. */
+  /** The probability that a message is delayed by up to REORDER_MS_MAX, so that later ones overtake it. */
   readonly reorderRate: number;
-  /** Typical time on the way; now and then it takes a hundred times that. */
+  /** Typical latency. The distribution is heavy-tailed. */
   readonly delayMs: number;
 }
 
-/** Nothing is lost, and everything arrives in order. */
+/** A link without loss, duplication or reordering. */
 export function fairWeather(delayMs: number): LinkWeather {
   return { dropRate: 0, duplicateRate: 0, reorderRate: 0, delayMs };
 }
 
-/** One end of a connection. */
+/** One end of a link. */
 export interface Station {
   readonly id: bigint;
   readonly process: SimProcess;
 }
 
 interface Link {
-  /** Faults that cut it. */
+  /** The number of active faults that cut this link. */
   cuts: number;
   weather: LinkWeather;
-  /** Nothing arrives before what was sent before it. */
+  /** The latest scheduled arrival, which keeps delivery in FIFO order. */
   lastArrivalMs: number;
 }
 
-/** Of what a dead process has sent, this much had left its machine. */
+/** The probability that a message in flight still arrives after its sender has died. */
 const LAST_WORDS_RATE = 0.5;
-/** Longest that a reordered message is late. */
+/** The maximum extra delay of a reordered message. */
 const REORDER_MS_MAX = 3000;
 
-/** The network between members: what happens to a message on its way, by direction. Ids are places, not processes. */
+/** The network between members. Links are one-way and keyed by member id, so they outlive processes. */
 export class Network {
   readonly #timeline: Timeline;
   readonly #chance: Chance;
@@ -45,7 +45,7 @@ export class Network {
   readonly #usual: LinkWeather;
   #weather: LinkWeather;
 
-  /** `usual`: how it is while there is no fault. */
+  /** `baseline` applies while no fault is active. */
   constructor(timeline: Timeline, chance: Chance, usual: LinkWeather) {
     this.#timeline = timeline;
     this.#chance = chance;
@@ -53,7 +53,7 @@ export class Network {
     this.#weather = usual;
   }
 
-  /** Of every link; undefined: as usual. */
+  /** Sets the conditions of every link. Without an argument, restores the baseline. */
   setWeather(weather: LinkWeather = this.#usual): void {
     this.#weather = weather;
     for (const links of this.#links.values()) for (const link of links.values()) link.weather = weather;
@@ -63,7 +63,7 @@ export class Network {
     this.#link(from, to).weather = weather;
   }
 
-  /** Cuts ways, each in one direction, and returns how they are mended. A way may be cut by several faults. */
+  /** Cuts one-way links and returns a function that heals them. Several faults can cut the same link. */
   cut(ways: readonly (readonly [from: bigint, to: bigint])[]): () => void {
     const links = ways.map(([from, to]) => this.#link(from, to));
     for (const link of links) link.cuts += 1;
@@ -77,9 +77,9 @@ export class Network {
   }
 
   /**
-   * Sends something to a process, in order with what was sent on this way before, unless the weather is bad. What is on its
-   * way when the link is cut or the receiver dies is lost, and some of it when the sender dies. False: it was lost at once,
-   * and the sender might notice.
+   * Sends a message, in FIFO order unless the link reorders. A message in flight is lost if the link is cut or the
+   * receiver dies, and may be lost if the sender dies. Returns false if the send failed immediately, which the sender
+   * can detect.
    */
   send(from: Station, to: Station, deliver: () => void): boolean {
     const link = this.#link(from.id, to.id);
@@ -97,7 +97,7 @@ export class Network {
     return true;
   }
 
-  /** Sends a part of a stream: it arrives behind the one before, or the connection breaks. */
+  /** Sends part of a stream. As with TCP, it arrives in order or the connection breaks. */
   carryInOrder(from: Station, to: Station, deliver: () => void, onBroken: (reason: string) => void): void {
     const link = this.#link(from.id, to.id);
     const { nowMs } = this.#timeline;

@@ -3,12 +3,12 @@ import { DelegatingCore } from "./delegating-core.ts";
 import { LogMirror } from "./log-mirror.ts";
 import type { RaftInvariants } from "./raft-invariants.ts";
 
-/** A core that is held to the invariants at each round that it gives. */
+/** Wraps a core and checks the Raft invariants on every Ready. */
 export class ObservedCore extends DelegatingCore {
   readonly #invariants: RaftInvariants;
   readonly #id: bigint;
   readonly #log: LogMirror;
-  /** The term whose leader was found to hold what it must. */
+  /** The last term for which leader completeness was checked. */
   #checkedTerm = 0;
 
   constructor(core: RaftCore, start: RaftStart, invariants: RaftInvariants) {

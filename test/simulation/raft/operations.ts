@@ -1,17 +1,17 @@
 import { Violation } from "../../support/simulation/violation.ts";
 import type { Chapter, Chronicle, KeyState } from "./chronicle.ts";
 
-/** A write that a client has begun. Its values are unique, so that its traces in the history are known. */
+/** A write that a client has invoked. Its value is unique, which identifies it in the history. */
 export interface WriteOperation {
   readonly what: string;
   readonly invokedMs: number;
-  /** The newest revision that some client knew of when this was begun: it comes after it. */
+  /** The highest revision that any client had seen at invocation. The write must get a higher one. */
   readonly floor: number;
-  /** "unknown": its client got no answer that tells. "failed": an answer that says it has not happened, and will not. */
+  /** "failed": the write was definitely not applied. "unknown": it may or may not have been. */
   outcome: "pending" | "done" | "failed" | "unknown";
-  /** The error that says so. */
+  /** The error code, if the outcome is "failed" or "unknown". */
   code: string;
-  /** Where it is in the history. */
+  /** Its revision in the history. */
   revision: number | undefined;
 }
 
@@ -20,17 +20,16 @@ export interface DeleteOperation extends WriteOperation {
 }
 
 /**
- * The operations of all clients, held to linearizability. Revisions are the order: an operation's place is the revision that
- * it made or saw. It is linearizable when what one has ended before another began has the lower place, and each answer is
- * what the history says at its place. Writes without an answer are found in the history by their value; only deletions
- * without one have to be searched for.
+ * Checks all client operations for linearizability. An operation's linearization point is the revision that it created
+ * or read. These points must respect real-time order, and each response must match the history at its point. Puts
+ * without a response are identified by their unique values, so only unacknowledged deletes need a search.
  */
 export class Operations {
-  /** Highest place of an operation that has ended. */
+  /** The highest revision of any completed operation. */
   #floor = 1;
   readonly #byValue = new Map<string, WriteOperation>();
   readonly #deletes: DeleteOperation[] = [];
-  /** Revisions in which a delete request, and not a lease's end, took a single key away. */
+  /** Deletions by DeleteRange requests, as opposed to lease expiry. */
   readonly #deletedAt: { readonly key: string; readonly revision: number; readonly atMs: number }[] = [];
   done = 0;
   failed = 0;
@@ -40,7 +39,7 @@ export class Operations {
     return this.#floor;
   }
 
-  /** Begins a write that puts `value`, wherever. */
+  /** Begins a write that puts `value` under one or more keys. */
   beginPut(value: string, what: string, nowMs: number): WriteOperation {
     const operation = begin(what, nowMs, this.#floor);
     this.#byValue.set(value, operation);
@@ -53,7 +52,7 @@ export class Operations {
     return operation;
   }
 
-  /** A new revision: the writes in it must have been asked for, once, and not be older than what was known before them. */
+  /** Checks that each write in a new revision was requested, is applied once, and respects real-time order. */
   inHistory({ changes, revision }: Chapter): void {
     const operations = new Set<WriteOperation>();
     for (const { value, key } of changes) {
@@ -66,12 +65,12 @@ export class Operations {
     for (const operation of operations) place(operation, revision);
   }
 
-  /** A delete request was applied, and took its key away. */
+  /** Records that a DeleteRange request was applied and deleted something. */
   deleted(key: string, revision: number, atMs: number): void {
     this.#deletedAt.push({ key, revision, atMs });
   }
 
-  /** The client was told that it is done, at this revision: for a write, the one that it made. */
+  /** Records a successful response to a write that created `revision`. */
   endDone(operation: WriteOperation, revision: number, chronicle: Chronicle): void {
     operation.outcome = "done";
     this.done += 1;
@@ -103,7 +102,7 @@ export class Operations {
     this.unknown += 1;
   }
 
-  /** `code`: of an error, or why nothing was written. */
+  /** `code` is an error code, or another reason why nothing was written. */
   endFailed(operation: WriteOperation, code: string): void {
     operation.outcome = "failed";
     operation.code = code;
@@ -116,7 +115,7 @@ export class Operations {
     }
   }
 
-  /** A read, or a write that found nothing to do, that began when `floor` was known, was answered from `revision`. */
+  /** Records a read or no-op write that was invoked at `floor` and served at `revision`. */
   read(what: string, floor: number, revision: number): void {
     if (revision < floor) {
       throw new Violation(
@@ -127,12 +126,12 @@ export class Operations {
     this.observed(revision);
   }
 
-  /** A client knows of this revision from now on. */
+  /** Records that a client has seen this revision. */
   observed(revision: number): void {
     this.#floor = Math.max(this.#floor, revision);
   }
 
-  /** At the end: each deletion in the history was asked for, by an operation of its own that may have happened then. */
+  /** Checks at the end of a run that each deletion matches a distinct operation that could have caused it. */
   assertDeletesExplained(): void {
     const claimed = new Set(
       this.#deletes.flatMap(({ key, revision }) => (revision === undefined ? [] : `${revision} ${key}`)),
@@ -141,7 +140,7 @@ export class Operations {
     const free = new Set(
       this.#deletes.filter(({ outcome }) => outcome === "unknown" || outcome === "pending"),
     );
-    // An operation that may stand for a revision may stand for every later one: the first that fits is as good as any.
+    // Greedy matching suffices: an operation that can explain a revision can explain every later one.
     for (const { key, revision, atMs } of unclaimed.sort((a, b) => a.revision - b.revision)) {
       const match = [...free].find((one) => one.key === key && one.floor < revision && one.invokedMs <= atMs);
       if (match === undefined)
@@ -151,7 +150,6 @@ export class Operations {
   }
 }
 
-/** Why a change of a key is there. */
 export function textOf({ key, value, revision }: KeyState): string {
   return `${key}${value === undefined ? " deleted" : `=${value}`} at ${revision}`;
 }

@@ -17,11 +17,11 @@ const CLUSTER = "/etcdserverpb.Cluster/";
 const TIMEOUT_MS = 5000;
 const MEMBERS_MAX = 5;
 /**
- * Of fewer none is removed: should the one of two that is removed end before the other has learnt that the change is
- * committed, the other waits for its vote for ever (etcd-io/raft doc.go warns of clusters of two).
+ * Members are removed only from clusters with at least this many voters. With two, if the removed member exits before
+ * the other learns of the commit, the survivor never regains quorum (see doc.go in etcd-io/raft).
  */
 const VOTERS_MIN = 3;
-/** Between two looks at whether it is to stop. */
+/** How often the operator checks whether it should stop. */
 const LOOK_MS = 500;
 
 export interface OperatorOptions {
@@ -29,18 +29,18 @@ export interface OperatorOptions {
   readonly caller: Caller;
   readonly chance: Chance;
   readonly log: MessageLog;
-  /** Between two changes, typically. */
+  /** Typical time between membership changes. */
   readonly pauseMs: number;
   readonly onViolation: (violation: unknown) => void;
 }
 
 /**
- * Changes who belongs to the cluster, as an operator does by hand: adds members and starts them, promotes learners, removes
- * members, replaces one that lost its disk. What came of a call that was not answered is seen in the list of members.
+ * Changes the membership as a human operator would: adds and starts members, promotes learners, removes members, and
+ * replaces one that lost its disk. It learns the outcome of a timed-out call from the member list.
  */
 export class Operator {
   readonly #options: OperatorOptions;
-  /** Their disks are lost; they are to be removed. */
+  /** Members that lost their disk and must be removed. */
   readonly #lost = new Set<bigint>();
   #isOver = false;
   #isSettled = true;
@@ -56,12 +56,12 @@ export class Operator {
     this.#run().catch(this.#options.onViolation);
   }
 
-  /** Changes nothing more, but ends what it has begun. */
+  /** Starts no new changes, but completes those in progress. */
   stop(): void {
     this.#isOver = true;
   }
 
-  /** The machines are those of the members, and no lost one is a member. */
+  /** True if the machines match the member list, and no member has lost its disk. */
   get isSettled(): boolean {
     return this.#isSettled;
   }
@@ -74,7 +74,7 @@ export class Operator {
       while (!this.#isOver && caller.process.nowMs < nextMs);
       const members = await this.#list({ linearizable: true });
       if (members === undefined) {
-        // A second voter whose addition was not answered may be all that the first one waits for.
+        // An add may have committed despite its error, and the cluster may need the new voter for quorum.
         this.#startMissing((await this.#list({ linearizable: false })) ?? []);
         continue;
       }
@@ -98,7 +98,7 @@ export class Operator {
     else await this.#remove(one);
   }
 
-  /** Every member has a machine, up or not; who is no member any more is ended, after a while. */
+  /** Gives each member a machine, and retires the machines of removed members. Returns true if they match. */
   #reconcile(members: readonly MemberMessage[]): boolean {
     const { cluster, chance } = this.#options;
     const ids = members.map(({ ID }) => ID);
@@ -150,7 +150,7 @@ export class Operator {
     this.#note("remove", id.toString(16), answer);
   }
 
-  /** One at a time, so that a majority has all that was ever committed. */
+  /** Loses only one disk at a time, so that no committed entry is lost. */
   #loseDisk(id: bigint): void {
     const { cluster, log } = this.#options;
     if (this.#lost.size > 0 || !cluster.ids().includes(id)) return;

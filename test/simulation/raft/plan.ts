@@ -6,7 +6,7 @@ import { fairWeather, type LinkWeather } from "./network.ts";
 import type { MemberTuning } from "./sim-member.ts";
 import type { WatchLoad } from "./watch-client.ts";
 
-/** What a seed decides before anything happens. Everything rare is common in some seed. */
+/** The parameters of a run, derived from the seed. Each rare condition is common under some seed (swarm testing). */
 export interface Plan {
   readonly chance: Chance;
   readonly theme: "any" | "elections";
@@ -14,11 +14,11 @@ export interface Plan {
   readonly virtualMs: number;
   readonly tuning: MemberTuning;
   readonly intensity: Intensity;
-  /** Between two changes of the members, typically; 0: there are none. */
+  /** Typical time between membership changes. 0 disables them. */
   readonly operatorPauseMs: number;
-  /** Of the kinds of faults, by their names, a seed has some. */
+  /** Each seed enables a subset of the faults. */
   readonly hasFault: (name: string) => boolean;
-  /** Between members, while there is no fault. */
+  /** The link conditions while no fault is active. */
   readonly weather: LinkWeather;
   readonly keys: readonly string[];
   readonly kvClients: number;
@@ -26,22 +26,22 @@ export interface Plan {
   readonly watchClients: number;
   readonly watchLoad: Pick<WatchLoad, "stayMs" | "absenceRate">;
   readonly load: KvLoad;
-  /** Of a client that changes many keys at once; undefined: there is none. */
+  /** Undefined if the run has no bulk client. */
   readonly bulk: BulkLoad | undefined;
-  /** Messages between members go through the codec of the wire. */
+  /** Whether peer messages pass through the wire codec. */
   readonly encodesMessages: boolean;
-  /** Typical time between a client and a member. */
+  /** Typical latency between a client and a member. */
   readonly clientDelayMs: number;
 }
 
 const ELECTION_FAULTS = ["crash new leaders", "crash and restart at once"];
 
-/** Calls of all clients that a seed has, more or less: what a long one has is spread out. */
+/** The approximate number of KV calls per run, regardless of its length. */
 const CALLS = 220;
 
-/** Part of the seeds with requests that change many keys. */
+/** The fraction of seeds that have a bulk client. */
 const BULK_RATE = 0.06;
-/** That all of them put in a life, more or less. */
+/** The approximate number of keys that the bulk client puts per run. */
 const BULK_KEYS = 1500;
 
 export function planOf(seed: number): Plan {
@@ -86,7 +86,7 @@ export function planOf(seed: number): Plan {
 
 type Common = Omit<Plan, "members" | "intensity" | "operatorPauseMs" | "hasFault" | "weather">;
 
-/** Leaders that live for a moment, on a slow network, and entries that travel alone (Raft, figure 8). */
+/** Short-lived leaders, a slow network and one entry per append (Raft paper, figure 8). */
 function electionsPlan(common: Common, minutes: number): Plan {
   const { chance, tuning } = common;
   return {
@@ -106,7 +106,7 @@ function tuningOf(chance: Chance, minutes: number): MemberTuning {
     readingMs: chance.pick([0, 0, 0.1, 1]),
     corruptCheckMs: chance.pick([0, 7000]) * minutes,
     limits: {
-      // A long life has slower clocks: its minutes cost no more than a short one's.
+      // Ticks scale with the run's length, so that a long run costs no more CPU than a short one.
       tickMs: 100 * minutes,
       electionTicks: 10,
       heartbeatTicks: 1,

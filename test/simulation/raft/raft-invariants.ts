@@ -9,19 +9,19 @@ interface Known {
 
 interface Committed {
   readonly entry: Entry;
-  /** Term of the first member that said so: the entry was committed in this term or before. */
+  /** The term of the first member to report the commit. The entry was committed in this term or earlier. */
   readonly inTerm: number;
 }
 
-/** The properties that Raft guarantees at all times (Raft, figure 3), over all members, dead ones included. */
+/** Checks Raft's safety properties (Raft paper, figure 3) across all members, including crashed ones. */
 export class RaftInvariants {
   readonly #leaders = new Map<number, bigint>();
-  /** By index, then term. */
+  /** Keyed by index, then by term. */
   readonly #entries: Map<number, Known>[] = [];
   readonly #committed: (Committed | undefined)[] = [];
   readonly #onLeader = new Set<(id: bigint) => void>();
 
-  /** Highest index that some member has handed out as committed. */
+  /** The highest index that any member has reported as committed. */
   get committedIndex(): number {
     return Math.max(0, this.#committed.length - 1);
   }
@@ -34,7 +34,7 @@ export class RaftInvariants {
     return this.#committed[index]?.entry.term;
   }
 
-  /** Election safety: at most one leader in a term. */
+  /** Election Safety: at most one leader per term. */
   leads(id: bigint, term: number): void {
     const known = this.#leaders.get(term);
     if (known === id) return;
@@ -45,13 +45,13 @@ export class RaftInvariants {
     for (const listener of [...this.#onLeader]) listener(id);
   }
 
-  /** Told of each new leader, in the middle of its work. Returns how to end that. */
+  /** Calls `listener` for each new leader, from inside its `ready()`. Returns a function that unsubscribes. */
   onLeader(listener: (id: bigint) => void): () => void {
     this.#onLeader.add(listener);
     return () => this.#onLeader.delete(listener);
   }
 
-  /** Leader completeness: what was committed in earlier terms is in the log of every later leader. */
+  /** Leader Completeness: a leader's log contains every entry committed in an earlier term. */
   leaderHolds(id: bigint, term: number, log: LogMirror): void {
     for (let index = this.committedIndex; index > log.compactedIndex; index -= 1) {
       const committed = this.#committed[index];
@@ -66,7 +66,7 @@ export class RaftInvariants {
     }
   }
 
-  /** Log matching: an index and a term name one entry, with one and the same log before it. */
+  /** Log Matching: an index and a term identify an entry and the whole log before it. */
   holds(id: bigint, entry: Entry, previousTerm: number | undefined): void {
     const { index, term } = entry;
     const ofIndex = this.#entries[index] ?? new Map<number, Known>();
@@ -88,7 +88,7 @@ export class RaftInvariants {
     }
   }
 
-  /** State machine safety: one entry at an index is ever committed. */
+  /** State Machine Safety: only one entry is ever committed at an index. */
   commits(id: bigint, entry: Entry, inTerm: number): void {
     const known = this.#committed[entry.index];
     if (known === undefined) {

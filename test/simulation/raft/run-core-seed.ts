@@ -18,12 +18,12 @@ export interface CoreOutcome {
   readonly traceHash: number;
 }
 
-/** Within this, after the last fault, everybody must have everything. */
+/** The cluster must converge within this time after the last fault. */
 const LIVENESS_MS = 60_000;
 
 const ELECTION_FAULTS = ["crash new leaders", "bad link"];
 
-/** One life of a cluster of bare cores, decided by the seed. To be called outside of microtasks. */
+/** Simulates a cluster of bare cores for one seed. Must be called outside a microtask. */
 export function runCoreSeed(
   seed: number,
   options: { readonly wrap?: (core: RaftCore) => RaftCore } = {},
@@ -83,7 +83,7 @@ function live(cluster: CoreCluster, plan: CorePlan): void {
   if (timeline.nowMs >= endMs) throw new Violation("liveness", describe(cluster));
 }
 
-/** Of everything that can happen, a part: what is rare together with all the rest is common in some seed. */
+/** Enables a random subset of the faults, so that rare combinations are common under some seed (swarm testing). */
 function chosenFaults(cluster: CoreCluster, { chance, theme }: CorePlan): readonly Fault[] {
   const mortals = {
     ids: () => cluster.ids(),
@@ -104,7 +104,7 @@ function chosenFaults(cluster: CoreCluster, { chance, theme }: CorePlan): readon
   return chosen.length === 0 ? all : chosen;
 }
 
-/** Everybody who belongs to the cluster has applied the same, to the end. */
+/** True if all voters and learners have applied the whole committed log and agree on the result. */
 function isEven(cluster: CoreCluster): boolean {
   const confState = cluster.confState();
   const belonging = cluster.members.filter(

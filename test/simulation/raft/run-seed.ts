@@ -9,13 +9,13 @@ import type { Timeline } from "./timeline.ts";
 import type { Mutation } from "./watchers.ts";
 import { World } from "./world.ts";
 
-/** Elections, after the last fault, until everything must have come to rest. */
+/** The liveness bound after the last fault, in election timeouts. */
 const LIVENESS_ELECTIONS = 40;
 
 export interface Outcome {
   readonly seed: number;
   readonly violation: unknown;
-  /** The last messages, and what befell whom. */
+  /** The last messages and faults. Empty unless there is a violation. */
   readonly log: readonly string[];
   readonly virtualMs: number;
   readonly events: number;
@@ -27,13 +27,13 @@ export interface Outcome {
   readonly watched: number;
   readonly renewals: number;
   readonly memberChanges: number;
-  /** Pauses in the middle of an entry that took several turns. */
+  /** How often a member yielded in the middle of applying an entry. */
   readonly halfEntries: number;
-  /** Watches that wanted what was compacted. */
+  /** How often a watch requested a compacted revision. */
   readonly compactedWatches: number;
 }
 
-/** One life of a cluster, which the seed decides. To be called outside of microtasks (drain.ts). */
+/** Simulates a cluster for one seed. Must be called outside a microtask: see `outsideOfMicrotasks()`. */
 export function runSeed(
   seed: number,
   options: {
@@ -78,7 +78,7 @@ function live(world: World): void {
   if (world.violation !== undefined) throw world.violation;
 }
 
-/** Faults stop: within a bound the cluster commits, everybody has everything, leases end, watches are complete. */
+/** Heals all faults and checks liveness: in bounded time, writes commit, members and watches catch up, leases end. */
 function comeToRest(world: World): void {
   const { timeline, director, plan, cluster } = world;
   director.stop();
@@ -89,7 +89,7 @@ function comeToRest(world: World): void {
   const limitMs = timeline.nowMs + LIVENESS_ELECTIONS * tickMs * electionTicks;
   const before = world.operations.done;
   const isOver = () => world.violation !== undefined;
-  // Clients go on until something is committed again, and then let it come to rest.
+  // Keep the clients running until writes commit again, then stop them.
   timeline.run({ untilMs: limitMs, isOver: () => isOver() || world.operations.done > before + 2 });
   for (const client of writersOf(world)) client.stop();
   const restMs = timeline.nowMs + LIVENESS_ELECTIONS * tickMs * electionTicks;

@@ -6,22 +6,22 @@ import { runSeed } from "./run-seed.ts";
 import { addTo, readTally, summary, writeTally } from "./tally.ts";
 
 /**
- * Lives through seeds, one after another, and keeps the running total in a file, where the next run goes on.
+ * Runs consecutive seeds and saves the totals in a file, from which the next invocation resumes.
  *
- *   npm run soak -- raft --seeds 100000      until the total is 100,000 seeds
- *   SIM_SEED=17 npm run soak -- raft            the one seed, with its last messages; --log debug: and its members' logs
+ *   npm run soak -- raft --seeds 100000     run until the total is 100,000 seeds
+ *   SIM_SEED=17 npm run soak -- raft        replay one seed; --log debug adds the members' logs
  */
 const { values } = parseArgs({
   options: {
     seeds: { type: "string", default: "1000" },
-    /** Of wall time, after which it stops; 0: no limit. */
+    /** The wall-clock limit. 0 means none. */
     minutes: { type: "string", default: "0" },
     total: { type: "string", default: ".cache/sim/total.json" },
     log: { type: "string" },
   },
 });
 
-/** Seeds between two notes of the total. */
+/** The totals are saved after this many seeds. */
 const NOTE_EVERY = 50;
 
 const { SIM_SEED } = process.env;

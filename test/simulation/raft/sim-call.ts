@@ -2,10 +2,10 @@ import { CodedError } from "../../../base/errors.ts";
 import type { CallMember } from "../../../store/server/peers/call-member.ts";
 import type { PeerNetwork, SimTransport } from "./sim-transport.ts";
 
-/** Until a broken connection is noticed. */
+/** The time until a broken connection is detected. */
 const NOTICE_MS = 5;
 
-/** How a member asks others beside the log: over the network, and no longer than it may wait. */
+/** Member-to-member calls outside Raft, sent over the simulated network with a timeout. */
 export function simCalls(peers: PeerNetwork, from: SimTransport): CallMember {
   return ({ peerUrls }, call, { timeoutMs, signal }) =>
     new Promise((resolve, reject) => {

@@ -2,22 +2,22 @@ import type { Clock, Later } from "../../../base/async/clock.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** Where the wall clocks begin. */
+/** The origin of the wall clocks. */
 const EPOCH_MS = Date.UTC(2030, 0, 1);
 
 export interface ProcessClock extends Clock {
-  /** Virtual time by which the process is ahead. */
+  /** How far clock reads have put the process ahead of virtual time. */
   readonly borrowedMs: number;
 }
 
 /**
- * A machine's clocks: a monotonic one that runs too fast or too slow, from a start of its own, and a wall clock that jumps.
- * It outlives the processes of its machine.
+ * A machine's clocks: a monotonic clock with its own origin and drift, and a wall clock that can jump. They outlive the
+ * machine's processes.
  */
 export class SimClock {
   readonly #timeline: Timeline;
   #rate = 1;
-  /** Local and global time when the rate was set. */
+  /** The local and global times at the last rate change. */
   #localMs: number;
   #globalMs = 0;
   #wallOffsetMs = 0;
@@ -27,7 +27,7 @@ export class SimClock {
     this.#localMs = startMs;
   }
 
-  /** Local milliseconds in a global one, from now on. */
+  /** Sets the drift: local milliseconds per global millisecond. */
   set rate(rate: number) {
     this.#localMs = this.monotonicMs();
     this.#globalMs = this.#timeline.nowMs;
@@ -51,9 +51,9 @@ export class SimClock {
   }
 
   /**
-   * The clock as a process of this machine has it. Within an event no virtual time passes, but each reading takes
-   * `readingMs`, which is borrowed from the time to come: so long work that looks at the clock comes to its end of turn. Its
-   * next turn comes when that time has come ({@link simLater}).
+   * Returns a process's view of the clock. Virtual time stands still during an event, so time-sliced work would never
+   * yield. Each read therefore advances this view by `clockReadMs`, and {@link simLater} delays the process's next turn
+   * until virtual time has caught up.
    */
   of(process: SimProcess, { readingMs }: { readonly readingMs: number }): ProcessClock {
     let lastMs = Number.NEGATIVE_INFINITY;
@@ -72,7 +72,7 @@ export class SimClock {
   }
 }
 
-/** A later turn of a process's event loop: `turnMs` away, so that what comes meanwhile is gathered, or when it has the time. */
+/** Schedules a later event loop turn: after `turnMs`, which lets work batch up, and after any borrowed time. */
 export function simLater(process: SimProcess, clock: ProcessClock, turnMs: () => number): Later {
   return (work) => {
     process.after(Math.max(turnMs(), clock.borrowedMs), work);

@@ -11,7 +11,7 @@ import type { PeerNetwork } from "./sim-transport.ts";
 import type { Timeline } from "./timeline.ts";
 import type { Watchers } from "./watchers.ts";
 
-/** Until whoever runs a member starts it again. */
+/** The service manager's restart delay. */
 const RESTART_MS = 1500;
 
 export interface SimClusterOptions {
@@ -22,13 +22,13 @@ export interface SimClusterOptions {
   readonly watchers: Watchers;
   readonly tuning: MemberTuning;
   readonly members: number;
-  /** What no operator would understand: the run is over. */
+  /** Reports an unexpected exit, which ends the run. */
   readonly onViolation: (violation: unknown) => void;
 }
 
-/** The machines of a cluster, their members' lives, and an operator who starts again what ended by itself. */
+/** The machines of a cluster and their member processes. Like a service manager, it restarts members that exit. */
 export class SimCluster {
-  /** Of clients and operator, who never die. */
+  /** The process that runs the clients and the operator. It is never killed. */
   readonly outside: SimProcess;
   readonly machines = new Map<bigint, SimMachine>();
   readonly #options: SimClusterOptions;
@@ -47,18 +47,18 @@ export class SimCluster {
     }
   }
 
-  /** Machines that are in use, up or down. */
+  /** The ids of all machines that are not retired, whether up or down. */
   ids(): readonly bigint[] {
     return [...this.machines.values()].filter(({ isRetired }) => !isRetired).map(({ id }) => id);
   }
 
-  /** The newest leader there is. */
+  /** The leader with the highest term. */
   leader(): bigint | undefined {
     const leaders = this.living().filter(({ replica }) => replica.status.role === "leader");
     return leaders.sort((a, b) => b.replica.status.term - a.replica.status.term)[0]?.replica.memberId;
   }
 
-  /** Members that are open; paused ones among them. */
+  /** The members that have finished starting, including paused ones. */
   living(): readonly SimMember[] {
     return [...this.machines.values()].flatMap(({ member }) => member ?? []);
   }
@@ -107,7 +107,7 @@ export class SimCluster {
     });
   }
 
-  /** SIGKILL, or the power goes and takes with it what was not synced. */
+  /** Simulates SIGKILL, or a power loss, which can also lose unsynced data. */
   crash(id: bigint, kind: "kill" | "power"): void {
     const machine = this.machines.get(id);
     if (machine?.process === undefined) return;
@@ -118,7 +118,7 @@ export class SimCluster {
     if (kind === "power") machine.disk.powerCut();
   }
 
-  /** SIGTERM; SIGKILL for one that is not open yet, or takes too long. */
+  /** Simulates SIGTERM. A member that is still starting, or takes too long to stop, is killed. */
   stop(id: bigint): void {
     const machine = this.machines.get(id);
     const process = machine?.process;
@@ -144,14 +144,14 @@ export class SimCluster {
     this.outside.after(10_000, kill);
   }
 
-  /** A machine for a member that joins, started. */
+  /** Adds and starts a machine for a joining member. */
   join(id: bigint, knownMembers: readonly Member[]): void {
     if (this.machines.has(id)) return;
     this.#addMachine(id, knownMembers);
     this.start(id);
   }
 
-  /** It is never started again. */
+  /** Kills a member and never restarts it. */
   retire(id: bigint): void {
     const machine = this.machines.get(id);
     if (machine === undefined) return;
@@ -171,7 +171,7 @@ export class SimCluster {
     return new SimProcess({ name, number: this.#processes, timeline: this.#options.timeline });
   }
 
-  /** A member ended itself, which only a disk that failed it excuses. */
+  /** Handles a fatal error in a member. It is a violation unless the member's disk has failed. */
   #ended(machine: SimMachine, process: SimProcess, error: unknown, isExcused: boolean): void {
     if (process.isDead) return;
     const { onViolation, log } = this.#options;
@@ -184,7 +184,7 @@ export class SimCluster {
     log.note(`${machine.name} ended itself: ${errorMessage(error)}`);
     this.outside.after(0, () => {
       if (machine.process !== process) return;
-      // What the disk has after a failed write is anybody's guess.
+      // The disk's content is undefined after a failed write.
       this.crash(machine.id, "power");
       this.outside.after(RESTART_MS, () => this.start(machine.id));
     });
@@ -196,8 +196,6 @@ export class SimCluster {
     this.#options.log.note(`${machine.name} learnt that it is removed`);
     process.after(1000, () => this.stop(machine.id));
   }
-
-  /** At once, and whatever the network does: what members say beside the log promises nothing. */
 }
 
 function urlOf(id: bigint): string {

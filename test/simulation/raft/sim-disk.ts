@@ -4,35 +4,35 @@ import { type DiskOperation, MemoryDisk } from "../../support/fakes/memory-disk.
 import type { Chance } from "./chance.ts";
 import type { SimProcess } from "./sim-process.ts";
 
-/** Only these ask the hardware for something; the others end in the system's memory. */
+/** Only these operations wait for the device. The others complete in the page cache. */
 const SLOW: ReadonlySet<DiskOperation> = new Set(["sync", "syncFolder"]);
-/** These change nothing: that they are done in the event that asks for them makes no difference to anybody. */
+/** These operations have no side effects, so they can complete within the calling event. */
 const READING: ReadonlySet<DiskOperation> = new Set(["open", "read"]);
 
-/** A machine's disk: it takes time, now and then much, it fills up, it fails, and it forgets when the power goes. */
+/** A machine's disk, with heavy-tailed sync latency, ENOSPC, EIO, and loss of unsynced data on power failure. */
 export class SimDisk {
   readonly #chance: Chance;
   #memory = new MemoryDisk();
-  /** Typical time of a sync. */
+  /** Typical sync latency. */
   syncMs = 0.3;
-  /** Operations that have failed. */
+  /** The number of failed operations. */
   failures = 0;
-  /** Writes find no space. */
+  /** Writes fail with ENOSPC. */
   isFull = false;
-  /** Operations of this kind fail; the next one, or all of them. */
+  /** The operation that fails with EIO, either once or until `repair()`. */
   #failing: { readonly operation: DiskOperation; readonly once: boolean } | undefined;
 
   constructor(chance: Chance) {
     this.#chance = chance;
   }
 
-  /** The disk as a process has it: what it asks for is done in its time, and never after its end. */
+  /** Returns a process's view of the disk. Operations run as its events, so none completes after its death. */
   mount(process: SimProcess): Disk {
     this.#memory.turn = (operation) => this.#turn(operation, process);
     return this.#memory.forProcess();
   }
 
-  /** The typical time of a commit of the backend, which is on this disk too; rejects as a sync does. */
+  /** Simulates a backend commit on this disk, which takes as long as a sync and fails like one. */
   async commit(process: SimProcess): Promise<void> {
     await this.#turn("sync", process);
     if (this.isFull) this.#refuse("write");
@@ -48,12 +48,12 @@ export class SimDisk {
     this.syncMs = 0.3;
   }
 
-  /** What was not synced is kept, lost, or torn. */
+  /** Each unsynced write is kept, lost or torn. */
   powerCut(): void {
     this.#memory.crash({ random: this.#chance });
   }
 
-  /** A new, empty disk in its place. */
+  /** Replaces the disk with an empty one. */
   replace(): void {
     this.#memory = new MemoryDisk();
   }

@@ -7,24 +7,23 @@ import type { SimMember } from "./sim-member.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** What a member runs on, and what outlives its processes: clock, disk, and the backend's file. */
+/** A member's machine. Its clock, disk and backend file outlive the member's processes. */
 export class SimMachine {
   readonly id: bigint;
   readonly name: string;
-  /** Where its member listens for others. */
   readonly peerUrl: string;
   readonly clock: SimClock;
   readonly disk: SimDisk;
   readonly file = new MemFile();
-  /** Its present life; undefined while it is down. */
+  /** The member's current process, or undefined while it is down. */
   process: SimProcess | undefined;
-  /** Undefined while it is down, or has not opened yet. */
+  /** Undefined while the member is down or starting. */
   member: SimMember | undefined;
-  /** Whom it may talk with until its log tells it. */
+  /** The peers to use until the member has learned the membership from its log. */
   readonly knownMembers: readonly Member[];
-  /** Somebody who ends it for good, or keeps it down for a while: nobody restarts it meanwhile. */
+  /** The number of active faults that keep the member down. It is not restarted while this is positive. */
   keptDown = 0;
-  /** Removed from the cluster: it is never started again. */
+  /** Removed from the cluster, and never restarted. */
   isRetired = false;
 
   constructor(options: {

@@ -21,14 +21,14 @@ const WAL_FOLDER = "/data/wal";
 const SNAPSHOT_FOLDER = "/data/snap";
 const CLUSTER_ID = 0xc1n;
 
-/** What is different from seed to seed, and the same for all members. */
+/** Settings that vary by seed and are shared by all members. */
 export interface MemberTuning {
   readonly limits: Partial<ReplicaLimits> & { readonly tickMs: number; readonly electionTicks: number };
-  /** Longest time that a turn of the event loop waits for others. */
+  /** The maximum delay before the next event loop turn. */
   readonly turnMs: number;
-  /** Time that a look at the clock takes. */
+  /** The simulated cost of one clock read. */
   readonly readingMs: number;
-  /** Between two comparisons of the members' hashes by the leader; 0: there are none. */
+  /** The interval of the leader's corruption check. 0 disables it. */
   readonly corruptCheckMs: number;
 }
 
@@ -39,15 +39,15 @@ export interface SimMemberOptions {
   readonly peers: PeerNetwork;
   readonly tuning: MemberTuning;
   readonly watchers: Watchers;
-  /** Of a new cluster; empty for a member that joins. */
+  /** The initial members of a new cluster. Empty for a joining member. */
   readonly firstMembers: readonly Member[];
-  /** Nothing more can be promised: the process has to end. */
+  /** Called on an unrecoverable error. The process must exit. */
   readonly onFatal: (error: unknown) => void;
-  /** It learnt that it does not belong to the cluster any more. */
+  /** Called when the member learns that it was removed from the cluster. */
   readonly onRemoved: () => void;
 }
 
-/** One life of a whole member, as `logstore` has it but for sockets, files and time: this file puts the simulated ones in. */
+/** One incarnation of a member, wired as in `logstore` but with simulated network, disk and clock. */
 export class SimMember {
   readonly replica: ReadyLoop<StateMachine>;
   readonly services: MemberServices;
@@ -66,7 +66,7 @@ export class SimMember {
     this.backend = parts.backend;
   }
 
-  /** Never settles when the process dies first. */
+  /** Never settles if the process dies first. */
   static async open(options: SimMemberOptions): Promise<SimMember> {
     const { machine, process, chance, tuning, watchers } = options;
     const logger = watchers.logger(machine.name) ?? SILENT;
@@ -152,7 +152,7 @@ export class SimMember {
     return new SimMember({ replica, services, opened, backend });
   }
 
-  /** As SIGTERM does it. */
+  /** Shuts down as on SIGTERM. */
   async close(): Promise<void> {
     await this.services.close();
     await this.replica.close();

@@ -1,8 +1,8 @@
 import type { Owner, Timeline, Timer } from "./timeline.ts";
 
 /**
- * One life of a process: a scope of events. Killed, nothing that it still waited for ever happens; paused (SIGSTOP), its
- * events wait and then come all at once, in order. A restart is a new one.
+ * A simulated process, which owns events. Killing it drops its pending events. Pausing it (SIGSTOP) holds them, and
+ * resuming runs them in order. A restart creates a new instance.
  */
 export class SimProcess implements Owner {
   readonly name: string;
@@ -28,7 +28,7 @@ export class SimProcess implements Owner {
     return this.#fate === "dead";
   }
 
-  /** Virtual time, which no process itself can tell. */
+  /** Global virtual time, which is hidden from the code under test. */
   get nowMs(): number {
     return this.#timeline.nowMs;
   }
@@ -41,14 +41,14 @@ export class SimProcess implements Owner {
     this.#timeline.cancel(timer);
   }
 
-  /** Resolves in an event of this process; never, when it dies first. */
+  /** Resolves in an event of this process. Never settles if the process dies first. */
   delay(ms: number): Promise<void> {
     return new Promise((resolve) => {
       this.after(ms, resolve);
     });
   }
 
-  /** What others do when it dies: a connection to it breaks. Returns how to take that back. */
+  /** Calls `run` when the process dies, for example to break a connection. Returns a function that unsubscribes. */
   onEnd(run: () => void): () => void {
     this.#onEnd.add(run);
     return () => this.#onEnd.delete(run);

@@ -8,12 +8,12 @@ import type { Network } from "./network.ts";
 import type { SimProcess } from "./sim-process.ts";
 import { carrySnapshot } from "./snapshot-courier.ts";
 
-/** A cut is noticed when nothing has come for this long; the end of a process at once. */
+/** A cut link is detected after this much silence. A dead process is detected immediately. */
 const SILENCE_MS = 2000;
-/** Until a failed attempt to send is told. */
+/** The time until a failed send is reported. */
 const NOTICE_MS = 5;
 
-/** Who listens on the network, by id. */
+/** The registry of listening transports, by member id. */
 export class PeerNetwork {
   readonly network: Network;
   readonly log: MessageLog;
@@ -27,7 +27,7 @@ export class PeerNetwork {
     this.#encodesMessages = encodesMessages;
   }
 
-  /** The message as it comes out at the other end of a wire. */
+  /** Encodes and decodes the message if this run exercises the wire codec. */
   wired(message: Message): Message {
     if (!this.#encodesMessages) return message;
     encodeMessage(message, this.#writer);
@@ -38,7 +38,7 @@ export class PeerNetwork {
     this.#listening.set(transport.id, transport);
   }
 
-  /** Who listens at one of these URLs. */
+  /** Returns the transport that listens at one of these URLs. */
   findAt(urls: readonly string[]): SimTransport | undefined {
     for (const { id, url } of this.#listening.values()) if (urls.includes(url)) return this.find(id);
     return undefined;
@@ -50,19 +50,19 @@ export class PeerNetwork {
   }
 }
 
-/** The connections of one life of a member. Frames that are on the way to it die with it. */
+/** The peer transport of one member process. Messages in flight to it are lost when it dies. */
 export class SimTransport implements PeerTransport {
   readonly id: bigint;
   readonly url: string;
   readonly process: SimProcess;
   readonly handler: PeerHandler;
-  /** Answers what other members ask beside the log. */
+  /** Handles member-to-member calls outside Raft. */
   readonly answer: CallHandler;
   readonly #peers: PeerNetwork;
   readonly #isRemoved: (id: bigint) => boolean;
   readonly #onRemoved: () => void;
   #known: ReadonlyMap<bigint, Peer> = new Map();
-  /** They have named themselves, and are in no table of this member's yet (as etcd's "remotes"). */
+  /** Peers that have contacted this member but are not in its member list yet, like etcd's "remotes". */
   readonly #remotes = new Set<bigint>();
   readonly #seenMs = new Map<bigint, number>();
   readonly #away = new Set<bigint>();
@@ -74,9 +74,9 @@ export class SimTransport implements PeerTransport {
     readonly handler: PeerHandler;
     readonly answer: CallHandler;
     readonly peers: PeerNetwork;
-    /** Whether this member knows that another one belongs to the cluster no longer. */
+    /** Whether this member knows that `id` was removed from the cluster. */
     readonly isRemoved: (id: bigint) => boolean;
-    /** Another one says so of this member. May be called more than once. */
+    /** Called when a peer reports that this member was removed. May be called more than once. */
     readonly onRemoved: () => void;
   }) {
     this.id = options.id;
@@ -136,7 +136,7 @@ export class SimTransport implements PeerTransport {
     return this.#known.has(id) || this.#remotes.has(id) ? this.#peers.find(id) : undefined;
   }
 
-  /** Takes what comes from others, but for those that were removed: they are told. */
+  /** Rejects messages from removed members, and notifies them of their removal. */
   #welcomes(sender: SimTransport): boolean {
     if (this.#isRemoved(sender.id)) {
       this.#peers.network.send(this, sender, () => sender.#onRemoved());

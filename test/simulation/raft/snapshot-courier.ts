@@ -3,9 +3,9 @@ import type { SnapshotContent } from "../../../store/peer/transport.ts";
 import type { SnapshotMessage } from "../../../store/raft/types.ts";
 import type { PeerNetwork, SimTransport } from "./sim-transport.ts";
 
-/** Of a snapshot, when nothing goes wrong. */
+/** The time per snapshot chunk on a healthy link. */
 const CHUNK_MS = 1;
-/** Who waits longer gives up. */
+/** The timeout for a whole snapshot transfer. */
 const TIMEOUT_MS = 20_000;
 
 interface Carriage {
@@ -17,7 +17,7 @@ interface Carriage {
   readonly peers: PeerNetwork;
 }
 
-/** Takes a snapshot's content from one process to another, chunk by chunk, on a connection of its own, which may break. */
+/** Streams a snapshot to another process, chunk by chunk, over a dedicated connection that can break. */
 export async function carrySnapshot(carriage: Carriage): Promise<void> {
   const { sender, receiver, message, content, signal, peers } = carriage;
   const { network } = peers;
@@ -67,7 +67,7 @@ export async function carrySnapshot(carriage: Carriage): Promise<void> {
   }
 }
 
-/** What has come of a body and was not read yet. */
+/** Buffers the chunks that have arrived until the receiver reads them. */
 class Inlet {
   readonly #chunks: Uint8Array[] = [];
   #isEnded = false;

@@ -2,18 +2,17 @@ import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/ru
 import { type CpuTimes, NO_TIMES, percentileMs, withTime } from "./cpu-times.ts";
 import type { Outcome } from "./run-seed.ts";
 
-/** What was lived through so far, over all runs of the script. */
+/** The totals over all invocations of the soak test. */
 export interface Tally {
-  /** The next one to be run; seeds are run in order, from 1. */
+  /** Seeds run in order, starting at 1. */
   readonly nextSeed: number;
   readonly seeds: number;
   readonly virtualHours: number;
   readonly cpuSeconds: number;
-  /** Of each seed since they are counted. */
   readonly cpuTimes: CpuTimes;
   readonly acknowledgedWrites: number;
   readonly leaders: number;
-  /** Seeds that found something. */
+  /** The seeds that found a violation. */
   readonly failed: readonly number[];
 }
 
@@ -53,7 +52,7 @@ export function seedsPerSecond({ seeds, cpuSeconds }: Tally): number {
   return perCpuSecond(seeds, cpuSeconds);
 }
 
-/** One line: how much, how fast, and whether anything was found. */
+/** Formats the totals, the speed and the number of failures on one line. */
 export function summary(tally: Tally): string {
   const { seeds, virtualHours, failed, cpuSeconds, cpuTimes } = tally;
   const meanMs = Math.round((cpuSeconds * 1000) / Math.max(seeds, 1));

@@ -1,7 +1,7 @@
 import { drainMicrotasks } from "./drain.ts";
 import { EventHeap } from "./event-heap.ts";
 
-/** An event that waits for its time. */
+/** A scheduled event. */
 export interface Timer {
   atMs: number;
   sequence: number;
@@ -9,19 +9,19 @@ export interface Timer {
   run: (() => void) | undefined;
 }
 
-/** Whose event it is: who is dead does nothing any more, who is paused does it later. */
+/** The process that owns an event. A dead owner's events are dropped, and a paused owner's are deferred. */
 export interface Owner {
   readonly number: number;
   readonly fate: "alive" | "paused" | "dead";
-  /** Takes an event that came while it was paused. */
+  /** Holds an event that came due while the owner was paused. */
   hold(timer: Timer): void;
-  /** After each of its events, when all that followed from it in the same moment is done. */
+  /** Called after each of the owner's events, once the microtasks are drained. */
   afterEvent(): void;
 }
 
 /**
- * Virtual time: events one after another, the microtasks of each drained before the next. Milliseconds from 0. What
- * happened goes into a hash: two runs of one seed that differ anywhere differ in it.
+ * The discrete-event scheduler. It runs events one at a time in virtual milliseconds from 0, and drains the microtasks
+ * after each. Every event is mixed into a trace hash, which exposes nondeterminism between runs.
  */
 export class Timeline {
   readonly #events = new EventHeap<Timer>();
@@ -48,23 +48,22 @@ export class Timeline {
     return timer;
   }
 
-  /** An event that its owner held comes now. */
+  /** Reschedules a held event for the current time. */
   release(timer: Timer): void {
     timer.atMs = this.#nowMs;
     this.#push(timer);
   }
 
-  /** Its event will not happen. */
   cancel(timer: Timer): void {
     timer.run = undefined;
   }
 
-  /** Adds a number of what happens to the trace's hash. */
+  /** Mixes a value into the trace hash. */
   mix(value: number): void {
     this.#hash = Math.imul(this.#hash ^ (value | 0), 0x01000193) ^ (this.#hash >>> 15);
   }
 
-  /** Lets events happen until the time is up or `isOver` says so. Throws what an event throws. */
+  /** Runs events until `untilMs` or until `isOver()`. Exceptions from events propagate. */
   run(options: { readonly untilMs: number; readonly isOver: () => boolean }): void {
     for (;;) {
       const next = this.#events.peek();

@@ -6,40 +6,40 @@ import type { Span } from "./chronicle.ts";
 import { type ClientWorld, MemberChoice } from "./clients.ts";
 import type { Timer } from "./timeline.ts";
 
-/** Between a stream and the next one. */
+/** The reconnect delay. */
 const PAUSE_MS = 20;
-/** The same, when nobody listens where it turned to. */
+/** The reconnect delay after an unreachable endpoint. */
 const UNREACHABLE_PAUSE_MS = 200;
 
 export interface WatchLoad {
   readonly span: Span;
-  /** How long it takes for a message. */
+  /** The time the client takes to consume each message. */
   readonly slownessMs: number;
-  /** After which it goes to another member, on average. */
+  /** Typical time before it switches to another member. */
   readonly stayMs: number;
-  /** How often it is away for about as long before it goes on. */
+  /** The probability that it goes offline for about `stayMs` before it reconnects. */
   readonly absenceRate: number;
 }
 
 /**
- * A client that watches a range for ever, from member to member: it goes on behind the last revision that it was told of.
- * Everything that it is told is held to the history: in order, each revision whole and once, none left out.
+ * A client that watches a range, moving between members and resuming after the last revision that it received. It
+ * checks its events against the history: every revision must arrive in order, complete and exactly once.
  */
 export class WatchClient {
   readonly #world: ClientWorld;
   readonly #load: WatchLoad;
   readonly #members: MemberChoice;
-  /** Everything below has been told, or was compacted. */
+  /** All lower revisions were received or compacted. */
   #next: number;
-  /** The newest revision that it has heard of, which the history may not have yet. */
+  /** The highest revision received, which may not be in the history yet. */
   #received = 0;
   #stream: OpenStream | undefined;
   #attempt = 0;
-  /** Between two streams. */
+  /** Set while it waits to reconnect. */
   #absence: { readonly timer: Timer; readonly goOn: () => void } | undefined;
   #isCalm = false;
   told = 0;
-  /** Times that what it wanted next was compacted. */
+  /** How often the revision to resume from had been compacted. */
   compactions = 0;
 
   constructor(world: ClientWorld, load: WatchLoad) {
@@ -49,7 +49,7 @@ export class WatchClient {
     this.#next = 2;
   }
 
-  /** Opens a stream, and another one when it ends. */
+  /** Opens a watch stream, and reopens it whenever it ends. */
   start(): void {
     const { caller, chance } = this.#world;
     const { span, slownessMs, stayMs } = this.#load;
@@ -98,7 +98,7 @@ export class WatchClient {
     );
   }
 
-  /** The faults are over: a stream that is silent is left soon. */
+  /** Called after the last fault. The client no longer goes offline, and switches members sooner. */
   calm(): void {
     this.#isCalm = true;
     if (this.#absence === undefined) return;
@@ -106,7 +106,7 @@ export class WatchClient {
     this.#absence.goOn();
   }
 
-  /** True when it was told everything. */
+  /** True if it has received every event in its range. */
   get isCurrent(): boolean {
     const { chronicle } = this.#world;
     return chronicle.nextIn(this.#load.span, this.#next, chronicle.revision) === undefined;
@@ -126,13 +126,13 @@ export class WatchClient {
     return { isCanceled };
   }
 
-  /** Holds what it was told to the history. */
+  /** Checks a response against the history. */
   #hold(response: WatchResponse): void {
     if (response.compactRevision > 0) this.#takeCompacted(response.compactRevision);
     if (response.canceled) return;
     const byRevision = Map.groupBy(response.events, ({ kv }) => kv?.modRevision ?? 0);
     for (const [revision, events] of byRevision) this.#takeRevision(revision, events);
-    // A response without events tells how far the watcher is.
+    // A response without events is a progress notification.
     if (response.events.length === 0) this.#takeProgress(response.header?.revision ?? 0);
   }
 

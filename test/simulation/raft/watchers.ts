@@ -15,16 +15,16 @@ import type { Timeline } from "./timeline.ts";
 
 const FROM_FIRST_KEY = Buffer.from([0]);
 
-/** A deliberate bug: parts that take the place of sound ones, to see that the invariants find it. */
+/** A deliberate bug, injected to show that the invariants detect it. */
 export interface Mutation {
   core?(core: RaftCore): RaftCore;
   hub?(hub: WatchHub): WatchHub;
   state?(state: StateMachine, backend: Backend): void;
-  /** For parts that a member keeps to itself: changes their class, until what it returns is disposed of. */
+  /** Patches the prototypes of a member's private components until the result is disposed. */
   classes?(): Disposable;
 }
 
-/** The eyes of the simulation inside the members: every core, every state and every hub is held to the invariants. */
+/** Instruments every member's Raft core, state machine and watch hub, and feeds the invariant checkers. */
 export class Watchers {
   readonly #parts: {
     readonly timeline: Timeline;
@@ -36,7 +36,7 @@ export class Watchers {
   };
 
   readonly #onHalfEntry = new Set<(id: bigint) => void>();
-  /** Pauses in the middle of entries. */
+  /** How often a member yielded in the middle of applying an entry. */
   halfEntries = 0;
 
   constructor(parts: {
@@ -64,7 +64,7 @@ export class Watchers {
     return this.#parts.mutation.hub?.(hub) ?? hub;
   }
 
-  /** Of each entry that this state applies, the outcome is held against the other members'. */
+  /** Instruments a state machine, so that the result of each entry is compared across members. */
   state(
     { id, name }: Pick<SimMachine, "id" | "name">,
     { state, watchHub }: OpenedStateMachine,
@@ -83,7 +83,7 @@ export class Watchers {
     this.#record(name, watchHub, state.revision + 1);
   }
 
-  /** Told of each pause in the middle of an entry, and at whom. Returns how to end that. */
+  /** Subscribes to yields in the middle of applying an entry. Returns a function that unsubscribes. */
   onHalfEntry(listener: (id: bigint) => void): () => void {
     this.#onHalfEntry.add(listener);
     return () => this.#onHalfEntry.delete(listener);
@@ -99,18 +99,18 @@ export class Watchers {
         yield;
       }
     } finally {
-      // Nothing, when it has come to its end.
+      // A no-op if the generator has finished.
       steps.return(undefined as never);
     }
   }
 
-  /** A watcher of everything: what this member tells goes into the chronicle, each revision once and in order. */
+  /** Watches all keys, and adds this member's events to the history. Each revision must arrive once and in order. */
   #record(name: string, hub: WatchHub, from: number): void {
     const { chronicle, timeline } = this.#parts;
     let next = from;
     const offer = (output: WatchOutput): boolean => {
       if (output.kind === "compacted") {
-        // Its state was replaced by one that does not reach back to where it was.
+        // A snapshot replaced the member's state, and the revisions in between are compacted.
         this.#record(name, hub, output.compactRevision);
         return true;
       }

@@ -26,7 +26,7 @@ import { Timeline } from "./timeline.ts";
 import { WatchClient } from "./watch-client.ts";
 import { type Mutation, Watchers } from "./watchers.ts";
 
-/** How many of the last messages a report has. */
+/** The number of messages in a failure report. */
 const MESSAGES_KEPT = 80;
 
 export interface WorldOptions {
@@ -35,7 +35,7 @@ export interface WorldOptions {
   readonly logger?: ((name: string, timeline: Timeline) => Logger) | undefined;
 }
 
-/** A cluster, its clients, what befalls it, and the invariants that all of it is held to. */
+/** Everything in one run: the cluster, its clients, the fault injector and the invariant checkers. */
 export class World {
   readonly plan: Plan;
   readonly timeline = new Timeline();
@@ -140,7 +140,7 @@ export class World {
     return `v${this.#values}`;
   }
 
-  /** Who asked for what the log holds: the ends of leases, and deletions. */
+  /** Passes applied lease revocations and deletions to their checkers. A corruption alarm is a violation. */
   #firstApplied({ request, applied: { outcome } }: FirstApplied): void {
     if (outcome.kind !== "done") return;
     const { nowMs } = this.timeline;
@@ -156,7 +156,7 @@ export class World {
   }
 }
 
-/** What one member has committed of a bucket, in few bytes. */
+/** Returns a short hash of a bucket's content. */
 export function digestOf(pairs: Iterable<readonly [string, Uint8Array]>): string {
   const hash = createHash("sha1");
   for (const [key, value] of pairs)
