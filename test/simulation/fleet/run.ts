@@ -3,8 +3,8 @@ import { runFleet } from "./identities/run-fleet.ts";
 import { runWorld } from "./rollouts/run-world.ts";
 
 /**
- * `npm run soak -- fleet --seeds 5000`, or `-- --from 17 --seeds 1` for one of them. `--agents 2000` sets the size of each fleet.
- * `--identities` runs the simulation of addresses and clones instead.
+ * Runs the rollout simulation: `npm run soak -- fleet --seeds 5000`, or `--from 17 --seeds 1` to replay one seed.
+ * `--agents 2000` sets the fleet size. `--identities` runs the simulation of addresses and clones instead.
  */
 const { values } = parseArgs({
   options: {

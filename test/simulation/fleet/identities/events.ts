@@ -3,11 +3,11 @@ import type { Fleet } from "./fleet.ts";
 import type { Server } from "./server.ts";
 
 const SERVERS_MAX = 4;
-/** Few, so that an address is soon given to another machine. */
+/** The pool is small, so that addresses are soon reused by other machines. */
 export const ADDRESSES = [1, 2, 3, 4, 5].map((host) => `10.0.0.${host}`);
 const IDENTITIES = [...ADDRESSES, "127.0.0.1", "named"];
 
-/** Returns words for the scenario. */
+/** Returns a description for the scenario log. */
 type FleetEvent = (fleet: Fleet, server: Server) => unknown;
 
 export const EVENTS: Readonly<Record<string, FleetEvent>> = {
@@ -22,7 +22,7 @@ export const EVENTS: Readonly<Record<string, FleetEvent>> = {
     for (const agent of fleet.agentsOn(server)) await fleet.stop(agent);
     await fleet.start(server);
   },
-  // The kernel refuses the second one. This is a file system on which its lock does not work.
+  // The folder lock normally prevents this. The event models a file system on which locks do not work.
   "second agent on the folder": async (fleet, server) => {
     if (fleet.agentsOn(server).length !== 1) return;
     server.hadTwoAgents = true;
@@ -82,7 +82,7 @@ export function fillStore(fleet: Fleet): string {
   return IDENTITIES.flatMap((ip) => (fleet.random.next() < 0.5 ? putList(fleet, ip) : [])).join();
 }
 
-/** The topic names the identity and the moment, so that each list is known again. */
+/** The topic encodes the identity and the step, which makes each list recognizable. */
 function putList(fleet: Fleet, ip: string): string {
   const topic = `${ip}_${fleet.scenario.length}`;
   fleet.store.put(configKey(ip), JSON.stringify([{ path: "/a.log", topic }]));

@@ -22,11 +22,11 @@ suite("a simulated fleet", () => {
     assert.ok(lines > 3 * SEEDS, `${lines} lines`);
   });
 
-  test("lives the same scenario again from the same seed", async () => {
+  test("replays the same scenario from the same seed", async () => {
     assert.deepEqual(await runFleet(7), await runFleet(7));
   });
 
-  test("a machine behind a proxy stops when its own config is deleted, and does not turn to the shared one", async () => {
+  test("a machine behind a proxy stops when its own config is deleted, and does not fall back to the shared one", async () => {
     const fleet = new Fleet(1);
     for (const ip of ["10.0.0.1", "127.0.0.1"])
       fleet.store.put(configKey(ip), JSON.stringify([{ path: "/a.log", topic: ip }]));
@@ -37,17 +37,17 @@ suite("a simulated fleet", () => {
     assert.deepEqual([...fleet.agents].map(runningOf), [{ ip: "10.0.0.1", topic: undefined }]);
   });
 
-  test("finds an agent that trusts a stream which a proxy keeps open", async (t) => {
+  test("detects an agent that trusts a stale watch stream held open by a proxy", async (t) => {
     t.mock.method(KeyFollower.prototype, "resync", () => undefined);
     assert.notEqual(await firstFailure(), "none");
   });
 
-  test("finds ids that are renewed under a running task", async (t) => {
+  test("detects file ids that are renewed while a task is running", async (t) => {
     t.mock.method(Supervisor.prototype, "settled", async () => undefined);
     assert.match(await firstFailure(), /no task runs while/);
   });
 
-  test("finds a clone that keeps its file ids", async (t) => {
+  test("detects a clone that keeps its file ids", async (t) => {
     t.mock.method(CheckpointStore.prototype, "renewIds", () => undefined);
     assert.match(await firstFailure(), /a pos has one owner/);
   });

@@ -15,11 +15,11 @@ export class Fleet implements Surroundings {
   readonly random: Random;
   readonly servers: Server[] = [];
   readonly agents = new Set<SimAgent>();
-  /** What has happened, for the report of a failure. */
+  /** The event log, for failure reports. */
   readonly scenario: string[] = [];
   store = new History();
   backup = new History();
-  /** By `pos`: the machine that has shipped it. */
+  /** The machine that shipped each `pos`. */
   readonly #owners = new Map<string, Server>();
   readonly #partitions = new Map<Server, string>();
   #failure: unknown;

@@ -8,7 +8,7 @@ import type { SimAgent } from "./sim-agent.ts";
 
 const LOOPBACK = "127.0.0.1";
 
-/** What an agent ran at some moment. */
+/** The identity and topic that an agent is running. */
 export interface Running {
   readonly ip: string | undefined;
   readonly topic: string | undefined;
@@ -18,7 +18,7 @@ export function runningOf({ member, tasks }: SimAgent): Running {
   return { ip: member.session?.ip, topic: tasks[0]?.entry.topic };
 }
 
-/** Holds once the events have ended and the fleet has had its time. */
+/** Checks the invariants that hold once the events have stopped and the fleet has converged. */
 export function checkSettled(fleet: Fleet): void {
   const rows = fleetReport("/logagent", fleet.store.below("/logagent/"), fleet.clock.wallMs());
   const living = rows.filter(({ status }) => status !== undefined);

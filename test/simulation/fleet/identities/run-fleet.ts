@@ -7,17 +7,17 @@ import { checkSettled, runningOf } from "./invariants.ts";
 import { Server } from "./server.ts";
 
 const EVENTS_MAX = 14;
-/** A dead agent's lease runs out in 30 s. Then a rival takes its key, and a flag is written within 15 s. */
+/** A dead agent's lease expires in 30 s. Another agent then claims its key, and writes a flag within 15 s. */
 const SETTLE_SECONDS = 70;
 
 export interface FleetOutcome {
   readonly scenario: readonly string[];
   readonly linesShipped: number;
-  /** The invariant that was broken. */
+  /** The violated invariant, if any. */
   readonly failure: string | undefined;
 }
 
-/** Lives through the events of one seed, and checks the invariants. */
+/** Runs the events of one seed and checks the invariants. */
 export async function runFleet(seed: number): Promise<FleetOutcome> {
   const fleet = new Fleet(seed);
   let failure: string | undefined;
@@ -66,7 +66,7 @@ async function settle(fleet: Fleet): Promise<void> {
   checkSettled(fleet);
 }
 
-/** While no agent runs, all configs go: by a deletion or with the whole store. Compaction removes the traces. */
+/** Kills the agents, removes all configs by deletion or by wiping the store, and compacts away the evidence. */
 async function loseAllKeys(fleet: Fleet): Promise<void> {
   const isDeletion = fleet.random.next() < 0.5;
   fleet.scenario.push(isDeletion ? "in the end all keys are deleted" : "in the end the store is wiped");

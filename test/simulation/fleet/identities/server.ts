@@ -4,24 +4,24 @@ import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 
 export const DATA_DIR = "/data";
 
-/** A simulated machine with one log. Its lines are one byte each. */
+/** A simulated machine with one log file, whose lines are one byte each. */
 export class Server implements Machine {
   readonly name: string;
   readonly disk = new MemoryDisk();
-  /** The option `ip`. */
+  /** The agent's `ip` option. */
   ip = "auto";
   address: string | undefined;
-  /** It reaches the store through a proxy on its loopback. */
+  /** The machine reaches the store through a proxy on its loopback interface. */
   hasProxy = false;
   isCutOff = false;
   wallOffsetMs = 0;
   hardware: MachineFingerprint;
   lines = 0;
-  /** Two agents have overwritten each other's files. */
+  /** Two agents have shared the data folder and overwritten each other's files. */
   hadTwoAgents = false;
-  /** It has got other hardware, so it counts as a new machine. */
+  /** Its hardware has changed, so it counts as a new machine. */
   hasMoved = false;
-  /** An agent on it has gone by an address that had a config key. */
+  /** An agent on this machine has used an address that had its own config key. */
   get hadOwnConfig(): boolean {
     return this.disk.bytes(`${DATA_DIR}/identity.json`).includes("hadOwnConfig");
   }
@@ -32,7 +32,7 @@ export class Server implements Machine {
     this.disk.turn = async () => undefined;
   }
 
-  /** A machine with a copy of this one's disk. It differs in one mark only. */
+  /** Returns a machine with a copy of this disk, whose fingerprint differs only in `mark`. */
   async clone(name: string, mark: keyof MachineFingerprint): Promise<Server> {
     const clone = new Server(name);
     clone.hardware = { ...this.hardware, [mark]: clone.hardware[mark] };

@@ -16,10 +16,10 @@ import { StoreLink } from "../store/store-link.ts";
 import { DATA_DIR, type Server } from "./server.ts";
 
 const log = pino({ level: "silent" });
-/** The share of requests, answers and events that take a second. */
+/** The fraction of requests, responses and watch events that are delayed by one second. */
 const SLOW_SHARE = 0.1;
 
-/** What an agent needs of the fleet around it. */
+/** The agent's view of the simulation. */
 export interface Surroundings {
   readonly clock: Clock;
   readonly random: Random;
@@ -28,7 +28,7 @@ export interface Surroundings {
   failed(error: unknown): void;
 }
 
-/** One process. Identity, config, status, supervisor and checkpoints are the agent's own code. A task only counts lines. */
+/** An agent process with the real identity, config, status, supervisor and checkpoint code. Tasks only count lines. */
 export class SimAgent {
   readonly server: Server;
   readonly member: FleetMember;
@@ -147,7 +147,7 @@ export class SimAgent {
     this.#parts.process.isDead = true;
   }
 
-  /** As SIGTERM. Time has to pass meanwhile. */
+  /** Stops as on SIGTERM. The caller must advance the clock meanwhile. */
   async stop(): Promise<void> {
     const { signal } = new AbortController();
     this.#stop.abort(new Error("stopped"));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type Random, seededRandom } from "../../../../base/random.ts";
 
-/** All chance of one simulation. */
+/** A seeded PRNG with sampling helpers. */
 export class Dice {
   readonly random: Random;
 
@@ -9,7 +9,7 @@ export class Dice {
     this.random = seededRandom(seed);
   }
 
-  /** A whole number from 0 on. */
+  /** Returns an integer in [0, limit). */
   below(limit: number): number {
     return Math.floor(this.random.next() * limit);
   }
@@ -23,7 +23,7 @@ export class Dice {
     return among[this.below(among.length)] as T;
   }
 
-  /** Each with that chance, in any order. */
+  /** Includes each item with probability `share`, in random order. */
   some<T>(among: readonly T[], share: number): T[] {
     const chosen: T[] = [];
     for (const one of among) if (this.chance(share)) chosen.splice(this.below(chosen.length + 1), 0, one);

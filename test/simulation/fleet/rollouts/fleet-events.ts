@@ -1,4 +1,4 @@
-/** What happens to the hosts and the store, and what people do to the keys by hand. */
+/** Host faults, store faults, and manual edits of the keys. */
 import type { Operation } from "../../../../store/client/types.ts";
 import { History } from "../store/history.ts";
 import type { Host } from "./host.ts";
@@ -6,7 +6,7 @@ import { badList, GROUPS, goodList, memberList } from "./lists.ts";
 import { groupKey, memberKey, ownKey } from "./oracle.ts";
 import type { World } from "./world.ts";
 
-/** Returns words for the scenario. */
+/** Returns a description for the scenario log. */
 export type WorldEvent = (world: World) => string;
 
 /** Some are shorter than a lease, and some longer than a rollout. */
@@ -75,7 +75,7 @@ export const STORE_LOSSES: Readonly<Record<string, WorldEvent>> = {
   },
 };
 
-/** A key, and its next value. Undefined: it goes. */
+/** A key and its new value. Undefined deletes the key. */
 export type Setting = readonly [key: string, value: string | undefined];
 
 export function anySetting({ dice, hosts }: World): Setting {
@@ -99,7 +99,7 @@ function write({ store }: World, settings: readonly Setting[]): string {
   return distinct.map(([key, value]) => `${key} = ${value}`).join(", ");
 }
 
-/** One host, or a rack of them. `begin` returns what ends the outage. */
+/** Starts an outage on one host or on about 30% of them. `begin` returns the function that ends it. */
 function strike(world: World, begin: (host: Host) => () => void): string {
   const { dice, hosts } = world;
   const struck = dice.chance(0.7) ? [dice.pick(hosts)] : dice.some(hosts, 0.3);

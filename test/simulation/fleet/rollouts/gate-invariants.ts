@@ -7,21 +7,21 @@ import type { Intent } from "./rollout-invariants.ts";
 import { keysAt, settingsIn } from "./timeline.ts";
 import type { World } from "./world.ts";
 
-/** What has happened to a host still shows in the store after this time: its lease, a backoff, and a write of its status. */
+/** How long a host's outage can remain visible in the store: its lease, a backoff and a status write. */
 const AFTERMATH_MS = 50_000;
-/** Between a terminal's look at the fleet and its write lie a few calls, or a freeze that its lock has outlived. */
+/** The maximum age of the fleet state behind a terminal's write: a few calls, or a freeze shorter than its lock. */
 const LOOK_AGE_MS_MAX = 15_000;
 
-/** The invariants of when a rollout goes on, and when it is taken back. They know what hosts really run, which the gates do not. */
+/** Checks the decisions to advance or roll back. Unlike the gates, it knows what the hosts really run. */
 export class GateInvariants {
-  /** A bad change has come to stay, because no host has shown it. So hosts are in trouble before a rollout begins. */
+  /** A bad change was applied because no host exposed it, so later rollouts can start with unhealthy hosts. */
   isHarmed = false;
   readonly #world: World;
   readonly #goneAtMs = new Map<string, number>();
-  /** The gates hold a host against its own past, so an earlier rollout's harm can hide this one's. */
+  /** The gates compare a host with its own baseline, so damage from an earlier rollout can mask this one's. */
   #harmedEarlier: ReadonlySet<Host> = new Set();
   #stepAtMs = 0;
-  /** When a setting was last changed past the rollout that stands. */
+  /** When a setting was last written directly, bypassing the active rollout. */
   #besideAtMs = Number.NEGATIVE_INFINITY;
   #badStepAtMs = Number.NEGATIVE_INFINITY;
 
@@ -36,7 +36,7 @@ export class GateInvariants {
     if (settingsIn(commit).some(isPlain)) this.#besideAtMs = atMs;
   }
 
-  /** `to` undefined: the last step is over. */
+  /** `to` is undefined after the last step. */
   stepped(intent: Intent, { from, to }: Record<"from" | "to", Switch | undefined>): void {
     const { hosts, store, now } = this.#world;
     if (from !== undefined && intent.fault !== undefined) this.#checkUnseen(intent, from);
@@ -51,13 +51,13 @@ export class GateInvariants {
     this.#world.count("step");
   }
 
-  /** By a gate, or because somebody was in its way. */
+  /** Checks a rollback that was triggered by a gate or by a conflicting write. */
   takenBack({ fault }: Intent): void {
     const { hosts, now } = this.#world;
     const isExplained =
       fault !== undefined ||
       this.isHarmed ||
-      // A host that keeps a lost list never runs just what the keys say.
+      // A host that keeps a list which the store has lost never matches the keys exactly.
       this.#world.hasLostStore ||
       Math.max(this.#besideAtMs, this.#badStepAtMs) > this.#stepAtMs - AFTERMATH_MS ||
       hosts.some((host) => this.#isDisturbed(host) || listOf(host, keysAt(now)) === REFUSED);
@@ -70,7 +70,7 @@ export class GateInvariants {
     );
   }
 
-  /** The gates allow trouble on one host in a hundred. They take deaths for an outage if other hosts die too. */
+  /** The gates tolerate problems on 1% of the hosts, and treat crashes as an outage if other hosts crash too. */
   #checkUnseen({ fault }: Intent, step: Switch): void {
     const { hosts, now } = this.#world;
     if (this.isHarmed || this.#besideAtMs > this.#stepAtMs) return;
@@ -91,7 +91,7 @@ export class GateInvariants {
     );
   }
 
-  /** Whether an event has struck the host or the store during this step, or shortly before it. */
+  /** Whether the host or the store had an outage during this step or shortly before it. */
   #isDisturbed(host: Host): boolean {
     return Math.max(host.troubleAtMs, this.#world.storeTroubleAtMs) > this.#stepAtMs - AFTERMATH_MS;
   }

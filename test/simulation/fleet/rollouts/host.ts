@@ -22,19 +22,19 @@ import { ProcessClock } from "./world-clock.ts";
 const log = pino({ level: "silent" });
 const DATA_DIR = "/data";
 const DRAIN_MS_MAX = 2_000;
-/** A deadly entry ends the agent after this time. systemd starts it again after the same time. */
+/** A "deadly" entry crashes the agent after this time, and systemd restarts it after the same delay. */
 const DEATH_MS = 4_000;
-/** A session asks nothing of its machine. */
+/** A placeholder: a session never uses its machine. */
 const MACHINE = new Server("any");
 
-/** What a host needs of the world around it. */
+/** The host's view of the simulation. */
 export interface Surroundings {
   readonly clock: Clock;
   readonly random: Random;
   readonly store: History;
-  /** Undefined: the store is away. */
+  /** Undefined while the store is offline. */
   readonly reachable: History | undefined;
-  /** Each moment at which a setting has changed, the oldest first. */
+  /** Every revision at which a setting changed, oldest first. */
   readonly moments: readonly Moment[];
   readonly now: Moment;
   readonly isMended: boolean;
@@ -43,7 +43,7 @@ export interface Surroundings {
   failed(error: unknown): void;
 }
 
-/** One run of the agent. Its config, status, lease and supervisor are the agent's own code. A task only has figures. */
+/** An agent process with the real config, status, lease and supervisor code. Tasks only report stats. */
 interface Agent {
   readonly clock: ProcessClock;
   readonly link: StoreLink;
@@ -56,11 +56,11 @@ export class Host implements Reader {
   readonly ip: string;
   readonly groups: readonly string[];
   readonly invariants: TaskInvariants;
-  /** It counts from the next start on. */
+  /** Whether it runs the released version. Takes effect at the next start. */
   isOld: boolean;
-  /** When the last outage that an event has brought ends. */
+  /** When its latest injected outage ends. */
   troubleAtMs = Number.NEGATIVE_INFINITY;
-  /** It has run a harmful entry at some time. */
+  /** It has run a harmful entry at least once. */
   wasHarmed = false;
   readonly #world: Surroundings;
   readonly #disk = new MemoryDisk();
@@ -84,7 +84,7 @@ export class Host implements Reader {
     this.checkLink();
   }
 
-  /** As SIGKILL. */
+  /** Simulates SIGKILL. */
   kill(): void {
     if (this.#agent === undefined) return;
     this.invariants.killed();
@@ -92,7 +92,7 @@ export class Host implements Reader {
     this.#agent = undefined;
   }
 
-  /** As SIGTERM: its status goes at once. */
+  /** Simulates SIGTERM, which removes the status key immediately. */
   shutDown(): void {
     const { store } = this.#world;
     const lease = store.get(`${PREFIX}/${this.ip}/status`)?.lease;
@@ -143,7 +143,7 @@ export class Host implements Reader {
       sinkErrors: () => figures.sinkErrors,
       hasIdentityConflict: () => session.status.hasConflict,
     });
-    // A key without the identity in it has no place for groups, so the agent follows it alone, as the release does.
+    // Without `%s` in the key, the agent ignores groups and follows only that key, like the released version.
     const key = this.isOld ? ownKey(ip) : ownKey("%s");
     const store = { endpoints: ["store"], key, statusKey: `${PREFIX}/%s/status`, leaseSeconds: 30 };
     const deps: MemberDeps = {

@@ -10,8 +10,8 @@ const LOOK_MS = 500;
 const ROLLOUT_MS_MAX = 120_000;
 
 /**
- * A short life that still has a rollout to each of its ends. Every simulated second of thousands of agents costs time, so chance
- * decides only about the lists and the delays. The first host is away for all of it.
+ * A short scenario with one rolled-back and one completed rollout. Simulating thousands of agents is expensive, so only
+ * the lists and the delays are random. The first host is offline throughout.
  */
 export async function goodAndBadRollout(world: World): Promise<void> {
   const { dice, hosts } = world;
@@ -52,7 +52,7 @@ async function untilEnded(world: World): Promise<void> {
   }
 }
 
-/** All settings, with their revisions, and what each host runs. */
+/** Serializes all settings with their revisions, and what each host runs. */
 function stateOf({ store, hosts }: World): string {
   const settings = store.below(`${PREFIX}/`).filter(({ key }) => isSetting(`${key}`));
   const keys = settings.map(({ key, modRevision }) => `${key} ${modRevision}`);

@@ -1,13 +1,13 @@
-/** The values that operators write. */
+/** Generates the values that operators write. */
 import type { Dice } from "./dice.ts";
 import type { WrittenEntry } from "./oracle.ts";
 
 export const GROUPS = ["web", "db", "eu", "canary"];
-/** Few, so that lists hide each other's entries, and paths move between lists. */
+/** The set is small, so that entries often override each other and move between lists. */
 const PATHS = ["a", "b", "c", "d", "e"].map((name) => `/var/log/${name}.log`);
 const TOPICS = ["t1", "t2", "t3"];
 
-/** What a task does whose topic has that name: one for each gate of a rollout. */
+/** A task misbehaves in the way that its topic names. There is one such topic for each rollout gate. */
 const HARMS = ["failing", "losing", "lagging", "deadly"] as const;
 type Harm = (typeof HARMS)[number];
 
@@ -18,7 +18,7 @@ export function harmOf(topic: string): Harm | undefined {
   return HARMS.find((harm) => harm === topic);
 }
 
-/** An agent of the release does not know `off`. */
+/** The released agent does not support `off`, so its lists need `mayTurnOff: false`. */
 export function goodList(dice: Dice, { mayTurnOff }: { readonly mayTurnOff: boolean }): string {
   const entries = dice
     .some(PATHS, 0.4)
@@ -28,7 +28,7 @@ export function goodList(dice: Dice, { mayTurnOff }: { readonly mayTurnOff: bool
   return JSON.stringify(entries);
 }
 
-/** A good list, and one more entry, which no other list hides. */
+/** A good list plus one bad entry that no other list overrides. */
 export function badList(dice: Dice, fault: Fault): string {
   const entry: WrittenEntry =
     fault === "refused"

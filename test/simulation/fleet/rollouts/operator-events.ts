@@ -1,4 +1,4 @@
-/** What operators do with `logctl`. */
+/** The `logctl` commands that operators run. */
 import { errorCode } from "../../../../base/errors.ts";
 import { readFleetKeys } from "../../../../ctl/fleet/fleet-keys.ts";
 import {
@@ -21,12 +21,12 @@ import { FATES, Terminal, type Verb } from "./terminal.ts";
 import type { World } from "./world.ts";
 
 const STEPS = [[100], [1, 100], [10, 50, 100]];
-/** Each harm shows in a status within this time, and so does a host that is gone. */
+/** Long enough for any harmful entry or dead host to show in the statuses. */
 export const BAKE_MS = 40_000;
 const GATES = { ...DEFAULT_GATES, lagMs: 5_000 };
-/** More keys than two transactions hold. Their hosts have no agent yet. */
+/** Enough keys to need three transactions. These hosts have no agents. */
 const SPARE_HOSTS = 270;
-/** A change at once takes about twenty calls. */
+/** A change without steps takes about 20 calls. */
 const DOOM_MESSAGES_MAX = 50;
 
 export interface Wish {
@@ -53,7 +53,7 @@ export const OPERATOR_EVENTS: Readonly<Record<string, WorldEvent>> = {
   },
 };
 
-/** These make sense while a rollout stands. */
+/** Commands and faults that act on a rollout in progress. */
 export const STEERING_EVENTS: Readonly<Record<string, WorldEvent>> = {
   pause: (world) =>
     perhapsDoomed(
@@ -133,7 +133,7 @@ function someSettings(world: World): readonly Setting[] {
   return [...Array.from({ length: 1 + dice.below(5) }, () => anySetting(world)), ...dice.some([ofAll], 0.5)];
 }
 
-/** The keys of living hosts lie in different transactions. */
+/** Puts spare keys in between, so that the keys of live hosts fall into different transactions. */
 function manySettings(world: World): readonly Setting[] {
   const spare = Array.from(
     { length: SPARE_HOSTS },

@@ -1,6 +1,6 @@
 /**
- * What the keys say that a host runs. This is written from the manual, and imports nothing of the product: a mistake in conf/fleet/
- * must not be made twice.
+ * The oracle: computes from the keys what a host should run. It is written from the manual and imports no product code,
+ * so that it does not share bugs with conf/fleet/.
  */
 import { createHash } from "node:crypto";
 
@@ -11,10 +11,10 @@ export const groupKey = (group: string) => `${PREFIX}/groups/${group}/collect_co
 export const ownKey = (ip: string) => `${PREFIX}/${ip}/collect_config`;
 export const memberKey = (ip: string) => `${PREFIX}/${ip}/groups`;
 
-/** The value of each key. */
+/** Looks up the value of a key. */
 export type Keys = (key: string) => string | undefined;
 
-/** The entries of the simulation have a path and a topic, and may have a mistake. */
+/** A collect entry as written to the store. It may be invalid. */
 export interface WrittenEntry {
   readonly path: string;
   readonly topic?: string;
@@ -23,27 +23,27 @@ export interface WrittenEntry {
 
 export interface Reader {
   readonly ip: string;
-  /** Those in its own file. */
+  /** The groups in its local config file. */
   readonly groups: readonly string[];
-  /** An agent of the release knows its own plain key alone. */
+  /** The released agent reads only its own key, without groups or staged values. */
   readonly isOld: boolean;
 }
 
 export const REFUSED = "refused";
 
-/** The list in one line, or REFUSED. */
+/** Returns the host's list serialized on one line, or REFUSED. */
 export function listOf(host: Reader, keys: Keys): string {
   const counting = countingFor(host, keys);
   return mergedList(host, (key) => counting(key)?.value ?? undefined);
 }
 
-/** The same of values that count as they are. */
+/** Like {@link listOf}, but `valueAt` already returns the effective values. */
 export function mergedList(host: Reader, valueAt: Keys): string {
   const members = host.isOld ? [] : namesIn(valueAt(memberKey(host.ip)) ?? "");
   if (members === undefined) return REFUSED;
   const groups = host.isOld ? [] : [...[...host.groups, ...members].filter((name) => name !== "all"), "all"];
   const byPath = new Map<string, WrittenEntry>();
-  // The list that counts first is written last.
+  // Apply the lists from lowest to highest precedence.
   for (const key of [ownKey(host.ip), ...groups.map(groupKey)].reverse()) {
     const entries = parsed(valueAt(key) ?? "[]");
     if (!Array.isArray(entries)) return REFUSED;
@@ -61,18 +61,18 @@ export function lineOf(entries: readonly WrittenEntry[]): string {
 }
 
 export interface Counting {
-  /** Null: a staged value says that the key goes. */
+  /** Null if a staged value deletes the key. */
   readonly value: string | null;
   readonly isStaged: boolean;
 }
 
-/** For each key, the value that counts for this host. */
+/** Returns a lookup of each key's effective value for this host. */
 export function countingFor(host: Reader, keys: Keys): (key: string) => Counting | undefined {
   const rollout = switchIn(keys);
   return countingIn(keys, !host.isOld && rollout && isReached(host, rollout) ? rollout.id : undefined);
 }
 
-/** The same for any host that the rollout of this id has reached. */
+/** Like {@link effectiveFor}, for any host that rollout `id` has reached. */
 export function countingIn(keys: Keys, id: string | undefined): (key: string) => Counting | undefined {
   return (key) => {
     const plain = keys(key);

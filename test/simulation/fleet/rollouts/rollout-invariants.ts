@@ -1,4 +1,4 @@
-/** The invariants of what `logctl` writes. They look at each revision of the store, and know nothing of the engine's code. */
+/** Invariants on the writes of `logctl`. They inspect every revision, and share no code with the rollout engine. */
 import { hold } from "../../../support/simulation/violation.ts";
 import type { Commit } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
@@ -15,7 +15,7 @@ const RECORDS = `${ROOT}/changes/`;
 /** The switch, the state and the lock. */
 const STEP_KEYS_MAX = 3;
 
-/** What an operator has asked for. Its message is the name of the terminal. */
+/** A change that an operator requested. Its message is the terminal's name. */
 export interface Intent {
   readonly edits: readonly {
     readonly key: string;
@@ -24,11 +24,11 @@ export interface Intent {
   }[];
   readonly isStepped: boolean;
   readonly fault: Fault | undefined;
-  /** A store that is restored may come to a second one. */
+  /** A change can have a second outcome after the store is restored from a backup. */
   readonly outcomes: Set<string>;
 }
 
-/** One revision that a terminal has written. */
+/** A revision written by a terminal. */
 interface Write {
   readonly writer: string;
   readonly commit: Commit;
@@ -122,7 +122,7 @@ function checkDirect({ commit, before, after, say }: Write, { edits, isStepped }
   hold("a change overwrites only what its plan has seen", isInformed, say);
 }
 
-/** Only `undo` may take the lock from a terminal that holds it. Only `resume` ends a pause. */
+/** Only `undo` may take the lock from its holder, and only `resume` may end a pause. */
 function checkSteerer({ writer, commit, before, after, say }: Write): void {
   const holderIn = (keys: Keys) => JSON.parse(keys(LOCK_KEY) ?? "{}").user ?? writer;
   const [was, is] = [stateIn(before), stateIn(after)];
@@ -135,7 +135,7 @@ function checkSteerer({ writer, commit, before, after, say }: Write): void {
   hold("a pause lasts until it is ended", !endsPause || writer.startsWith("resume"), say);
 }
 
-/** A value that somebody else has put meanwhile counts at once. All others of the change count together. */
+/** A step makes all edits effective together, except for keys that someone else has overwritten meanwhile. */
 function checkStep({ commit, before, after, say }: Write, { edits }: Intent): void {
   hold(
     "a step is one small write",
@@ -155,7 +155,7 @@ function checkStep({ commit, before, after, say }: Write, { edits }: Intent): vo
   );
 }
 
-/** Staging, settling and sweeping change nothing for any host. A taking back only ends the switch. */
+/** Staging, settling and sweeping must be invisible to hosts. A rollback only deletes the switch. */
 function checkNothingShows({ commit, before, after, say }: Write, { edits }: Intent): void {
   const touched = settingsIn(commit).filter((key) => key !== SWITCH_KEY);
   const isFinal = stateIn(before)?.phase === "settling";

@@ -22,11 +22,11 @@ suite("simulated fleets with groups and rollouts", () => {
     assert.deepEqual(new Set([...ends, ...troubles]).difference(happened), new Set());
   });
 
-  test("live the same scenario again from the same seed", async () => {
+  test("replay the same scenario from the same seed", async () => {
     for (const seed of [7, 8, 9]) assert.deepEqual(await runWorld(seed), await runWorld(seed));
   });
 
-  test("2,000 agents take a bad rollout back at its first step, and finish a good one", async () => {
+  test("with 2,000 agents, a bad rollout is rolled back at its first step and a good one completes", async () => {
     const outcome = await runWorld(1, { agents: 2_000, script: goodAndBadRollout });
     assertInvariantsHold(1, outcome);
     const counts = ["bad change taken back", "good change applied", "step"].map((what) =>

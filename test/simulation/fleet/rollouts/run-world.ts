@@ -12,27 +12,27 @@ import { World } from "./world.ts";
 const AGENTS_MAX = 8;
 const EVENTS_MAX = 16;
 const GAPS_MS = [0, 3, 15, 100, 300, 1_000, 5_000, 20_000];
-/** The longest backoff of an agent is 10 s, and so is the time between two writes of its flags. */
+/** Covers an agent's longest backoff (10 s) and the interval between writes of its flags (10 s). */
 const SETTLE_MS = 25_000;
-/** A rollout that no host can try waits for ever. After this time the operator takes it back. */
+/** A rollout that reaches no live host waits forever, so the operator rolls it back after this time. */
 const PATIENCE_MS = 200_000;
 const LOOK_MS = 5_000;
 
 export interface WorldOutcome {
   readonly scenario: readonly string[];
   readonly counts: ReadonlyMap<string, number>;
-  /** The invariant that was broken. */
+  /** The violated invariant, if any. */
   readonly failure: string | undefined;
 }
 
 export interface WorldOptions {
-  /** Absent: a few. */
+  /** Defaults to a random number up to AGENTS_MAX. */
   readonly agents?: number;
-  /** In place of events by chance. */
+  /** Replaces the random events. */
   readonly script?: (world: World) => Promise<void>;
 }
 
-/** Lives through the events of one seed, and checks the invariants. */
+/** Runs the events of one seed and checks the invariants. */
 export async function runWorld(
   seed: number,
   { agents, script = live }: WorldOptions = {},
@@ -68,7 +68,7 @@ function setUp(world: World, agents: number): void {
   for (const host of hosts) world.after(dice.below(1_000), () => host.start());
 }
 
-/** Each seed leaves some kinds of events out. With all of them at once, no rollout would get far. */
+/** Each seed enables only some kinds of events. With all of them, no rollout would get far. */
 async function live(world: World): Promise<void> {
   const { dice } = world;
   const others = [HAND_EVENTS, HOST_EVENTS, STORE_EVENTS, STEERING_EVENTS];
@@ -76,7 +76,7 @@ async function live(world: World): Promise<void> {
   await world.pass(dice.pick([0, 5_000, 5_000]));
   for (let left = 1 + dice.below(EVENTS_MAX); left > 0; left -= 1) {
     const events = dice.pick(kinds);
-    // Mostly the next operator lets the last one finish.
+    // Sometimes an operator waits for the previous one to finish.
     const isPolite = events === OPERATOR_EVENTS && dice.chance(0.3);
     for (let ms = 0; isPolite && world.terminals.size > 0 && ms < PATIENCE_MS / 2; ms += LOOK_MS)
       await world.pass(LOOK_MS);
@@ -93,7 +93,7 @@ function happen(world: World, events: Readonly<Record<string, WorldEvent>>): voi
   world.count(name);
 }
 
-/** Hosts that are away stay away meanwhile. */
+/** Drives any remaining rollout to its end, without bringing offline hosts back. */
 async function endRollouts(world: World): Promise<void> {
   world.isCalm = true;
   const isBusy = () => world.terminals.size > 0 || world.store.get(STATE_KEY) !== undefined;

@@ -5,7 +5,7 @@ import { listOf, PREFIX, REFUSED } from "./oracle.ts";
 import { keysAt } from "./timeline.ts";
 import type { World } from "./world.ts";
 
-/** Holds once all hosts reach the store, and have had their time. */
+/** Checks the invariants that hold once all hosts can reach the store and have converged. */
 export function checkSettled(world: World): void {
   for (const host of world.hosts) checkHost(host, world);
 }

@@ -4,16 +4,16 @@ import type { Host, Surroundings } from "./host.ts";
 import { lineOf } from "./oracle.ts";
 import { type Moment, type Reading, readingsAt } from "./timeline.ts";
 
-/** Between a read and its use lie a few calls, and each may be slow. */
+/** The maximum age of a read when it is applied. It covers a few slow calls. */
 const READ_AGE_MS_MAX = 10_000;
 
-/** An agent has its last good config on the disk after this time. */
+/** The maximum time that an agent takes to save its last good config. */
 const SAVE_MS_MAX = 4_000;
 
 /** A list that an agent has applied. */
 interface Applied {
   readonly line: string;
-  /** Lists hide each other, so the same line can be made of different values. */
+  /** Lists override each other, so different values can produce the same `line`. */
   readonly readings: readonly Reading[];
   readonly atMs: number;
 }
@@ -22,20 +22,20 @@ const NOTHING: Applied = { line: "", readings: [{ line: "", kept: [] }], atMs: N
 
 interface Task {
   readonly entry: Entry;
-  /** A list has come that has another entry for its path, or none. */
+  /** A newer list has changed or removed the entry for this path. */
   isOutdated: boolean;
 }
 
-/** The invariants of one host that hold at every moment. */
+/** The invariants of one host that must hold at all times. */
 export class TaskInvariants {
   readonly #host: Host;
   readonly #world: Surroundings;
   readonly #tasks = new Map<string, Task>();
-  /** The oldest moment that its last list can be of. */
+  /** The index of the oldest moment that its last list can stem from. */
   #moment = 0;
-  /** What its disk may hold, the oldest first. */
+  /** The lists that its disk may hold, oldest first. */
   #saved: readonly Applied[] = [NOTHING];
-  /** By the agent that runs now. */
+  /** The list that the current process has applied. */
   #applied: Applied | undefined;
 
   constructor(host: Host, world: Surroundings) {
@@ -43,17 +43,17 @@ export class TaskInvariants {
     this.#world = world;
   }
 
-  /** What its tasks run, in one line. */
+  /** The running entries, serialized on one line. */
   get running(): string {
     return lineOf([...this.#tasks.values()].map(({ entry }) => entry));
   }
 
-  /** Whether its tasks are those of its last good config. */
+  /** Whether the running tasks match the last good config. */
   get runsLastGood(): boolean {
     return this.#remembered.some(({ line }) => line === this.running);
   }
 
-  /** The lists that it may run at that moment. */
+  /** Returns the lists that the host may run at `moment`. */
   allowedAt(moment: Moment): readonly string[] {
     return [...new Set(this.#readingsAt(moment).map(({ line }) => line))];
   }
@@ -106,7 +106,7 @@ export class TaskInvariants {
     return readings.flatMap(({ kept }) => readingsAt(moment, this.#host, kept));
   }
 
-  /** A mix of two revisions is the list of no moment. Nor does a host go back in time. */
+  /** Matches `line` against recent revisions. A mix of two revisions matches none, and a host must not go back. */
   #readingsOfLate(line: string): readonly Reading[] {
     const { moments, now } = this.#world;
     const oldest = moments.findLastIndex(({ atMs }) => atMs < now.atMs - READ_AGE_MS_MAX);
@@ -123,7 +123,7 @@ export class TaskInvariants {
     return fitting.flat();
   }
 
-  /** The product's own code calls, and must not get the error. */
+  /** Reports instead of throwing, because the caller is product code. */
   #broken(invariant: string, detail: string): void {
     this.#world.failed(new Violation(invariant, `${this.#host.ip}: ${detail}`));
   }

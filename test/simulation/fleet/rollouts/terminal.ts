@@ -8,10 +8,10 @@ import { ProcessClock } from "./world-clock.ts";
 
 export type Verb = "apply" | "pause" | "resume" | "undo";
 
-/** What `logctl` may end with, and tell its user. Any other error is a bug. */
+/** The expected errors of `logctl`. Any other error is a bug. */
 const REFUSALS = ["ECHANGED", "EBUSY", "ENOROLLOUT", "ETOOLATE"];
 const INTERRUPT = new Error("interrupted");
-/** Shorter than the lease of the lock, and much longer. */
+/** From shorter than the lock's lease to much longer. */
 const FREEZES_MS = [2_000, 12_000, 60_000];
 
 export const FATES = {
@@ -20,7 +20,7 @@ export const FATES = {
   interrupted: (terminal: Terminal) => terminal.interrupt(),
 };
 
-/** One run of `logctl`. Its name is that of its user, and begins with its verb. */
+/** One invocation of `logctl`. Its name, which starts with the verb, is also its user name. */
 export class Terminal {
   readonly name: string;
   readonly #world: World;
@@ -46,7 +46,7 @@ export class Terminal {
     });
   }
 
-  /** `command` resolves with words for the scenario. */
+  /** `command` resolves with a description for the scenario log. */
   async run(command: (ports: RolloutContext) => Promise<string>): Promise<void> {
     const world = this.#world;
     const report = (line: string) => world.tell(`${this.name}: ${line}`);
@@ -64,7 +64,7 @@ export class Terminal {
     world.terminals.delete(this);
   }
 
-  /** It strikes when that many requests and answers have been sent: before the store has acted on a call, or right after it. */
+  /** Injects the fault after that many requests and responses, so just before or just after the store acts. */
   doom(fate: keyof typeof FATES, messages: number): void {
     this.#doom = { fate, messagesLeft: messages };
   }
@@ -81,7 +81,7 @@ export class Terminal {
     });
   }
 
-  /** As Ctrl-C. */
+  /** Simulates Ctrl-C. */
   interrupt(): void {
     this.#interruption.abort(INTERRUPT);
   }

@@ -2,21 +2,21 @@ import type { Commit, History } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
 import { countingFor, type Keys, mergedList, type Reader } from "./oracle.ts";
 
-/** One revision of one store. */
+/** A revision of a store, and its time. */
 export interface Moment {
   readonly history: History;
   readonly revision: number;
   readonly atMs: number;
 }
 
-/** The value of a key, as an agent remembers it. */
+/** The value of a key as cached by an agent. */
 export interface Kept {
   readonly key: string;
   readonly value: string;
   readonly isStaged: boolean;
 }
 
-/** A list, a membership, the staged value of either, or the switch. */
+/** Whether the key is a list, a group membership, the staged value of either, or the rollout switch. */
 export function isSetting(key: string): boolean {
   return /^\/logagent\/.*\/(collect_config|groups|rollout)(\.next)?$/.test(key);
 }
@@ -32,15 +32,15 @@ export function keysAt({ history, revision }: Omit<Moment, "atMs">): Keys {
   };
 }
 
-/** A list, and the values that it is made of. */
+/** A list that a host may run, and the values that it was merged from. */
 export interface Reading {
   readonly line: string;
   readonly kept: readonly Kept[];
 }
 
 /**
- * What a host may run at a moment. Mostly it is one list. But where the store has lost its past, the agent goes on with what it has
- * kept of a key that this store never had. It may also go on where no trace shows that the key was deleted.
+ * Returns the lists that a host may run at `moment`, usually just one. After the store has lost its data, the agent
+ * must keep its cached value of a key that this store never had, and may keep it if nothing proves a deletion.
  */
 export function readingsAt(moment: Moment, host: Reader, kept: readonly Kept[]): readonly Reading[] {
   const counting = countingFor(host, keysAt(moment));

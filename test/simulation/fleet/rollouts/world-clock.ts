@@ -6,7 +6,7 @@ interface Sleeper extends HeapEvent {
   wake: (() => void) | undefined;
 }
 
-/** Time for thousands of sleepers. All come to rest at each moment at which one wakes. */
+/** A virtual clock for thousands of sleepers. After each wake-up time, it yields one event loop turn. */
 export class WorldClock implements Clock {
   readonly #sleepers = new EventHeap<Sleeper>();
   #nowMs = 0;
@@ -51,7 +51,7 @@ export class WorldClock implements Clock {
   }
 }
 
-/** The clock of one process. Whatever a process waits for is a sleep, so a clock that stands still stops all of it. */
+/** The clock of one process. Every wait in a process is a sleep, so freezing its clock stops the process. */
 export class ProcessClock implements Clock {
   readonly #world: Clock;
   #frozen: PromiseWithResolvers<void> | undefined;
@@ -72,7 +72,7 @@ export class ProcessClock implements Clock {
     return this.#world.sleep(ms, options).finally(() => this.#frozen?.promise);
   }
 
-  /** As SIGSTOP. A process that is never thawed is dead. */
+  /** Simulates SIGSTOP. A process that is never thawed is effectively dead. */
   freeze(): void {
     this.#frozen ??= Promise.withResolvers();
   }

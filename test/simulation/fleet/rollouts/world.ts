@@ -7,35 +7,35 @@ import type { Terminal } from "./terminal.ts";
 import { type Moment, settingsIn } from "./timeline.ts";
 import { WorldClock } from "./world-clock.ts";
 
-/** Most messages take a few milliseconds, and some so long that much happens meanwhile. */
+/** Most messages take a few milliseconds. Some are slow enough for other events to interleave. */
 const DELAY = { usualMsMax: 10, slowShare: 0.03, slowMsMax: 1_500 };
 const LOST_ANSWER_SHARE = 0.03;
 
 /** A fleet, its operators and its store, on one simulated clock. */
 export class World implements Surroundings {
   readonly clock = new WorldClock();
-  /** For the events. */
+  /** Drives the choice of events. */
   readonly dice: Dice;
   readonly hosts: Host[] = [];
   readonly terminals = new Set<Terminal>();
-  /** By their messages. */
+  /** Keyed by the change's message. */
   readonly intents = new Map<string, Intent>();
   readonly moments: Moment[] = [];
-  /** What has happened, for the report of a failure. */
+  /** The event log, for failure reports. */
   readonly scenario: string[] = [];
-  /** How often each thing has happened. A test sees by it that the invariants were put to work. */
+  /** How often each kind of event occurred. Tests use it to show that the invariants were exercised. */
   readonly counts = new Map<string, number>();
-  /** Each may throw a Violation. */
+  /** Called for each commit. A checker may throw a Violation. */
   readonly judges: ((commit: Commit) => void)[] = [];
   backup = new History();
-  /** No message is slow or lost any more. */
+  /** Messages are no longer delayed or lost. */
   isCalm = false;
-  /** All hosts are back, and no entry kills an agent any more. */
+  /** All hosts are back online, and "deadly" entries no longer crash agents. */
   isMended = false;
   hasLostStore = false;
-  /** When the store was last lost, or its last outage ends. */
+  /** When the store was last lost, or when its latest outage ends. */
   storeTroubleAtMs = Number.NEGATIVE_INFINITY;
-  /** For the network and the product. So a seed has much the same events after a change of the product. */
+  /** Drives the network and the product. It is separate so that product changes barely affect a seed's events. */
   readonly #noise: Dice;
   #store = new History();
   #isStoreAway = false;
@@ -100,7 +100,7 @@ export class World implements Surroundings {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
   }
 
-  /** Does it later, while other events go on. */
+  /** Schedules `act` in virtual time. */
   after(ms: number, act: () => void): void {
     this.clock
       .sleep(ms)
@@ -108,7 +108,7 @@ export class World implements Surroundings {
       .catch((error) => this.failed(error));
   }
 
-  /** Throws the first invariant that was broken. */
+  /** Advances the clock, then throws the first violation, if any. */
   async pass(ms: number): Promise<void> {
     await this.clock.advance(ms);
     if (this.#failure !== undefined) throw this.#failure;

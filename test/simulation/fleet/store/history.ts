@@ -15,11 +15,11 @@ import { KeyVersions, keyOf, spanOf } from "./key-versions.ts";
 import { checkTransaction, holds, rangeAnswer, refusal } from "./transactions.ts";
 import { Watchers } from "./watchers.ts";
 
-/** What one revision has changed. */
+/** The changes of one revision. */
 export interface Commit {
   readonly revision: number;
   readonly events: readonly WatchEvent[];
-  /** Who has asked for it. Undefined: the simulation itself, or a lease that ran out. */
+  /** The client that made the write. Undefined for the simulation itself and for lease revocations. */
   readonly writer: string | undefined;
 }
 
@@ -29,20 +29,20 @@ interface Lease {
   readonly keys: Set<string>;
 }
 
-/** A transaction with its comparisons decided. etcd decides the nested ones too before it writes. */
+/** A transaction with its branch chosen. Like etcd, the model evaluates nested comparisons before any write. */
 interface Path {
   readonly succeeded: boolean;
   readonly steps: readonly (Exclude<Operation, { kind: "txn" }> | ({ readonly kind: "txn" } & Path))[];
 }
 
-/** The keys and leases of one store. Every history has the same cluster id. */
+/** An in-memory model of the store: keys with their full history, and leases. All instances share one cluster id. */
 export class History {
   readonly watchers = new Watchers();
-  /** Told of each revision before any watcher is. */
+  /** Called for each revision, before the watchers are notified. */
   onCommit: (commit: Commit) => void = () => undefined;
   #versions = new KeyVersions();
   #leases = new Map<bigint, Lease>();
-  /** Those that are not compacted, the oldest first. */
+  /** The commits that are not compacted, oldest first. */
   #commits: Commit[] = [];
   #revision = 1;
   #compactedTo = 0;
@@ -88,7 +88,7 @@ export class History {
     return this.#versions.read({ from: key, to: undefined })[0];
   }
 
-  /** For who judges: it sees what a compaction has hidden from the clients. */
+  /** For invariant checkers: ignores compaction. */
   lastChange(key: string, revision: number): WatchEvent | undefined {
     return this.#versions.lastChange(key, revision);
   }
@@ -105,7 +105,7 @@ export class History {
     this.txn({ success: [{ kind: "delete", key }] });
   }
 
-  /** All or nothing, under one revision. */
+  /** Applies the transaction atomically, in one revision. */
   txn(transaction: Transaction, writer?: string): TxnResult {
     checkTransaction(transaction);
     const events: WatchEvent[] = [];
@@ -118,7 +118,7 @@ export class History {
     this.#leases.set(id, { ttlSeconds, leftSeconds: ttlSeconds, keys: new Set() });
   }
 
-  /** Returns the seconds that it has now; 0: it is gone. */
+  /** Returns the TTL in seconds, or 0 if the lease does not exist. */
   renew(id: bigint): number {
     const lease = this.#leases.get(id);
     if (lease !== undefined) lease.leftSeconds = lease.ttlSeconds;

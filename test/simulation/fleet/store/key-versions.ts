@@ -2,14 +2,14 @@ import BTreeModule from "sorted-btree";
 import { keyRange } from "../../../../store/client/key-range.ts";
 import type { Bytes, KeyRange, KeyValue, WatchEvent } from "../../../../store/client/types.ts";
 
-/** Keys as text of one character a byte, so that text compares as the bytes do. */
+/** A key range. Keys are latin1 strings, so that string order equals byte order. */
 export interface Span {
   readonly from: string;
-  /** The first key behind it. Undefined: it is the one key. */
+  /** The exclusive end. Undefined for a single key. */
   readonly to: string | undefined;
 }
 
-/** Behind every key. */
+/** Sorts after every key. */
 const NO_END = "\u0100";
 
 export function spanOf({ key, ...range }: { readonly key: Bytes } & KeyRange): Span {
@@ -26,12 +26,12 @@ export function keyOf({ key }: KeyValue): string {
   return key.toString("latin1");
 }
 
-/** What each key has been, in the order of the keys. */
+/** All versions of all keys, sorted by key. */
 export class KeyVersions {
-  /** The oldest change first. */
+  /** Each key's changes, oldest first. */
   readonly #changes = new BTreeModule.default<string, WatchEvent[]>();
 
-  /** Without a revision: the newest. */
+  /** Reads the latest revision by default. */
   read({ from, to }: Span, revision = Number.POSITIVE_INFINITY): KeyValue[] {
     const kvs: KeyValue[] = [];
     this.#changes.forRange(from, to ?? from, to === undefined, (_, changes) => {
@@ -41,7 +41,7 @@ export class KeyVersions {
     return kvs;
   }
 
-  /** The last change of a key up to that revision. */
+  /** Returns the last change of a key at or before `revision`. */
   lastChange(key: string, revision: number): WatchEvent | undefined {
     return this.#changes.get(key)?.findLast(({ kv }) => kv.modRevision <= revision);
   }

@@ -33,17 +33,17 @@ type Store = Pick<
 >;
 
 export interface LinkParts {
-  /** Stands in its commits. */
+  /** Recorded as the writer of this client's commits. */
   readonly name: string;
-  /** What answers at the store's address now. Undefined: nothing. */
+  /** Returns the store that is reachable now, if any. */
   readonly reach: () => History | undefined;
-  /** How long the next request, answer or event is under way. Other things happen in between. */
+  /** Returns the latency of the next request, response or watch event. */
   readonly delayMs: () => number;
-  /** A proxy keeps the streams open, and silent, when the store behind it is replaced. */
+  /** If true, a proxy keeps the watch streams open when the store behind it is replaced. */
   readonly hidesChange?: () => boolean;
-  /** Asked for each write that the store has done. */
+  /** Called after each applied write. If true, the response is lost. */
   readonly losesAnswer?: () => boolean;
-  /** Told when a request leaves, and when the store has acted on it. */
+  /** Called when a request is sent, and again after the store has handled it. */
   readonly onTravel?: () => void;
   readonly onConnected?: () => void;
   readonly clock: Clock;
@@ -60,7 +60,7 @@ export class StoreLink implements Store {
     this.#parts = parts;
   }
 
-  /** Breaks the streams if the store is away or is another one. */
+  /** Breaks the watch streams if the store is unreachable or has been replaced. */
   check(): void {
     const { reach, hidesChange, onConnected } = this.#parts;
     const history = reach();
@@ -113,7 +113,7 @@ export class StoreLink implements Store {
       return { id, ttlSeconds: Math.floor(leftSeconds), grantedTtlSeconds: ttlSeconds, keys: [] };
     });
 
-  /** As the real client, it waits for a store, and goes on from the next revision in whichever store answers then. */
+  /** Like the real client, waits for a connection and resumes at the next revision, even in a different store. */
   async *watch(options: WatchOptions): AsyncIterable<WatchItem> {
     const { signal } = options;
     const direct = options.extraRanges && !this.#parts.hidesChange?.() && { isDirect: true as const };

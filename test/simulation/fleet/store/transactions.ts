@@ -1,4 +1,4 @@
-/** What etcd asks of a transaction, and how it answers a range. */
+/** etcd's rules for validating transactions, evaluating comparisons and building Range responses. */
 import { ClientError } from "../../../../store/client/client-error.ts";
 import { toBuffer } from "../../../../store/client/key-range.ts";
 import type {
@@ -23,7 +23,7 @@ export function refusal(code: StoreErrorCode): ClientError {
   return new ClientError(code, detail, { detail, retryable: false });
 }
 
-/** Throws what the store would say. A nested transaction has the operations that the outer one leaves. */
+/** Throws the error that the store would return. A nested transaction gets the rest of its parent's op limit. */
 export function checkTransaction(transaction: Transaction, operationsMax = OPERATIONS_MAX): void {
   const { compare = [], success = [], failure = [] } = transaction;
   const size = Math.max(compare.length, success.length, failure.length);
@@ -34,7 +34,7 @@ export function checkTransaction(transaction: Transaction, operationsMax = OPERA
   }
 }
 
-/** `kvs`: those in its range. */
+/** Evaluates a comparison against `kvs`, the keys in its range. */
 export function holds(compare: Compare, kvs: readonly KeyValue[]): boolean {
   if (kvs.length === 0 && compare.target === "value") return false;
   return (kvs.length === 0 ? [undefined] : kvs).every((kv) => {
@@ -43,7 +43,7 @@ export function holds(compare: Compare, kvs: readonly KeyValue[]): boolean {
   });
 }
 
-/** `all`: those in the range, by key. */
+/** Filters, sorts and limits `all`, the keys in the range in key order. */
 export function rangeAnswer(all: readonly KeyValue[], options: RangeOptions): Omit<RangeResult, "header"> {
   const { limit = 0, sortTarget = "key", sortOrder, keysOnly, countOnly } = options;
   const isBetween = (revision: number, min = 0, max = 0) => revision >= min && (max === 0 || revision <= max);

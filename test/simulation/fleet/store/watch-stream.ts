@@ -4,13 +4,13 @@ import type { History } from "./history.ts";
 import { isIn, keyOf, spanOf } from "./key-versions.ts";
 import type { Watcher } from "./watchers.ts";
 
-/** One stream of a watch. Each range has its events in order. Between the ranges there is none. */
+/** A watch stream over several ranges. Events are ordered within a range, but not across ranges. */
 export class WatchStream implements Disposable {
   readonly #history: History;
   readonly #watchers: readonly Watcher[];
-  /** For each range, the revisions that are on their way. */
+  /** The undelivered revisions of each range. */
   readonly #queues: WatchItem[][] = [];
-  /** Of what was taken. */
+  /** The highest revision delivered. */
   #newest = 0;
 
   constructor(history: History, options: WatchOptions, onEvents: () => void) {
@@ -40,14 +40,14 @@ export class WatchStream implements Disposable {
     return this.#queues.every((queue) => queue.length === 0);
   }
 
-  /** All that waits for one of the ranges. */
+  /** Removes and returns the pending items of one random range. */
   take(random: Random): readonly WatchItem[] {
     const waiting = this.#queues.filter((queue) => queue.length > 0);
     const items = waiting[Math.floor(random.next() * waiting.length)]?.splice(0) ?? [];
     const last = items.at(-1);
     if (last?.kind !== "events") return items;
     this.#newest = Math.max(this.#newest, last.revision);
-    // Every other revision stands for a store that does not mark what is complete.
+    // Odd revisions never get `isComplete`, which models a store without that extension.
     const isComplete =
       this.#queues.length > 1 && this.isEmpty && last.revision === this.#newest && last.revision % 2 === 0;
     return isComplete ? items.with(-1, { ...last, isComplete }) : items;

@@ -3,13 +3,13 @@ import { isIn, keyOf, type Span } from "./key-versions.ts";
 
 export interface Watcher {
   readonly span: Span;
-  /** Gets the events of one revision. */
+  /** Receives the events of one revision. */
   readonly tell: (events: readonly WatchEvent[]) => void;
 }
 
-/** Finds who watches a key without a look at the others: a fleet has ten thousands of watchers. */
+/** An index of watchers by key prefix. A large fleet has tens of thousands, too many to scan. */
 export class Watchers {
-  /** By the text that all keys of their span begin with. */
+  /** Keyed by the common prefix of the keys in the watcher's span. */
   readonly #byStem = new Map<string, Set<Watcher>>();
   readonly #stemLengths = new Set<number>();
 
