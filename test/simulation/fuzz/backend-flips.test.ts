@@ -8,7 +8,7 @@ import { below, forSeeds } from "./seeds.ts";
 const { bytes, hashes } = await writtenFile(1, 30);
 const pageAt = (random: Random) => below(random, bytes.length / PAGE_BYTES) * PAGE_BYTES;
 
-/** Few bits of a file steer LMDB, so most places are chosen among those. */
+/** Few bits of a file are LMDB metadata, so most positions target the meta pages and the ends of other pages. */
 const PLACES: Readonly<Record<string, (random: Random) => number>> = {
   anywhere: (random) => below(random, bytes.length),
   "in a meta page": (random) => below(random, 2) * PAGE_BYTES + below(random, 168),
@@ -17,7 +17,7 @@ const PLACES: Readonly<Record<string, (random: Random) => number>> = {
 };
 
 for (const [where, place] of Object.entries(PLACES)) {
-  test(`LmdbBackend.open() names a flipped bit ${where}, or the bit does no harm`, async (report) => {
+  test(`LmdbBackend.open() reports a flipped bit ${where}, unless it is harmless`, async (report) => {
     const folder = temporaryFolder("flips");
     await forSeeds({ count: 50, expected: ["named", "harmless"], report }, async (random) => {
       const flipped = Buffer.from(bytes);
@@ -26,14 +26,15 @@ for (const [where, place] of Object.entries(PLACES)) {
       const hash = await openBytes(flipped, folder);
       if (hash === undefined) return "named";
       if (hash === hashes.at(-1)) return "harmless";
-      // One bit makes the last commit look older than the one before. The log brings it back, or the start names the gap.
+      // One bit can make the last commit look older than the previous one. Startup then replays the WAL or reports the
+      // gap.
       assert.deepEqual([hash, at % PAGE_BYTES], [hashes.at(-2), 152]);
       return "one commit behind";
     });
   });
 }
 
-test("LmdbBackend.open() names a file that is cut off, or has lost a page to zeros (etcd#18096, bbolt#446)", async (report) => {
+test("LmdbBackend.open() reports a truncated file or a zeroed page (etcd#18096, bbolt#446)", async (report) => {
   const folder = temporaryFolder("holes");
   await forSeeds({ count: 30, expected: ["named"], report }, async (random, seed) => {
     const at = pageAt(random);

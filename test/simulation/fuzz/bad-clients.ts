@@ -8,7 +8,7 @@ export interface Status {
   readonly text: string;
 }
 
-/** Sends bytes on a new connection, and returns all that comes back. With `isLast` it then closes its side. */
+/** Sends bytes on a new connection and returns everything received. `isLast` half-closes after sending. */
 export async function exchange(
   url: string,
   bytes: Buffer | string,
@@ -17,7 +17,7 @@ export async function exchange(
   const { hostname, port } = new URL(url);
   const socket = connect(Number(port), hostname);
   const chunks: Buffer[] = [];
-  // A server that closes before it has read everything resets the connection.
+  // A server that closes with unread data resets the connection.
   socket.on("data", (chunk: Buffer) => chunks.push(chunk)).on("error", () => undefined);
   if (isLast) socket.end(bytes);
   else socket.write(bytes);
@@ -25,7 +25,7 @@ export async function exchange(
   return Buffer.concat(chunks);
 }
 
-/** One connection of HTTP/2 that sends any bytes as a message of gRPC. */
+/** An HTTP/2 connection that sends arbitrary bytes as gRPC messages. */
 export class BadClient implements Disposable {
   readonly session: ClientHttp2Session;
 
@@ -33,7 +33,7 @@ export class BadClient implements Disposable {
     this.session = connectHttp2(url).on("error", () => undefined);
   }
 
-  /** `method` is "KV/Put". Nothing of the answer is read. */
+  /** Starts a call such as "KV/Put", without reading the response. */
   open(method: string, bytes: Buffer = Buffer.alloc(0)): ClientHttp2Stream {
     const head = {
       ":method": "POST",
@@ -57,7 +57,7 @@ export class BadClient implements Disposable {
   }
 }
 
-/** Code -1: the stream has closed without a status. */
+/** Resolves with code -1 if the stream closes without a gRPC status. */
 export async function statusOf(stream: ClientHttp2Stream): Promise<Status> {
   return new Promise((resolve) => {
     const take = (fields: Readonly<Record<string, unknown>>) => {

@@ -15,7 +15,7 @@ const RECORDS = [
   state(3, 7),
 ];
 
-test("EtcdWalReader gives the first records of a damaged file as they were, or throws EDAMAGED", (report) => {
+test("EtcdWalReader returns an intact prefix of a damaged file's records, or throws EDAMAGED", (report) => {
   const { bytes, starts } = walFiles(RECORDS)[0] ?? assert.fail();
   const used = bytes.subarray(0, 2_048);
   return fuzz({ count: 1_000, expected: ["read", "refused"], report }, (random, seed) =>
@@ -30,7 +30,7 @@ test("EtcdWalReader gives the first records of a damaged file as they were, or t
   );
 });
 
-test("EtcdLog makes a log that Raft can go on with of any records, or refuses them", (report) =>
+test("EtcdLog turns mutated records into a valid Raft log, or rejects them", (report) =>
   fuzz({ count: 2_000, expected: ["read", "refused"], report }, (random) =>
     readOrRefused(/^(EETCDLOG|PROTO_MALFORMED)$/, () => {
       const log = new EtcdLog(APPLIED);

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import type { Random } from "../../../base/random.ts";
 import { below, forSeeds, pick, type Seeds } from "./seeds.ts";
 
-/** No input here has more than a megabyte. A parser that believed a length in it would go far beyond these. */
+/** No input exceeds 1 MB. A parser that trusted a length field would far exceed these limits. */
 const CASE_BYTES_MAX = 128 * 1024 * 1024;
-/** It is time of the processor, so a busy machine does not count. */
+/** CPU time rather than wall time, so that machine load does not matter. */
 const CASE_CPU_MS_MAX = 5_000;
 const EDGES = [0, 1, 0x7f, 0x80, 0xff, 0x7fff, 0xffff, 0x7fffffff, 0x80000000, 0xffffffff];
 
-/** As {@link forSeeds}, and each case has a limit of memory and work. */
+/** Like {@link forSeeds}, with memory and CPU limits for each case. */
 export function fuzz<Outcome extends string>(
   seeds: Seeds<NoInfer<Outcome>>,
   play: (random: Random, seed: number) => Outcome | Promise<Outcome>,
@@ -22,7 +22,7 @@ export function fuzz<Outcome extends string>(
   });
 }
 
-/** "read" if `parse` returns, "refused" if it throws an error with one of these codes. Any other error goes on. */
+/** Returns "read" if `parse` succeeds, and "refused" if it throws one of `codes`. Other errors propagate. */
 export async function readOrRefused(codes: RegExp, parse: () => unknown): Promise<"read" | "refused"> {
   try {
     await parse();
@@ -33,7 +33,7 @@ export async function readOrRefused(codes: RegExp, parse: () => unknown): Promis
   }
 }
 
-/** A copy with one to four changes, each of which keeps the other bytes in their places. `place` chooses where. */
+/** Returns a copy with one to four in-place mutations, at the offsets that `position` picks. */
 export function overwritten(
   input: Buffer,
   random: Random,
@@ -58,7 +58,7 @@ export function overwritten(
   return bytes;
 }
 
-/** The same, or a copy in which a piece is left out or repeated, or whose end is cut off. */
+/** Like {@link overwritten}, but may instead truncate the input, or drop or duplicate a slice. */
 export function mutated(input: Buffer, random: Random): Buffer {
   const [first, second] = [below(random, input.length), below(random, input.length)];
   const kind = below(random, 8);

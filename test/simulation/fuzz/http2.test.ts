@@ -10,7 +10,7 @@ import { randomFrames } from "./random-frames.ts";
 import { below, pick } from "./seeds.ts";
 
 const GET = encodeHeaders({ ":method": "GET", ":scheme": "http", ":path": "/health" });
-/** The requests of RFC 7541 C.4, with Huffman's code and the dynamic table; then two changes of the table's size. */
+/** The requests of RFC 7541 C.4 (Huffman coding, dynamic table), then a block with two table size updates. */
 const BLOCKS = [
   "828684418cf1e3c2e5f23a6ba0ab90f4ff",
   "828684be5886a8eb10649cbf",
@@ -18,7 +18,7 @@ const BLOCKS = [
   "203fe11f828684",
 ].map((hex) => Buffer.from(hex, "hex"));
 
-test("Connection serves any frames in any chunks, or ends with an error of the protocol that says why", (report) =>
+test("Connection handles arbitrary frames in arbitrary chunks, or fails with a descriptive protocol error", (report) =>
   fuzz({ count: 1_000, expected: ["served", "ended"], report }, async (random, seed) => {
     const { send, connection, lines, writes } = connectionFixture();
     const frames = randomFrames(random, [ECHO, ECHOES, NEVER_READS, GET, BLOCKS[0] as Buffer]);
@@ -41,9 +41,9 @@ test("Connection serves any frames in any chunks, or ends with an error of the p
     return failure === undefined ? "served" : "ended";
   }));
 
-test("HpackDecoder reads any blocks within its limit and its span, or throws ConnectionError", (report) =>
+test("HpackDecoder decodes arbitrary blocks within its size limit and input bounds, or throws ConnectionError", (report) =>
   fuzz({ count: 4_000, expected: ["read", "refused"], report }, (random) => {
-    // The two get different bytes around each block. If one read beyond it, they would differ.
+    // The decoders get different padding around each block, so an out-of-bounds read would make them differ.
     const decoders = [0x00, 0xff].map((filler) => ({
       decoder: new HpackDecoder(),
       around: Buffer.alloc(8, filler),

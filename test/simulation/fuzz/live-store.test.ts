@@ -21,7 +21,7 @@ import { below, forSeeds, pick } from "./seeds.ts";
 
 const MIB = 1024 * 1024;
 const PATIENCE = { timeoutMs: 60_000 };
-/** Calls that random requests can't turn against the test: none makes a member, a login or an alarm. */
+/** Methods that are safe to fuzz: none can add a member, enable authentication or raise an alarm. */
 const METHODS = [
   ...["Range", "Put", "DeleteRange", "Txn", "Txn", "Txn", "Compact"].map((name) => `KV/${name}`),
   ...["Grant", "Revoke", "KeepAlive", "TimeToLive", "Leases"].map((name) => `Lease/Lease${name}`),
@@ -47,7 +47,7 @@ async function heldBytes(): Promise<number> {
   return Number((await store.waitForLine(`report ${reports} holds`, PATIENCE)).split(" ").at(-1));
 }
 
-/** Streams with much to say, of which the client reads nothing. */
+/** Opens streams with large responses, and never reads them. */
 async function openAndNeverRead(client: BadClient): Promise<void> {
   const all = { key: Buffer.from("k"), rangeEnd: Buffer.from("l") };
   const watch = WatchRequest.encode(
@@ -63,11 +63,11 @@ async function openAndNeverRead(client: BadClient): Promise<void> {
     requests.map(([method, bytes]) => client.open(method, bytes)),
   );
   for (const [, range] of streams) range?.end();
-  // The other answers may wait for the connection's window.
+  // The other responses may be blocked by connection flow control.
   await Promise.any(streams.flat().map((stream) => once(stream, "response")));
 }
 
-test("logstore answers the wrong protocol with a status that says so", async () => {
+test("logstore responds to the wrong protocol with a descriptive status", async () => {
   const overHttp1 = await fetch(`${url}/etcdserverpb.KV/Range`, {
     method: "POST",
     headers: { "content-type": "application/grpc", connection: "close" },
@@ -88,7 +88,7 @@ test("logstore answers the wrong protocol with a status that says so", async () 
   assert.match(String(last.payload), /The first bytes are not those of HTTP\/2/);
 });
 
-test("logstore names huge headers and a malformed request, in HTTP/1 and HTTP/2", async () => {
+test("logstore rejects oversized headers and malformed requests in HTTP/1 and HTTP/2", async () => {
   const huge = "x".repeat(20_000);
   assert.match(
     String(await exchange(url, `GET /health HTTP/1.1\r\nhuge: ${huge}\r\n\r\n`)),
@@ -101,7 +101,7 @@ test("logstore names huge headers and a malformed request, in HTTP/1 and HTTP/2"
   assert.match(String(framesOf(answer).at(-1)?.payload), /A header block is too long/);
 });
 
-test("logstore keeps two copies for many snapshots that nobody reads, refuses the surplus, and cleans up", async () => {
+test("logstore keeps at most two copies for unread snapshots, rejects excess requests, and cleans up", async () => {
   {
     using client = new BadClient(url);
     const count = SNAPSHOT_LIMITS.copies + SNAPSHOT_LIMITS.waiting + 1;
@@ -118,7 +118,7 @@ test("logstore keeps two copies for many snapshots that nobody reads, refuses th
   await eventually(() => assert.deepEqual(copies(), []), PATIENCE);
 });
 
-test("logstore gives back the memory of streams that were never read, and of broken connections", async () => {
+test("logstore frees the memory of unread streams and broken connections", async () => {
   const random = seededRandom(1);
   const limit = (await heldBytes()) + 8 * MIB;
   const patience = { ...PATIENCE, intervalMs: 200 };
@@ -139,7 +139,7 @@ test("logstore gives back the memory of streams that were never read, and of bro
   await eventually(async () => assert.ok((await heldBytes()) < limit), patience);
 });
 
-test("logstore answers any request with a result, or with a status that names the problem", async (report) => {
+test("logstore responds to any request with a result or a descriptive status", async (report) => {
   using client = new BadClient(url);
   await forSeeds({ count: 500, expected: ["served", "refused", "malformed"], report }, async (random) => {
     const method = pick(random, METHODS);
@@ -157,7 +157,7 @@ test("logstore answers any request with a result, or with a status that names th
   });
 });
 
-test("logstore has kept no descriptor of all that, has logged no error, and starts again with its log", async () => {
+test("logstore has leaked no file descriptor, has logged no error, and restarts from its WAL", async () => {
   await eventually(() => assert.ok(descriptors() <= descriptorsAtStart + 1, `${descriptors()}`), PATIENCE);
   assert.doesNotMatch(store.output(), /"level":[56]0/);
   fixture.acknowledged.clear();

@@ -17,7 +17,7 @@ const types = modules
   .flatMap((exported) => Object.values<Partial<MessageType>>(exported))
   .filter((type): type is MessageType => type.decode !== undefined);
 
-test("each generated decoder gives a message that can be written and read again, or PROTO_MALFORMED", (report) => {
+test("each generated decoder returns a message that round-trips, or throws PROTO_MALFORMED", (report) => {
   assert.ok(types.length > 100, `${types.length} types`);
   return fuzz({ count: 5_000, expected: ["read", "refused"], report }, async (random, seed) => {
     const type = pick(random, types);

@@ -15,7 +15,7 @@ import { below, pick } from "./seeds.ts";
 
 const SIZES = [0, 1, 100, 16_384, 65_535, 2 ** 24, 2 ** 31 - 1, 2 ** 31];
 
-/** Frames that mostly make sense one by one, in any order. `blocks` are the headers of requests. */
+/** Generates mostly valid frames in random order. `blocks` are HPACK-encoded request headers. */
 export function randomFrames(random: Random, blocks: readonly Buffer[]): Buffer {
   let last = -1;
   const next = () => {

@@ -6,7 +6,7 @@ import { below, pick } from "./seeds.ts";
 const NUMBERS = [0n, 1n, 1n, 2n, 3n, 5n, 127n, 128n, 2n ** 31n, 2n ** 53n, 2n ** 63n - 1n, -1n, -(2n ** 63n)];
 const DEPTH_MAX = 4;
 
-/** A well-formed message of protobuf with the low field numbers that most schemas use, and values at their edges. */
+/** Generates a well-formed protobuf message with low field numbers, as in most schemas, and boundary values. */
 export function randomMessage(random: Random, depth = 0): Buffer {
   const writer = new BinaryWriter();
   for (let left = below(random, 7); left > 0; left -= 1) {

@@ -1,7 +1,7 @@
-// Preloaded with --expose-gc. At SIGUSR2 it prints how many bytes the process still holds.
+// Preloaded with --expose-gc. On SIGUSR2, it collects garbage and prints the bytes still in use.
 let reports = 0;
 process.on("SIGUSR2", () => {
-  // The second collection frees the buffers that the first has found.
+  // The second collection frees the buffers that the first found unreachable.
   globalThis.gc?.();
   globalThis.gc?.();
   const { heapUsed, external } = process.memoryUsage();

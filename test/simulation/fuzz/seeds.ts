@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { type Random, seededRandom } from "../../../base/random.ts";
 
-/** `FUZZ_TIMES=100` makes each run so many times as long. `FUZZ_SEED=17` runs that seed alone. */
+/** `FUZZ_TIMES=100` runs 100 times as many seeds. `FUZZ_SEED=17` runs only that seed. */
 const TIMES = Number(process.env.FUZZ_TIMES ?? 1);
 const ONLY = process.env.FUZZ_SEED === undefined ? undefined : Number(process.env.FUZZ_SEED);
 
 export interface Seeds<Outcome extends string> {
   readonly count: number;
-  /** Each must come at least once. Otherwise the cases do not reach what they are made for. */
+  /** Each outcome must occur at least once, which shows that the cases reach the intended code. */
   readonly expected: readonly Outcome[];
   readonly report: { diagnostic(message: string): void };
 }
 
-/** Plays one case for each seed from 1 on, and reports how often each outcome came. A failure names its seed. */
+/** Runs one case per seed, starting at 1, and reports the count of each outcome. A failure includes its seed. */
 export async function forSeeds<Outcome extends string>(
   { count, expected, report }: Seeds<NoInfer<Outcome>>,
   play: (random: Random, seed: number) => Outcome | Promise<Outcome>,

@@ -51,14 +51,14 @@ const BUCKETS: Buckets = {
 };
 const BOLT = boltFile(BUCKETS);
 
-/** Mostly where pages have their headers. */
+/** Mutates a file, mostly in its page headers. */
 function damagedPages(file: Buffer, random: Random): Buffer {
   if (random.next() < 0.2) return mutated(file, random);
   const page = () => below(random, file.length / PAGE_BYTES) * PAGE_BYTES;
   return overwritten(file, random, () => page() + below(random, pick(random, [32, 200, PAGE_BYTES])));
 }
 
-/** What a restore and a take-over do with a file. What they accept, the store must be able to start with. */
+/** Imports a file as a restore or a takeover does. The store must be able to open whatever is accepted. */
 async function restore(bytes: Buffer): Promise<void> {
   const file = fileOf(bytes);
   let readBytes = 0;
@@ -74,12 +74,12 @@ async function restore(bytes: Buffer): Promise<void> {
   assert.doesNotThrow(() => openStateMachine({ backend, quotaBytes: 0, minLeaseTtlSeconds: 2 }));
 }
 
-test("a bbolt file with damaged pages gives a state that opens, or is refused", (report) =>
+test("a bbolt file with damaged pages imports to a state that opens, or is rejected", (report) =>
   fuzz({ count: 600, expected: ["read", "refused"], report }, (random) =>
     readOrRefused(REFUSALS, () => restore(damagedPages(BOLT, random))),
   ));
 
-test("a bbolt file with sound pages and a damaged record gives a state that opens, or is refused", (report) =>
+test("a bbolt file with intact pages and a damaged record imports to a state that opens, or is rejected", (report) =>
   fuzz({ count: 600, expected: ["read", "refused"], report }, (random) => {
     const [bucket, pairs] = pick(random, Object.entries(BUCKETS));
     const chosen = pick(random, pairs);
@@ -93,7 +93,7 @@ test("a bbolt file with sound pages and a damaged record gives a state that open
     return readOrRefused(REFUSALS, () => restore(file));
   }));
 
-test("checkPages() reads any damaged backend file once at most, or throws EDAMAGED", async (report) => {
+test("checkPages() reads a damaged backend file at most once, and succeeds or throws EDAMAGED", async (report) => {
   const written = await writtenFile(4, 6);
   await fuzz({ count: 2_000, expected: ["read", "refused"], report }, (random) => {
     const bytes = damagedPages(written.bytes, random);
@@ -107,7 +107,7 @@ test("checkPages() reads any damaged backend file once at most, or throws EDAMAG
   });
 });
 
-test("snapshotStatus() refuses each change before a SHA-256, reads or refuses one with a new hash, and leaves no file", (report) => {
+test("snapshotStatus() rejects a stale SHA-256, reads or rejects rehashed damage, and leaves no scratch file", (report) => {
   const scratchFolder = temporaryFolder("scratch");
   const path = join(temporaryFolder("snapshot"), "db");
   const hashOf = (bytes: Buffer) => createHash("sha256").update(bytes).digest();

@@ -11,7 +11,7 @@ const WAL_ERRORS = /^EWAL(CORRUPT|VERSION|MISMATCH)$/;
 const ENTRIES = Array.from({ length: 24 }, (_, i) => entry(i + 1, 1 + (i >> 3), `e${i} `.repeat(i * 9)));
 const ENTRIES_A_FRAME = 2;
 
-/** Some segments, by their paths. */
+/** Writes a WAL of several segments, and returns their paths and contents. */
 async function writtenLog(): Promise<readonly (readonly [string, Buffer])[]> {
   const fixture = new WalFixture();
   const { wal } = await fixture.open({ segmentBytes: 6 * 1024 });
@@ -22,7 +22,7 @@ async function writtenLog(): Promise<readonly (readonly [string, Buffer])[]> {
 }
 const LOG = await writtenLog();
 
-/** Opens the log with one segment changed. A log that opens must also take a write, and give it back. */
+/** Opens the WAL with one segment replaced. If it opens, an append must also survive a reopen. */
 async function openChanged(place: number, bytes: Buffer): Promise<readonly string[]> {
   const fixture = new WalFixture();
   fixture.disk.turn = () => Promise.resolve();
@@ -42,7 +42,7 @@ async function openChanged(place: number, bytes: Buffer): Promise<readonly strin
   return texts(opened.entries);
 }
 
-/** Where the frames of a sound segment begin. */
+/** Returns the offsets of the frames in an intact segment. */
 function frameStarts(segment: Buffer): number[] {
   const starts: number[] = [];
   for (let at = SECTOR_BYTES; at < segment.length && segment[at] !== 0; ) {
@@ -52,12 +52,12 @@ function frameStarts(segment: Buffer): number[] {
   return starts;
 }
 
-test("Wal.open() gives every entry of a damaged log, or names the damage. Only its end can look torn", (report) =>
+test("Wal.open() returns every entry of a damaged log or reports the damage, and treats only the tail as torn", (report) =>
   fuzz({ count: 400, expected: ["read", "refused"], report }, (random) => {
     const place = below(random, LOG.length);
     const segment = LOG[place]?.[1] ?? assert.fail();
     const sector = below(random, segment.length / SECTOR_BYTES) * SECTOR_BYTES;
-    // A write that the disk lost, though it was synced, leaves zeros.
+    // A synced write that the disk lost reads as zeros.
     const isLost = random.next() < 0.3;
     const bytes = isLost
       ? Buffer.from(segment).fill(0, sector, sector + SECTOR_BYTES)
@@ -70,7 +70,7 @@ test("Wal.open() gives every entry of a damaged log, or names the damage. Only i
     });
   }));
 
-test("Wal.open() reads or refuses nonsense that has the right CRCs", (report) =>
+test("Wal.open() reads or rejects garbage with valid CRCs", (report) =>
   fuzz({ count: 400, expected: ["read", "refused"], report }, (random) => {
     const isHeader = random.next() < 0.3;
     const place = isHeader ? pick(random, [0, LOG.length - 1]) : LOG.length - 1;
