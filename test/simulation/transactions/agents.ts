@@ -1,7 +1,7 @@
 import { SimAgent } from "./sim-agent.ts";
 import type { World } from "./world.ts";
 
-/** All processes that a sequence has had. */
+/** All agent processes of a sequence, including dead ones. */
 export class Agents {
   readonly all: SimAgent[] = [];
   readonly #world: World;

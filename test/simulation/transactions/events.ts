@@ -4,7 +4,7 @@ import { POSITIONS_TOPIC } from "./invariants.ts";
 import type { LineKind } from "./log-file.ts";
 import { BATCH_BYTES, TOPICS, type World } from "./world.ts";
 
-/** More processes of one identity would only fence each other. */
+/** More processes with one identity would do nothing but fence each other. */
 const RIVALS_MAX = 3;
 const SPELLS_MS = [50, 500, 3_000, 12_000];
 
@@ -13,7 +13,7 @@ interface Event {
   act(world: World, agents: Agents): void;
 }
 
-/** What may happen, and how often. Each sequence leaves some of these out, so that the others meet more often. */
+/** The random events and their weights. Each sequence disables some, so that the others interact more often. */
 export const EVENTS = {
   "lines are written": { weight: 30, act: (world) => write(world, "plain") },
   "lines are filtered": { weight: 3, act: (world) => write(world, "filtered") },
@@ -89,7 +89,7 @@ export const EVENTS = {
     act: (world) =>
       withOne(world, [...world.cluster.topics], ([name, topic]) => {
         topic.isForbidden = true;
-        // Without the positions nothing can go on. Another topic may stay so until the end.
+        // Nothing progresses without the positions topic, so it always recovers. Others may stay forbidden.
         if (name === POSITIONS_TOPIC || world.dice.chance(0.6))
           afterSpell(world, () => Object.assign(topic, { isForbidden: false }));
       }),
@@ -114,7 +114,7 @@ function write({ dice, files }: World, kind: LineKind): void {
 function restart(world: World, agents: Agents, how: "kill" | "stop"): void {
   withOne(world, agents.awake, (agent) => {
     agent[how]();
-    // Tombstones last a day, and no reading takes that long. So they go only while nobody reads.
+    // Tombstones are retained for a day, longer than any read. So expire them only while no agent is running.
     if (agents.living.length === 0 && world.dice.chance(0.3)) compact(world, { isOverdue: true });
     if (agents.of(agent.identity).length === 0) agents.start(agent.identity);
   });
@@ -128,7 +128,7 @@ function withOne<Item>({ dice }: World, among: readonly Item[], act: (item: Item
   if (among.length > 0) act(dice.pick(among));
 }
 
-/** The longest that a passing fault lasts. */
+/** The maximum duration of a transient fault. */
 export const SPELL_MAX_MS = Math.max(...SPELLS_MS);
 
 function afterSpell({ timeline, dice }: World, end: () => void): void {

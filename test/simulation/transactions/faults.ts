@@ -11,12 +11,12 @@ import { Transaction } from "../../../logagent/outputs/transactions/transaction.
 type Mock = TestContext["mock"];
 
 export interface Fault {
-  /** The search begins at the seed that showed it last, which saves time. If that shows it no more, all others are tried. */
+  /** The seed that last detected this bug. The search starts there to save time, then tries the other seeds. */
   readonly seed: number;
   switchOn(mock: Mock): void;
 }
 
-/** Deliberate bugs, by name. Each replaces a method of the agent for the time of one test. */
+/** Deliberate bugs for mutation testing. Each mocks methods of the agent for the duration of one test. */
 export const FAULTS: Readonly<Record<string, Fault>> = {
   "lines that are committed without their position": {
     seed: 1,
@@ -116,7 +116,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
       const { write } = LIST_OFFSETS;
       mock.method(LIST_OFFSETS, "write", (...[writer, ...rest]: Parameters<typeof write>) => {
         const int8 = writer.int8.bind(writer);
-        // The one byte of this request is its isolation level.
+        // The only int8 in this request is the isolation level.
         write(Object.assign(writer, { int8: () => int8(1) }), ...rest);
       });
     },

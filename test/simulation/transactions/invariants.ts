@@ -6,18 +6,18 @@ import type { Line, LogFile } from "./log-file.ts";
 
 export const POSITIONS_TOPIC = "positions";
 
-/** The key of a position changes once, as a real one does when the first bytes of its file grow. */
+/** A position's key changes once, as a real one does when the file's fingerprint grows. */
 export function positionKey({ identity, name }: LogFile, to: number): string {
   return `${identity}/${name}:${to < 100 ? "young" : "grown"}`;
 }
 
-/** All that is committed, and the invariants about it. It hears of each commit at the moment of the coordinator's decision. */
+/** Tracks the committed lines and positions, and checks them whenever the coordinator decides to commit. */
 export class Commits {
   /** The last committed value of each key. */
   readonly positions = new Map<string, string>();
   readonly #files: readonly LogFile[];
   readonly #lines = new Set<Line>();
-  /** By partition and file: the number of the last line. */
+  /** The number of the last committed line, by partition and file. */
   readonly #lastNumbers = new Map<string, number>();
 
   constructor(files: readonly LogFile[]) {
@@ -62,7 +62,7 @@ export class Commits {
     }
   }
 
-  /** A reader with read_committed goes by the markers in the log, and by nothing that the coordinator knows. */
+  /** Checks what a read_committed consumer sees, using only the markers in the log and no coordinator state. */
   checkReader(partitions: readonly Partition[]): void {
     const seen: Line[] = [];
     for (const partition of partitions) {

@@ -1,10 +1,10 @@
 import type { LineSpans } from "../../../logagent/pipeline/framing/types.ts";
 import { POISON } from "./broker/cluster.ts";
 
-/** No topic of the model takes a batch of this size. */
+/** Larger than any topic's `max.message.bytes`. */
 export const HUGE_BYTES = 3_000;
 
-/** `filtered`: a rule leaves it out. `poison` and `huge`: the broker refuses it for good. */
+/** A rule drops a `filtered` line. The broker permanently rejects `poison` and `huge` lines. */
 export type LineKind = "plain" | "filtered" | "poison" | "huge";
 
 export interface Line {
@@ -16,12 +16,12 @@ export interface Line {
   readonly to: number;
 }
 
-/** A file that only grows. Each line says whose it is. */
+/** An append-only log file. Each line contains the file's name and the line number. */
 export class LogFile {
   readonly identity: string;
   readonly name: string;
   readonly topic: string;
-  /** Its lines have keys, which spread them over the partitions. */
+  /** Whether its lines have record keys, which spread them across partitions. */
   readonly isKeyed: boolean;
   readonly lines: Line[] = [];
 
@@ -46,7 +46,7 @@ export class LogFile {
     return this.lines.filter((line) => line.from >= from && line.to <= to);
   }
 
-  /** So many lines at most. `from` is the start of one. */
+  /** Returns up to `linesMax` lines. `from` must be the start of a line. */
   spans(from: number, linesMax: number): LineSpans {
     const all = this.linesIn(from, this.size).slice(0, linesMax);
     const lines = all.filter(({ kind }) => kind !== "filtered");

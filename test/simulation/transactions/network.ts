@@ -10,7 +10,7 @@ import { nameOf, serve } from "./broker/serve.ts";
 import type { ProcessTime } from "./timeline.ts";
 import type { World } from "./world.ts";
 
-/** What may befall a request. A proxy that has cut off its client may still pass on what it has. */
+/** Faults that can hit a request. "cut off" models a proxy that resets the client but still forwards the request. */
 const MISHAPS = [
   "request lost",
   "request swallowed",
@@ -24,20 +24,20 @@ const MISHAPS = [
   "answer late",
 ] as const;
 const LATE_MS = [20, 100, 400, 1_500, 5_000];
-/** The longer one outlasts the agent's patience with a commit. */
+/** Broker outage durations. The longer one exceeds the agent's commit timeout. */
 const AWAY_MS = [500, 20_000];
-/** The chance that a held request arrives right behind a Produce, where it does the most harm. */
+/** The probability that a held request arrives right after a Produce, where it does the most harm. */
 const RELEASE = 0.25;
-/** A sequence has some hundreds. */
+/** A normal sequence has a few hundred. */
 const REQUESTS_MAX = 10_000;
 
 export interface Client {
-  /** Each process has a name of its own for the cluster. */
+  /** Each process uses its own host name for the cluster, which identifies its connections. */
   readonly host: string;
   readonly time: ProcessTime;
 }
 
-/** Replaces `net.connect` and DNS with the model, so that nothing real is used. Returns the function that undoes this. */
+/** Replaces `net.connect`, DNS and `setTimeout` with the model. Returns a function that restores them. */
 export function replaceSockets(world: World, clientOf: (host: string) => Client | undefined): () => void {
   const real = { connect: net.connect, lookup: dns.promises.lookup, setTimeout };
   const set = ({ connect, lookup, setTimeout }: Record<keyof typeof real, unknown>) => {
@@ -53,22 +53,22 @@ export function replaceSockets(world: World, clientOf: (host: string) => Client 
       return new Link(world, client, port - FIRST_PORT);
     },
     lookup: (host: string) => Promise.resolve([{ address: host }]),
-    // The dialer's timeouts run in real time. They would wake a dead process in a later sequence.
+    // The dialer's timeouts use real time, and would wake a dead process during a later sequence.
     setTimeout: () => undefined,
   });
   return () => set(real);
 }
 
-/** One connection, with as much of a socket as the agent uses. A broker handles its requests one after another. */
+/** A connection, with the subset of `net.Socket` that the agent uses. The broker handles its requests in order. */
 class Link extends EventEmitter {
   readonly #world: World;
   readonly #client: Client;
   readonly #node: number;
   #parts: Buffer[] = [];
   #isClosed = false;
-  /** Nothing that is sent from now on arrives. */
+  /** New requests are dropped. */
   #isSevered = false;
-  /** Nothing arrives any more, not even what is on its way. */
+  /** Requests in flight are dropped too. */
   #isBroken = false;
   #isMute = false;
   #lastRequestAtMs = 0;
@@ -102,7 +102,7 @@ class Link extends EventEmitter {
     if (!this.#isClosed) this.#client.time.whenAwake(() => this.#send(frame));
   }
 
-  /** What is on its way arrives all the same. */
+  /** Requests in flight still reach the broker. */
   destroy(error?: Error): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -139,8 +139,8 @@ class Link extends EventEmitter {
   }
 
   /**
-   * TCP repeats nothing, so a repeat is mostly the agent's own. One that the agent can't know of is left to transaction version 2.
-   * Before that, a broker takes a second EndTxn for the end of the next transaction, whatever a client does.
+   * TCP does not duplicate requests, so duplicates that the client is unaware of are injected only with transaction
+   * version 2. Before that, a broker applies a duplicate EndTxn to the next transaction, and no client can prevent it.
    */
   #mishapOf(frame: Buffer): (typeof MISHAPS)[number] | undefined {
     const { dice, weather, cluster } = this.#world;
@@ -154,7 +154,7 @@ class Link extends EventEmitter {
   #serve(frame: Buffer) {
     const world = this.#world;
     const { host } = this.#client;
-    // Of a connection that has lost a request, no later one arrives.
+    // Once a connection has lost a request, it must lose all later ones.
     if (world.nodesAway.has(this.#node)) this.#isBroken = true;
     if (this.#isBroken) return undefined;
     const served = serve(world.cluster, frame, { node: this.#node, host });

@@ -12,10 +12,10 @@ import type { Client } from "./network.ts";
 import type { World } from "./world.ts";
 
 const SILENT = pino({ enabled: false });
-/** Compression would run in the thread pool, and a seed has to replay. */
+/** Compression would use the thread pool, which breaks determinism. */
 const DEFAULTS = sinkOptions({ compression: "none", createTopics: false });
 
-/** The real sink over the real Kafka client. Its limits are small, so that a few lines reach them. */
+/** Opens the real sink and Kafka client, with limits small enough for a few lines to reach them. */
 export function openModelSink(
   world: World,
   { host, time, identity }: Client & { readonly identity: string },

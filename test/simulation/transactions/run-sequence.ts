@@ -10,21 +10,21 @@ import { CALM, TOPICS, World } from "./world.ts";
 const EVENTS_MIN = 10;
 const EVENTS_MAX = 60;
 const GAPS_MS = [2, 20, 60, 200, 1_000];
-/** Once the faults have ended, all back-offs and timeouts together take less. */
+/** An upper bound on all backoffs and timeouts after the faults end. */
 const RECOVERY_MAX_MS = 180_000;
 const LOOK_MS = 500;
-/** Longer than any transaction may stay open. */
+/** Longer than any transaction timeout. */
 const IDLE_MS = 30_000;
 
 export interface Outcome {
   readonly seed: number;
   readonly violation: unknown;
-  /** Empty unless it was asked for. */
+  /** Empty unless `keepsScenario` is set. */
   readonly scenario: readonly string[];
   readonly counts: ReadonlyMap<string, number>;
 }
 
-/** Lives through the sequence of a seed, one at a time in a process. The violation is in the answer. */
+/** Runs the sequence of one seed and returns any violation. It patches globals, so calls must not overlap. */
 export async function runSequence(seed: number, { keepsScenario = false } = {}): Promise<Outcome> {
   const world = new World(seed, { keepsScenario });
   const agents = new Agents(world);
@@ -44,13 +44,13 @@ export async function runSequence(seed: number, { keepsScenario = false } = {}):
     counts: new Map(counts).set("line", world.commits.lines),
   };
   for (const agent of agents.living) agent.kill();
-  // What still waits for a turn must not meet the real sockets.
+  // Let pending callbacks run before the real sockets are restored.
   await atRest();
   restoreSockets();
   return outcome;
 }
 
-/** The scenario of a sequence, what it has broken, and the command that lives it again. */
+/** Formats a failed sequence: its scenario, the violation, and the command that reproduces it. */
 export function report({ seed, violation, scenario }: Outcome): string {
   const what = violation instanceof Error ? (violation.stack ?? violation.message) : String(violation);
   return [...scenario, what, `again: npm run soak -- transactions --seed ${seed}`].join("\n");
@@ -62,7 +62,7 @@ async function liveThroughFaults(world: World, agents: Agents): Promise<void> {
   const chosen = names.filter((name) => name === "lines are written" || dice.chance(0.6));
   const tickets = chosen.flatMap((name) => Array.from({ length: 10 * EVENTS[name].weight }, () => name));
   world.weather = { mishaps: dice.pick([0, 0.01, 0.04, 0.1]), hiccups: dice.pick([0, 0.01, 0.05]) };
-  // A topic that is missing is stuck until the end.
+  // A missing topic stays stuck until recovery.
   for (const topic of TOPICS) if (dice.chance(0.93)) world.createTopic(topic);
   for (const identity of identitiesOf(world)) agents.start(identity);
   for (let left = EVENTS_MIN + dice.below(EVENTS_MAX - EVENTS_MIN); left > 0; left -= 1) {
@@ -74,7 +74,7 @@ async function liveThroughFaults(world: World, agents: Agents): Promise<void> {
   }
 }
 
-/** The faults end: first all but the stuck topics. One process of each identity stays, which may be the zombie. */
+/** Ends the faults, stuck topics last. One process per identity survives, which may be the zombie. */
 async function recover(world: World, agents: Agents): Promise<void> {
   const { dice, cluster, files } = world;
   world.note("faults end");

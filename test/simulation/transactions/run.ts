@@ -3,24 +3,24 @@ import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/ru
 import { report, runSequence } from "./run-sequence.ts";
 
 /**
- * Lives through random sequences, and keeps the running total in a file, where the next run goes on.
+ * Runs consecutive seeds and saves the totals in a file, from which the next invocation resumes.
  *
- *   npm run soak -- transactions --sequences 100000     until the total is 100,000 sequences
- *   npm run soak -- transactions --seed 17              the one sequence, with its scenario
+ *   npm run soak -- transactions --sequences 100000     run until the total is 100,000 sequences
+ *   npm run soak -- transactions --seed 17              replay one seed and print its scenario
  */
 const { values } = parseArgs({
   options: {
     sequences: { type: "string", default: "2000" },
     seed: { type: "string" },
-    /** Of wall time, after which it stops; 0: no limit. */
+    /** The wall-clock limit. 0 means none. */
     minutes: { type: "string", default: "0" },
     total: { type: "string", default: ".cache/transactions/total.json" },
-    /** Stop at so many that found something. */
+    /** Stop after this many failed sequences. */
     failures: { type: "string", default: "10" },
   },
 });
 
-/** Sequences between two notes of the total. */
+/** The totals are saved after this many sequences. */
 const NOTE_EVERY = 500;
 
 process.exitCode = await (values.seed === undefined ? runMany() : runOne(Number(values.seed)));

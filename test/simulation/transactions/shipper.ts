@@ -11,23 +11,23 @@ import type { World } from "./world.ts";
 
 const LINES_OF_A_DELIVERY_MAX = 8;
 
-/** One task for one file, within one session. It is the least source that the sink's port allows. */
+/** The task for one file within one session: a minimal input for the transactional sink. */
 export class Shipper implements PositionedFile, StagedChanges {
   readonly id: string;
   readonly ip: string;
   readonly path: string;
   readonly file: LogFile;
-  /** All before it is settled. */
+  /** All bytes before this offset are settled. */
   offset: number;
   readonly #world: World;
   readonly #sink: TransactionalSink;
   readonly #ending = new AbortController();
-  /** Where each range ends that is settled beyond `offset`, by its start. */
+  /** The settled ranges, as start → end. `offset` advances over those that are contiguous. */
   readonly #settled = new Map<number, number>();
   #sentTo: number;
   #isShipping = false;
   #isCutOff = false;
-  /** The offset in the last answer to `writes()`. */
+  /** The timestamp that the last `writes()` call staged. */
   #staged = 0;
 
   constructor(
@@ -48,7 +48,7 @@ export class Shipper implements PositionedFile, StagedChanges {
     this.#sentTo = offset;
   }
 
-  /** Delivers what is new in its file. */
+  /** Delivers the file's unsent lines. */
   async ship(): Promise<void> {
     const { file } = this;
     const { signal } = this.#ending;
@@ -64,7 +64,7 @@ export class Shipper implements PositionedFile, StagedChanges {
           { topic: file.topic, file: this, spans, readAtMs, headers: false },
           { signal },
         );
-        // The bytes are the reader's again.
+        // The caller owns the buffer again. Overwrite it to catch a sink that kept a reference.
         spans.bytes.fill("?");
       }
     } catch (error) {
@@ -73,7 +73,7 @@ export class Shipper implements PositionedFile, StagedChanges {
     this.#isShipping = false;
   }
 
-  /** `isCutOff`: its session is lost, so it must hear of nothing more. */
+  /** `isCutOff` means that the session was lost, so the sink must not settle any more of its lines. */
   end({ isCutOff }: { readonly isCutOff: boolean }): void {
     this.#isCutOff = isCutOff;
     this.#ending.abort(new Error("the task has ended"));
@@ -85,7 +85,7 @@ export class Shipper implements PositionedFile, StagedChanges {
     return before === key ? [put] : [put, { key: Buffer.from(before), value: undefined }];
   }
 
-  /** A record that has changed without a line is written again as it stands. */
+  /** Rewrites the current position, as for a checkpoint that changed without new lines. */
   writes(): readonly PositionWrite[] {
     if (this.#ending.signal.aborted) return [];
     this.#staged = this.#world.timeline.nowMs;

@@ -7,7 +7,7 @@ import { Shipper } from "./shipper.ts";
 import { ProcessTime } from "./timeline.ts";
 import type { World } from "./world.ts";
 
-/** One process: the real transactional sink and Kafka client, and a task for each file. It has no data folder. */
+/** An agent process with the real transactional sink and Kafka client, one task per file, and no data folder. */
 export class SimAgent {
   readonly host: string;
   readonly identity: string;
@@ -15,9 +15,9 @@ export class SimAgent {
   readonly sink: TransactionalSink;
   /** Empty outside a session. */
   shippers: Shipper[] = [];
-  /** It has given way to another run, and waits to be told that this one is gone. */
+  /** Another process has fenced this one, which waits until `open()` is called again. */
   isSuperseded = false;
-  /** Another process of its identity has lived during its life. */
+  /** Another process with the same identity has overlapped with this one. */
   hasHadRival = false;
   readonly #world: World;
   readonly #ending = new AbortController();
@@ -50,7 +50,7 @@ export class SimAgent {
     if (this.isAwake) for (const shipper of this.shippers) void shipper.ship();
   }
 
-  /** A task ends, and its successor goes on from what is settled. */
+  /** Replaces a task with a new one that resumes at the settled offset. */
   replace(shipper: Shipper): void {
     const { file } = shipper;
     shipper.end({ isCutOff: false });
@@ -61,14 +61,14 @@ export class SimAgent {
     this.ship();
   }
 
-  /** As SIGKILL. What it has sent still arrives. */
+  /** Simulates SIGKILL. Requests in flight still arrive. */
   kill(): void {
     this.time.freeze();
     this.#endTasks({ isCutOff: false });
     this.#ending.abort(new Error("the process has ended"));
   }
 
-  /** It closes its sink in the middle of whatever that does. */
+  /** Closes the sink, regardless of what it is doing. */
   stop(): void {
     this.#endTasks({ isCutOff: false });
     this.#ending.abort(new Error("the process has ended"));
@@ -106,7 +106,7 @@ export class SimAgent {
       .map((file) => {
         const offsets = [0, Number.POSITIVE_INFINITY].flatMap((to) => found.get(positionKey(file, to)) ?? []);
         const [offset = 0] = offsets;
-        // A rival may have committed more since the reading. Then this session is fenced already.
+        // A rival may have committed since the positions were read, in which case this session is already fenced.
         const isCurrent = this.hasHadRival
           ? offset <= commits.positionOf(file)
           : offset === commits.positionOf(file);

@@ -7,7 +7,10 @@ const SHARE = 0.2;
 const BEGINS_WITHIN_MS = 3_000;
 const TIMEOUT_MS = 8_000;
 
-/** In some sequences another producer dies with an open transaction in the positions topic. It hides all later commits until its timeout. */
+/**
+ * In some sequences, another producer abandons a transaction in the positions topic. That holds back the last stable
+ * offset until the transaction times out.
+ */
 export function addStranger(world: World, seed: number): void {
   const { cluster, timeline } = world;
   const dice = new Dice(seed + SEED_OF_STRANGER);

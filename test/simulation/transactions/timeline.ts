@@ -9,13 +9,13 @@ interface Event extends HeapEvent {
   act: (() => void) | undefined;
 }
 
-/** Virtual time. It moves on only when nobody waits for a turn of the event loop. */
+/** Virtual time. It advances only when no `setImmediate` callback is pending. */
 export class Timeline {
   nowMs = 0;
   readonly #events = new EventHeap<Event>();
   #sequence = 0;
 
-  /** Returns the function that calls it off. */
+  /** Schedules `act`, and returns a function that cancels it. */
   after(ms: number, act: () => void): () => void {
     const event: Event = { atMs: this.nowMs + Math.max(0, Math.ceil(ms)), sequence: this.#sequence++, act };
     this.#events.push(event);
@@ -24,7 +24,7 @@ export class Timeline {
     };
   }
 
-  /** Lets `ms` pass, or less if `isDone` says so at some moment. Rejects with what an event throws. */
+  /** Advances by `ms`, or until `isDone()`. Rejects if an event throws. */
   async advance(ms: number, isDone: () => boolean = () => false): Promise<void> {
     const endMs = this.nowMs + ms;
     await atRest();
@@ -44,7 +44,7 @@ export class Timeline {
   }
 }
 
-/** What one process has of the world. While it is frozen, nothing reaches it and nothing leaves it. */
+/** The clock of one process. While the process is frozen, its timers and I/O are held. */
 export class ProcessTime implements Clock {
   readonly #timeline: Timeline;
   #held: (() => void)[] | undefined;
@@ -97,7 +97,7 @@ export class ProcessTime implements Clock {
   }
 }
 
-/** Resolves when nobody waits for a turn of the event loop. */
+/** Resolves once no `setImmediate` callback is pending. */
 export async function atRest(): Promise<void> {
   let turns = 0;
   do {

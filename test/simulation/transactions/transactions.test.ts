@@ -7,9 +7,9 @@ import { FAULTS } from "./faults.ts";
 import { type Outcome, report, runSequence } from "./run-sequence.ts";
 
 const SEQUENCES = 60;
-/** A bug that is not found in so many sequences would not be found by any run that somebody waits for. */
+/** A bug that survives this many sequences would also survive any run of practical length. */
 const SEEDS_MAX = 3000;
-/** The sequences are worth something only if each of these happens in them. */
+/** Each of these must occur in some sequence, to guard against vacuous runs. */
 const NEEDED = [
   ...RELEASES.map(({ name }) => `Kafka ${name}`),
   "commit",
@@ -34,7 +34,7 @@ suite("the transactional sink against a model of the brokers", () => {
     );
   });
 
-  test("lives the same sequence again from the same seed", async () => {
+  test("replays the same sequence from the same seed", async () => {
     const [one, again] = [
       await runSequence(7, { keepsScenario: true }),
       await runSequence(7, { keepsScenario: true }),
@@ -44,7 +44,7 @@ suite("the transactional sink against a model of the brokers", () => {
   });
 });
 
-suite("the simulation of transactions finds", () => {
+suite("the transaction simulation detects", () => {
   for (const [name, fault] of Object.entries(FAULTS)) {
     test(name, async (t) => {
       fault.switchOn(t.mock);

@@ -7,22 +7,20 @@ import { LogFile } from "./log-file.ts";
 import { Timeline } from "./timeline.ts";
 
 export const TOPICS = ["t", "u", "v"];
-/** A line of ordinary length fits into a batch of each of these sizes. */
+/** Values of `max.message.bytes`. A normal line fits within each. */
 export const BATCH_BYTES = [300, 600, 2_000];
-/** The second one is the first with more letters, so a careless prefix would mix their keys. */
+/** The first is a prefix of the second, so a careless prefix match would mix their keys. */
 export const IDENTITIES = ["a", "ab"] as const;
 
-/** The chance of trouble for each request. */
+/** Fault probabilities per request. */
 export interface Weather {
-  /** On its way. */
   readonly mishaps: number;
-  /** At the broker. */
   readonly hiccups: number;
 }
 
 export const CALM: Weather = { mishaps: 0, hiccups: 0 };
 
-/** All of a sequence but its agents. */
+/** Everything in a sequence except the agents. */
 export class World {
   readonly timeline = new Timeline();
   readonly dice: Dice;
@@ -30,14 +28,14 @@ export class World {
   readonly files: readonly LogFile[];
   readonly commits: Commits;
   readonly nodesAway = new Set<number>();
-  /** Each makes a request arrive that a proxy has held back. */
+  /** Callbacks that deliver the requests which a proxy has held back. */
   readonly heldRequests: (() => void)[] = [];
-  /** How often each thing has happened. */
+  /** How often each kind of event occurred. */
   readonly counts = new Map<string, number>();
   weather = CALM;
-  /** The first thing that went wrong. An agent may swallow what an invariant throws at it. */
+  /** The first violation. It is stored because the agent may catch what an invariant throws. */
   violation: unknown;
-  /** What happened, a line each. It is kept only on request, because it costs much. */
+  /** The event log. It is expensive, so it is kept only on request. */
   readonly scenario: string[] | undefined;
   readonly #latencyMaxMs: number;
 
@@ -76,7 +74,7 @@ export class World {
     this.scenario?.push(`${this.timeline.nowMs} ${what}${detail === undefined ? "" : `: ${detail()}`}`);
   }
 
-  /** For an invariant that is checked in a call from the agent. */
+  /** Runs a check inside a callback from the agent, and stores any violation instead of throwing it. */
   watch(check: () => void): void {
     try {
       check();
@@ -92,7 +90,7 @@ export class World {
   }
 }
 
-/** In some sequences a neighbour shares the positions topic, and its open transactions hold readers back. */
+/** In some sequences a second identity shares the positions topic, and its open transactions block readers. */
 function filesOf(dice: Dice): readonly LogFile[] {
   const [own, neighbour] = IDENTITIES;
   const owners = [

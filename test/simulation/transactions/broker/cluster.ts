@@ -8,7 +8,7 @@ import type { Release } from "./releases.ts";
 export const NODES = [0, 1];
 /** The port of node 0. */
 export const FIRST_PORT = 9092;
-/** No topic takes a value that begins with this byte. */
+/** Every topic rejects a record whose value starts with this byte. */
 export const POISON = "!";
 const EARLIEST = -2;
 
@@ -16,28 +16,27 @@ export interface Topic {
   readonly partitions: readonly Partition[];
   readonly cleanupPolicy: string;
   batchBytesMax: number;
-  /** Producers have no right to write to it. */
+  /** Writes fail with TOPIC_AUTHORIZATION_FAILED. */
   isForbidden: boolean;
 }
 
-/** Where a request has arrived. */
 export interface Via {
   readonly node: number;
-  /** The name by which this client reaches the cluster. */
+  /** The host name by which this client reaches the cluster. */
   readonly host: string;
   readonly version: number;
 }
 
 export interface ClusterParts extends Omit<CoordinatorParts, "transactionVersion"> {
   readonly release: Release;
-  /** An error that passes, if this request is to get one. */
+  /** Randomly returns one of these transient errors for the current request, or undefined. */
   hiccup<Name extends ErrorName>(among: readonly Name[]): Name | undefined;
   fetchBatchesMax(): number;
 }
 
 type Handlers = { [Name in MessageName]: (request: Request<Name>, via: Via) => Answer<Name> };
 
-/** The brokers of one cluster. Each request is handled in one moment. */
+/** A model of a cluster's brokers. Each request is handled atomically. */
 export class Cluster implements Handlers {
   readonly topics = new Map<string, Topic>();
   readonly coordinator: Coordinator;
@@ -204,7 +203,7 @@ export class Cluster implements Handlers {
       const batchesMax = this.#parts.fetchBatchesMax();
       const { batches, aborted } = partition.read(offset, { isCommitted: isolation === 1, batchesMax });
       const all = Buffer.concat(batches.map((one) => writeBatch(one.batch, one.offset)));
-      // A limit of bytes may cut through any batch but the first.
+      // The fetch size limit can truncate any batch except the first.
       const records = batches.length === batchesMax && batchesMax > 1 ? all.subarray(0, -7) : all;
       return { index, error: ERRORS.NONE, end, stableEnd, aborted, records };
     };
@@ -216,7 +215,7 @@ export class Cluster implements Handlers {
     };
   }
 
-  /** A coordinator that can't confirm its own write says so, and the write may hold all the same. */
+  /** Injects errors before and after `act`: a coordinator can report failure for a write that still takes effect. */
   #coordinate({ node }: Via, act: () => Verdict): Verdict {
     if (node !== this.coordinatorNode) return refusal("NOT_COORDINATOR");
     const before = this.#parts.hiccup(["COORDINATOR_LOAD_IN_PROGRESS", "CONCURRENT_TRANSACTIONS"]);
@@ -250,7 +249,7 @@ export class Cluster implements Handlers {
     );
   }
 
-  /** KIP-890. From Produce 12 on the leader adds its partition to the transaction; before that it only asks. */
+  /** KIP-890: since Produce v12 the leader adds the partition to the transaction. Before, it only verifies. */
   #admit(id: string, batch: RecordBatch, partition: Partition, { version }: Via): ErrorName {
     if (!this.release.verifies || partition.hasOpen(batch)) return "NONE";
     const error =
@@ -279,7 +278,7 @@ function isPoison({ value }: RecordBatch["records"][number]): boolean {
   return value?.[0] === POISON.charCodeAt(0);
 }
 
-/** Requests from before KIP-588 get the older name for a fenced producer. */
+/** Request versions before KIP-588 get INVALID_PRODUCER_EPOCH instead of PRODUCER_FENCED. */
 function codeOf(error: ErrorName, { knowsFenced }: { readonly knowsFenced: boolean }): number {
   return ERRORS[error === "PRODUCER_FENCED" && !knowsFenced ? "INVALID_PRODUCER_EPOCH" : error];
 }

@@ -2,7 +2,7 @@ import type { ErrorName } from "./messages.ts";
 import type { Partition } from "./partition.ts";
 import type { Identity, LogRecord } from "./record-batch.ts";
 
-/** A producer that has this epoch gets a new id in place of the next one. */
+/** A producer at this epoch gets a new producer id instead of an epoch bump. */
 export const EPOCH_MAX = 0x7fff - 1;
 const MARKER_RETRY_MS = 200;
 
@@ -13,11 +13,11 @@ export interface Committed {
 
 export interface CoordinatorParts {
   readonly transactionVersion: 0 | 2;
-  /** Of a new transactional id. A high one stands for a long past. */
+  /** The initial epoch of a new transactional id. A high value exercises epoch exhaustion. */
   readonly firstEpoch: number;
   after(ms: number, act: () => void): void;
   markerDelayMs(): number;
-  /** At the moment from which nothing can undo it. A batch that slips in before its marker comes in a call of its own. */
+  /** Called when a commit becomes irrevocable, and again for any batch that is appended before its marker. */
   committed(parts: readonly Committed[]): void;
   note(what: string): void;
 }
@@ -27,16 +27,16 @@ export type Verdict = Identity & { readonly error: ErrorName };
 interface Entry {
   producerId: number;
   epoch: number;
-  /** Before the last bump that the producer itself asked for: a repeat of that request has them. */
+  /** The id and epoch before the last bump, which identify a retry of the request that caused it. */
   former: Identity | undefined;
   timeoutMs: number;
   state: "empty" | "ongoing" | "ending" | "ended";
   isCommit: boolean;
-  /** Each transaction has its own set. */
+  /** A new set for each transaction. */
   partitions: Set<Partition>;
 }
 
-/** The transaction coordinator, after KIP-98, KIP-360 and KIP-890. */
+/** The transaction coordinator, as specified by KIP-98, KIP-360 and KIP-890. */
 export class Coordinator {
   readonly #parts: CoordinatorParts;
   readonly #entries = new Map<string, Entry>();
@@ -50,7 +50,7 @@ export class Coordinator {
     return this.#entries.values().every(isAtRest);
   }
 
-  /** InitProducerId. It aborts an open transaction, even for a producer whose epoch is old. */
+  /** InitProducerId. It aborts an open transaction, even if the caller's epoch is stale. */
   init(id: string, timeoutMs: number, held: Identity | undefined): Verdict {
     const entry = this.#entries.get(id);
     if (entry === undefined) return verdict(this.#create(id, timeoutMs));
@@ -76,7 +76,7 @@ export class Coordinator {
     return "NONE";
   }
 
-  /** A leader asks whether its partition is in the transaction. */
+  /** Verifies for a leader that its partition is in the transaction (KIP-890). */
   verify(id: string, from: Identity, partition: Partition): ErrorName {
     const entry = this.#entries.get(id);
     if (entry?.producerId !== from.producerId) return "INVALID_PRODUCER_ID_MAPPING";
@@ -85,7 +85,7 @@ export class Coordinator {
     return entry.partitions.has(partition) ? "NONE" : "TRANSACTION_ABORTABLE";
   }
 
-  /** EndTxn before version 5. Nothing in it says which transaction of the epoch it means. */
+  /** EndTxn before v5. The request does not identify a transaction within the epoch. */
   end(id: string, from: Identity, isCommit: boolean): Verdict {
     const entry = this.#entries.get(id);
     if (entry?.producerId !== from.producerId) return refusal("INVALID_PRODUCER_ID_MAPPING");
@@ -95,7 +95,7 @@ export class Coordinator {
     return verdict(entry);
   }
 
-  /** EndTxn of transaction version 2. The markers and the answer have the next epoch. */
+  /** EndTxn with transaction version 2. The markers and the response carry the bumped epoch. */
   endAndBump(id: string, from: Identity, isCommit: boolean): Verdict {
     const entry = this.#entries.get(id);
     if (entry === undefined) return refusal("INVALID_PRODUCER_ID_MAPPING");
@@ -113,7 +113,7 @@ export class Coordinator {
     return verdict(entry);
   }
 
-  /** `transactional.id.expiration.ms` has passed for each id without a transaction. */
+  /** Expires every id without an open transaction, as after `transactional.id.expiration.ms`. */
   expire(): void {
     for (const [id, entry] of this.#entries) if (isAtRest(entry)) this.#entries.delete(id);
   }
@@ -150,14 +150,14 @@ export class Coordinator {
     const { producerId, epoch } = entry;
     this.#parts.note(why);
     entry.former = this.#parts.transactionVersion === 2 ? { producerId, epoch } : undefined;
-    // An epoch above the last one that producers get is kept for this.
+    // The epoch above EPOCH_MAX is reserved for this bump.
     entry.epoch += 1;
     const marker = { producerId, epoch: entry.epoch };
     if (this.#parts.transactionVersion === 2 && epoch >= EPOCH_MAX) Object.assign(entry, this.#next(entry));
     this.#finish(entry, { isCommit: false, marker });
   }
 
-  /** The answer does not wait for the markers, and each of them takes its own time. */
+  /** Ends a transaction. The markers are written asynchronously, each with its own delay. */
   #finish(
     entry: Entry,
     { isCommit, marker }: { readonly isCommit: boolean; readonly marker: Identity },

@@ -1,6 +1,6 @@
-// The types of Kafka's protocol guide. Nothing here is shared with the agent, so a slip on one side shows on the other.
+// The types of Kafka's protocol guide. No code is shared with the agent, so a bug on either side is exposed.
 
-/** A place in the bytes of a message. */
+/** A read position in a message. */
 export interface Cursor extends Layout {
   readonly bytes: Buffer;
   at: number;
@@ -22,7 +22,7 @@ export type ValueOf<Of> = Of extends Field<infer Value> ? Value : never;
 export const int8 = integer(1);
 export const int16 = integer(2);
 export const int32 = integer(4);
-/** The model's offsets, times and ids fit into 48 bits. */
+/** The model's offsets, timestamps and ids fit in 48 bits. */
 export const int64: Field<number> = {
   read(from) {
     from.at += 8;
@@ -36,11 +36,11 @@ export const int64: Field<number> = {
 
 export const PLAIN: Layout = { version: 0, isFlexible: false };
 
-/** Null reads as no bytes. */
+/** Null decodes as an empty buffer. */
 export const bytes = sized(int32);
 const shortBytes = sized(int16);
 
-/** Null reads as the empty string. */
+/** Null decodes as the empty string. */
 export const string: Field<string> = {
   read: (from) => shortBytes.read(from).toString(),
   write: (to, value, layout) => shortBytes.write(to, Buffer.from(value), layout),
@@ -61,7 +61,7 @@ type Struct<Of extends Shape> = {
   readonly [Name in keyof Of as Exclude<Name, `_${string}`>]: ValueOf<Of[Name]>;
 };
 
-/** Fields whose names begin with an underscore are of no interest: see {@link fixed}. */
+/** Fields whose names start with an underscore are omitted from the type: see {@link fixed}. */
 export function struct<Of extends Shape>(shape: Of): Field<Struct<Of>> {
   const fields = Object.entries(shape);
   return {
@@ -82,7 +82,7 @@ export function structs<Of extends Shape>(shape: Of): Field<readonly Struct<Of>[
   return array(struct(shape));
 }
 
-/** A field of these versions. In others it reads as `absent`. */
+/** A field that exists since version `first`. In earlier versions it decodes as `absent`. */
 export function since<Value>(first: number, field: Field<Value>, absent: Value): Field<Value> {
   return {
     read: (from) => (from.version >= first ? field.read(from) : absent),
@@ -92,7 +92,7 @@ export function since<Value>(first: number, field: Field<Value>, absent: Value):
   };
 }
 
-/** It is always written with this value, from version `first` on. */
+/** A field that exists since version `first` and is always encoded as `value`. */
 export function fixed<Value>(field: Field<Value>, value: Value, first = 0): Field<unknown> {
   const { read, write } = since(first, field, value);
   return { read, write: (to, _value, layout) => write(to, value, layout) };

@@ -1,4 +1,4 @@
-// Requests and answers after Kafka's `common/message/*.json`, up to the versions in releases.ts.
+// Request and response schemas from Kafka's `common/message/*.json`, up to the versions in releases.ts.
 import type { ValueOf } from "./fields.ts";
 import { array, bytes, fixed, int8, int16, int32, int64, since, string, struct, structs } from "./fields.ts";
 
@@ -222,7 +222,7 @@ export type MessageName = keyof typeof MESSAGES;
 export type Request<Name extends MessageName> = ValueOf<(typeof MESSAGES)[Name]["request"]>;
 export type Answer<Name extends MessageName> = ValueOf<(typeof MESSAGES)[Name]["answer"]>;
 
-/** Of `org.apache.kafka.common.protocol.Errors`. */
+/** From `org.apache.kafka.common.protocol.Errors`. */
 export const ERRORS = {
   NONE: 0,
   OFFSET_OUT_OF_RANGE: 1,

@@ -2,19 +2,19 @@ import type { ErrorName } from "./messages.ts";
 import { type Identity, type LogRecord, markerOf, type RecordBatch } from "./record-batch.ts";
 import type { Release } from "./releases.ts";
 
-/** A leader knows a repeat of so many last batches of a producer. */
+/** A leader deduplicates against this many recent batches of each producer. */
 const BATCHES_KEPT = 5;
 
 export interface Stored {
   readonly offset: number;
   batch: RecordBatch;
-  /** The coordinator decides before the marker is written. Readers go by the markers alone. */
+  /** Set when the coordinator decides, before the marker is written. Consumers see only the markers. */
   fate: "open" | "committed" | "aborted" | "marker";
 }
 
 interface ProducerState {
   readonly epoch: number;
-  /** The newest is last. */
+  /** Oldest first. */
   readonly batches: readonly RecordBatch[];
 }
 
@@ -24,23 +24,23 @@ interface Aborted {
   readonly lastOffset: number;
 }
 
-/** The log of one partition, and what its leader knows of producers (KIP-98). */
+/** A partition's log and its producer state (KIP-98). */
 export class Partition {
   readonly topic: string;
   readonly index: number;
   leader: number;
   leaderEpoch = 0;
-  /** It takes no batch and no marker. */
+  /** The ISR is below `min.insync.replicas`, so neither batches nor markers can be appended. */
   lacksReplicas = false;
-  /** The offset that the next record gets. */
+  /** The log end offset. */
   end = 0;
   log: Stored[] = [];
   readonly #release: Release;
   readonly #producers = new Map<number, ProducerState>();
-  /** By producer id: the batches since its last marker. */
+  /** Each producer's batches since its last marker. */
   readonly #open = new Map<number, Stored[]>();
   #aborted: Aborted[] = [];
-  /** Tombstones and markers before this offset have been through a compaction. */
+  /** The log before this offset has been compacted at least once. */
   #cleanTo = 0;
 
   constructor(place: Pick<Partition, "topic" | "index" | "leader">, release: Release) {
@@ -50,7 +50,7 @@ export class Partition {
     this.#release = release;
   }
 
-  /** The last stable offset: no transaction before it is open. */
+  /** The first offset of the oldest open transaction, or the log end offset. */
   get stableEnd(): number {
     return Math.min(this.end, ...this.#open.values().map(([first]) => first?.offset ?? this.end));
   }
@@ -76,14 +76,14 @@ export class Partition {
     return "NONE";
   }
 
-  /** Gives the open batches of a producer their fate, whatever their epoch is. Returns the records that are committed by it. */
+  /** Commits or aborts a producer's open batches, regardless of their epoch. Returns the newly committed records. */
   decide(producerId: number, isCommit: boolean): readonly LogRecord[] {
     const open = (this.#open.get(producerId) ?? []).filter(({ fate }) => fate === "open");
     for (const stored of open) stored.fate = isCommit ? "committed" : "aborted";
     return isCommit ? open.flatMap(({ batch }) => batch.records) : [];
   }
 
-  /** A marker with a newer epoch shuts out the older ones. */
+  /** Appends a transaction marker. One with a newer epoch fences the older epochs. */
   mark(identity: Identity, isCommit: boolean): void {
     const { producerId, epoch } = identity;
     const [first] = this.#open.get(producerId) ?? [];
@@ -95,7 +95,7 @@ export class Partition {
       this.#producers.set(producerId, { epoch, batches: [] });
   }
 
-  /** Whole batches. The first one may begin before `offset`. */
+  /** Returns whole batches, so the first may start before `offset`. */
   read(offset: number, options: { readonly isCommitted: boolean; readonly batchesMax: number }) {
     const end = options.isCommitted ? this.stableEnd : this.end;
     const batches = this.log
@@ -107,8 +107,9 @@ export class Partition {
   }
 
   /**
-   * Keeps the last committed record of each key in this share of the stable log. The last batch of a producer stays as an empty one.
-   * `isOverdue`: `delete.retention.ms` has passed since the last time, so its tombstones go too, and markers that end nothing.
+   * Compacts the first `share` of the stable log to the last committed record of each key. A producer's last batch is
+   * retained even if empty. `isOverdue` means that `delete.retention.ms` has passed since the previous compaction, so
+   * the tombstones and orphaned markers from before it are removed too.
    */
   compact(share: number, { isOverdue }: { readonly isOverdue: boolean }): void {
     // The active segment is never compacted.

@@ -1,14 +1,14 @@
-// The record batch of Kafka's message format 2, without compression.
+// Kafka's record batch format (magic 2), without compression.
 import { crc32c } from "@node-rs/crc32";
 import { hold } from "../../../support/simulation/violation.ts";
 import type { Cursor } from "./fields.ts";
 import { int8, int16, int32, int64, PLAIN, readVarint, take, writeVarint } from "./fields.ts";
 
 export interface LogRecord {
-  /** From the base offset of its batch. */
+  /** The offset delta from the batch's base offset. */
   readonly delta: number;
   readonly key: Buffer | undefined;
-  /** Undefined: a tombstone. */
+  /** Undefined for a tombstone. */
   readonly value: Buffer | undefined;
 }
 
@@ -19,10 +19,10 @@ export interface Identity {
 
 export interface RecordBatch extends Identity {
   readonly firstSequence: number;
-  /** Compaction does not change it. */
+  /** lastOffsetDelta, which compaction preserves. */
   readonly lastDelta: number;
   readonly isTransactional: boolean;
-  /** Its one record ends a transaction. */
+  /** A control batch, whose single record is a transaction marker. */
   readonly isControl: boolean;
   readonly records: readonly LogRecord[];
 }
@@ -55,14 +55,14 @@ export function writeBatch(batch: RecordBatch, baseOffset: number): Buffer {
   const to: number[] = [];
   const header = [
     [int64, baseOffset],
-    [int32, 0], // length
-    [int32, 0], // epoch of the leader
-    [int8, 2], // format
-    [int32, 0], // checksum
+    [int32, 0], // batchLength
+    [int32, 0], // partitionLeaderEpoch
+    [int8, 2], // magic
+    [int32, 0], // crc
     [int16, (batch.isTransactional ? TRANSACTIONAL : 0) | (batch.isControl ? CONTROL : 0)],
     [int32, batch.lastDelta],
-    [int64, 0], // first time
-    [int64, 0], // last time
+    [int64, 0], // baseTimestamp
+    [int64, 0], // maxTimestamp
     [int64, batch.producerId],
     [int16, batch.epoch],
     [int32, batch.firstSequence],
@@ -91,12 +91,12 @@ export function markerOf({ producerId, epoch }: Identity, isCommit: boolean): Re
 
 function readRecord(batch: Cursor): LogRecord {
   const from = { ...PLAIN, bytes: take(batch, readVarint(batch) / 2), at: 1 };
-  readVarint(from); // time
+  readVarint(from); // timestampDelta
   return { delta: readVarint(from) / 2, key: readSized(from), value: readSized(from) };
 }
 
 function recordBytes({ delta, key, value }: LogRecord): readonly number[] {
-  const to = [0, 0]; // attributes and time
+  const to = [0, 0]; // attributes, timestampDelta
   writeVarint(to, 2 * delta);
   writeSized(to, key);
   writeSized(to, value);
@@ -104,7 +104,7 @@ function recordBytes({ delta, key, value }: LogRecord): readonly number[] {
   return to;
 }
 
-/** Lengths are zigzag numbers, so 1 stands for -1. */
+/** Lengths are zigzag-encoded, so 1 means -1 (null). */
 function readSized(from: Cursor): Buffer | undefined {
   const length = readVarint(from);
   return length === 1 ? undefined : take(from, length / 2);

@@ -1,13 +1,13 @@
 import type { MessageName } from "./messages.ts";
 
-/** What differs between the releases of Kafka, as far as transactions go. */
+/** The differences between Kafka releases that affect transactions. */
 export interface Release {
   readonly name: string;
-  /** The newest version of each request. The model leaves out those that only add topic ids or batches of keys. */
+  /** The highest version of each API, omitting versions that only add topic ids or batched keys. */
   readonly versions: Readonly<Record<MessageName | "ApiVersions", number>>;
-  /** KIP-360: a partition that does not know a producer takes any sequence number from it. */
+  /** KIP-360: a partition accepts any sequence number from a producer for which it has no state. */
   readonly takesStrangers: boolean;
-  /** KIP-890, part 1: a leader asks the coordinator before it takes the first batch of a transaction. */
+  /** KIP-890, part 1: a leader verifies the first batch of a transaction with the coordinator. */
   readonly verifies: boolean;
   /** The finalized feature `transaction.version`. With 2, each transaction has its own epoch. */
   readonly transactionVersion: 0 | 2;

@@ -15,9 +15,9 @@ const FINALIZED = structs({ name: string, max: int16, min: int16 });
 
 export interface Served {
   readonly frame: Buffer;
-  /** A Fetch that finds nothing waits so long before it answers. */
+  /** How long to delay the response, which is nonzero for an empty Fetch. */
   readonly waitMs: number;
-  /** For the scenario of a sequence. */
+  /** Formats the request and response for the scenario log. */
   tell(): string;
 }
 
@@ -25,7 +25,7 @@ export function nameOf(frame: Buffer): MessageName | "ApiVersions" {
   return NAMES.get(frame.readInt16BE(4)) ?? "ApiVersions";
 }
 
-/** Handles the frame of a request. */
+/** Decodes a request frame, handles it, and encodes the response. */
 export function serve(cluster: Cluster, bytes: Buffer, place: Omit<Via, "version">): Served {
   const head = { ...PLAIN, bytes, at: 0 };
   const { key, version, id } = HEADER.read(head);
@@ -58,7 +58,7 @@ export function serve(cluster: Cluster, bytes: Buffer, place: Omit<Via, "version
   };
 }
 
-/** The header of this answer is never flexible. A version that is too new gets an error in version 0 (KIP-511). */
+/** This response never has a flexible header. An unsupported version gets a v0 error response (KIP-511). */
 function writeVersions(to: number[], release: Release, asked: number): void {
   const isKnown = asked <= release.versions.ApiVersions;
   const layout = { version: isKnown ? asked : 0, isFlexible: isKnown && asked >= API_VERSIONS.flexibleFrom };
@@ -70,7 +70,7 @@ function writeVersions(to: number[], release: Release, asked: number): void {
   if (layout.isFlexible) writeFeatures(to, release, layout);
 }
 
-/** Tag 1 has the epoch of the finalized features, and tag 2 has those (KIP-584). */
+/** Writes the tagged fields FinalizedFeaturesEpoch (1) and FinalizedFeatures (2) of KIP-584. */
 function writeFeatures(to: number[], { transactionVersion: level }: Release, layout: Layout): void {
   const features: number[] = [];
   FINALIZED.write(
@@ -90,7 +90,7 @@ function framed(bytes: readonly number[]): Buffer {
   return frame;
 }
 
-/** Errors have their names, and bytes only their number. */
+/** Formats a message as JSON, with errors by name and buffers by length. */
 function told(message: unknown): string {
   return JSON.stringify(message, function (this: Record<string, unknown>, key, value) {
     const raw = this[key];
