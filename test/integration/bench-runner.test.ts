@@ -18,7 +18,7 @@ for (const [args, code, says] of [
     assert.match(result.stdout + result.stderr, says);
   });
 
-test("npm run bench refuses a missing script of a peer before it measures", async () => {
+test("npm run bench rejects a missing peer script before it measures anything", async () => {
   const result = await run(process.execPath, [RUNNER, "agent-ship"], {
     env: { BENCH_SHIPPERS: "no-such.sh" },
   });

@@ -10,7 +10,7 @@ import { eventually, runBin, temporaryFolder } from "../support/process.ts";
 
 const CALL_TIMEOUT_MS = 20_000;
 
-test("logagent run does not notice that the leader is killed, and that its member is replaced", async (t) => {
+test("logagent run is unaffected when the store's leader is killed and replaced", async (t) => {
   const folder = temporaryFolder("cluster");
   await using cluster = await LocalCluster.start({ folder });
   const violations: string[] = [];
@@ -29,7 +29,7 @@ test("logagent run does not notice that the leader is killed, and that its membe
   const replaced = await replace(cluster, { lost, lostId, survivors });
   await agent.changeConfig();
   await eventually(async () => assert.equal((await cluster.leader())?.state, "running"));
-  // The one that came last is needed now: of the first three only one is left.
+  // After this kill, a quorum needs the new member.
   const next = await cluster.waitForLeader();
   await next.kill();
   const withNewMember = await agent.changeConfig();
@@ -42,7 +42,7 @@ test("logagent run does not notice that the leader is killed, and that its membe
   );
 });
 
-/** Takes a member that is gone out, and puts one without data in its place: another peer URL, the same client URL. */
+/** Removes the lost member and adds an empty one, with a new peer URL and the same client URL. */
 async function replace(
   cluster: LocalCluster,
   {
@@ -65,7 +65,7 @@ async function replace(
   return member;
 }
 
-/** As etcd does, the store refuses a change of members until they have been connected for five seconds. */
+/** Like etcd, the store rejects membership changes until the members have been connected for five seconds. */
 function whenHealthy<Result>(change: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
   return eventually(() => change(AbortSignal.timeout(CALL_TIMEOUT_MS)), {
     timeoutMs: 3 * CALL_TIMEOUT_MS,

@@ -8,7 +8,7 @@ import { freePort, PROGRAMS, run, startProcess, temporaryFolder } from "../suppo
 const built = readdirSync(PROGRAMS).includes("usr") ? PROGRAMS : await builtPackage();
 const logctl = path.join(built, "usr/bin/logctl");
 
-/** A store that runs from a copy of the package's files, in a folder with a blank in its name. */
+/** Runs a store from a copy of the package's files, in a folder with a space in its name. */
 async function startStore(env: Readonly<Record<string, string>> = {}) {
   const usr = path.join(temporaryFolder("launcher"), "my programs");
   cpSync(path.join(built, "usr"), usr, { recursive: true });
@@ -22,13 +22,13 @@ async function startStore(env: Readonly<Record<string, string>> = {}) {
     args,
     lib: path.join(usr, "lib/logstore"),
     ctl: (...words: string[]) => run(logctl, ["--endpoints", endpoint, "--command-timeout=60s", ...words]),
-    // The JSON gateway is loaded at its first call.
+    // The JSON gateway is loaded on first use.
     rangeAsJson: () => fetch(`${endpoint}/v3/kv/range`, { method: "POST", body: '{"key": "YQ=="}' }),
     [Symbol.asyncDispose]: async () => void (await running.stop()),
   };
 }
 
-test("a command becomes the program, under its own name, whatever is set for another Node", async () => {
+test("a command execs the program under its own name, ignoring settings meant for another Node", async () => {
   const otherNode = temporaryFolder("other-node");
   symlinkSync("/bin/false", path.join(otherNode, "node"));
   await using store = await startStore({ PATH: otherNode, NODE_OPTIONS: "--require /no/such/agent.js" });
@@ -51,7 +51,7 @@ test("a command becomes the program, under its own name, whatever is set for ano
   assert.doesNotMatch(store.running.output(), /Debugger|inspector/);
 });
 
-test("a program that runs through an update loads its late modules and native parts from the old files", async () => {
+test("a running program loads lazy modules and native addons from the old files after an update", async () => {
   await using store = await startStore();
   for (const name of readdirSync(store.lib)) {
     writeFileSync(path.join(store.lib, "new"), "of another version");
@@ -61,7 +61,7 @@ test("a program that runs through an update loads its late modules and native pa
   assert.equal((await store.rangeAsJson()).status, 200);
 });
 
-test("a program whose bundle was overwritten in place runs none of the new code, and says so", async () => {
+test("a program whose bundle was overwritten in place reports that, and runs none of the new code", async () => {
   await using store = await startStore();
   writeFileSync(path.join(store.lib, "logstore.bundle"), "of another version");
   assert.equal((await store.ctl("user", "add", "ada:secret")).code, 1);

@@ -16,7 +16,7 @@ function isRunning(pid: number): boolean {
   }
 }
 
-test("run() gives code, output and what was read from stdin", async () => {
+test("run() passes stdin, and returns the exit code and output", async () => {
   const script = "process.stdin.pipe(process.stdout); console.error('told'); process.exitCode = 3";
   assert.deepEqual(await run(node, ["-e", script], { stdin: "asked" }), {
     code: 3,
@@ -25,12 +25,12 @@ test("run() gives code, output and what was read from stdin", async () => {
   });
 });
 
-test("run() kills what takes too long, and shows what it printed", async () => {
+test("run() kills a process on timeout, and shows its output", async () => {
   const script = "console.log('begun'); setInterval(() => {}, 1000)";
   await assert.rejects(run(node, ["-e", script], { timeoutMs: 1000 }), /not done in 1000 ms.*\nbegun/);
 });
 
-test("startProcess() waits for its ready line, and stop() tells how it ended", async () => {
+test("startProcess() waits for the ready line, and stop() returns the exit status", async () => {
   const script =
     "process.on('SIGTERM', () => process.exit(7)); setTimeout(() => console.log('now ready'), 50); setInterval(() => {}, 1000)";
   const child = await startProcess(node, ["-e", script], { readyLine: /ready$/ });
@@ -39,7 +39,7 @@ test("startProcess() waits for its ready line, and stop() tells how it ended", a
   assert.deepEqual(await child.stop(), { code: 7, signal: null });
 });
 
-test("startProcess() says what a process printed that ended before it was ready", async () => {
+test("startProcess() shows the output of a process that exits before it is ready", async () => {
   const script = "console.error('port in use'); process.exit(1)";
   await assert.rejects(
     startProcess(node, ["-e", script], { readyLine: "ready" }),
@@ -47,7 +47,7 @@ test("startProcess() says what a process printed that ended before it was ready"
   );
 });
 
-test("stop() kills what ignores SIGTERM", async () => {
+test("stop() kills a process that ignores SIGTERM", async () => {
   const script = "process.on('SIGTERM', () => {}); console.log('ready'); setInterval(() => {}, 1000)";
   const child = await startProcess(node, ["-e", script], { readyLine: "ready" });
   assert.deepEqual(await child.stop({ timeoutMs: 100 }), { code: null, signal: "SIGKILL" });
@@ -61,14 +61,14 @@ test("startProcess() kills its process when its signal is aborted", async () => 
 });
 
 for (const end of ["process.kill(process.pid, 'SIGKILL')", "process.exit(0)", "throw new Error('x')", "0"]) {
-  test(`a process ends with the test process that started it, when that ends by ${end}`, async () => {
+  test(`a child dies with its test process when that ends by ${end}`, async () => {
     const script = `
       const { startProcess, temporaryFolder } = await import(${JSON.stringify(path.join(support, "process.ts"))});
       const child = await startProcess("sleep", ["60"]);
       console.log(JSON.stringify({ pid: child.pid, folder: temporaryFolder() }));
       ${end};
     `;
-    // After SIGKILL nobody removes its folders but us.
+    // A killed process cannot remove its temporary folders, so put them inside ours.
     const env = { TMPDIR: temporaryFolder() };
     const { stdout } = await run(node, ["--input-type=module", "-e", script], { env });
     const { pid, folder } = JSON.parse(stdout);
@@ -77,7 +77,7 @@ for (const end of ["process.kill(process.pid, 'SIGKILL')", "process.exit(0)", "t
   });
 }
 
-test("freePort() gives a port that can be listened on, outside the range of outgoing ports", async () => {
+test("freePort() returns a usable port outside the ephemeral range", async () => {
   const port = await freePort();
   assert.ok(port >= 10_000 && port < 49_152, `${port}`);
   const server = createServer();
@@ -87,7 +87,7 @@ test("freePort() gives a port that can be listened on, outside the range of outg
   await new Promise((resolve) => server.close(resolve));
 });
 
-test("eventually() gives up with the last error of its assertion", async () => {
+test("eventually() throws the assertion's last error on timeout", async () => {
   let calls = 0;
   assert.equal(await eventually(() => (calls++ < 3 ? assert.fail("not yet") : calls)), 4);
   await assert.rejects(

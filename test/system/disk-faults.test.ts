@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { DiskFaults, diskFaultsEnv } from "../support/faults/disk-faults.ts";
 import { run, temporaryFolder } from "../support/process.ts";
 
-/** Writes 100 bytes twice at the start of a file in the data folder, once behind them, and one outside; prints what happened. */
+/** Writes 100 bytes to a file in the data folder, overwrites them, appends 100 more, and writes a file outside. */
 const PROGRAM = `
   const fs = require("node:fs");
   const data = process.argv[1].slice("--data-dir=".length);
@@ -60,7 +60,7 @@ test("DiskFaults.slow() delays each sync below the data folder", async () => {
   for (const { tookMs } of others) assert.ok(tookMs >= DELAY_MS, `a sync took ${tookMs} ms`);
 });
 
-test("DiskFaults.full() lets files below the data folder grow so far, and be written over", async () => {
+test("DiskFaults.full() limits the growth of files in the data folder, but allows overwrites", async () => {
   const written = await writeWith((faults) => faults.full(130));
   assert.deepEqual(
     written.map(({ outcome }) => outcome),
@@ -68,7 +68,7 @@ test("DiskFaults.full() lets files below the data folder grow so far, and be wri
   );
 });
 
-test("DiskFaults.full() gives no byte where there is no room", async () => {
+test("DiskFaults.full(0) fails every write with ENOSPC", async () => {
   const written = await writeWith((faults) => faults.full(0));
   assert.deepEqual(
     written.map(({ outcome }) => outcome),

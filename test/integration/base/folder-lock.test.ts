@@ -8,7 +8,7 @@ import { suite, test } from "node:test";
 import { isFolderLocked, lockFolder } from "../../../base/fs/folder-lock.ts";
 
 const LOCK_MODULE = join(import.meta.dirname, "../../../base/fs/folder-lock.ts");
-/** Locks the folder, says how that went, releases when told to, and stays. */
+/** Locks the folder and prints the result. Releases the lock on any input, but keeps running. */
 const CHILD = `
   const { lockFolder } = await import(process.argv[1]);
   try {
@@ -74,14 +74,14 @@ class Locker implements AsyncDisposable {
 }
 
 suite("lockFolder()", () => {
-  test("makes the folder, private to the user", () =>
+  test("creates the folder, private to the user", () =>
     inFolder(async (folder) => {
       await using lock = await lockFolder(folder);
       assert.equal(lock.folder, folder);
       assert.equal((await stat(folder)).mode & 0o777, 0o700);
     }));
 
-  test("refuses a second process and names the first, which a SIGKILL frees", () =>
+  test("refuses a second process and names the owner, until the owner is killed", () =>
     inFolder(async (folder) => {
       await using owner = new Locker(folder);
       await owner.says(/^locked\n/);
@@ -96,13 +96,13 @@ suite("lockFolder()", () => {
       assert.equal(lock.folder, folder);
     }));
 
-  test("refuses the same folder by another path", () =>
+  test("refuses the same folder under another path", () =>
     inFolder(async (folder) => {
       await using _lock = await lockFolder(folder);
       await assert.rejects(lockFolder(`${folder}/../data/.`), { code: "ELOCKED" });
     }));
 
-  test("release() frees the folder while its process lives on, and may be called again", () =>
+  test("release() frees the folder while the process keeps running, and is idempotent", () =>
     inFolder(async (folder) => {
       await using owner = new Locker(folder);
       await owner.says(/^locked\n/);
@@ -114,7 +114,7 @@ suite("lockFolder()", () => {
       await (await lockFolder(folder)).release();
     }));
 
-  test("refuses a living owner named in the file though the socket is free (another network namespace)", () =>
+  test("refuses if the owner file names a live process, even if the socket is free (another network namespace)", () =>
     inFolder(async (folder) => {
       await using other = new Locker(`${folder}-other`);
       await other.says(/^locked\n/);
@@ -126,7 +126,7 @@ suite("lockFolder()", () => {
       await (await lockFolder(folder)).release();
     }));
 
-  test("takes over from an owner file of an earlier boot, of a reused pid, or cut short by a crash", () =>
+  test("ignores an owner file from an earlier boot, with a reused PID, or truncated by a crash", () =>
     inFolder(async (folder) => {
       await using other = new Locker(`${folder}-other`);
       await other.says(/^locked\n/);
@@ -144,7 +144,7 @@ suite("lockFolder()", () => {
     }));
 });
 
-test("isFolderLocked() tells a folder that a process owns from one that is free, and takes nothing", () =>
+test("isFolderLocked() reports whether a folder is locked, without taking the lock", () =>
   inFolder(async (folder) => {
     await using owner = new Locker(folder);
     await owner.says(/^locked\n/);
@@ -157,18 +157,18 @@ test("isFolderLocked() tells a folder that a process owns from one that is free,
     await owner.says(/released\n/);
     assert.equal(await isFolderLocked(folder), false);
     await (await lockFolder(folder)).release();
-    // Its socket is in another network namespace.
+    // As if the owner's socket were in another network namespace.
     await writeFile(file, written);
     assert.equal(await isFolderLocked(folder), true);
     await owner.kill();
     assert.equal(await isFolderLocked(folder), false);
   }));
 
-test("lockFolder() fails, and does not try for ever, where the file system makes no folders", async () => {
+test("lockFolder() fails instead of retrying forever if the file system cannot create folders", async () => {
   await assert.rejects(lockFolder("/proc/logagent/data"), { code: "ENOENT" });
 });
 
-test("lockFolder() makes the folders above, and names the file that is in their place", async () => {
+test("lockFolder() creates parent folders, and fails if a file is in the way", async () => {
   await inFolder(async (folder) => {
     const lock = await lockFolder(join(folder, "a/b"));
     await lock.release();

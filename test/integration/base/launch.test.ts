@@ -6,7 +6,7 @@ import { run, temporaryFolder } from "../../support/process.ts";
 
 const root = path.resolve(import.meta.dirname, "../../..");
 const COMMANDS = { logagent: "logagent/bin.js", logstore: "store/bin.js", logctl: "ctl/bin.js" };
-/** Makes this Node say that it is an old one. */
+/** Makes this Node report an old version. */
 const OLD_NODE = `data:text/javascript,${encodeURIComponent(`
   Object.defineProperty(process, "version", { value: "v20.20.2" });
   Object.defineProperty(process, "versions", { value: { ...process.versions, node: "20.20.2" } });
@@ -24,7 +24,7 @@ function packageWithoutDist(): string {
 
 suite("launch()", () => {
   for (const [command, file] of Object.entries(COMMANDS)) {
-    test(`${command} says which Node it needs, and where it is, in one line`, async () => {
+    test(`${command} says in one line which Node it needs and where to get it`, async () => {
       const asked = ["--import", OLD_NODE, path.join(packageWithoutDist(), file), "--version"];
       const { code, stdout, stderr } = await run(process.execPath, asked);
       assert.deepEqual({ code, stdout }, { code: 1, stdout: "" });
@@ -35,13 +35,13 @@ suite("launch()", () => {
     });
   }
 
-  test("points to the Node of a clone in a clone", async () => {
+  test("in a clone, points to the clone's own Node", async () => {
     const asked = ["--import", OLD_NODE, path.join(root, COMMANDS.logctl), "--version"];
     assert.match((await run(process.execPath, asked)).stderr, /: run `npx logctl` in the clone, .*\.\n$/);
   });
 
   for (const [platform, system] of Object.entries({ darwin: "macOS", win32: "Windows" })) {
-    // Only the launcher sees the other system. Node and the native packages need the real one.
+    // Only the launcher sees the fake platform. Node and the native packages need the real one.
     const pretend = `data:text/javascript,${encodeURIComponent(`
       Object.defineProperty(process, "platform", {
         get: () => (new Error().stack.split("\\n")[2].includes("/base/launch.js") ? "${platform}" : "linux"),
@@ -61,7 +61,7 @@ suite("launch()", () => {
       }
     });
 
-    test(`check, help, version and logctl are not refused on ${system}`, async () => {
+    test(`check, help, version and logctl work on ${system}`, async () => {
       const check = ["check", "--config", path.join(root, "conf/examples/agent.yaml")];
       for (const args of [check, ["--help"], ["--version"], ["run", "--help"]])
         assert.equal((await runThere(COMMANDS.logagent, ...args)).code, 0, args.join(" "));

@@ -4,7 +4,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { LOG_BACKLOG_BYTES_MAX, LogOutput } from "../../../base/log/log-output.ts";
 import { run } from "../../support/process.ts";
 
-test("LogOutput keeps lines for an output that hangs, counts those beyond its limit, and tears none", () => {
+test("LogOutput buffers lines while its output is blocked, counts those over the limit, and never splits one", () => {
   let room = 3;
   let written = "";
   const dropped: number[] = [];
@@ -27,7 +27,7 @@ test("LogOutput keeps lines for an output that hangs, counts those beyond its li
   assert.deepEqual(dropped, [2]);
 });
 
-test("a process that ends waits for a slow reader of its log", async () => {
+test("an exiting process waits for a slow reader of its log", async () => {
   const script = `import { createLogger } from ${JSON.stringify(import.meta.resolve("../../../base/log/logger.ts"))};
     const log = createLogger({ name: "test", level: "info" });
     for (let line = 0; line < 2000; line += 1) log.info("a line that helps to fill the pipe");`;

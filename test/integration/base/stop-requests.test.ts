@@ -20,17 +20,17 @@ suite("isCommandOfNpm()", () => {
     ["nohup logstore", false],
     [undefined, false],
   ] as const) {
-    test(`${expected ? "knows" : "leaves alone"} ${script}`, () => {
+    test(`${expected ? "matches" : "does not match"} ${script}`, () => {
       assert.equal(isCommandOfNpm({ npm_lifecycle_script: script }), expected);
     });
   }
 });
 
 suite("onStopRequest()", () => {
-  test("stops a store in order whose npm has ended", async () => {
+  test("stops a store cleanly when its npm parent exits", async () => {
     const url = `http://127.0.0.1:${await freePort()}`;
     const folder = path.join(temporaryFolder("store"), "data");
-    // As npm does it: a shell starts the command and waits for it.
+    // Like npm: a shell starts the command and waits for it.
     const command = `"$0" "$1" --data-dir "$2" --listen-client-urls ${url} --advertise-client-urls ${url} --listen-peer-urls http://127.0.0.1:0; true`;
     const shell = await startProcess("sh", ["-c", command, process.execPath, STORE, folder], {
       readyLine: "ready to serve client requests",
@@ -40,7 +40,7 @@ suite("onStopRequest()", () => {
     await eventually(() => assert.match(shell.output(), /"signal":"npm has ended".*"stopping".*"stopped"/s));
   });
 
-  test("ends a logctl that waits for input, when its npm has ended", async () => {
+  test("ends a logctl that is waiting for input when its npm parent exits", async () => {
     const command = '(echo begun; sleep 60) | "$0" "$1" watch -i; true';
     const shell = await startProcess("sh", ["-c", command, process.execPath, LOGCTL], {
       readyLine: "Invalid command begun",

@@ -7,11 +7,11 @@ import { parseAgentConfig } from "../../../conf/agent/load.ts";
 import { runBin, temporaryFolder } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
-/** Every password in this file has it, on both sides of any character that may split the password. */
+/** Every password here contains this on both sides of a character that might split it. */
 const CANARY = /zq[79]x/i;
 const PASSWORDS = ["", ...",:@/#= ]}\"'"].map((middle) => `zq7x${middle}zq9x`);
 
-/** The error; or else the warnings and all options that logs and statuses may show. */
+/** The error message, or else the warnings and all options that may appear in logs and statuses. */
 function shownOf(text: string, env: Record<string, string> = {}): string {
   try {
     const { config, warnings } = parseAgentConfig({ path: "agent.yaml", text }, env);
@@ -74,7 +74,7 @@ suite("the agent's config never echoes a password", () => {
       assert.doesNotMatch(shownOf(text), CANARY);
   });
 
-  test("and still says where the mistake is, and what to write", () => {
+  test("but still gives the error's position and a fix", () => {
     assert.match(
       shownOf("store: {password:zq7x}"),
       /line 1, column 9: .*store\.password.*write "password: "/,

@@ -24,7 +24,7 @@ function harness() {
   const context = { ...world, ...call, client } as Partial<RequestContext> as RequestContext;
   const questions = async (id: string) =>
     (await client.range(`/logagent/${id}/questions/`, { ...call, prefix: true })).kvs;
-  /** Plays the agent. */
+  /** Responds as the agent would. */
   const answer = (id: string) =>
     eventually(async () => {
       const { key } = (await questions(id))[0] ?? assert.fail("nothing is asked");
@@ -54,7 +54,7 @@ test("AgentQueryClient.send() resends when a response was lost, and keeps one qu
   assert.deepEqual(heard, ["silent", "an answer"]);
 });
 
-test("AgentQueryClient.send() waits for a new lease, although a renewal of the old one has failed once", async ({
+test("AgentQueryClient.send() waits for a new lease, even after a renewal of the old one failed", async ({
   mock,
 }) => {
   using world = harness();
@@ -78,7 +78,7 @@ test("AgentQueryClient.send() waits for a new lease, although a renewal of the o
   await answers.return(undefined);
 });
 
-test("AgentQueryClient.send() asks for no stats while half of the store's quota is in use, and a live tail still begins", async () => {
+test("AgentQueryClient.send() refuses stats queries while half of the store's quota is used, but allows a live tail", async () => {
   using world = harness();
   const { client, clock, context, questions, answer } = world;
   const hasRoom = (expected: boolean) =>

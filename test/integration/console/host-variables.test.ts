@@ -10,12 +10,12 @@ import { openClient, startAgent, startLogstore } from "../../support/harness.ts"
 import { freePort } from "../../support/process.ts";
 import { PREFIX, serve, Viewer } from "../../unit/console/host/fixture.ts";
 
-test("a host goes by its machineName, and an entry with variables is one row whose live tail works", async () => {
+test("a host is shown by its machineName, and an entry with variables is one row with a working live tail", async () => {
   const call = { signal: AbortSignal.timeout(240_000) };
   await using store = await startLogstore();
   using client = openClient(store.endpoint);
   const port = await freePort();
-  // A status hides the value of a variable named like a secret.
+  // The status hides the value of a variable that is named like a secret.
   const variables = { env: "[eu]", key: "k1", address: "127.0.0.1" };
   const more = { ip: "web", machineName: "node-7", variables };
   await using agent = await startAgent({ endpoint: store.endpoint, sink: { type: "stdout" }, more });

@@ -6,7 +6,7 @@ import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const QUOTA_BYTES = 1_000_000;
 
-test("logctl alarm disarm ends every alarm, and prints which", async () => {
+test("logctl alarm disarm clears every alarm and prints them", async () => {
   await using store = await startLogstore({
     folder: temporaryFolder("alarm"),
     args: [`--quota-backend-bytes=${QUOTA_BYTES}`],

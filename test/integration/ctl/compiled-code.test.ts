@@ -4,7 +4,7 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { runBin, temporaryFolder } from "../../support/process.ts";
 
-suite("logctl keeps its compiled code", () => {
+suite("logctl's compile cache", () => {
   const version = async (env: Readonly<Record<string, string | undefined>>) => {
     const { code, stderr } = await runBin("logctl", ["version"], {
       env: { NODE_COMPILE_CACHE: undefined, NODE_DISABLE_COMPILE_CACHE: undefined, ...env },
@@ -12,7 +12,7 @@ suite("logctl keeps its compiled code", () => {
     assert.deepEqual([code, stderr], [0, ""]);
   };
 
-  test("in the user's own folder for caches", async () => {
+  test("is stored in the user's cache folder", async () => {
     const home = temporaryFolder("home");
     await version({ HOME: home, XDG_CACHE_HOME: undefined });
     assert.equal(readdirSync(path.join(home, ".cache", "logagent")).length, 1);
@@ -22,14 +22,14 @@ suite("logctl keeps its compiled code", () => {
     assert.equal(readdirSync(path.join(caches, "logagent")).length, 1);
   });
 
-  test("nowhere when there is no home, and works all the same", async () => {
+  test("is skipped if the home folder does not exist", async () => {
     const home = path.join(temporaryFolder("home"), "not-there");
     await version({ HOME: home, XDG_CACHE_HOME: undefined });
     assert.equal(existsSync(home), false);
   });
 });
 
-test("a verb loads what it needs, and nothing of the others", async () => {
+test("a command does not load the modules of other commands", async () => {
   const trace = path.resolve(import.meta.dirname, "../../unit/ctl/print-modules.js");
   const { code, stdout } = await runBin("logctl", ["version"], {
     fromSource: true,

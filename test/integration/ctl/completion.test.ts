@@ -41,19 +41,19 @@ suite("logctl completion", () => {
     assert.deepEqual(result, { code: 0, stdout: "enable disable status\njson\n", stderr: "" });
   });
 
-  test("another shell, or none, is wrong usage", async () => {
+  test("an unknown or missing shell is a usage error", async () => {
     for (const args of [[], ["csh"], ["toString"], ["bash", "zsh"]])
       assert.equal((await logctl(["completion", ...args])).code, 2);
   });
 });
 
-test("logctl options lists the options of all verbs", async () => {
+test("logctl options lists the global options", async () => {
   const { stdout } = await logctl(["options"]);
   assert.match(stdout.toString(), /^ {2}--endpoints <list> +gRPC endpoints/m);
   assert.doesNotMatch(stdout.toString(), /--no-hex/);
 });
 
-test("logctl takes a verb that is cut short only where it is the only one", async () => {
+test("logctl accepts an abbreviated command only if it is unambiguous", async () => {
   assert.match((await logctl(["help", "compact"])).stdout.toString(), /^Usage: logctl compaction /);
   for (const args of [
     ["comp", "1"],

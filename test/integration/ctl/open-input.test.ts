@@ -10,7 +10,7 @@ import { logctl } from "../../unit/ctl/run-logctl.ts";
 const BIN = path.resolve(import.meta.dirname, "../../../ctl/bin.js");
 const ENDS_MS = 10_000;
 
-/** Whether the process waits for input: what it waits for is told by the kernel. */
+/** Whether the process has stdin in its epoll set, which means that it is waiting for input. */
 async function waitsForInput({ pid }: ChildProcess): Promise<boolean> {
   const folder = `/proc/${pid}/fdinfo`;
   const files = (await readdir(folder)).map((name) => path.join(folder, name));
@@ -18,9 +18,9 @@ async function waitsForInput({ pid }: ChildProcess): Promise<boolean> {
   return infos.some((info) => /^tfd:\s+0\s/m.test(info));
 }
 
-suite("logctl, while nobody types and its input stays open", () => {
+suite("logctl with an open but idle stdin", () => {
   for (const [verb, ...args] of [["put", "key"], ["txn"], ["watch", "-i"]] as const) {
-    test(`${[verb, ...args].join(" ")} ends by SIGTERM`, async () => {
+    test(`${[verb, ...args].join(" ")} exits on SIGTERM`, async () => {
       const child = spawn(process.execPath, [BIN, verb, ...args], { stdio: ["pipe", "ignore", "inherit"] });
       await eventually(async () => assert.ok(await waitsForInput(child)));
       child.kill("SIGTERM");
@@ -34,7 +34,7 @@ suite("logctl, while nobody types and its input stays open", () => {
     });
   }
 
-  test("txn says what is missing where its input ends too early", async () => {
+  test("txn says what is missing if its input ends early", async () => {
     const { code, stderr } = await logctl(["txn"], { stdin: 'value("a") = "b"\n\nput a c\n' });
     assert.equal(code, 2);
     assert.match(stderr, /^Error: EOF\n.* ended within the success requests: .* end with an empty line/);

@@ -22,7 +22,7 @@ import { ownList } from "../../unit/logagent/control/config/own-list.ts";
 const variable = (name: string) => `\${${name}}`;
 const signal = AbortSignal.timeout(120_000);
 
-suite("logctl put holds a list against what its agent tells", () => {
+suite("logctl put validates a collect config against the agent's status", () => {
   let store: HarnessStore;
   let agent: HarnessAgent;
   let client: StoreClient;
@@ -49,7 +49,7 @@ suite("logctl put holds a list against what its agent tells", () => {
   const put = (entry: object, { key = CONFIG_KEY, flags = [] as readonly string[] } = {}) =>
     logctl(["put", key, JSON.stringify([entry]), ...flags], { endpoint });
 
-  test("a path outside its allow is refused, and --force puts it", async () => {
+  test("refuses a path outside the agent's allow list, unless --force is given", async () => {
     const entry = { path: "/etc/hostname", topic: "t" };
     const refused = await put(entry);
     assert.equal(refused.code, 1);
@@ -61,21 +61,21 @@ suite("logctl put holds a list against what its agent tells", () => {
     assert.equal((await put(entry, { flags: ["--force"] })).code, 0);
   });
 
-  test("a variable that it does not know is refused, with those that it knows", async () => {
+  test("refuses an unknown variable, and lists the known ones", async () => {
     const { code, stderr } = await put({ path: `${agent.logs}/a`, topic: variable("hostnam") });
     assert.equal(code, 1);
     const known = ["hostname", "ip", "env", "long"].map(variable).join(", ");
     assert.ok(stderr.includes(`has the unknown variable ${variable("hostnam")}, known are ${known}`), stderr);
   });
 
-  test("a list that it takes is put, and runs", async () => {
+  test("puts a valid config, which the agent then runs", async () => {
     const entry = { path: `${agent.logs}/${variable("long")}/*`, topic: `app-${variable("ENV")}` };
     const { code, stderr } = await put(entry);
     assert.deepEqual([code, stderr], [0, ""]);
     await eventually(async () => assert.match(await agent.tasks(), /"app-prod"/));
   });
 
-  test("an agent that does not tell decides alone", async () => {
+  test("skips the check if the agent does not publish its rules", async () => {
     const { accepts, ...older } = JSON.parse((await status()) ?? "");
     assert.deepEqual(accepts.allow, [`${agent.logs}/**`]);
     await client.put("/logagent/older/status", JSON.stringify(older), { signal });
@@ -86,7 +86,7 @@ suite("logctl put holds a list against what its agent tells", () => {
     }
   });
 
-  test("a key that is no agent's needs none of this", async () => {
+  test("loads none of the checks for a key that belongs to no agent", async () => {
     const trace = path.resolve(import.meta.dirname, "../../unit/ctl/print-modules.js");
     const env = { NODE_OPTIONS: `--import=${trace}`, ETCDCTL_ENDPOINTS: endpoint };
     const { code, stdout } = await runBin("logctl", ["put", "key", "value"], { env, fromSource: true });
@@ -96,7 +96,7 @@ suite("logctl put holds a list against what its agent tells", () => {
   });
 });
 
-test("checkConfig() says of each list what its agent says", () => {
+test("checkConfig() gives the same result as the agent for each config", () => {
   const variables = { env: "prod", dots: "..", star: "a*", space: "a b", long: "y".repeat(101) };
   const config = { ip: "auto", allow: ["/var/log/**", "/srv/{a,b}/*.log", "/run/prod/*"], variables };
   const rules = {
@@ -133,7 +133,7 @@ test("checkConfig() says of each list what its agent says", () => {
         );
         const byAgent = said(() => readLists(ownList(value), config, { ip: "w" }));
         const byPut = said(() => checkConfig(value, accepts));
-        // What the status does not show is left to the agent.
+        // A value that the status omits is left for the agent to check.
         if (!value.includes(variable("long"))) assert.equal(byPut, byAgent);
         else if (byAgent === "") assert.equal(byPut, "");
       }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { freePort, runBin } from "../../support/process.ts";
 
-test("put tells of a typo in a collect config also while the store is away", async () => {
+test("put reports a typo in a collect config even while the store is offline", async () => {
   const endpoint = `127.0.0.1:${await freePort()}`;
   const list = '[{"path": "/a", "topik": "t"}]';
   const { code, stderr } = await runBin("logctl", [

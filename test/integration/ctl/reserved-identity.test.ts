@@ -6,7 +6,7 @@ import { startLogstore } from "../../support/harness.ts";
 import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
-test('a new host cannot be named "groups", and an agent with that name still ships and takes changes', async () => {
+test('a new host cannot be named "groups", but an existing agent with that name still ships and gets updates', async () => {
   await using store = await startLogstore();
   const { endpoint } = store;
   const folder = temporaryFolder("reserved");

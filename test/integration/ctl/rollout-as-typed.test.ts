@@ -1,4 +1,4 @@
-/** `plan`, `apply` and `rollout` as pipelines type them, and hands that know kubectl. */
+/** Tests `plan`, `apply` and `rollout` as CI pipelines and kubectl users would call them. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { applyChanges } from "../../../ctl/fleet/rollout/engine.ts";
@@ -39,7 +39,7 @@ function file(topic: string, revision?: number): string {
   return JSON.stringify({ revision, groups: { web: { members: ["h1"], collect: JSON.parse(list(topic)) } } });
 }
 
-test("plan refuses what apply refuses for a put by hand, and the advice of both works", async () => {
+test("plan and apply both refuse to overwrite a manual put, and their advice works", async () => {
   const { fixture, says } = newFleet();
   await says("apply -f -", [0, /is applied/], file("a"));
   const hand = await fixture.put(WEB, list("hand"));
@@ -51,7 +51,7 @@ test("plan refuses what apply refuses for a put by hand, and the advice of both 
   await says("apply -f -", [0, /is applied/], file("b", hand));
 });
 
-test("plan and apply warn when an export is older than the change of a colleague", async () => {
+test("plan and apply warn when an export predates another user's change", async () => {
   const { fixture, says, json } = newFleet();
   const { revision } = await json("apply -f -", file("a"));
   await applyChanges(fixture.ports(), await fixture.request({ [WEB]: list("ann") }));
@@ -60,7 +60,7 @@ test("plan and apply warn when an export is older than the change of a colleague
   assert.deepEqual((await json("plan -f - --ask 0", file("c", revision))).warnings, []);
 });
 
-test("-w json prints one object of how a change has ended, also of one that fails", async () => {
+test("-w json prints one object with the outcome, even for a failed change", async () => {
   const { fixture, json } = newFleet();
   const first = await json("apply -f - --wait", file("a"));
   assert.partialDeepStrictEqual(first, { outcome: "applied", error: null, hosts: { away: ["h1"] } });
@@ -77,7 +77,7 @@ test("-w json prints one object of how a change has ended, also of one that fail
   assert.equal((await json(`rollout history web --to ${first.revision}`)).length, 1);
 });
 
-test("while a rollout runs, plan knows that it is in the way, and each verb takes its group", async () => {
+test("during a rollout, plan reports the conflict, and each rollout command accepts a group", async () => {
   const { fixture, says, json } = newFleet();
   await json("apply -f -", file("a"));
   await fixture.put("groups/eu/collect_config", "[]");
@@ -97,7 +97,7 @@ test("while a rollout runs, plan knows that it is in the way, and each verb take
   await rolling;
 });
 
-test("a slip on the command line changes nothing, and a wrong name gets a hint", async () => {
+test("a command-line mistake changes nothing, and a misspelled name gets a hint", async () => {
   const { fixture, says, json } = newFleet();
   await json("apply -f -", file("a"));
   await fixture.put("2001:db8::7/groups", "web");
@@ -122,7 +122,7 @@ test("a slip on the command line changes nothing, and a wrong name gets a hint",
   );
 });
 
-test("put warns of a group's keys that reach no host", async () => {
+test("put warns about group keys that reach no host", async () => {
   const { fixture, json } = newFleet();
   await json("apply -f -", file("a"));
   const put = async (key: string) => (await logctl(["put", key, "[]"], { endpoint: store.endpoint })).stderr;
@@ -142,8 +142,8 @@ test("agents escapes the control characters of an identity", async () => {
   await says("agents a\x1b[2Jb", [0, /a\\u001b\[2Jb/]);
 });
 
-// The last test, because the store asks for a login afterwards.
-test("a login with too few rights hears which it needs, and of no rollout that it has not begun", async () => {
+// Must be the last test, because it enables authentication.
+test("a user without enough permissions is told which are needed, and no rollout is mentioned", async () => {
   const { fixture, says } = newFleet();
   const reader = (name: string, folder: string) => [
     `user add ${name}:secret`,

@@ -46,7 +46,7 @@ function group(topic: string, members: readonly string[] = []) {
   return { members, collect: JSON.parse(list(topic)) };
 }
 
-test("rollout history has revision, time, user and reason of each change, and what was put by hand", async () => {
+test("rollout history lists the revision, time, user and reason of each change, including manual puts", async () => {
   const { fixture, ok, apply } = newFleet();
   const first = await apply({ web: group("a", ["h1"]) }, "--message=first\x1b[2J");
   const hand = await fixture.put(WEB, list("hand"));
@@ -73,7 +73,7 @@ test("rollout history has revision, time, user and reason of each change, and wh
   });
 });
 
-test("rollout undo takes a group's list and members back, and leaves their other groups", async () => {
+test("rollout undo rolls back a group's list and members, and keeps their other groups", async () => {
   const { fixture, ok, apply } = newFleet();
   const first = await apply({ web: group("a", ["h1"]) });
   await apply({ web: group("b", ["h1"]) });
@@ -94,7 +94,7 @@ test("rollout undo takes a group's list and members back, and leaves their other
   assert.match(await ok(`rollout undo web --to ${first}`), /^Nothing to undo/);
 });
 
-test("rollout undo reverts a put by hand, and can return to it", async () => {
+test("rollout undo reverts a manual put, and can restore it", async () => {
   const { fixture, ok } = newFleet();
   await ok("apply -f -", `hosts: {h1: {collect: ${list("a")}}}`);
   const hand = await fixture.put("h1/collect_config", list("hand"));
@@ -104,7 +104,7 @@ test("rollout undo reverts a put by hand, and can return to it", async () => {
   assert.deepEqual(await fixture.values(), { "h1/collect_config": list("hand") });
 });
 
-test("rollout undo deletes no list whose earlier value the history never saw", async () => {
+test("rollout undo does not delete a list whose previous value is not in the history", async () => {
   const { fixture, run, apply } = newFleet();
   await fixture.put("h1/collect_config", list("old"));
   await apply({ web: group("a") });
@@ -115,7 +115,7 @@ test("rollout undo deletes no list whose earlier value the history never saw", a
   assert.equal((await fixture.values())["h1/collect_config"], list("hand"));
 });
 
-test("rollout undo goes back to a value with a mistake only if it is forced", async () => {
+test("rollout undo restores an invalid value only with --force", async () => {
   const { fixture, run, ok, apply } = newFleet();
   await fixture.put(WEB, "[oops");
   await apply({ web: group("a") });
@@ -125,7 +125,7 @@ test("rollout undo goes back to a value with a mistake only if it is forced", as
   assert.equal((await fixture.values())[WEB], "[oops");
 });
 
-test("apply takes a file with a revision that the store has not reached as one that has seen nothing", async () => {
+test("apply ignores a file's revision if the store has not reached it", async () => {
   const { fixture, run } = newFleet();
   await fixture.put(WEB, list("hand"));
   const { text } = await run(
@@ -135,7 +135,7 @@ test("apply takes a file with a revision that the store has not reached as one t
   assert.match(text, /somebody changed \S+ \(revision \d+\) by hand/);
 });
 
-test("apply stops at a refusal of the plan unless it is forced, and --wait names a host that is away", async () => {
+test("apply stops at a refused plan unless forced, and --wait names offline hosts", async () => {
   const { fixture, run } = newFleet();
   const file = "groups: {web: {members: [h1], collect: [{path: /var/log/a.log}]}}";
   const refused = await run("apply -f -", file);
@@ -147,7 +147,7 @@ test("apply stops at a refusal of the plan unless it is forced, and --wait names
   assert.match(forced.text, /is applied.*away: h1/s);
 });
 
-test("apply and rollout say what is wrong with a command", async () => {
+test("apply and rollout explain invalid arguments", async () => {
   const { run, apply } = newFleet();
   await apply({ web: group("a") });
   for (const [words, code, expected] of [
@@ -173,8 +173,8 @@ test("apply and rollout say what is wrong with a command", async () => {
   }
 });
 
-// The last test, because the store asks for a login afterwards.
-test("the history has the store's login as the user", async () => {
+// Must be the last test, because it enables authentication.
+test("the history records the authenticated store user", async () => {
   for (const words of ["user add root:secret", "auth enable"])
     assert.equal((await logctl(words.split(" "), { endpoint: store.endpoint })).code, 0);
   const { ok, apply } = newFleet();

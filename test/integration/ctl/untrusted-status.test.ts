@@ -72,7 +72,7 @@ test("readStatus() names the field that makes a status invalid", () => {
   }
 });
 
-test("the limits hold for a field without limits of its own, and for answers", () => {
+test("the general limits apply to fields without their own, and to query responses", () => {
   const read = (added: unknown) => readUntrusted(z.object({ added: z.unknown() }), bytesOf({ added }));
   assert.deepEqual(read(["x".repeat(9_000)]), {
     value: { added: [`${"x".repeat(UNTRUSTED_CHARACTERS_MAX)}…`] },
@@ -85,7 +85,7 @@ test("the limits hold for a field without limits of its own, and for answers", (
   assert.equal(readMatchResponse(answer(Array(1_001).fill("a"))), undefined);
 });
 
-test("an allow pattern and a variable that force backtracking get an answer", () => {
+test("an allow pattern and a variable that force backtracking do not hang the check", () => {
   const accepts = { allow: [`${"/**/a".repeat(25)}/b`], variables: { hostname: "a/".repeat(50) } };
   const list = (name: string) => bytesOf([{ path: `/\${hostname}/${name}`, topic: "t" }]);
   assert.throws(() => checkConfig(list("c"), accepts), /not inside allow/);
@@ -102,7 +102,7 @@ test("one login cannot flood the list of agents with duplicates", () => {
 
 const HOSTILE = ["", "constructor", "__proto__", "/[", "x\x1b[2J\x9b\u202e\nFORGED", 0, 2 ** 53 - 1, 1e308];
 
-test("the console shows a host whatever any field of its status holds", () => {
+test("the console can show a host with any value in any status field", () => {
   for (const status of HOSTILE.flatMap((value) => mutations(FULL, value))) {
     const kvs = [
       keyValue("/logagent/a/status", status, 9),
@@ -136,7 +136,7 @@ suite("logctl with an untrusted status", () => {
     return { code, text: stdout + stderr };
   };
 
-  test("plan, apply and put go on past an invalid pattern, and name the host", async () => {
+  test("plan, apply and put continue despite an invalid pattern, and name the host", async () => {
     const fleet = playedFleet(client, signal);
     await fleet.tell("web10", { groups: [], accepts: { allow: ["/var/log/["], variables: {} } });
     for (const args of [
@@ -150,7 +150,7 @@ suite("logctl with an untrusted status", () => {
     }
   });
 
-  test("no field stops a command, controls the terminal or forges a line", async () => {
+  test("no field can stop a command, control the terminal or forge a line", async () => {
     const fleet = playedFleet(client, signal);
     const statuses = HOSTILE.flatMap((value) => mutations(FULL, value));
     await Promise.all(statuses.map((status, index) => fleet.put(`h${index}/status`, status)));
@@ -173,7 +173,7 @@ suite("logctl with an untrusted status", () => {
     }
   });
 
-  test("values and JSON stay exact", async () => {
+  test("raw values and JSON output are not escaped", async () => {
     const value = "\x1b[2J\x9b\u202e\r";
     const fleet = playedFleet(client, signal);
     await fleet.put("value", value);

@@ -7,7 +7,7 @@ import { eventually } from "../../support/process.ts";
 const MAIN = path.resolve(import.meta.dirname, "../../../scripts/demo/cluster/main.ts");
 const LINE_TIMEOUT_MS = 40_000;
 
-/** `npm run cluster`, without npm and without a terminal. */
+/** Runs `npm run cluster` without npm or a terminal. */
 export class ClusterTool implements AsyncDisposable {
   readonly exited: Promise<{ readonly code: number | null; readonly signal: NodeJS.Signals | null }>;
   readonly #child: ChildProcess;
@@ -32,7 +32,6 @@ export class ClusterTool implements AsyncDisposable {
     });
   }
 
-  /** Everything it printed so far. */
   get output(): string {
     return this.#output;
   }
@@ -54,7 +53,7 @@ export class ClusterTool implements AsyncDisposable {
     await this.exited;
   }
 
-  /** Waits for such a line after the last one that was waited for. */
+  /** Waits for a match in the output that follows the previous match. */
   async line(pattern: RegExp): Promise<RegExpExecArray> {
     return eventually(
       () => {
@@ -69,7 +68,7 @@ export class ClusterTool implements AsyncDisposable {
   }
 }
 
-/** Process ids of those whose command line names `folder` (Linux). */
+/** The PIDs of the processes whose command line contains `folder`. */
 export function processesOf(folder: string): number[] {
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name))
@@ -81,7 +80,7 @@ function commandLine(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8");
   } catch {
-    // It ended meanwhile.
+    // The process has exited.
     return "";
   }
 }

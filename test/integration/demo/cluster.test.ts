@@ -9,7 +9,7 @@ import { ClusterTool, processesOf } from "./cluster-tool.ts";
 const signal = AbortSignal.timeout(120_000);
 
 suite("LocalCluster", () => {
-  test("kills, pauses, restarts and stops members, and close() leaves none", async () => {
+  test("kills, pauses, restarts and stops members, and close() leaves none running", async () => {
     const folder = temporaryFolder("cluster");
     await using cluster = await LocalCluster.start({ folder });
     const first = await cluster.waitForLeader();
@@ -39,7 +39,7 @@ suite("LocalCluster", () => {
     await assert.rejects(first.start(), /its cluster is closed/);
   });
 
-  test("tells of a member that ends by itself, with the end of its log", async () => {
+  test("reports a member that exits unexpectedly, with the tail of its log", async () => {
     const folder = temporaryFolder("cluster");
     const cluster = new LocalCluster({
       folder,
@@ -59,7 +59,7 @@ suite("LocalCluster", () => {
 });
 
 suite("npm run cluster", () => {
-  test("obeys commands from stdin, goes on with its folder, and stops at the end of input", async () => {
+  test("runs commands from stdin, resumes from its folder, and stops at the end of input", async () => {
     const folder = path.join(temporaryFolder("cluster-tool"), "kept");
     await using tool = new ClusterTool(["--folder", folder, "--", "--heartbeat-interval=50"]);
     const [, exported = ""] = await tool.line(/^export ETCDCTL_ENDPOINTS=(.*)$/m);
@@ -90,7 +90,7 @@ suite("npm run cluster", () => {
       await tool.line(answer);
     }
 
-    // From outside: nobody asked the tool.
+    // Kill a member without going through the tool.
     tool.type("status");
     const [, pid = ""] = await tool.line(/│ +m3 │ running │ +(\d+) │/);
     process.kill(Number(pid), "SIGKILL");
@@ -116,7 +116,7 @@ suite("npm run cluster", () => {
   });
 
   for (const name of ["SIGTERM", "SIGKILL"] as const) {
-    test(`leaves no process behind when it gets ${name}, a paused member among them`, async () => {
+    test(`leaves no process behind on ${name}, even with a paused member`, async () => {
       const folder = path.join(temporaryFolder("cluster-tool"), "new");
       await using tool = new ClusterTool(["--folder", folder]);
       await tool.line(/^export /m);
@@ -130,7 +130,7 @@ suite("npm run cluster", () => {
     });
   }
 
-  test("says what is wrong with its arguments, and with members that do not start", async () => {
+  test("reports invalid arguments, and members that fail to start", async () => {
     await using wrong = new ClusterTool(["--members", "4"]);
     assert.deepEqual(await wrong.exited, { code: 2, signal: null });
     assert.match(wrong.output, /^--members is "4", expected 3 or 5\nUsage: npm run cluster/);

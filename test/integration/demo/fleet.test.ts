@@ -9,13 +9,13 @@ import { run, startProcess, temporaryFolder } from "../../support/process.ts";
 
 const MAIN = path.resolve(import.meta.dirname, "../../../scripts/demo/fleet/main.ts");
 
-/** The command lines that name the folder. */
+/** The command lines that contain `folder`. */
 function processesIn(folder: string): readonly string[] {
   const commandOf = (pid: string) => {
     try {
       return readFileSync(`/proc/${pid}/cmdline`, "utf8");
     } catch {
-      return ""; // it has ended, or is no process
+      return ""; // It has exited, or this is not a PID.
     }
   };
   return readdirSync("/proc")
@@ -24,7 +24,7 @@ function processesIn(folder: string): readonly string[] {
 }
 
 suite("npm run fleet", () => {
-  test("tells its scenario, stays up with --keep, and leaves no process after a signal", async () => {
+  test("runs its scenario, stays up with --keep, and leaves no process after a signal", async () => {
     const folder = temporaryFolder("fleet");
     const args = [MAIN, "--agents", "4", "--keep", "--folder", folder];
     await using tool = await startProcess(process.execPath, args, { stopTimeoutMs: 60_000 });
@@ -42,7 +42,7 @@ suite("npm run fleet", () => {
     await assert.rejects(fetch(url));
   });
 
-  test("leaves a folder with files alone", async () => {
+  test("refuses a folder that is not empty", async () => {
     const folder = temporaryFolder("fleet");
     writeFileSync(path.join(folder, "mine"), "");
     const { code, stderr } = await run(process.execPath, [MAIN, "--folder", folder]);
@@ -50,14 +50,14 @@ suite("npm run fleet", () => {
     assert.deepEqual([code, readdirSync(folder)], [1, ["mine"]]);
   });
 
-  test("readFleetOptions() refuses a number of agents that is none", () => {
+  test("readFleetOptions() rejects an invalid number of agents", () => {
     for (const agents of ["", "1", "4.5", "many", "2001"])
       assert.deepEqual(readFleetOptions(["--agents", agents]), {
         problem: `--agents is "${agents}", expected 4 to 2000`,
       });
   });
 
-  test("LogWriter.account() counts the lines that no sink has as lost", async () => {
+  test("LogWriter.account() counts undelivered lines as lost", async () => {
     using writer = new LogWriter(hostsOf(temporaryFolder("fleet"), 2));
     writer.start();
     writer.stop();

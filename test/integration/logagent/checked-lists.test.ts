@@ -5,7 +5,7 @@ import { suite, test } from "node:test";
 import { runBin, temporaryFolder } from "../../support/process.ts";
 
 const folder = temporaryFolder("checked-lists");
-/** A dollar and a brace in plain text are taken for a slip. */
+/** The linter flags `${` in a plain string. */
 const variable = (name: string) => `$\{${name}}`;
 
 function configFile(name: string, lines: readonly string[]): string {
@@ -25,7 +25,7 @@ async function check(entries: readonly object[], config = CONFIG) {
 }
 
 suite("logagent check of a collect config", () => {
-  test("takes variables in every field that has them, and says which it leaves as it is written", async () => {
+  test("accepts variables in every field that supports them, and warns about those left unexpanded", async () => {
     const config = configFile("variables.yaml", ["allow: [/srv/**]", "variables: {env: prod}"]);
     const fields = { region: variable("env"), other: variable("nosuch"), literal: `$${variable("nosuch")}` };
     const entry = {
@@ -42,7 +42,7 @@ suite("logagent check of a collect config", () => {
     assert.ok(said[0]?.includes(`"fields.other" has the unknown variable ${variable("nosuch")}`), said[0]);
   });
 
-  test("refuses an unknown variable in a path and in a topic, by its name", async () => {
+  test("rejects an unknown variable in a path or topic, and names it", async () => {
     const { code, said } = await check([
       { path: `/srv/${variable("HOSTNAM")}/a.log` },
       { path: "/srv/b.log", topic: `logs-${variable("region")}` },
@@ -55,13 +55,13 @@ suite("logagent check of a collect config", () => {
     assert.ok(said.join().includes(`"topic" has the unknown variable ${variable("region")}`), said[0]);
   });
 
-  test("says that a path ends with a blank", async () => {
+  test("warns about a path that ends with a space", async () => {
     const { code, said } = await check([{ path: "/srv/a.log " }]);
     assert.equal(code, 0);
     assert.match(said.join(), /entry 1 .*: the path ends with " "/);
   });
 
-  test("says how all that is in a folder is allowed", async () => {
+  test("explains how to allow everything in a folder", async () => {
     const config = configFile("folder.yaml", ["allow: [/var/log]"]);
     const { code, said } = await check([{ path: "/var/log/app.log" }], config);
     assert.equal(code, 1);

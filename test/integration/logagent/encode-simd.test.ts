@@ -7,7 +7,7 @@ import { simdModule } from "../../../logagent/pipeline/encode/simd/module.ts";
 import { run } from "../../support/process.ts";
 import { digestOfSeed, SEEDS } from "../../unit/logagent/pipeline/encode/random-batches.ts";
 
-test("a process without WebAssembly finds the same lines and makes the same bytes", async () => {
+test("a process without WebAssembly finds the same lines and encodes the same bytes", async () => {
   const plain = await run(
     process.execPath,
     [
@@ -15,7 +15,7 @@ test("a process without WebAssembly finds the same lines and makes the same byte
       import.meta.resolve("../../unit/logagent/pipeline/encode/no-webassembly.ts"),
       join(import.meta.dirname, "../../unit/logagent/pipeline/encode/random-batches.ts"),
     ],
-    // With the first file in the cache, Node would make its instance too late.
+    // If the first file came from the compile cache, Node would create its WebAssembly instance too late.
     { env: { NODE_DISABLE_COMPILE_CACHE: "1" } },
   );
   assert.equal(plain.code, 0, plain.stderr);
@@ -26,7 +26,7 @@ test("a process without WebAssembly finds the same lines and makes the same byte
   ]);
 });
 
-test("the module takes ordinary lines, and stops where their positions get another digit", () => {
+test("the SIMD module encodes ordinary lines, and stops where their offsets gain a digit", () => {
   const bytes = Buffer.from("123456789\n".repeat(1000));
   const lines = { bytes, base: 1000, starts: new Uint32Array(2000), ends: new Uint32Array(2000) };
   assert.deepEqual(scanLines({ ...lines, from: 0, end: bytes.length, lineBytesMax: 9 }), {

@@ -15,7 +15,7 @@ import {
   whileDown,
 } from "../../unit/logagent/inputs/file/reported-bugs/tail-case.ts";
 
-/** An agent that has seen `app.log` being rotated twice. `between` runs while it is down; a third file follows. */
+/** Sets up an agent that has seen `app.log` rotate twice. `between` runs while it is offline, before the third file. */
 async function rotatedLog(between: (fixture: SourceFixture) => void, pattern = "app.log") {
   const fixture = await openCase();
   const log = fixture.path("app.log");
@@ -72,7 +72,7 @@ suite("logagent explain and audit", () => {
     assert.deepEqual(checkpoints(), before);
   });
 
-  test("name a file that may be another program's log", async () => {
+  test("report a file that may be another program's log", async () => {
     const { fixture, run } = await rotatedLog((fixture) =>
       writeFileSync(fixture.path("app.log.31337"), "secret\n"),
     );
@@ -86,7 +86,7 @@ suite("logagent explain and audit", () => {
     assert.match(stderr, /Not shipped: \S+app.log.31337 may be a rotated/);
   });
 
-  test("find nothing missing if a shipped generation is compressed anew", async () => {
+  test("find nothing missing if a shipped generation is recompressed", async () => {
     const { fixture, run } = await rotatedLog((fixture) => {
       writeFileSync(fixture.path("app.log.1"), "second\n");
       compress(fixture.path("app.log.1"), "gz");
@@ -105,7 +105,7 @@ suite("logagent explain and audit", () => {
   });
 
   for (const pack of ["", ".gz"]) {
-    test(`find app.log.1${pack}, which the agent never noticed`, async () => {
+    test(`find app.log.1${pack}, which the agent missed`, async () => {
       const { fixture, run } = await rotatedLog((fixture) =>
         writeFileSync(join(fixture.folder, "elsewhere"), "second\n"),
       );

@@ -9,7 +9,7 @@ import { SourceFixture } from "../../support/source-fixture.ts";
 
 const NOBODY = 65534;
 
-/** As a user whom file modes stop. */
+/** Runs as a user to whom file permissions apply. */
 async function withoutPrivileges<T>(act: () => Promise<T>): Promise<T> {
   const isRoot = process.geteuid?.() === 0;
   if (isRoot) process.seteuid?.(NOBODY);
@@ -20,14 +20,14 @@ async function withoutPrivileges<T>(act: () => Promise<T>): Promise<T> {
   }
 }
 
-/** A link stands where something else was. */
+/** Replaces a path with a symlink. */
 function swapFor(path: string, target: string): void {
   rmSync(path, { recursive: true });
   symlinkSync(target, path);
 }
 
 suite("TailSource with bad input", () => {
-  test("says permission denied for one file, ships the others, and ships it when it may", async () => {
+  test("reports permission denied for one file, ships the others, and ships it once it is readable", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "a\n");
     writeFileSync(fixture.path("b.log"), "b\n");
@@ -49,7 +49,7 @@ suite("TailSource with bad input", () => {
     await fixture.stop(running);
   });
 
-  test("says that a path is a directory, and how to name the files in it", async () => {
+  test("reports that a path is a directory, and suggests a pattern for its files", async () => {
     await using fixture = await SourceFixture.open();
     mkdirSync(fixture.path("app"));
     const running = fixture.start({ path: fixture.path("app") });
@@ -61,7 +61,7 @@ suite("TailSource with bad input", () => {
     await fixture.stop(running);
   });
 
-  test("passes over folders that a pattern matches, without a word", async () => {
+  test("silently skips folders that match a pattern", async () => {
     await using fixture = await SourceFixture.open();
     mkdirSync(fixture.path("app.log"));
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -70,7 +70,7 @@ suite("TailSource with bad input", () => {
     await fixture.stop(running);
   });
 
-  test("says that a name is not valid UTF-8, of a file and of a folder; U+FFFD in a name is a character", async () => {
+  test("reports file and folder names that are not valid UTF-8, but accepts a literal U+FFFD", async () => {
     await using fixture = await SourceFixture.open();
     const latin1 = (name: string) => Buffer.from(fixture.path(name), "latin1");
     writeFileSync(latin1("caf\xe9.log"), "a\n");
@@ -95,7 +95,7 @@ suite("TailSource with bad input", () => {
     assert.deepEqual(await problemsOf("**/*.log"), [file, folder, other]);
   });
 
-  test("never opens a FIFO, a socket or a device, and says so", async () => {
+  test("reports a FIFO, socket or device instead of opening it", async () => {
     await using fixture = await SourceFixture.open({ allow: ["/**"] });
     execFileSync("mkfifo", [fixture.path("fifo.log")]);
     const server = createServer();
@@ -120,7 +120,7 @@ suite("TailSource with bad input", () => {
     server.close();
   });
 
-  test("refuses what leaves allow through a symbolic link, and reads what stays inside", async () => {
+  test("refuses symlinks that lead outside allow, and follows those that stay inside", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(`${fixture.folder}/secret`, "secret\n");
     writeFileSync(fixture.path("real"), "real\n");
@@ -150,13 +150,13 @@ suite("TailSource with bad input", () => {
       (fixture: SourceFixture) => swapFor(fixture.path("app"), `${fixture.folder}/secret`),
     ],
   ] as const) {
-    test(`reads nothing outside of allow when ${what} is switched between the look and the opening`, async () => {
+    test(`reads nothing outside allow when ${what} is swapped between stat and open`, async () => {
       await using fixture = await SourceFixture.open();
       mkdirSync(fixture.path("app"));
       mkdirSync(`${fixture.folder}/secret`);
       writeFileSync(fixture.path("app/a.log"), "a\n");
       linkSync(fixture.path("app/a.log"), fixture.path("b.log"));
-      // The same inode under both paths: nothing but the path tells.
+      // Both paths have the same inode, so only the resolved path reveals the swap.
       linkSync(fixture.path("app/a.log"), `${fixture.folder}/secret/a.log`);
       const running = fixture.start({ path: fixture.path("app/*.log") });
       let swaps = 0;
@@ -186,7 +186,7 @@ suite("TailSource with bad input", () => {
     });
   }
 
-  test("waits for a folder that is not there yet, and is not caught in loops of links", async () => {
+  test("waits for a missing folder, and is not trapped by symlink loops", async () => {
     await using fixture = await SourceFixture.open();
     const running = fixture.start({ path: fixture.path("app/**/*.log") });
     await fixture.step(running);
@@ -200,7 +200,7 @@ suite("TailSource with bad input", () => {
     await fixture.stop(running);
   });
 
-  test("forgets a problem when its path is gone", async () => {
+  test("clears a problem when its path is gone", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(`${fixture.folder}/secret`, "secret\n");
     symlinkSync(`${fixture.folder}/secret`, fixture.path("out.log"));

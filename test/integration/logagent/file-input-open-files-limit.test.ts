@@ -21,14 +21,14 @@ import { watchFs } from "../../simulation/file-input/watched-fs.ts";
 import { type Running, SourceFixture } from "../../support/source-fixture.ts";
 import { kernelTick, openCase } from "../../unit/logagent/inputs/file/reported-bugs/tail-case.ts";
 
-/** Log files of the fixture that this process has open, as the kernel says. */
+/** The fixture's log files that this process has open, according to /proc. */
 function openLogs(fixture: SourceFixture): readonly string[] {
   return readdirSync("/proc/self/fd").flatMap((fd) => {
     try {
       const path = readlinkSync(`/proc/self/fd/${fd}`);
       return path.startsWith(fixture.path("")) ? [path] : [];
     } catch {
-      // The one by which the folder was read.
+      // The descriptor that readdir itself used.
       return [];
     }
   });
@@ -41,7 +41,7 @@ const losses = (fixture: SourceFixture) =>
     loss === undefined ? [] : [loss as { path: string; from: number; to: number }],
   );
 
-/** A file has the number of another one, which the kernel gives away as soon as that is gone. */
+/** Simulates inode reuse: stat reports one file with another's inode number. */
 class OtherNumber implements Disposable {
   constructor(real: bigint, shown: bigint) {
     watchFs({
@@ -56,7 +56,7 @@ class OtherNumber implements Disposable {
   }
 }
 
-/** Holds b.log for as long as its line is not acknowledged, and has let go of a.log, which is shipped. */
+/** Leaves a.log shipped and closed, and b.log open until its line is acknowledged. */
 async function withClosedFile(fixture: SourceFixture, running: Running): Promise<void> {
   writeFileSync(fixture.path("a.log"), "a1\n");
   await fixture.run(running, 1_000);
@@ -71,14 +71,14 @@ async function withClosedFile(fixture: SourceFixture, running: Running): Promise
 }
 
 suite("TailSource with fewer descriptors than files", () => {
-  test("ships every line of 20 files of mixed rates, in order, and never holds more than 3", async () => {
+  test("ships every line of 20 files with mixed rates, in order, with at most 3 open", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 3 });
     const random = seededRandom(7);
     const running = fixture.start({ path: fixture.path("*.log") });
     const written = new Map<string, string[]>();
     for (let round = 0; round < 400; round += 1) {
       for (let file = 0; file < 20; file += 1) {
-        // The first grows all the time, the last every 40 rounds or so.
+        // The first file grows in every round, the last about every 40 rounds.
         if (random.next() > 1 / (1 + 2 * file)) continue;
         const path = fixture.path(`f${file}.log`);
         const lines = written.get(path) ?? [];
@@ -108,7 +108,7 @@ suite("TailSource with fewer descriptors than files", () => {
     await fixture.stop(running);
   });
 
-  test("lets files of two tasks take turns, none of which comes to its end", async () => {
+  test("lets the files of two tasks take turns, even if none is ever fully shipped", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 1, autoAck: false });
     const tasks = ["x", "y"].map((name) => fixture.start({ path: fixture.path(`${name}*.log`) }));
     const names = ["x1.log", "x2.log", "x3.log", "y1.log"];
@@ -121,7 +121,7 @@ suite("TailSource with fewer descriptors than files", () => {
       const name = names.find((one) => path === fixture.path(one));
       if (name === undefined || turns.at(-1) === name) continue;
       turns.push(name);
-      // What is in flight of the others is acknowledged; this one's is not while it has its turn.
+      // Acknowledge the other files' lines. This file's next line stays unacknowledged during its turn.
       fixture.sink.ackAll();
       appendFileSync(fixture.path(name), `${name} ${turns.length}\n`);
     }
@@ -132,7 +132,7 @@ suite("TailSource with fewer descriptors than files", () => {
     for (const running of tasks) await fixture.stop(running);
   });
 
-  test("does not read a file again that gave way, before what was sent of it is acknowledged", async () => {
+  test("does not reopen an evicted file until its lines in flight are acknowledged", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 1, autoAck: false });
     const running = fixture.start({ path: fixture.path("*.log") });
     writeFileSync(fixture.path("a.log"), "a1\n");
@@ -149,7 +149,7 @@ suite("TailSource with fewer descriptors than files", () => {
     await fixture.stop(running);
   });
 
-  test("reads a closed file that was rotated before the one that came after it", async () => {
+  test("reads a closed file that was rotated before its successor", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 1, autoAck: false });
     const running = fixture.start({ path: fixture.path("*.log") });
     await withClosedFile(fixture, running);
@@ -164,7 +164,7 @@ suite("TailSource with fewer descriptors than files", () => {
     await fixture.stop(running);
   });
 
-  test("says what was seen of a closed file that is deleted", async () => {
+  test("records the unread range of a closed file that is deleted", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 1, autoAck: false });
     const running = fixture.start({ path: fixture.path("*.log") });
     await withClosedFile(fixture, running);
@@ -180,7 +180,7 @@ suite("TailSource with fewer descriptors than files", () => {
     await fixture.stop(running);
   });
 
-  test("keeps a deleted file open until it is read and acknowledged, whoever waits", async () => {
+  test("keeps a deleted file open until it is read and acknowledged, even if others are waiting", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 1, autoAck: false });
     const running = fixture.start({ path: fixture.path("*.log") });
     writeFileSync(fixture.path("a.log"), "a1\n");
@@ -196,7 +196,7 @@ suite("TailSource with fewer descriptors than files", () => {
     await fixture.stop(running);
   });
 
-  test("notices a closed file that was truncated and rewritten to the same size", async () => {
+  test("detects a closed file that was truncated and rewritten to the same size", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 1 });
     const running = fixture.start({ path: fixture.path("*.log") });
     await withClosedFile(fixture, running);
@@ -207,7 +207,7 @@ suite("TailSource with fewer descriptors than files", () => {
     await fixture.stop(running);
   });
 
-  test("starts files at their end that could not be opened then", async () => {
+  test("applies from: end to files that could not be opened at the start", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 1 });
     const names = ["a.log", "b.log", "c.log"];
     for (const name of names) writeFileSync(fixture.path(name), "old\n");
@@ -219,7 +219,7 @@ suite("TailSource with fewer descriptors than files", () => {
     await fixture.stop(running);
   });
 
-  test("ships an unfinished last line when its time has come, also of a file that gave way", async () => {
+  test("ships a partial last line after its timeout, even from an evicted file", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 1 });
     const running = fixture.start({ path: fixture.path("*.log"), partialLineTimeoutMs: 20_000 });
     writeFileSync(fixture.path("a.log"), "unfinished");
@@ -235,7 +235,7 @@ suite("TailSource with fewer descriptors than files", () => {
     await fixture.stop(running);
   });
 
-  test("tells as behind what closed files have in flight, each byte once", async () => {
+  test("counts the bytes in flight of closed files as behind, exactly once", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 2, autoAck: false });
     const running = fixture.start({ path: fixture.path("*.log") });
     for (let i = 0; i < 6; i += 1) writeFileSync(fixture.path(`${i}.log`), `${i}\n`);
@@ -252,7 +252,7 @@ suite("TailSource with fewer descriptors than files", () => {
     await fixture.stop(running);
   });
 
-  test("tells how many wait, and for what", async () => {
+  test("reports how many files are waiting, and why", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 1, autoAck: false });
     const running = fixture.start({ path: fixture.path("*.log") });
     await withClosedFile(fixture, running);
@@ -271,7 +271,7 @@ suite("TailSource with fewer descriptors than files", () => {
     await fixture.stop(running);
   });
 
-  test("goes on with fewer files when the system has no descriptors left (EMFILE)", () => {
+  test("continues with fewer open files after EMFILE", () => {
     const script = new URL("./ship-with-few-descriptors.ts", import.meta.url).pathname;
     assert.ok(existsSync(script));
     const { stdout, stderr, status } = spawnSync(
@@ -295,8 +295,8 @@ suite("TailSource with fewer descriptors than files", () => {
     );
   });
 
-  // Seed 608513 of the model: by its number it was taken for the one that gave way, and by nobody looked into.
-  test("a file that nobody saw at its path is found though it has the number of one that gave way with unacknowledged lines", async () => {
+  // Found by the simulation: the file was mistaken for the evicted one because of its inode, and was never read.
+  test("finds a file never seen at its path, even if it reuses the inode of an evicted file with unacknowledged lines", async () => {
     await using fixture = await openCase({ openFilesMax: 1, autoAck: false });
     const running = fixture.start({ path: fixture.path("*.log") });
     await fixture.step(running);

@@ -12,7 +12,7 @@ const PROGRAM = `
     console.log(isInterpreted(work));
   }`;
 
-test("allowCompilers() keeps a hot function interpreted, and then lets V8 compile the same one", async () => {
+test("allowCompilers() keeps a hot function interpreted until compilers are allowed", async () => {
   const flags = ["--allow-natives-syntax", "--no-concurrent-recompilation", "--input-type=module"];
   const { stdout, stderr } = await run(process.execPath, [...flags, "-e", PROGRAM]);
   assert.equal(stdout + stderr, "true\nfalse\n");

@@ -6,14 +6,14 @@ import { openClient, putConfig, startAgent, startLogstore } from "../../support/
 import { eventually, temporaryFolder } from "../../support/process.ts";
 
 const MIB = 1024 * 1024;
-/** From the source, what Node takes before it reads is 100 to 130 MiB; without the limit the agent takes over 300 to ship these files. */
+/** Run from source, the idle agent uses 100 to 130 MiB. Without a limit, it needs over 300 MiB to ship these files. */
 const LIMIT_BYTES = 208 * MIB;
 const FILES = ["a", "b", "c"];
 const FILE_BYTES = 48 * MIB;
 const LINES_AT_A_TIME = 8_192;
 
 suite("memory.max", () => {
-  test("is kept by reading less, and everything is shipped", async () => {
+  test("is enforced by reading less at a time, and everything is shipped", async () => {
     await using store = await startLogstore();
     const out = temporaryFolder("out");
     const more = { memory: { max: LIMIT_BYTES } };
@@ -54,7 +54,7 @@ suite("memory.max", () => {
     assert.match(metrics, /^logagent_reading_share (0\.\d+|1)$/m);
   });
 
-  test("that leaves nothing to read with ends the start with both sizes", async () => {
+  test("fails the start, with both sizes, if it leaves no memory for reading", async () => {
     await using store = await startLogstore();
     const more = { memory: { max: 64 * MIB } };
     const sink = { type: "file", path: temporaryFolder("out") };
@@ -65,7 +65,7 @@ suite("memory.max", () => {
   });
 });
 
-/** Its length. */
+/** Returns the number of bytes written. */
 function writeLines(file: string): number {
   let bytes = 0;
   for (let line = 0; bytes < FILE_BYTES; ) {

@@ -66,7 +66,7 @@ async function newStdoutFixture(): Promise<ContractFixture> {
 sinkContract("stdout sink", newStdoutFixture);
 
 describe("StreamDestination", () => {
-  it("send() waits with a reason once the reader is gone", async () => {
+  it("send() waits and reports why once the reader is gone", async () => {
     const child = spawn("true", { stdio: ["pipe", "ignore", "ignore"] });
     const exited = once(child, "exit");
     await using sink = new BatchedSink({
@@ -83,7 +83,7 @@ describe("StreamDestination", () => {
     assert.equal(file.settledBytes, 0);
   });
 
-  it("close() while a write is pending leaves an end of the reader without harm", async () => {
+  it("after close(), EPIPE on a pending write is not reported as a lost reader", async () => {
     const gone: string[] = [];
     let fail: (error: Error) => void = () => undefined;
     const stream = new Writable({

@@ -7,8 +7,8 @@ import { isFolderLocked } from "../../../base/fs/folder-lock.ts";
 import { eventually, freePort } from "../../support/process.ts";
 import { LifeFixture, PATIENCE } from "../../system/agent-lifecycle/life-fixture.ts";
 
-suite("what is my own, and what may stop me?", { concurrency: 3 }, () => {
-  test("an agent reads neither its output, its log nor its data, also through a link and after a new topic", async () => {
+suite("the agent's own files and resources", { concurrency: 3 }, () => {
+  test("an agent does not read its own output, log or data, even through a symlink or after a topic change", async () => {
     await using fixture = await LifeFixture.open();
     symlinkSync(fixture.path("out/t.log"), fixture.path("log/link.log"));
     await fixture.put("web", { topic: "t", path: "{log/*,*.log,data/checkpoints/checkpoints}" });
@@ -30,7 +30,7 @@ suite("what is my own, and what may stop me?", { concurrency: 3 }, () => {
     await fixture.arrives("u", ["2"]);
   });
 
-  test("logs that lie in the folder of the file sink are shipped", async () => {
+  test("other logs in the file sink's folder are shipped", async () => {
     await using fixture = await LifeFixture.open();
     await fixture.put("web", { topic: "t", path: "log/*.log" });
     fixture.write("1", "log/t-2026-01-01.log");
@@ -39,7 +39,7 @@ suite("what is my own, and what may stop me?", { concurrency: 3 }, () => {
     await fixture.arrives("t", ["1"], "log");
   });
 
-  test("one agent may pass on the output of another, and the way back is refused", async () => {
+  test("one agent can ship another's output, but a loop is refused", async () => {
     await using fixture = await LifeFixture.open();
     await fixture.put("web", { topic: "t" });
     await fixture.put("next", { topic: "u", path: "out/*.log" });
@@ -68,7 +68,7 @@ suite("what is my own, and what may stop me?", { concurrency: 3 }, () => {
     await fixture.arrives("v", ["2"], "out2");
   });
 
-  test("a second agent waits for a file of the sink that the first one writes", async () => {
+  test("a second agent waits for an output file that the first one is writing", async () => {
     await using fixture = await LifeFixture.open();
     await fixture.put("web", { topic: "t" });
     await fixture.put("next", { topic: "t", path: "log/b.log" });
@@ -82,7 +82,7 @@ suite("what is my own, and what may stop me?", { concurrency: 3 }, () => {
     await fixture.arrives("t", ["a", "b"]);
   });
 
-  test("a taken port stops no line, and is served as soon as it is free", async () => {
+  test("an HTTP port in use does not stop shipping, and is bound as soon as it is free", async () => {
     await using fixture = await LifeFixture.open();
     const port = await freePort();
     const other = createServer().listen(port, "127.0.0.1").unref();
@@ -97,7 +97,7 @@ suite("what is my own, and what may stop me?", { concurrency: 3 }, () => {
     assert.equal((await fetch(`http://127.0.0.1:${port}/readyz`)).status, 200);
   });
 
-  test("a log that can't be written stops no line", async () => {
+  test("an unwritable agent log does not stop shipping", async () => {
     await using fixture = await LifeFixture.open();
     await fixture.put("web", { topic: "t" });
     fixture.write("1");

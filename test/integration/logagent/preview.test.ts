@@ -22,7 +22,7 @@ interface Ended {
   readonly stderr: string;
 }
 
-/** Runs it in the folder; `onOutput` is called with all of stdout so far. */
+/** Runs `logagent preview` in the folder. `onOutput` gets all of stdout so far. */
 function preview(
   args: readonly string[],
   onOutput?: (stdout: string, kill: () => void) => void,
@@ -41,13 +41,13 @@ function preview(
 }
 
 suite("logagent preview", () => {
-  test("takes the word syslog for the file of that name, where there is one", async () => {
+  test("treats the argument syslog as a file name if that file exists", async () => {
     writeFileSync(join(folder, "syslog"), "a line\n");
     assert.equal((await preview(["syslog"])).stdout, "a line\n");
     rmSync(join(folder, "syslog"));
   });
 
-  test("prints what a task would ship, and says what an agent would hold", async () => {
+  test("prints what a task would ship, and reports what an agent would hold back", async () => {
     const { code, stdout, stderr } = await preview(["a.log"]);
     assert.equal(stdout, "one\ntwo\n\n");
     assert.equal(
@@ -63,7 +63,7 @@ suite("logagent preview", () => {
     assert.equal(stdout, `${path}:0\tone\n${path}:5\ttwo\n${path}:9\t\n`);
   });
 
-  test("--max-line-bytes cuts, and says so", async () => {
+  test("--max-line-bytes splits long lines, and reports it", async () => {
     const { stdout, stderr } = await preview(["*.log", "--max-line-bytes", "1024"]);
     const parts = stdout.split("\n").filter((line) => line.startsWith("x"));
     assert.deepEqual(
@@ -80,7 +80,7 @@ suite("logagent preview", () => {
     assert.match(stderr, /1 records left out by include and exclude\n2 lines\n/);
   });
 
-  test("shows a record of a container that one of its other stream follows in the output", async () => {
+  test("prints a container's record that is followed by a pending one on its other stream", async () => {
     const path = join(folder, "container.txt");
     const row = (log: string, stream: string) =>
       `${JSON.stringify({ log, stream, time: "2026-12-18T10:00:01Z" })}\n`;
@@ -95,7 +95,7 @@ suite("logagent preview", () => {
     assert.match(stderr, /java\.lang\.Error\n1 lines\n$/);
   });
 
-  test("shows the last record of several lines, of which more might come, beside the output", async () => {
+  test("prints a possibly incomplete last multiline record on stderr", async () => {
     const trace = "2026-12-20 ERROR failed\njava.lang.RuntimeException: x\n\tat A.b(A.java:1)\n";
     const path = join(folder, "trace.txt");
     writeFileSync(path, trace);
@@ -124,11 +124,11 @@ suite("logagent preview", () => {
     });
   }
 
-  test("--lines ends early", async () => {
+  test("--lines stops early", async () => {
     assert.equal((await preview(["a.log", "--lines", "1"])).stdout, "one\n");
   });
 
-  test("--follow goes on when the file grows", async () => {
+  test("--follow continues when the file grows", async () => {
     const path = join(folder, "c.txt");
     writeFileSync(path, "first\n");
     const { stdout } = await preview([path, "--follow"], (out, kill) => {
@@ -138,11 +138,11 @@ suite("logagent preview", () => {
     assert.equal(stdout, "first\nsecond\n");
   });
 
-  test("writes nothing anywhere near", () => {
+  test("writes no files", () => {
     assert.deepEqual(readdirSync(folder).sort(), ["a.log", "b.log", "c.txt"]);
   });
 
-  test("fails with a sentence when there is nothing to read", async () => {
+  test("fails with a clear message when there is nothing to read", async () => {
     const { code, stderr } = await preview([`${folder}/none*.log`]);
     assert.equal(code, 1);
     assert.match(
@@ -159,14 +159,14 @@ suite("logagent preview", () => {
     );
   });
 
-  test("the help says that all lines are printed, not null of them", async () => {
+  test("the help shows the default of --lines as all, not null", async () => {
     assert.match(
       (await preview(["--help"])).stdout,
       /--lines <count> +stop after so many lines \(default: all\)/,
     );
   });
 
-  test("refuses wrong usage with exit code 2", async () => {
+  test("exits with 2 on a usage error", async () => {
     const { code, stderr } = await preview(["a.log", "--lines", "none"]);
     assert.equal(code, 2);
     assert.match(stderr, /expected a whole number above 0/);

@@ -18,7 +18,7 @@ import {
 
 const ENDINGS = { bzip2: "bz2", lz4: "lz4", lzma: "lzma", xz: "xz" } as const;
 
-/** Rotates on a day of December, and compresses as the program does. */
+/** Rotates to a date suffix in December, and compresses the file as `program` would. */
 async function rotateOut(fixture: SourceFixture, program: keyof typeof ENDINGS, day: number): Promise<void> {
   await kernelTick();
   const path = fixture.path(`app.log-202612${day}`);
@@ -31,18 +31,18 @@ async function rotateOut(fixture: SourceFixture, program: keyof typeof ENDINGS, 
   await kernelTick();
 }
 
-suite("a generation that is compressed in a format that cannot be read", () => {
+suite("a rotated file in an unsupported compression format", () => {
   for (const program of ["bzip2", "lz4", "lzma", "xz"] as const) {
     const reason = `compressed as ${program}, which is not read`;
 
-    test(`${program}, and nobody saw it before: it is lost, which is said once`, async () => {
+    test(`${program}, before it was read: the loss is reported once`, async () => {
       await using fixture = await openCase();
       writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
       let running = fixture.start({ path: fixture.path("app.log") });
       await fixture.run(running, SETTLED_MS);
       running = await whileDown(fixture, running, async () => {
         await kernelTick();
-        // The rest of the one that was seen is in the first, and the second is of nobody.
+        // The first archive has the unread rest of the known file. The second was never seen.
         appendFileSync(fixture.path("app.log"), text(numbered("app", 10, 10)));
         for (const from of [20, 30]) {
           await rotateOut(fixture, program, from);
@@ -61,7 +61,7 @@ suite("a generation that is compressed in a format that cannot be read", () => {
       await fixture.stop(running);
     });
 
-    test(`${program}, after it was shipped: nothing is said`, async () => {
+    test(`${program}, after it was shipped: no loss is reported`, async () => {
       await using fixture = await openCase();
       writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
       const running = fixture.start({ path: fixture.path("app.log") });

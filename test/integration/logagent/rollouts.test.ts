@@ -92,10 +92,10 @@ test("a topic that the sink cannot write is stopped at the first step", async ()
   await allRun("first");
 });
 
-test("a terminal is killed in the middle, another goes on, and a host that was away ends up right", async () => {
+test("a killed driver's rollout can be resumed, and an offline host catches up", async () => {
   await servers.three.running().stop();
   const args = ["apply", "-f", fileWith("second"), "--steps=0.001%", "--bake=1s"];
-  // Nobody can answer the first step, so the terminal cannot get past it.
+  // With both agents paused, the driver cannot get past the first step.
   const pids = [servers.one, servers.two].map((server) => server.running().pid);
   for (const pid of pids) process.kill(pid, "SIGSTOP");
   try {
@@ -111,7 +111,7 @@ test("a terminal is killed in the middle, another goes on, and a host that was a
   await allRun("second");
 });
 
-test("a second operator is told who runs what, and rolls it back after a Ctrl-C of the first", async () => {
+test("a second operator sees who is driving the rollout, and rolls it back after the first presses Ctrl-C", async () => {
   await using first = startLogctl(
     ["apply", "-f", fileWith("third"), "--steps=0.001%", "--bake=1h", "-m", "mine"],
     endpoint,

@@ -9,7 +9,7 @@ import { eventually, freePort, temporaryFolder } from "../../support/process.ts"
 const KEY = "/logagent/a/collect_config";
 const BIN = path.join(import.meta.dirname, "../../../logagent/bin.js");
 
-/** An agent that ships one file to standard output, by the config it kept: its store is away. */
+/** An agent that ships one file to stdout. Its store is offline, so it uses its last good config. */
 async function newFixture() {
   const folder = temporaryFolder("stdout-closed");
   const log = path.join(folder, "a.log");
@@ -38,8 +38,8 @@ function outputOf(stream: ChildProcess["stdout"]): () => string {
   return () => text;
 }
 
-suite("logagent run with the sink stdout", () => {
-  test("ends with 1 and the reason when its reader went away, and ships what was not written the next time", async () => {
+suite("logagent run with the stdout sink", () => {
+  test("exits with 1 when its reader is gone, and ships the unwritten lines on the next run", async () => {
     const { log, args } = await newFixture();
     writeFileSync(log, "");
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });
@@ -59,7 +59,7 @@ suite("logagent run with the sink stdout", () => {
     assert.deepEqual(await ended, [0, null]);
   });
 
-  test("refuses to start with standard output closed, where every line would count as delivered", async () => {
+  test("refuses to start with stdout closed, because every line would count as delivered", async () => {
     const { log, args } = await newFixture();
     writeFileSync(log, "one\n");
     const command = `exec "$0" "$@" >&-`;

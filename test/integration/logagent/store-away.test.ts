@@ -3,8 +3,8 @@ import { suite, test } from "node:test";
 import { startAgent, startLogstore } from "../../support/harness.ts";
 import { eventually, freePort } from "../../support/process.ts";
 
-suite("an agent whose store goes away while it runs", () => {
-  test("says so in /readyz and in a metric, stays ready, and has one line for it in its log", async () => {
+suite("an agent whose store goes offline", () => {
+  test("reports it in /readyz and a metric, stays ready, and logs it once", async () => {
     await using store = await startLogstore();
     const elsewhere = `http://127.0.0.1:${await freePort()}`;
     const { endpoint } = store;

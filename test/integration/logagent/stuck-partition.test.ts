@@ -9,7 +9,7 @@ import { eventually } from "../../support/process.ts";
 import { FakeCluster } from "../../unit/logagent/outputs/kafka/fake-cluster.ts";
 import { RecordedFile } from "../../unit/logagent/outputs/recorded-file.ts";
 
-test("files of a healthy partition are shipped while a backlog for a stuck one wants all chunks", async () => {
+test("files of a healthy partition are shipped while a stuck partition's backlog competes for all chunks", async () => {
   await using cluster = await FakeCluster.start();
   cluster.createTopic("t", 2);
   cluster.script = ({ partition }) => (partition === 0 ? { code: CODES.NOT_ENOUGH_REPLICAS } : undefined);

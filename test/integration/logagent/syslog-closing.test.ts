@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { eventually } from "../../support/process.ts";
 import { SLOW, SyslogFixture } from "../../unit/logagent/inputs/syslog/syslog-fixture.ts";
 
-/** Each sender has a connection of its own, and is done. This process accepts nothing meanwhile, as an agent that is busy. */
+/** Each sender connects, sends and closes. This process is blocked meanwhile and accepts nothing, like a busy agent. */
 function sendWhileBusy(fixture: SyslogFixture, senders: number): void {
   const script = `let left = ${senders};
     const next = () => { if (left-- > 0) { const socket = require("net").connect(${fixture.port}, "127.0.0.1");
@@ -15,7 +15,7 @@ function sendWhileBusy(fixture: SyslogFixture, senders: number): void {
 const allArrive = (fixture: SyslogFixture, count: number) =>
   eventually(() => assert.equal(new Set(fixture.sink.lines()).size, count), SLOW);
 
-test("a stop reads the connections that only the kernel has accepted", async () => {
+test("a stop reads the connections in the accept queue", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   sendWhileBusy(fixture, 100);
@@ -23,7 +23,7 @@ test("a stop reads the connections that only the kernel has accepted", async () 
   assert.deepEqual([fixture.sink.lines().length, fixture.losses], [100, []]);
 });
 
-test("the removal of an entry reads the connections that only the kernel has accepted", async () => {
+test("removing an entry reads the connections in the accept queue", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   sendWhileBusy(fixture, 100);
@@ -31,7 +31,7 @@ test("the removal of an entry reads the connections that only the kernel has acc
   await eventually(() => assert.ok(fixture.sink.lines().length === 100 || fixture.losses.length > 0), SLOW);
 });
 
-/** The port holds 20 connections, and reads none. */
+/** A port with a limit of 20 connections, which has stopped reading. */
 async function stalled(): Promise<SyslogFixture> {
   const fixture = await SyslogFixture.open({ descriptors: 4 * 20 });
   await fixture.apply(fixture.entry("tcp"));
@@ -41,7 +41,7 @@ async function stalled(): Promise<SyslogFixture> {
   return fixture;
 }
 
-test("a port at its limit takes the connections that the kernel has accepted", async () => {
+test("a port at its limit still takes the connections in the accept queue", async () => {
   await using fixture = await stalled();
   sendWhileBusy(fixture, 30);
   await fixture.problem(/more than 20 connections/);
@@ -50,14 +50,14 @@ test("a port at its limit takes the connections that the kernel has accepted", a
   assert.deepEqual(fixture.losses, []);
 });
 
-test("a port that can't take all that the kernel has accepted records a loss", async () => {
+test("a port that cannot take the whole accept queue records a loss", async () => {
   await using fixture = await stalled();
   sendWhileBusy(fixture, 100);
   await eventually(() => assert.equal(fixture.status.lossesUnknown, 1), SLOW);
   assert.match(fixture.losses[0]?.reason ?? "", /the port was closed while senders connected/);
 });
 
-test("a stop records a loss if senders connect without a pause", async () => {
+test("a stop records a loss if senders keep connecting", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   const limit = new AbortController();
@@ -76,7 +76,7 @@ test("a stop records a loss if senders connect without a pause", async () => {
   );
 });
 
-test("a loss at the close of a port that has no task is counted", async () => {
+test("a loss is counted when a port without a task is closed", async () => {
   await using fixture = await stalled();
   await fixture.stopTasks();
   await fixture.stop();

@@ -14,7 +14,7 @@ async function send(port: number, messages: readonly string[]): Promise<void> {
   for (const message of messages) await sendOne(message);
 }
 
-/** By the loss records in the log. */
+/** The number of dropped datagrams, according to the loss records in the log. */
 function droppedBy(fixture: SyslogFixture, who: RegExp): number {
   const reasons = fixture.logged.lines.map(
     ({ loss }) => (loss as { reason: string } | undefined)?.reason ?? "",
@@ -31,7 +31,7 @@ test("a datagram is one message, without its trailer", async () => {
   await fixture.arrived(["<13>a\nb", "<13>c", "3 <1>d"]);
 });
 
-test("each datagram that finds the buffer full is counted as lost", async () => {
+test("each datagram that arrives while the buffer is full is counted as lost", async () => {
   await using fixture = await SyslogFixture.open();
   fixture.sink.closeTopic("t");
   await fixture.apply(fixture.entry("udp", { bufferBytes: 1024 * 1024 }));
@@ -48,7 +48,7 @@ test("each datagram that finds the buffer full is counted as lost", async () => 
 test("each datagram that the kernel drops is counted as lost", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("udp"));
-  // This process reads nothing meanwhile, and no receive buffer holds 48 MB.
+  // This process is blocked meanwhile, and no receive buffer holds 48 MB.
   const flood = `const socket = require("dgram").createSocket("udp4"); let left = 800;
     const next = () => (left-- > 0 ? socket.send(Buffer.alloc(60000, "x"), ${fixture.port}, "${UDP_HOST}", next) : socket.close()); next();`;
   execFileSync(process.execPath, ["-e", flood]);

@@ -15,7 +15,7 @@ import { logctl } from "../../unit/ctl/run-logctl.ts";
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 const BRACKETS = "[shop][sql server].log";
 
-suite("what a person hears of an entry that ships nothing", () => {
+suite("problems reported for an entry that ships nothing", () => {
   const out = temporaryFolder("out");
   let store: HarnessStore;
   let agent: HarnessAgent;
@@ -36,14 +36,14 @@ suite("what a person hears of an entry that ships nothing", () => {
     return file;
   };
   const put = (value: string) => logctl(["put", CONFIG_KEY], { endpoint: store.endpoint, stdin: value });
-  /** The row of the agent, as a pipe gets it. */
+  /** Waits until the agent's row in `logctl agents` matches. */
   const expectProblems = (...problems: readonly RegExp[]) =>
     eventually(async () => {
       const { stdout } = await logctl(["agents"], { endpoint: store.endpoint });
       for (const problem of problems) assert.match(stdout.toString(), problem);
     }, PATIENCE);
 
-  test("put and agents say that a path ends with a blank, and that brackets miss the file of that name", async () => {
+  test("put and agents warn about a trailing space in a path, and about brackets that miss the literal file name", async () => {
     const list = [
       { path: `${write("a.log", "a\n")} `, topic: "blank" },
       { path: write(BRACKETS, "b\n"), topic: "brackets" },
@@ -58,7 +58,7 @@ suite("what a person hears of an entry that ships nothing", () => {
     );
   });
 
-  test("agents names the topic that Kafka would refuse, and the lines wait until the config is right", async () => {
+  test("agents names an invalid topic, and the lines wait until the config is fixed", async () => {
     write("pods/shop_web/0.log", "shop\n");
     write("pods/my shop_web/0.log", "my shop\n");
     const entry = {
@@ -77,7 +77,7 @@ suite("what a person hears of an entry that ships nothing", () => {
     assert.equal(lines("logs-shop"), "shop\n");
   });
 
-  test("a list that an editor saved with a byte order mark is put while its agent lives, and runs", async () => {
+  test("a config with a byte order mark can be put for a live agent, and runs", async () => {
     const list = [{ path: write("marked.log", "marked\n"), topic: "marked" }];
     const { code, stderr } = await put(`\ufeff${JSON.stringify(list)}\r\n`);
     assert.deepEqual([code, stderr], [0, ""]);

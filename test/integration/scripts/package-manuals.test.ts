@@ -37,11 +37,11 @@ test("describeCommand() knows which flags of the store take a value", async () =
   ]);
 });
 
-test("text() keeps roff from reading a text as its own signs", () => {
+test("text() escapes roff's special characters", () => {
   assert.equal(text(".a 'b' --c \\n … `d`"), "\\&.a \\(aqb\\(aq \\-\\-c \\en \\[u2026] \\fBd\\fR");
 });
 
-/** The words are as bash splits them; the last one is being typed. */
+/** `words` are split as bash would. The last one is being completed. */
 async function offers(name: CommandName, ...words: string[]): Promise<string> {
   const script = `${bashCompletion(await describeCommand(name))}
 COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _${name}; echo "\${COMPREPLY[*]}"`;
@@ -50,7 +50,7 @@ COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _${name}; echo "\${COMPREPLY[*]}"`;
   return stdout.trim();
 }
 
-test("bashCompletion() offers verbs, their flags and the choices of a flag", async () => {
+test("bashCompletion() offers commands, their flags and a flag's choices", async () => {
   assert.equal(await offers("logagent", "pre"), "preview");
   assert.equal(await offers("logagent", "preview", "a.log", "--f"), "--from --follow");
   assert.equal(await offers("logagent", "preview", "--from", ""), "beginning end");
@@ -61,7 +61,7 @@ test("bashCompletion() offers verbs, their flags and the choices of a flag", asy
   assert.equal(await offers("logstore", "gateway", "start", "--re"), "--retry-delay");
 });
 
-test("bashCompletion() leaves the value of a flag, and a path, to bash's files", async () => {
+test("bashCompletion() leaves flag values and paths to bash's file completion", async () => {
   assert.equal(await offers("logstore", "--data-dir", "g"), "");
   assert.equal(await offers("logagent", "preview", ""), "");
 });

@@ -9,14 +9,14 @@ function nested(Writer: typeof BinaryWriter | typeof ReferenceWriter, length: nu
   return outer.join().uint32(length).join().finish();
 }
 
-test("BinaryWriter leaves finished messages alone: at the end of a slab, beside large ones, and with two writers open", () => {
+test("BinaryWriter never overwrites finished messages: at a slab's end, next to large ones, or with two writers open", () => {
   const lengths = Array.from({ length: 5000 }, (_, i) => (i % 100 === 0 ? i * 17 : i % 293));
   const messages = lengths.map((length) => nested(BinaryWriter, length));
   for (const [i, length] of lengths.entries())
     assert.deepEqual(messages[i], Buffer.from(nested(ReferenceWriter, length)));
 });
 
-test("BinaryWriter lets no small message hold the buffer of a large one", () => {
+test("BinaryWriter does not let a small message retain a large one's buffer", () => {
   const large = nested(BinaryWriter, 1_000_000);
   assert.ok(large.buffer !== nested(BinaryWriter, 1).buffer);
 });

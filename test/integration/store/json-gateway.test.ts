@@ -33,7 +33,7 @@ function untilQueued(name: string, count: number): Promise<void> {
   return eventually(async () => assert.equal((await call("kv/range", range)).count, String(count)));
 }
 
-test("the port for HTTP has the gateway, and the port for metrics does not", async () => {
+test("the HTTP port serves the gateway, and the metrics port does not", async () => {
   const put = JSON.stringify({ key: base64("ports") });
   assert.equal((await send(`${httpUrl}/v3/kv/put`, put)).status, 200);
   assert.notEqual((await send(`${metricsUrl}/v3/kv/put`, put)).status, 200);
@@ -43,7 +43,7 @@ test("the port for HTTP has the gateway, and the port for metrics does not", asy
 });
 
 // etcd-io/etcd issue 8237.
-test("renewals are answered while their body goes on", async () => {
+test("keep-alives get responses while the request body is still open", async () => {
   await call("lease/grant", { ID: 1, TTL: 600 });
   using renewals = new StreamingRequest(at("lease/keepalive"));
   for (let count = 1; count <= 3; count++) {
@@ -56,7 +56,7 @@ test("renewals are answered while their body goes on", async () => {
   await eventually(() => assert.equal(JSON.parse(renewals.lines[3] ?? "").error.code, 3));
 });
 
-// Python's etcd3gw parses each chunk by itself. Also api7/lua-resty-etcd pull request 154.
+// Python's etcd3gw parses each chunk separately. See also api7/lua-resty-etcd pull request 154.
 test("each message of a watch is one line in one chunk", async () => {
   const key = base64("chunks");
   const body = JSON.stringify({ create_request: { key } }).repeat(2);
@@ -76,7 +76,7 @@ test("each message of a watch is one line in one chunk", async () => {
   socket.destroy();
 });
 
-test("a watch works over HTTP/2, and takes requests while it runs", async () => {
+test("a watch works over HTTP/2, and accepts requests while it runs", async () => {
   const session = connectHttp2(store.endpoint);
   const watch = session.request({ ":method": "POST", ":path": "/v3/watch" });
   const next = async () => JSON.parse((await once(watch, "data"))[0]).result;
@@ -87,7 +87,7 @@ test("a watch works over HTTP/2, and takes requests while it runs", async () => 
   session.destroy();
 });
 
-test("a waiter for a lock leaves no key when its client hangs up, or its deadline passes", async () => {
+test("a lock waiter's key is deleted when its client disconnects or its deadline passes", async () => {
   const name = base64("lock");
   await call("lock/lock", { name });
   {
@@ -103,7 +103,7 @@ test("a waiter for a lock leaves no key when its client hangs up, or its deadlin
   await untilQueued("lock", 1);
 });
 
-test("bad bodies get an answer that names the problem, and the log has no error", async () => {
+test("invalid bodies get a response that names the problem, and no error is logged", async () => {
   const deep = `${'{"success":[{"request_txn":'.repeat(20_000)}{}${"}]}".repeat(20_000)}`;
   const large = `{"x":"${"a".repeat(1_060_000)}"}`;
   for (const [path, body, status, problem] of [
@@ -126,7 +126,7 @@ test("bad bodies get an answer that names the problem, and the log has no error"
   assert.doesNotMatch(store.process.output(), /"level":[56]0/);
 });
 
-test("the store stops while a watch runs and a waiter waits", async () => {
+test("the store stops cleanly with an open watch and a lock waiter", async () => {
   using watch = new StreamingRequest(at("watch"));
   using waiter = new StreamingRequest(at("lock/lock"));
   watch.request.end(JSON.stringify({ create_request: { key: base64("stop") } }));

@@ -27,7 +27,7 @@ test("logstore keeps every acknowledged put over ten kill -9 at random moments",
     const writers = Array.from({ length: WRITERS }, (_, writer) =>
       write(client, `put/${round}/${writer}`, acknowledged, killed.signal),
     );
-    // On a machine that has much to do the first answer takes its time.
+    // On a busy machine, the first response can be slow.
     while (acknowledged.size === before) await sleep(10, undefined, { signal: t.signal });
     await sleep(random.next() * 700);
     await store.kill();
@@ -40,7 +40,7 @@ test("logstore keeps every acknowledged put over ten kill -9 at random moments",
   t.diagnostic(`${acknowledged.size} acknowledged puts`);
 });
 
-/** Puts one key after another until the store is gone. A put without an answer may be there or not. */
+/** Puts keys until the store is gone. An unacknowledged put may or may not be stored. */
 async function write(
   client: RawClient,
   prefix: string,

@@ -43,7 +43,7 @@ interface Golden {
   readonly message: unknown;
   /** Written by Go's marshaller from go.etcd.io/etcd/api/v3 v3.7.3. */
   readonly hex: string;
-  /** What we write, where the order of fields differs: Go puts the members of a oneof last. Readers take any order. */
+  /** Our encoding, if the field order differs: Go writes oneof members last. Decoders accept any order. */
   readonly ownHex?: string;
 }
 
@@ -235,7 +235,7 @@ const goldens: readonly Golden[] = [
   },
 ];
 
-describe("bytes that Go wrote", () => {
+describe("messages encoded by Go", () => {
   for (const { name, codec, message, hex, ownHex = hex } of goldens) {
     test(`${name}.decode() reads them`, () => {
       assert.deepEqual(codec.decode(Buffer.from(hex, "hex")), message);
@@ -249,7 +249,7 @@ describe("bytes that Go wrote", () => {
         ownHex,
       );
     });
-    test(`${name}.decode() of each prefix gives a message or PROTO_MALFORMED`, () => {
+    test(`${name}.decode() of each prefix returns a message or throws PROTO_MALFORMED`, () => {
       const whole = Buffer.from(hex, "hex");
       let refused = 0;
       for (let length = 0; length < whole.length; length++) {
@@ -271,10 +271,10 @@ describe("store/proto against the published interface", () => {
       .split("\n")
       .filter((line) => line !== "" && !line.startsWith("#")),
   );
-  /** What only our own log and backend hold is nobody else's to know. */
+  /** The logstore package is internal to our log and backend. */
   const ours = new Set(factsOfOurFiles().filter((fact) => !fact.startsWith("logstore.")));
 
-  test("every fact of ours is published, but for a field that only who asks for it gets", () => {
+  test("all of our definitions are in etcd's interface, except one opt-in field", () => {
     const asPublished = [...ours].map((fact) =>
       fact.startsWith("etcdserverpb.InternalRaftRequest.") ? fact.replace(" in request", "") : fact,
     );
@@ -284,7 +284,7 @@ describe("store/proto against the published interface", () => {
     );
   });
 
-  test("every published fact is ours, except log entries that we do not write", () => {
+  test("we have all of etcd's definitions, except log entries that we do not write", () => {
     const notOurs = /^etcdserverpb\.Internal(Raft|Authenticate)Request\./;
     assert.deepEqual(
       [...published].filter((fact) => !notOurs.test(fact) && !ours.has(fact)),
@@ -313,7 +313,7 @@ describe("store/proto against the published interface", () => {
 });
 
 describe("BinaryReader", () => {
-  test("safeInt64() keeps -1, and gives the nearest safe integer for what is beyond", () => {
+  test("safeInt64() keeps -1, and clamps to the safe integer range", () => {
     const decodeLimit = (limit: bigint) => {
       const bytes = new wire.BinaryWriter().uint32(24).int64(limit).finish();
       return rpc.RangeRequest.decode(bytes).limit;
@@ -332,7 +332,7 @@ describe("BinaryReader", () => {
     }
   });
 
-  test("skip() passes over unknown fields of every wire type", () => {
+  test("skip() skips unknown fields of every wire type", () => {
     const unknown = new wire.BinaryWriter()
       .tag(90, 0)
       .uint64(2n ** 64n - 1n)
@@ -359,7 +359,7 @@ describe("BinaryReader", () => {
     assert.deepEqual(rpc.PutRequest.decode(bytes), rpc.PutRequest.create());
   });
 
-  test("refuses what is not a message, and says where", () => {
+  test("rejects malformed input, and gives the offset", () => {
     const refuses = (hex: string, message: RegExp) =>
       assert.throws(() => rpc.WatchResponse.decode(Buffer.from(hex, "hex")), {
         code: "PROTO_MALFORMED",
@@ -377,7 +377,7 @@ describe("BinaryReader", () => {
     refuses("f302fc02", /group 46 is closed as 47/);
   });
 
-  test("decode() refuses transactions nested more than 100 levels", () => {
+  test("decode() rejects messages nested more than 100 levels deep", () => {
     let txn = rpc.TxnRequest.create();
     for (let depth = 0; depth < 60; depth++) {
       txn = { compare: [], success: [{ request: { $case: "requestTxn", value: txn } }], failure: [] };
@@ -386,7 +386,7 @@ describe("BinaryReader", () => {
     assert.throws(() => rpc.TxnRequest.decode(bytes), /recursion limit/);
   });
 
-  test("bytes() gives a view of the input, a Buffer whatever the input is", () => {
+  test("bytes() returns a Buffer view of the input, whatever the input's type", () => {
     const input = new Uint8Array(
       rpc.PutRequest.encode(rpc.PutRequest.create({ key: Buffer.from("abc") })).finish(),
     );
@@ -398,7 +398,7 @@ describe("BinaryReader", () => {
 });
 
 describe("BinaryWriter", () => {
-  test("refuses integers that their field cannot hold", () => {
+  test("rejects integers that do not fit their field", () => {
     const refuses = (write: () => unknown, message: RegExp) =>
       assert.throws(write, { code: "PROTO_RANGE", message });
     refuses(() => new BinaryWriter().int64(2 ** 53), /9007199254740992 does not fit int64/);
@@ -410,7 +410,7 @@ describe("BinaryWriter", () => {
     refuses(() => new BinaryWriter().int32(2 ** 31), /does not fit int32/);
   });
 
-  test("two writers at once do not share memory", () => {
+  test("two open writers do not share memory", () => {
     const first = new BinaryWriter().string("first");
     const second = new BinaryWriter().string("second");
     const firstBytes = first.finish();
@@ -419,7 +419,7 @@ describe("BinaryWriter", () => {
     assert.equal(firstBytes.toString(), "\x05first");
   });
 
-  test("join() puts lengths of one to four bytes", () => {
+  test("join() writes length prefixes of one to four bytes", () => {
     for (const length of [0, 127, 128, 16_383, 16_384, 2_100_000]) {
       const value = Buffer.alloc(length, "v");
       const bytes = new BinaryWriter().fork().fork().bytes(value).join().join().finish();
@@ -475,7 +475,7 @@ test("HealthListResponse round trip keeps a map", () => {
   assert.deepEqual(HealthListResponse.decode(HealthListResponse.encode(message).finish()), message);
 });
 
-/** The descriptors of our .proto files, as lines in the shape of etcd-interface.txt. Without the health service. */
+/** The definitions in our .proto files, except the health service, in the format of etcd-interface.txt. */
 function factsOfOurFiles(): string[] {
   const buf = join(root, "node_modules", ".bin", "buf");
   const image = JSON.parse(

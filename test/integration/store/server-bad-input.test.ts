@@ -10,11 +10,11 @@ import { RawClient } from "../../compat/etcd/raw-client.ts";
 import { binOf, freePort, type RunResult, run, temporaryFolder } from "../../support/process.ts";
 
 const SECTOR_BYTES = 512;
-/** Of the format version in a segment's header (docs/file-formats.md). */
+/** The offset of the format version in a segment's header (docs/file-formats.md). */
 const WAL_VERSION_OFFSET = 8;
 const BIN = binOf("logstore");
 
-/** Runs `logstore` where it is expected to refuse. */
+/** Runs `logstore`, expecting it to refuse to start. */
 function refused(args: readonly string[], env: Record<string, string> = {}): Promise<RunResult> {
   return run(process.execPath, [BIN, ...args], { timeoutMs: 20_000, env });
 }
@@ -35,7 +35,7 @@ function reason({ stderr }: RunResult): string {
   return JSON.parse(last).reason;
 }
 
-/** A data folder whose owner was killed after some puts. */
+/** A data folder whose store was killed after some puts. */
 async function filledFolder(puts = 50): Promise<string> {
   const folder = temporaryFolder("bad-input");
   await using store = await startLogstore({ folder });
@@ -133,7 +133,7 @@ suite("logstore refuses, with exit code 1 and a reason in its log,", () => {
     const folder = temporaryFolder("unwritable");
     const data = path.join(folder, "data");
     mkdirSync(data);
-    // Root may write anywhere: there, a file stands where the folder should be.
+    // Root can write anywhere, so for root put a file in place of the folder.
     const isRoot = process.getuid?.() === 0;
     if (isRoot) writeFileSync(path.join(data, "file"), "");
     else chmodSync(data, 0o500);
@@ -148,7 +148,7 @@ suite("logstore refuses, with exit code 1 and a reason in its log,", () => {
     chmodSync(data, 0o700);
   });
 
-  test("a data folder that another process uses, naming that", async () => {
+  test("a data folder in use, naming the process", async () => {
     const folder = temporaryFolder("locked");
     await using first = await startLogstore({ folder });
     const result = await refused(await serveFlags(folder));
@@ -159,7 +159,7 @@ suite("logstore refuses, with exit code 1 and a reason in its log,", () => {
     );
   });
 
-  test("a WAL of a newer version, naming both", async () => {
+  test("a WAL of a newer format, naming both versions", async () => {
     const folder = await filledFolder();
     const segment = walSegment(folder);
     const bytes = readFileSync(segment);
@@ -199,7 +199,7 @@ suite("logstore refuses, with exit code 1 and a reason in its log,", () => {
     assert.match(reason(result), new RegExp(`${segment}.*at offset \\d+ frame \\d+ has CRC32C`));
   });
 
-  test("a peer port in use, and lets go of the data folder", async () => {
+  test("a peer port in use, and releases the data folder", async () => {
     const folder = temporaryFolder("port");
     const server = createServer().listen({ host: "127.0.0.1", port: await freePort() });
     await once(server, "listening");
@@ -215,7 +215,7 @@ suite("logstore refuses, with exit code 1 and a reason in its log,", () => {
     await using _ = await startLogstore({ folder });
   });
 
-  test("joining a cluster that is not there", async () => {
+  test("joining a cluster that does not exist", async () => {
     const result = await refused([
       ...(await serveFlags(temporaryFolder("join"))),
       "--initial-cluster-state=existing",
@@ -235,14 +235,14 @@ suite("logstore refuses, with exit code 1 and a reason in its log,", () => {
   });
 });
 
-test("logstore cuts a WAL that is torn at its tail, and starts with everything before it", async () => {
-  // Few and fast, so that no flush has yet made the last put durable elsewhere: that would be damage, not a torn write.
+test("logstore truncates a torn WAL tail, and starts with everything before it", async () => {
+  // Only a few puts, so that the backend has not flushed the last one. Otherwise this would count as corruption.
   const folder = await filledFolder(5);
   const segment = walSegment(folder);
   const bytes = readFileSync(segment);
   const last = bytes.lastIndexOf(Buffer.alloc(1_400, 4));
   assert.ok(last > 0);
-  // A sector of the last frame that a power cut kept from the disk is zero.
+  // Zero one sector of the last frame, as if a power failure had dropped it.
   const sector = Math.ceil(last / SECTOR_BYTES) * SECTOR_BYTES;
   bytes.fill(0, sector, sector + SECTOR_BYTES);
   writeFileSync(segment, bytes);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { BinaryWriter } from "../../../store/proto/binary-writer.ts";
 import { encodeRaftRequest } from "../../../store/server/rpc/raft-request.ts";
 
-test("encodeRaftRequest() writes the header and then the request, for ids of each length", () => {
+test("encodeRaftRequest() writes the header and then the request, for IDs of every length", () => {
   for (let bits = 0n; bits < 64n; bits += 1n)
     for (const id of [1n << bits, (2n << bits) - 1n]) {
       const request = Buffer.alloc(Number(bits * bits) * 5, "r");
@@ -15,7 +15,7 @@ test("encodeRaftRequest() writes the header and then the request, for ids of eac
     }
 });
 
-test("encodeRaftRequest() keeps entries together, whatever is written between them", () => {
+test("encodeRaftRequest() packs entries into shared slabs, whatever is written between them", () => {
   const held = new Set<ArrayBufferLike>();
   for (let id = 1n; id <= 100n; id += 1n) {
     held.add(encodeRaftRequest("put", id, Buffer.alloc(20)).buffer);

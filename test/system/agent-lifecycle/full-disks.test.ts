@@ -8,7 +8,7 @@ import { LifeFixture, PATIENCE } from "./life-fixture.ts";
 
 const LINES = Array.from({ length: 3000 }, (_, at) => `line ${at} ${"x".repeat(30)}`);
 
-/** Returns a function that gives the disk room. */
+/** Mounts a small tmpfs. Returns a function that enlarges it. */
 function smallDisk(fixture: LifeFixture, name: string, options = "size=64k"): () => void {
   mkdirSync(fixture.path(name), { recursive: true });
   must("mount", "-t", "tmpfs", "-o", options, "none", fixture.path(name));
@@ -18,12 +18,12 @@ function smallDisk(fixture: LifeFixture, name: string, options = "size=64k"): ()
 }
 
 inNamespace(import.meta.filename, () => {
-  suite("disks", { concurrency: 3 }, () => {
+  suite("full and unmounted disks", { concurrency: 3 }, () => {
     for (const [lack, options] of [
       ["bytes", "size=64k"],
       ["inodes", "size=64k,nr_inodes=2"],
     ]) {
-      test(`an agent that starts on a disk without free ${lack} ships, says so, and writes all once there is room`, async () => {
+      test(`an agent started on a disk without free ${lack} ships, reports it, and saves its state once there is space`, async () => {
         await using fixture = await LifeFixture.open();
         const makeRoom = smallDisk(fixture, "disk", options);
         writeFileSync(fixture.path("disk/filler"), Buffer.alloc(64 * 1024));
@@ -38,7 +38,7 @@ inNamespace(import.meta.filename, () => {
       });
     }
 
-    test("no line comes twice after a stop while the sink's disk is full", async () => {
+    test("no line is duplicated after a stop while the sink's disk is full", async () => {
       await using fixture = await LifeFixture.open();
       const makeRoom = smallDisk(fixture, "out");
       await fixture.put("web", { topic: "t" });
@@ -51,7 +51,7 @@ inNamespace(import.meta.filename, () => {
       await fixture.arrives("t", LINES);
     });
 
-    test("each line goes to one topic when its entry changes while the sink is away", async () => {
+    test("each line goes to only one topic if its entry changes while the sink is blocked", async () => {
       await using fixture = await LifeFixture.open();
       const makeRoom = smallDisk(fixture, "out");
       await fixture.put("web", { topic: "one" });
@@ -66,7 +66,7 @@ inNamespace(import.meta.filename, () => {
       assert.deepEqual(fixture.lines("one"), []);
     });
 
-    test("a disk can be unmounted while its files are in excludePaths, and they are read on afterwards", async () => {
+    test("a disk can be unmounted while its files are in excludePaths, and reading resumes afterwards", async () => {
       await using fixture = await LifeFixture.open();
       for (const folder of ["disk", "log/mount"]) mkdirSync(fixture.path(folder));
       const mount = () => must("mount", "--bind", fixture.path("disk"), fixture.path("log/mount"));

@@ -16,7 +16,7 @@ interface Host {
   address(verb: "add" | "del", address: string): void;
 }
 
-/** A network namespace with a card on the store's bridge, and no address yet. */
+/** A network namespace with an interface on the store's bridge, and no address yet. */
 async function newHost(fixture: LifeFixture): Promise<Host> {
   const { pid } = fixture.owned.use(
     await startProcess("unshare", ["--net", "sh", "-c", "echo up; exec sleep 300"], { readyLine: "up" }),
@@ -31,7 +31,7 @@ async function newHost(fixture: LifeFixture): Promise<Host> {
   };
 }
 
-/** A command under which the machine has this id. */
+/** A command prefix that sets /etc/machine-id. */
 function withMachineId(id: string): readonly string[] {
   return [
     "unshare",
@@ -56,8 +56,8 @@ inNamespace(import.meta.filename, () => {
   must("ip", "addr", "add", `${STORE_HOST}/24`, "dev", "br0");
   must("ip", "link", "set", "br0", "up");
 
-  suite("who am I?", { concurrency: 3 }, () => {
-    test("a running agent gets a new address: it goes on, says so, and follows the new config with its file ids", async () => {
+  suite("agent identity", { concurrency: 3 }, () => {
+    test("an agent whose address changes keeps running, reports it, and keeps its file IDs under the new config", async () => {
       await using fixture = await LifeFixture.open(STORE_HOST);
       const host = await newHost(fixture);
       host.address("add", "10.9.0.7");
@@ -79,7 +79,7 @@ inNamespace(import.meta.filename, () => {
     });
 
     for (const [at, kept] of [undefined, "0.0.0.0"].entries()) {
-      test(`an agent without a network waits for its address; its folder has kept ${kept ?? "nothing"}`, async () => {
+      test(`an agent without a network waits for an address (stored identity: ${kept ?? "none"})`, async () => {
         await using fixture = await LifeFixture.open(STORE_HOST);
         const host = await newHost(fixture);
         mkdirSync(fixture.path("data"));
@@ -94,9 +94,9 @@ inNamespace(import.meta.filename, () => {
       });
     }
 
-    test("a store on the loopback gives no identity, until somebody puts a config under 127.0.0.1", async () => {
+    test("a loopback store does not make the identity 127.0.0.1 until a config is put for it", async () => {
       await using fixture = await LifeFixture.open();
-      // A bridge counts as an interface only while it has a card.
+      // A bridge counts as an interface only while it has a port.
       await newHost(fixture);
       await fixture.startAgent({ config: AUTO });
       await fixture.shows(/^10.9.0.1 alive none: $/);
@@ -106,7 +106,7 @@ inNamespace(import.meta.filename, () => {
       await fixture.shows(/^127.0.0.1 alive applied: It goes by 127.0.0.1/);
     });
 
-    test("a clone reads on at the same offset under a new file id, and its accounts add up", async () => {
+    test("a cloned machine resumes at the same offset with a new file ID, and its ledger balances", async () => {
       await using fixture = await LifeFixture.open();
       await fixture.put("web", { topic: "a", format: "json" });
       await fixture.put("clone", { topic: "b", format: "json" });

@@ -8,16 +8,16 @@ import { openClient, startLogstore } from "../../support/harness.ts";
 import type { RunningProcess } from "../../support/process.ts";
 import { eventually, PROGRAMS, startProcess, temporaryFolder } from "../../support/process.ts";
 
-/** A dead connection, a lease and a flag each take some seconds. */
+/** Dead connections, leases and status flags each take several seconds. */
 export const PATIENCE = { timeoutMs: 90_000, intervalMs: 200 };
 
-/** `LIFE_AGENT=folder` runs these cases against the agent of another checkout. */
+/** `LIFE_AGENT=folder` runs these tests against the agent of another checkout. */
 const AGENT = join(process.env.LIFE_AGENT ?? PROGRAMS, "logagent/bin.js");
 
 export interface AgentOptions {
-  /** Laid over the fixture's config. */
+  /** Overrides the fixture's config. */
   readonly config?: Readonly<Record<string, unknown>>;
-  /** A command that runs the agent: `["unshare", "--net"]`. */
+  /** A command prefix for the agent, such as `["unshare", "--net"]`. */
   readonly within?: readonly string[];
   readonly logFile?: string;
 }

@@ -9,7 +9,7 @@ import { temporaryFolder } from "../../support/process.ts";
 
 const MODULE = pathToFileURL(path.join(import.meta.dirname, "../../../base/fs/file-stats.ts")).href;
 
-/** Prints the birth that node:fs gives for a file, and those that the functions give by its path and when it is open. */
+/** Prints a file's btime according to node:fs, statFile() and statOpenFile(). */
 const PROGRAM = `
   import { openSync, statSync } from "node:fs";
   import { statFile, statOpenFile } from ${JSON.stringify(MODULE)};
@@ -18,7 +18,7 @@ const PROGRAM = `
   console.log(births.map(({ birthtimeNs }) => String(birthtimeNs)).join(" "));
 `;
 
-suite("births where the kernel refuses statx", () => {
+suite("btime", () => {
   const folder = temporaryFolder("file-stats");
   const launcher = path.join(folder, "no-statx");
   const file = path.join(folder, "app.log");
@@ -38,7 +38,7 @@ suite("births where the kernel refuses statx", () => {
     writeFileSync(file, "1\n");
   });
 
-  test("are none, though Node.js gives change times for them", () => {
+  test("is 0 if the kernel refuses statx, although Node.js substitutes the ctime", () => {
     const [before] = births();
     appendFileSync(file, "2\n");
     const [after, byPath, ofOpenFile] = births();
@@ -46,7 +46,7 @@ suite("births where the kernel refuses statx", () => {
     assert.deepEqual([byPath, ofOpenFile], ["0", "0"]);
   });
 
-  test("are kept elsewhere, also of a file that was not touched since its birth", () => {
+  test("is kept if statx works, even if it equals the ctime", () => {
     const young = path.join(folder, "young.log");
     writeFileSync(young, "");
     const { birthtimeNs, ctimeNs } = statFile(young) ?? assert.fail("it was just written");

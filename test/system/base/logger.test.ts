@@ -5,7 +5,7 @@ import { stripVTControlCharacters } from "node:util";
 import { run } from "../../support/process.ts";
 
 const LOG = path.resolve(import.meta.dirname, "../../../base/log/logger.ts");
-/** Logs once, and dies at once as of a crash. */
+/** Logs once and dies immediately, as in a crash. */
 const PROGRAM = `
   import { createLogger } from ${JSON.stringify(LOG)};
   createLogger({ name: "logstore", level: "info" }).fatal({ code: "EIO" }, "the last line");
@@ -14,7 +14,7 @@ const PROGRAM = `
 const NODE = [process.execPath, "--input-type=module", "--eval", PROGRAM];
 const PLAIN = { CI: undefined, NO_COLOR: undefined, FORCE_COLOR: undefined, TERM: "xterm-256color" };
 
-/** On a pseudo-terminal, which script(1) makes. */
+/** Runs the program on a pseudo-terminal created by script(1). */
 async function atTerminal(env: Readonly<Record<string, string | undefined>>): Promise<string> {
   const quoted = NODE.map((word) => `'${word}'`).join(" ");
   const { stdout } = await run("script", ["--quiet", "--command", quoted, "/dev/null"], {
@@ -24,7 +24,7 @@ async function atTerminal(env: Readonly<Record<string, string | undefined>>): Pr
 }
 
 suite("createLogger()", () => {
-  test("writes JSON lines in a pipe, also with colours forced", async () => {
+  test("writes JSON lines to a pipe, even with colours forced", async () => {
     const [command = "", ...args] = NODE;
     const { stderr } = await run(command, args, { env: { ...PLAIN, FORCE_COLOR: "1" } });
     const { level, daemon, code, msg } = JSON.parse(stderr);

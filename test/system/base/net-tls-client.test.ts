@@ -34,7 +34,7 @@ function greeter(options: TlsOptions): Server {
   return createServer(options, (socket) => socket.on("error", () => undefined).end("hello"));
 }
 
-/** The error that the Kafka sinks would report. Undefined: the server's greeting has arrived. */
+/** The error that the Kafka sinks would report, or undefined if the server's greeting arrives. */
 async function failureAt(server: Server, ca = certificates.ca.cert) {
   const port = await portOf(server);
   try {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { freePort, run, spawnBin, startProcess, temporaryFolder } from "../../support/process.ts";
 
-/** Receives as systemd does, with the sender's process id. Node has no Unix datagrams. */
+/** Receives notifications with the sender's PID, as systemd does. Node has no Unix datagram sockets. */
 const RECEIVER = `
 import socket, struct, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -35,7 +35,7 @@ async function startStore(env: Readonly<Record<string, string>>) {
 }
 
 for (const kind of ["path", "abstract name"]) {
-  test(`logstore tells systemd from its main process that it serves, lives and stops, at a ${kind}`, async () => {
+  test(`logstore sends READY, WATCHDOG and STOPPING from its main process (socket: ${kind})`, async () => {
     await using systemd = await startSystemd(kind === "path" ? "" : "@");
     await using store = await startStore(systemd.env);
     await systemd.waitForLine(`${store.pid} says READY=1`);
@@ -47,14 +47,14 @@ for (const kind of ["path", "abstract name"]) {
   });
 }
 
-test("logstore serves although systemd can't be told, and says why", async () => {
+test("logstore serves even if it cannot notify systemd, and logs why", async () => {
   await using store = await startStore({ NOTIFY_SOCKET: "/nowhere/socket" });
   assert.match(await store.waitForLine("failed to notify systemd"), /No such file/);
   await store.waitForLine("ready to serve client requests");
   assert.equal((await fetch(`${store.url}/readyz`)).status, 200);
 });
 
-test("logagent is ready and alive without a store and without Kafka, and its status says what it waits for", async () => {
+test("logagent is ready and alive without a store or Kafka, and its status shows what it is waiting for", async () => {
   await using systemd = await startSystemd();
   const file = join(temporaryFolder("agent"), "agent.yaml");
   const nobody = `127.0.0.1:${await freePort()}`;
@@ -68,7 +68,7 @@ test("logagent is ready and alive without a store and without Kafka, and its sta
   await systemd.waitForLine(`${agent.pid} says STOPPING=1`);
 });
 
-/** Its only thread for files waits at a FIFO for as long as ten signs of life take, while its timers run. */
+/** Blocks its only I/O thread on a FIFO for ten watchdog intervals, while its timers keep running. */
 const STUCK = `
 const fs = await import("node:fs");
 const { setTimeout } = await import("node:timers/promises");
@@ -81,7 +81,7 @@ notifier.ready(() => "free");
 fs.openSync(process.argv[1], "w");
 `;
 
-test("a process whose threads for files are all stuck gives no sign of life until one is free", async () => {
+test("a process whose I/O threads are all stuck sends no watchdog ping until one is free", async () => {
   await using systemd = await startSystemd();
   const fifo = join(temporaryFolder("fifo"), "fifo");
   assert.equal((await run("mkfifo", [fifo])).code, 0);

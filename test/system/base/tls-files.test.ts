@@ -35,7 +35,7 @@ suite("readTlsFiles()", () => {
     certificates.openssl(short);
   });
 
-  test("gives what TLS takes, however the files were saved", async () => {
+  test("returns usable files despite a BOM, CRLF or a combined certificate and key", async () => {
     for (const paths of [
       { ca: certificates.ca.cert, ...client },
       { cert: at("windows.pem"), key: at("mark.key") },
@@ -45,13 +45,13 @@ suite("readTlsFiles()", () => {
     }
   });
 
-  test("keeps each of Node's bundled authorities, once, where no file names others", async () => {
+  test("uses each of Node's bundled CAs once if no CA file is given", async () => {
     const oneLine = (pem: string) => pem.replaceAll("\n", "");
     const trusted = oneLine(String((await read({})).ca));
     for (const pem of rootCertificates) assert.equal(trusted.split(oneLine(pem)).length, 2);
   });
 
-  test("adds no authority to those of a named file", async () => {
+  test("trusts only the CA file if one is given", async () => {
     assert.deepEqual(await read({ ca: certificates.ca.cert }), { ca: readFileSync(certificates.ca.cert) });
   });
 
@@ -81,7 +81,7 @@ suite("readTlsFiles()", () => {
     ["a certificate in place of a key", { key: "client.pem" }, /^key client\.pem: it holds a certificate/],
     ["a key that is too short", { cert: "short.pem", key: "short.key" }, /^key short\.key: .*key too small/],
   ] as const) {
-    test(`refuses ${what}, by the file's name`, async () => {
+    test(`rejects ${what}, naming the file`, async () => {
       const full = Object.fromEntries(Object.entries(paths).map(([name, file]) => [name, at(file)]));
       await assert.rejects(read(full), { message });
     });

@@ -9,7 +9,7 @@ import { TestCa } from "../../support/store-tls.ts";
 
 const files = (await TestCa.make()).contents("members/m1");
 
-test("CertificateCache.at() names a certificate once for its addresses, also where clients need one too", async () => {
+test("CertificateCache.at() lists a certificate once for all its addresses, even with client authentication", async () => {
   const options = { ...files, requestCert: true };
   await using first = createServer(options);
   await using second = createServer(options);
@@ -25,7 +25,7 @@ test("CertificateCache.at() names a certificate once for its addresses, also whe
   assert.ok(authority !== undefined && authority.toMs > Date.now());
 });
 
-test("CertificateCache.at() keeps what an address has shown when a probe times out, and asks a silent one sooner", async () => {
+test("CertificateCache.at() keeps the last result when a probe times out, and retries a silent address sooner", async () => {
   await using server = createServer(files);
   const urls = [`https://127.0.0.1:${await listenOn(server, { host: "127.0.0.1", port: 0 })}`];
   const clock = new ManualClock();

@@ -96,7 +96,7 @@ const db = stack.use(
     more: { ...both, ip: "db", liveTail: { enabled: false }, shutdown: { drainMs: 0 } },
   }),
 );
-// An older agent has a status, and answers nothing.
+// An older agent has a status, but does not respond to queries.
 await put("old/collect_config", [{ path: slow, topic: "slow" }]);
 await put("old/status", statusOf({ ip: "old" }));
 
@@ -120,7 +120,7 @@ const questions = async () =>
   (await root.range(hostKeys(PREFIX, "web").queries, { ...call, prefix: true })).kvs;
 
 suite("hostFeed()", { concurrency: true }, () => {
-  test("names a rate limit and a wrong path as causes, each with its list, and tells how far a file is", async () => {
+  test("reports a rate limit and a wrong path as causes, each with its list, and shows a file's progress", async () => {
     await using viewer = host("web");
     await viewer.until(({ findings, tasks, figures, health }) => {
       assert.deepEqual([figures, health], ["live", "behind"]);
@@ -137,7 +137,7 @@ suite("hostFeed()", { concurrency: true }, () => {
     });
   });
 
-  test("names a broker that is away, and links no list for that", async () => {
+  test("reports an offline broker, without linking a list", async () => {
     await using viewer = host("db");
     await viewer.until(({ findings, tasks }) => {
       assert.match(findings[0]?.next ?? "", /that the brokers run/);
@@ -145,7 +145,7 @@ suite("hostFeed()", { concurrency: true }, () => {
     });
   });
 
-  test("shows the status to a login that may only read this host, and says so", async () => {
+  test("falls back to the status for a read-only user, and says so", async () => {
     await using viewer = host("web", as(reader));
     await viewer.until(({ notes, figures, tasks }) => {
       assert.match(notes.join(), /may not write the host's keys/);
@@ -155,7 +155,7 @@ suite("hostFeed()", { concurrency: true }, () => {
     await other.fails(/permission denied/);
   });
 
-  test("says that an older agent does not answer, as the live tail does", async () => {
+  test("reports that an older agent does not respond, as does the live tail", async () => {
     await using viewer = host("old");
     await using lines = tail("old", slow);
     await using away = tail("away", slow);
@@ -164,7 +164,7 @@ suite("hostFeed()", { concurrency: true }, () => {
     await away.until(isStuck(/No agent runs/));
   });
 
-  test("says that a host is gone whose only key ends while a person looks", async () => {
+  test("reports a host as gone when its only key is deleted while it is being viewed", async () => {
     await put("brief/status", statusOf({ ip: "brief" }));
     await using viewer = host("brief");
     await viewer.until(({ agent }) => assert.equal(agent?.linesDelivered, statusOf().totals.linesAcked));
@@ -172,7 +172,7 @@ suite("hostFeed()", { concurrency: true }, () => {
     await viewer.until((message) => assert.deepEqual(message, { kind: "gone" }));
   });
 
-  test("says at once that a host is gone which Fleet remembers as down", async () => {
+  test("immediately reports a host as gone if the fleet feed remembers it as offline", async () => {
     await put("short/status", statusOf({ ip: "short", instance: { id: "b2", host: "short", pid: 7 } }));
     await using fleet = new Viewer(fleetModule(caches).feeds?.fleet ?? assert.fail(), as(), "");
     await fleet.until(() => assert.match(JSON.stringify(fleet.messages), /"short"/));
@@ -182,7 +182,7 @@ suite("hostFeed()", { concurrency: true }, () => {
     await viewer.until((message) => assert.deepEqual(message, { kind: "gone" }));
   });
 
-  test("shows a host when the console has no room for one more fleet", async () => {
+  test("shows a host even if the console is at its limit of fleet caches", async () => {
     const fleet = () => Promise.reject(new ApiError("busy", "Too many users look at this console."));
     const crowded: Feed = (context, params) => (feeds.host ?? assert.fail())({ ...context, fleet }, params);
     await using viewer = new Viewer<HostView>(crowded, as(), "web");
@@ -190,7 +190,7 @@ suite("hostFeed()", { concurrency: true }, () => {
     assert.doesNotMatch(JSON.stringify(viewer.messages), /clean stop|"rotated"/);
   });
 
-  test("says that there is no such host", async () => {
+  test("reports an unknown host, with a hint", async () => {
     await using viewer = host("WEB");
     await viewer.until((message) =>
       assert.deepEqual(message, { kind: "unknown", hint: ", did you mean web?" }),
@@ -198,7 +198,7 @@ suite("hostFeed()", { concurrency: true }, () => {
   });
 });
 
-test("hostFeed() links a refusal to the list that has changed, and goes on showing what runs", async () => {
+test("hostFeed() links a refused config to the list that changed, and still shows the running tasks", async () => {
   await using viewer = host("web");
   await put("groups/all/collect_config", [{ path: "/not/allowed.log", topic: "app" }]);
   await viewer.until(({ config, findings, tasks }) =>
@@ -208,7 +208,7 @@ test("hostFeed() links a refusal to the list that has changed, and goes on showi
 });
 
 suite("tailFeed()", () => {
-  test("shows the records of a file, a journal and a port after their rules, and none goes through the store", async () => {
+  test("shows file, journal and syslog records after their rules, without passing them through the store", async () => {
     await using ofFile = tail("web", app);
     await using ofJournal = tail("web", "journal:cron");
     await using ofPort = tail("web", `syslog:tcp://127.0.0.1:${port}`);
@@ -226,7 +226,7 @@ suite("tailFeed()", () => {
     assert.deepEqual(stored, Array(3).fill([2, ["secretHash"]]));
   });
 
-  test("leaves no question behind, and the agent stops sending", async () => {
+  test("leaves no query behind, and the agent stops sending", async () => {
     assert.deepEqual(await questions(), []);
     await eventually(
       () =>
@@ -241,7 +241,7 @@ suite("tailFeed()", () => {
     );
   });
 
-  test("counts each line of a flood that it does not show, and all of them are shipped", async () => {
+  test("counts the lines that it skips in a flood, while all of them are shipped", async () => {
     await using viewer = tail("web", app);
     await viewer.until(isLive);
     appendFileSync(app, numbered(50_000));
@@ -253,7 +253,7 @@ suite("tailFeed()", () => {
     });
   });
 
-  test("says why an agent refuses or cannot connect, and what to do", async () => {
+  test("explains why an agent refuses or cannot connect, and what to do", async () => {
     await using off = tail("db", slow);
     await using noTask = tail("web", "/no/such.log");
     await using closed = tail("web", app, as(root, `http://127.0.0.1:${await freePort()}`));
@@ -263,7 +263,7 @@ suite("tailFeed()", () => {
     await db.kill();
   });
 
-  test("needs the right to the lines and the right to ask, and ends when one is taken away", async () => {
+  test("needs permission to read lines and to send queries, and ends when one is revoked", async () => {
     await using mayNotAsk = tail("web", app, as(reader));
     await mayNotAsk.fails(/may not ask.*readwrite \/logagent\/web\/questions\//);
     await using otherHost = tail("db", slow, as(operator));
@@ -275,7 +275,7 @@ suite("tailFeed()", () => {
     assert.deepEqual(await questions(), []);
   });
 
-  test("goes on when a new list replaces the task, the file is rotated, and the agent starts again", async () => {
+  test("continues across a task replacement, a rotation and an agent restart", async () => {
     await using viewer = tail("web", app);
     await viewer.until(isLive);
     await put("web/collect_config", [{ path: app, topic: "app", redact: [{ pattern: "new" }] }]);

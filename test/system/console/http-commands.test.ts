@@ -21,7 +21,7 @@ function storeFlags(endpoint: string, ...more: string[]): string[] {
 
 const READY = { readyLine: "ready to serve client requests" };
 
-test("logstore's console comes back after a crash, ends with a store that is killed, and needs its port", async () => {
+test("logstore's console restarts after a crash, exits when the store is killed, and needs its port", async () => {
   const url = `http://127.0.0.1:${await freePort()}`;
   const flags = () => storeFlags("http://127.0.0.1:0", `--listen-console-urls=${url}`);
   await using store = await spawnBin("logstore", flags(), { ...READY, env: { ETCDCTL_USER: "root:pw" } });
@@ -42,7 +42,7 @@ test("logstore's console comes back after a crash, ends with a store that is kil
   await eventually(() => assert.rejects(caller.send(""), { code: "ECONNREFUSED" }), PATIENT);
 });
 
-test("logstore --console-require-secret lets in only the link from its data directory, until it has users", async () => {
+test("logstore --console-require-secret accepts only the link in its data directory, until it has users", async () => {
   const [endpoint, url] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
   const folder = temporaryFolder("store");
   const flags = [`--data-dir=${folder}`, "--console-require-secret", `--listen-console-urls=${url}`];
@@ -66,7 +66,7 @@ test("logstore --console-require-secret lets in only the link from its data dire
   assert.equal((await caller.refusal()).code, "open");
 });
 
-test("logstore with --client-cert-auth lends its certificate to nobody", async () => {
+test("logstore with --client-cert-auth does not let console users act with its certificate", async () => {
   const certificates = new Certificates(temporaryFolder("tls"));
   // The worst case: the member's own certificate names the user root.
   const [{ cert, key }, ca] = [certificates.sign("root"), certificates.ca.cert];
@@ -93,7 +93,7 @@ test("logstore with --client-cert-auth lends its certificate to nobody", async (
   await assert.rejects(caller.send(""), { code: "ECONNREFUSED" });
 });
 
-test("logctl console says what is wrong with its flags", async () => {
+test("logctl console explains invalid flags", async () => {
   for (const [flags, message] of [
     ["--listen=2382", /expected a URL such as/],
     ["--listen=unix:///run/console", /expected http:\/\/ or https:\/\//],

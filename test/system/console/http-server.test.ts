@@ -16,14 +16,14 @@ import { eventually, freePort, temporaryFolder } from "../../support/process.ts"
 import { Caller, PATIENT } from "../../unit/console/http/caller.ts";
 import { serve } from "../../unit/console/http/served.ts";
 
-suite("a console before a store without users", () => {
+suite("a console for a store without users", () => {
   let store: HarnessStore;
   before(async () => {
     store = await startLogstore();
   });
   after(() => store[Symbol.asyncDispose]());
 
-  test("serves its page with a strict policy, and a copy that holds is not sent again", async () => {
+  test("serves its page with a strict CSP, and returns 304 for a matching ETag", async () => {
     await using served = await serve(store.endpoint);
     const response = await fetch(served.url);
     assert.equal(await response.text(), "<!doctype html>");
@@ -35,7 +35,7 @@ suite("a console before a store without users", () => {
     assert.equal((await new Caller(served.url).send("page.js", { headers })).statusCode, 304);
   });
 
-  test("runs an action, and gives a feed the decoded parts of its address", async () => {
+  test("runs an action, and passes the decoded path and query to a feed", async () => {
     await using served = await serve(store.endpoint);
     const caller = new Caller(served.url);
     assert.equal((await caller.post("actions/put", { key: "/logagent/a" })).status, 200);
@@ -44,7 +44,7 @@ suite("a console before a store without users", () => {
     await caller.follow("nothing").then((other) => other.shows(/"code":"missing"/));
   });
 
-  test("tells what is wrong with a request", async () => {
+  test("explains what is wrong with a request", async () => {
     await using served = await serve(store.endpoint);
     const caller = new Caller(served.url);
     assert.match((await caller.post("actions/put", { key: 1 })).message, /^key: /);
@@ -55,7 +55,7 @@ suite("a console before a store without users", () => {
     assert.equal((await caller.send("api/stream/keys/%")).statusCode, 400);
   });
 
-  test("refuses other sites, other names for its address, and proxies", async () => {
+  test("refuses cross-site requests, unknown host names and proxies", async () => {
     await using served = await serve(store.endpoint);
     const caller = new Caller(served.url);
     const put = async (headers: Record<string, string>) =>
@@ -68,7 +68,7 @@ suite("a console before a store without users", () => {
     assert.equal((await caller.refusal({ host: "localhost:8000" })).code, "open");
   });
 
-  test("asks a feed for no more than a slow page takes, and cuts that page off", async () => {
+  test("applies backpressure to a feed for a slow client, and then disconnects it", async () => {
     const feed = { given: 0, hasEnded: false };
     async function* flood() {
       using _end = { [Symbol.dispose]: () => Object.assign(feed, { hasEnded: true }) };
@@ -82,7 +82,7 @@ suite("a console before a store without users", () => {
     response.destroy();
   });
 
-  test("starts a feed again that has failed, and beats while nothing happens", async () => {
+  test("restarts a failed feed, and sends heartbeats while idle", async () => {
     let starts = 0;
     async function* shaky() {
       if (++starts === 1) throw new Error("not yet");
@@ -95,7 +95,7 @@ suite("a console before a store without users", () => {
     );
   });
 
-  test("shares one fleet, which goes when nobody has kept or used it for a while", async () => {
+  test("shares one fleet cache, and drops it after it has been unused for a while", async () => {
     const kept: (RequestContext & Disposable)[] = [];
     const part: ConsoleModule = { actions: { keep: async (context) => kept.push(context.detach()) } };
     await using served = await serve(store.endpoint, { modules: [part] });
@@ -110,7 +110,7 @@ suite("a console before a store without users", () => {
     await served.inTime(() => assert.ok(fleet?.hasEnded));
   });
 
-  test("limits the open pages, and a page that closes makes room", async () => {
+  test("limits the number of open streams, and frees a slot when one closes", async () => {
     await using served = await serve(store.endpoint);
     const caller = new Caller(served.url);
     const streams = await Promise.all(
@@ -121,7 +121,7 @@ suite("a console before a store without users", () => {
     await eventually(async () => assert.equal((await caller.refusal()).code, "open"), PATIENT);
   });
 
-  test("limits the bytes of all actions together, and a small one still passes", async () => {
+  test("limits the total body size of concurrent actions, but still accepts a small one", async () => {
     const [done, begun] = [Promise.withResolvers<void>(), { count: 0 }];
     const wait = () => {
       begun.count += 1;
@@ -139,7 +139,7 @@ suite("a console before a store without users", () => {
     assert.equal((await post(20_000)).status, 200);
   });
 
-  test("stops asking the store about a login whose person has gone", async ({ mock }) => {
+  test("cancels the store request of a login whose client has disconnected", async ({ mock }) => {
     await using served = await serve(store.endpoint);
     const asked = Promise.withResolvers<AbortSignal>();
     mock.method(StoreClient.prototype, "get", async (_key: string, { signal }: { signal: AbortSignal }) => {
@@ -160,7 +160,7 @@ suite("a console before a store without users", () => {
     await eventually(() => assert.ok(signal.aborted), PATIENT);
   });
 
-  test("takes a renewed certificate without a restart", async () => {
+  test("loads a renewed certificate without a restart", async () => {
     const certificates = new Certificates(temporaryFolder("tls"));
     const [tls, renewed] = [certificates.sign("old"), certificates.sign("new")];
     await using served = await serve(store.endpoint, {
@@ -177,7 +177,7 @@ suite("a console before a store without users", () => {
   });
 });
 
-test("a console whose store is away opens a stream, and says so", async () => {
+test("a console whose store is offline opens a stream, and reports the outage", async () => {
   await using served = await serve(`http://127.0.0.1:${await freePort()}`, {
     store: { limits: { retriesMax: 1 } },
   });

@@ -10,7 +10,7 @@ export const PAGE_BYTES = 4096;
 
 export interface WrittenFile {
   readonly bytes: Buffer;
-  /** The content after each commit. */
+  /** The content hash after each commit. */
   readonly hashes: readonly string[];
 }
 
@@ -29,8 +29,8 @@ export async function writtenFile(seed: number, commits: number): Promise<Writte
 }
 
 /**
- * Opens these bytes as a backend, and returns the hash of its content. Undefined: they are refused with a sentence that names the
- * file. A backend that opens must also take writes, and make a copy that is sound.
+ * Opens these bytes as a backend and returns its content hash, or undefined if it is rejected with an error that names
+ * the file. A backend that opens must also accept writes and produce a valid copy.
  */
 export async function openBytes(bytes: Buffer, folder: string): Promise<string | undefined> {
   const [path, copyPath] = [join(folder, "db"), join(folder, "copy")];
@@ -58,7 +58,7 @@ export async function openBytes(bytes: Buffer, folder: string): Promise<string |
   return hash;
 }
 
-/** Flips a bit in each place of a file that has this text. It writes in place, so that a process that has the file open sees it. */
+/** Flips a bit at each occurrence of `text`. Writes in place, so that a process with the file open sees it. */
 export function flipIn(path: string, text: string): void {
   const bytes = readFileSync(path);
   assert.ok(bytes.includes(text), `${path} has ${text}`);

@@ -3,7 +3,7 @@ import { seededRandom } from "../../../base/random.ts";
 import { type Backend, BUCKETS, type Bucket } from "../../../store/backend/backend.ts";
 import { below, pick } from "../../simulation/fuzz/seeds.ts";
 
-/** Writes as a store does: appends with small and large values, compactions, and small buckets that are overwritten. */
+/** Generates a store-like workload: appends of small and large values, compactions, and overwrites in small buckets. */
 export class BackendHistory {
   readonly #random;
   readonly #keys: Buffer[] = [];
@@ -39,7 +39,7 @@ export class BackendHistory {
   }
 }
 
-/** A hash of all that a backend serves, by ranges and by single keys. */
+/** A hash of a backend's whole content, read both by range and by key. */
 export function contentHash(backend: Pick<Backend, "range" | "get">): string {
   const hash = createHash("sha256");
   for (const bucket of BUCKETS) {

@@ -10,7 +10,7 @@ import { type DiskEvent, readJournal, watchedDiskEnv } from "./watched-disk.ts";
 
 const SECTOR_BYTES = 512;
 
-// The real LMDB writes once. From the journal of its calls, each seed makes a file that a power cut could have left.
+// The real LMDB runs once. From the journal of its writes, each seed builds a file that a power failure could leave.
 const folder = temporaryFolder("power-cut");
 const [original, journal] = [join(folder, "original"), join(folder, "journal")];
 const writer = await run(process.execPath, [join(import.meta.dirname, "write-backend.ts")], {
@@ -20,7 +20,7 @@ assert.equal(writer.code, 0, writer.stderr);
 const hashes = writer.stdout.trim().split("\n");
 const events = readJournal(journal);
 
-/** `isKept` is asked for each sector of each write. */
+/** `isKept` is called for each sector of each write. */
 function fileAfter(done: readonly DiskEvent[], isKept: (event: DiskEvent, index: number) => boolean): Buffer {
   const file = Buffer.alloc(Math.max(...done.map(({ position, bytes }) => position + bytes.length)));
   for (const [index, event] of done.entries()) {
@@ -30,7 +30,7 @@ function fileAfter(done: readonly DiskEvent[], isKept: (event: DiskEvent, index:
   return file;
 }
 
-/** What happened before a moment after the first commit, and the last commit that had resolved by then. */
+/** Picks a random moment after the first commit. Returns the events before it, and the last acknowledged commit. */
 function cutAt(random: Random): { done: DiskEvent[]; acknowledged: number } {
   const first = events.findIndex(({ kind }) => kind === "acknowledged") + 1;
   const done = events.slice(0, first + below(random, events.length - first + 1));
@@ -41,7 +41,7 @@ test("the journal has every write of LMDB", () => {
   assert.ok(fileAfter(events, () => true).equals(readFileSync(`${original}-db`)));
 });
 
-test("LmdbBackend keeps each commit that resolved, whichever sectors a power cut drops (etcd#11949)", async (report) => {
+test("LmdbBackend keeps every acknowledged commit, whichever sectors a power failure drops (etcd#11949)", async (report) => {
   await forSeeds({ count: 80, expected: ["the last commit"], report }, async (random) => {
     const { done, acknowledged } = cutAt(random);
     const synced = done.findLastIndex(({ kind }) => kind === "synced");
@@ -55,7 +55,7 @@ test("LmdbBackend keeps each commit that resolved, whichever sectors a power cut
   });
 });
 
-test("LmdbBackend has a whole commit or names the damage, when the disk has lied about its syncs", async (report) => {
+test("LmdbBackend opens at a whole commit or reports corruption if the disk ignored syncs", async (report) => {
   await forSeeds({ count: 120, expected: ["named", "a whole commit"], report }, async (random) => {
     const { done } = cutAt(random);
     const from = Math.max(

@@ -14,7 +14,7 @@ import { READY, StoreFixture } from "./store-fixture.ts";
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** A real file system. `leave()` fills it up to so many free bytes. */
+/** A real tmpfs. `leave()` fills it until only `freeBytes` remain. */
 function smallDisk(bytes: number) {
   const folder = temporaryFolder("full");
   const filler = join(folder, "filler");
@@ -31,7 +31,7 @@ function smallDisk(bytes: number) {
 }
 
 inNamespace(import.meta.filename, () => {
-  test("LmdbBackend names a full disk, and keeps each commit that resolved", async (report) => {
+  test("LmdbBackend reports a full disk, and keeps every acknowledged commit", async (report) => {
     using disk = smallDisk(8 * MIB);
     const [path, copyPath] = [join(disk.folder, "db"), join(disk.folder, "copy")];
     const expected = ["open", "commit", "copy", "openCopy"] as const;
@@ -49,7 +49,7 @@ inNamespace(import.meta.filename, () => {
         fillBefore("commit", 2 * MIB);
         for (let commit = 0; commit < 3 || step === "commit"; commit += 1) {
           history.write(backend);
-          // Many large pages in one write are what makes the library overrun its buffer.
+          // Many large pages in one write make the library overrun its buffer.
           if (step === "commit") backend.put("alarm", `a${commit}`, Buffer.alloc(below(random, 400 * KIB)));
           await backend.commit();
           kept = contentHash(backend);
@@ -73,11 +73,11 @@ inNamespace(import.meta.filename, () => {
     });
   });
 
-  test("logstore refuses a backup on a full disk, ends with a reason when it can't write, and keeps what it acknowledged", async (report) => {
+  test("on a full disk, logstore refuses a backup, exits with a reason, and keeps what it acknowledged", async (report) => {
     await forSeeds({ count: 2, expected: [], report }, async (random, seed) => {
       using disk = smallDisk(160 * MIB);
       const fixture = new StoreFixture(join(disk.folder, "data"));
-      // The log either has its zeros before the disk is full, or it grows with each write.
+      // The WAL is either preallocated before the disk fills up, or grows with each write.
       const isFullAtStart = seed % 2 === 0;
       if (isFullAtStart) disk.leave(below(random, 6 * MIB));
       await using store = await fixture.start({ readyLine: new RegExp(`${READY}|"level":60`) });

@@ -12,7 +12,7 @@ import {
 
 export const READY = "ready to serve client requests";
 
-/** The data folder of a store of one member, and the puts that it has acknowledged. */
+/** The data folder of a single-member store, and the puts that it has acknowledged. */
 export class StoreFixture {
   readonly dataFolder: string;
   readonly acknowledged = new Map<string, Buffer>();
@@ -26,7 +26,7 @@ export class StoreFixture {
     return join(this.dataFolder, "member/db");
   }
 
-  /** It waits until the store serves, unless `readyLine` says otherwise. `sources` is the folder of another release. */
+  /** Waits until the store is ready, or for `readyLine`. `sources` is the checkout of another release. */
   async start(options: StartOptions & { readonly sources?: string } = {}): Promise<RunningProcess> {
     this.url = `http://127.0.0.1:${await freePort()}`;
     const args = [
@@ -39,7 +39,7 @@ export class StoreFixture {
     return startProcess(process.execPath, args, { readyLine: READY, ...options });
   }
 
-  /** Puts values of so many bytes under new keys. */
+  /** Puts values of these sizes under new keys. */
   async put(sizes: Iterable<number>): Promise<void> {
     using client = new RawClient(this.url);
     for (const size of sizes) {

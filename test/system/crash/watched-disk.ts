@@ -4,7 +4,7 @@ import { must } from "../../support/namespace.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 const HEAD_BYTES = 24;
-/** By their numbers in watched-disk.c. The writer itself notes that a commit has resolved. */
+/** Indexed by the numbers in watched-disk.c. "acknowledged" is recorded by the writer itself, after each commit. */
 const KINDS = [undefined, "written", "writtenThrough", "synced", "acknowledged"] as const;
 
 export interface DiskEvent {
@@ -13,7 +13,7 @@ export interface DiskEvent {
   readonly bytes: Buffer;
 }
 
-/** Variables that put watched-disk.c between a process and the files whose paths begin so. It needs a C compiler. */
+/** Environment variables that preload watched-disk.c for files with this path prefix. Needs a C compiler. */
 export function watchedDiskEnv(path: string): Readonly<Record<string, string>> {
   const library = join(temporaryFolder("watched-disk"), "watched-disk.so");
   const source = join(import.meta.dirname, "watched-disk.c");

@@ -1,4 +1,4 @@
-// A program: it makes commits to the backend at WATCHED_PATH, and prints the hash of the content after each.
+// Makes commits to the backend at WATCHED_PATH, and prints the content hash after each.
 import { LmdbBackend } from "../../../store/backend/lmdb-backend.ts";
 import { BackendHistory, contentHash } from "./backend-history.ts";
 import { noteAcknowledged } from "./watched-disk.ts";

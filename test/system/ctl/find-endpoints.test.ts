@@ -31,7 +31,7 @@ suite("logctl --discovery-srv", () => {
   });
   after(() => Promise.all([store[Symbol.asyncDispose](), names.close()]));
 
-  /** The endpoints that are healthy. */
+  /** Runs `endpoint health`, and returns the healthy endpoints. */
   async function healthy(flags: readonly string[], endpoint = away) {
     const { code, stdout, stderr } = await logctl(["endpoint", "health", "--command-timeout=60s", ...flags], {
       endpoint,
@@ -39,7 +39,7 @@ suite("logctl --discovery-srv", () => {
     return { code, endpoints: stdout.toString().match(/^\S+/gm) ?? [], stderr };
   }
 
-  test("the records win over --endpoints, also for `endpoint` (etcd issue 17886)", async () => {
+  test("SRV records override --endpoints, even for `endpoint` (etcd issue 17886)", async () => {
     assert.deepEqual(await healthy(["-d", "example.test", cacert]), {
       code: 0,
       endpoints: [secure, plain],
@@ -47,13 +47,13 @@ suite("logctl --discovery-srv", () => {
     });
   });
 
-  test("a process takes the domain and the name from its variables", async () => {
+  test("reads the domain and the service name from the environment", async () => {
     const env = { ...names.env, ETCDCTL_DISCOVERY_SRV: "example.test", ETCDCTL_DISCOVERY_SRV_NAME: "blue" };
     const result = await runBin("logctl", ["put", "a", "1", `--endpoints=${away}`], { env });
     assert.deepEqual(result, { code: 0, stdout: "OK\n", stderr: "" });
   });
 
-  test("--insecure-discovery=false takes only records with TLS, and --endpoints where there is none", async () => {
+  test("--insecure-discovery=false uses only TLS records, and falls back to --endpoints", async () => {
     const flags = ["--discovery-srv=example.test", "--insecure-discovery=false", cacert];
     const stderr = `ignoring discovered insecure endpoint "${plain}"\n`;
     assert.deepEqual(await healthy(flags), { code: 0, endpoints: [secure], stderr });
@@ -65,7 +65,7 @@ suite("logctl --discovery-srv", () => {
     });
   });
 
-  test("a domain without records is a failure that names what was asked for", async () => {
+  test("a domain without records fails with the names that were queried", async () => {
     const { code, stderr } = await healthy(["-d", "other.test"], plain);
     assert.equal(code, 1);
     assert.match(

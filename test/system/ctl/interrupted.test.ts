@@ -10,19 +10,19 @@ import { logctl } from "../../unit/ctl/run-logctl.ts";
 const CTRL_C = "\x03";
 const bin = path.resolve(import.meta.dirname, "../../../ctl/bin.js");
 
-/** Says nothing and does not end, as a terminal before which nobody types. */
+/** Input that never yields and never ends, like an idle terminal. */
 async function* silence(): AsyncGenerator<Uint8Array> {
   await new Promise(() => undefined);
   yield Buffer.alloc(0);
 }
 
-suite("a command that waits for input ends when it is interrupted", { timeout: 60_000 }, () => {
+suite("a command that waits for input exits when it is interrupted", { timeout: 60_000 }, () => {
   const CASES = [
     { args: ["put", "key"], signalName: "SIGINT", code: 130 },
     { args: ["put", "key"], signalName: "SIGTERM", code: 143 },
     { args: ["txn"], signalName: "SIGINT", code: 130 },
     { args: ["txn", "-i"], signalName: "SIGTERM", code: 143 },
-    // It has no end of its own, and so it did what it was asked for.
+    // A watch never ends on its own, so an interrupt counts as success.
     { args: ["watch", "-i"], signalName: "SIGINT", code: 0 },
   ] as const;
   for (const { args, signalName, code } of CASES) {
@@ -35,12 +35,12 @@ suite("a command that waits for input ends when it is interrupted", { timeout: 6
     });
   }
 
-  test("txn -i on a terminal, by Ctrl-C", async () => {
+  test("txn -i on a terminal exits on Ctrl-C", async () => {
     const { code, output } = await logctlOnTerminal(["txn", "-i"], { ready: "compares:", keys: CTRL_C });
     assert.deepEqual([code, output], [130, "compares:\r\n^C"]);
   });
 
-  test("txn -i in a pipe that stays open, by SIGTERM, and as a shell sees it", async () => {
+  test("txn -i on an open pipe dies of SIGTERM, so that a shell sees the signal", async () => {
     const child = spawn(process.execPath, [bin, "txn", "-i"], { stdio: ["pipe", "pipe", "inherit"] });
     await once(child.stdout, "data");
     child.kill("SIGTERM");
@@ -49,7 +49,7 @@ suite("a command that waits for input ends when it is interrupted", { timeout: 6
   });
 });
 
-test("output that cannot be written fails the command, in one sentence", { timeout: 60_000 }, async () => {
+test("unwritable output fails the command with a one-line error", { timeout: 60_000 }, async () => {
   const shell = spawn("sh", ["-c", '"$0" "$1" version > /dev/full', process.execPath, bin]);
   const errors: Buffer[] = [];
   shell.stderr.on("data", (chunk: Buffer) => errors.push(chunk));

@@ -15,7 +15,7 @@ async function file(name: string, text: string): Promise<string> {
 }
 
 suite("logagent", () => {
-  test("takes help for a command that does not exist for wrong usage", async () => {
+  test("treats help for an unknown command as a usage error", async () => {
     for (const args of [
       ["nosuch", "--help"],
       ["-h", "nosuch"],
@@ -68,7 +68,7 @@ suite("logagent", () => {
     });
   }
 
-  test("run, check and audit exit 1 with a config file that is not there, and say so in one line", async () => {
+  test("run, check and audit exit 1 with a one-line error if the config file is missing", async () => {
     for (const command of ["run", "check", "audit"]) {
       const result = await runBin("logagent", [command, "--config", "/nowhere.yaml"]);
       assert.deepEqual(result, {
@@ -97,7 +97,7 @@ suite("logagent check", () => {
     assert.throws(() => readFileSync(`${folder}/never`), { code: "ENOENT" });
   });
 
-  test("takes the config's place from LOGAGENT_CONFIG, and the collect config from stdin", async () => {
+  test("reads the config path from LOGAGENT_CONFIG, and the collect config from stdin", async () => {
     const config = await file("env.yaml", "");
     const result = await runBin("logagent", ["check", "--collect", "-"], {
       env: { LOGAGENT_CONFIG: config, LOGAGENT_SINK_TYPE: "file" },
@@ -135,7 +135,7 @@ suite("logagent check", () => {
     });
   }
 
-  test("says when a certificate has no key beside it", async () => {
+  test("warns about a certificate without a key", async () => {
     const { ca } = new Certificates(folder);
     const config = await file("lone.yaml", `store: { tls: { cert: ${ca.cert} } }\n`);
     const { code, stderr } = await runBin("logagent", ["check", "--config", config]);
@@ -148,7 +148,7 @@ suite("logagent check", () => {
     );
   });
 
-  test("says when a path is a pattern that misses the file of its name", async () => {
+  test("warns if a path is a pattern that does not match the file of the same name", async () => {
     const config = await file("brackets.yaml", `allow: ["${folder}/**"]\n`);
     const log = await file("[0-9] [a].log", "1\n");
     const collect = await file("brackets.json", JSON.stringify([{ path: log, topic: "t" }]));
@@ -161,7 +161,7 @@ suite("logagent check", () => {
     assert.ok(stderr.includes(`write "${folder}/\\\\[0-9\\\\] \\\\[a\\\\].log"`), stderr);
   });
 
-  test("exits 1 with a collect config that an agent would refuse, by its name", async () => {
+  test("exits 1 with a collect config that an agent would refuse, naming the file", async () => {
     const config = await file("allow.yaml", 'allow: ["/var/log/**"]\n');
     const collect = await file("bad.json", '[{"path":"/etc/passwd","topic":"t"}]');
     const { code, stderr } = await runBin("logagent", ["check", "--config", config, "--collect", collect]);

@@ -31,7 +31,7 @@ async function printed(agent: HarnessAgent): Promise<Printed> {
 }
 
 suite("logagent audit", () => {
-  test("audit, explain and preview escape file names for people, and keep data exact", async () => {
+  test("audit, explain and preview escape file names for display, and keep data exact", async () => {
     await using store = await startLogstore();
     const out = temporaryFolder("out");
     await using agent = await startAgent({ endpoint: store.endpoint, sink: { type: "file", path: out } });
@@ -59,7 +59,7 @@ suite("logagent audit", () => {
     }
   });
 
-  test("adds up beside an agent, after a kill and after its end; says why when it does not", async () => {
+  test("balances with a running, killed or stopped agent, and explains when it does not", async () => {
     await using store = await startLogstore();
     const out = temporaryFolder("out");
     await using agent = await startAgent({ endpoint: store.endpoint, sink: { type: "file", path: out } });
@@ -75,7 +75,7 @@ suite("logagent audit", () => {
         { seen: 20, acked: 20, held: 0, lost: 0, linesDropped: 1, isClosed: false },
       );
     });
-    // Unfinished: seen, and lost with the truncation.
+    // A partial line is seen, and then lost by the truncation.
     appendFileSync(file, "four");
     await eventually(async () => assert.equal((await printed(agent)).totals.held, 4));
     truncateSync(file, 0);
@@ -110,11 +110,11 @@ suite("logagent audit", () => {
     assert.deepEqual((JSON.parse(json.stdout) as Printed).addsUp, false);
   });
 
-  test("fails when an agent has ended in peace and a file of which it held bytes is gone", async () => {
+  test("fails if the agent stopped cleanly and a file with unshipped bytes is gone", async () => {
     await using store = await startLogstore();
     await using agent = await startAgent({
       endpoint: store.endpoint,
-      // Nobody listens there.
+      // Nothing listens on this port.
       sink: { type: "kafka", brokers: ["127.0.0.1:1"] },
       more: { shutdown: { drainMs: 0 } },
     });
@@ -132,7 +132,7 @@ suite("logagent audit", () => {
     assert.match(stderr, /a\.log \(\w+\): 4 bytes are held by nobody: no agent runs, and the file is gone;/);
   });
 
-  test("exits 1 where no agent has ever run, and 2 with wrong usage", async () => {
+  test("exits 1 if no agent has ever run, and 2 on a usage error", async () => {
     const folder = temporaryFolder("audit");
     const config = path.join(folder, "agent.yaml");
     writeFileSync(config, JSON.stringify({ dataDir: folder }));

@@ -8,7 +8,7 @@ import { startLogstore } from "../../support/harness.ts";
 import { inNamespace, must } from "../../support/namespace.ts";
 
 inNamespace(import.meta.filename, () => {
-  test("logagent doctor goes by the running agent's capabilities, mounts, limits and variables, and not by root's", async () => {
+  test("logagent doctor uses the running agent's capabilities, mounts, limits and environment, not root's", async () => {
     await using store = await startLogstore();
     const practice = new Practice(store.endpoint);
     const [closed, covered] = [practice.log("closed.log", 0o000), practice.log("covered/app.log")];
@@ -25,7 +25,7 @@ inNamespace(import.meta.filename, () => {
       ],
       { LOGAGENT_IP: "web1" },
     );
-    // This limit is the user namespace's own.
+    // This limit is local to the user namespace.
     writeFileSync("/proc/sys/user/max_inotify_watches", "1");
     const report = await practice.doctor();
     report.has("agent", "ok", /checked as user root .* from process \d+, with its mounts/);
@@ -43,7 +43,7 @@ inNamespace(import.meta.filename, () => {
     (await practice.doctor()).all("ok", "inotify");
   });
 
-  test("logagent doctor finds a data folder without inodes, and one that is read-only", async () => {
+  test("logagent doctor detects a data folder that is read-only and short of inodes", async () => {
     const practice = new Practice("http://127.0.0.1:1");
     mkdirSync(practice.dataDir);
     must("mount", "-t", "tmpfs", "-o", "size=200m,nr_inodes=4,ro", "none", practice.dataDir);

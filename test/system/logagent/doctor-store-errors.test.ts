@@ -37,7 +37,7 @@ test("a store that is not listening gives Node's errno", async () => {
   assert.equal(await codeAt(`http://127.0.0.1:${await freePort()}`), "ECONNREFUSED");
 });
 
-test("a failed TLS handshake with the store gives Node's code, whatever the names say", async () => {
+test("a failed TLS handshake with the store gives Node's error code, regardless of the certificate's names", async () => {
   const ours = new Certificates(temporaryFolder("ours"));
   const theirs = new Certificates(temporaryFolder("theirs"));
   const ca = ours.ca.cert;

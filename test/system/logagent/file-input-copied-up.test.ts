@@ -28,7 +28,7 @@ import {
 
 const HOUR_MS = 3_600_000;
 
-/** The folder of the logs is one of a container's: files of the image below, what the container writes above. */
+/** Mounts the logs folder as a container's overlayfs, with the image as the lower layer. */
 class Container implements AsyncDisposable {
   readonly fixture: SourceFixture;
   readonly image: string;
@@ -40,7 +40,7 @@ class Container implements AsyncDisposable {
     this.#written = join(fixture.folder, "written");
   }
 
-  /** `build` makes the files of the image, which is older than the container unless told. */
+  /** `build` creates the image's files. By default, the image is older than the container. */
   static async start(build: (image: string) => void, { isOlder = true } = {}): Promise<Container> {
     const container = new Container(await openCase());
     mkdirSync(container.image);
@@ -76,8 +76,8 @@ function build(image: string): void {
 }
 
 function inside(): void {
-  suite("a file of a container's image is read on", () => {
-    test("when it is written first while the agent runs, and after a restart", async () => {
+  suite("reading continues when overlayfs copies up an image's file", () => {
+    test("when it is first written while the agent runs, and after a restart", async () => {
       await using container = await Container.start(build);
       const { fixture } = container;
       let running = fixture.start({ path: fixture.path("*.log") });
@@ -105,7 +105,7 @@ function inside(): void {
       await fixture.stop(running);
     });
 
-    test("when it has a second name, so that the copy gets another number", async () => {
+    test("when it has a hard link, so that the copy gets a new inode number", async () => {
       await using container = await Container.start((image) => {
         build(image);
         linkSync(join(image, "app.log"), join(image, "app.old"));
@@ -149,7 +149,7 @@ function inside(): void {
       });
     }
 
-    test("when its layer was written after the container's was made, and can be seen", async () => {
+    test("when its layer is newer than the container's, and is visible", async () => {
       await using container = await Container.start(build, { isOlder: false });
       const { fixture } = container;
       let running = fixture.start({ path: fixture.path("*.log") });
@@ -190,12 +190,12 @@ function inside(): void {
     });
   });
 
-  suite("another file at the path of one of a container's image is shipped whole", () => {
+  suite("a file that replaces one from the image is shipped from the start", () => {
     for (const [what, empty] of [
       ["when the container emptied it", (path) => truncateSync(path)],
       ["when the container deleted it", (path) => unlinkSync(path)],
     ] as readonly (readonly [string, (path: string) => void])[]) {
-      test(`${what}, and writes the same`, async () => {
+      test(`${what}, and wrote the same content`, async () => {
         await using container = await Container.start(build);
         const { fixture } = container;
         let running = fixture.start({ path: fixture.path("*.log") });

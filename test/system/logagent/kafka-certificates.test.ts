@@ -7,17 +7,17 @@ import { openClient, putConfig, startAgent, startLogstore } from "../../support/
 import { eventually, freePort, runBin, temporaryFolder } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
-suite("certificates for Kafka that do not belong together", () => {
+suite("a mismatched Kafka client certificate and key", () => {
   const folder = temporaryFolder("kafka-certificates");
 
   for (const type of ["kafka", "kafkajs"]) {
-    test(`are refused by check; an agent that runs lives on, and says so (${type})`, async () => {
+    test(`are rejected by check, while a running agent stays up and reports them (${type})`, async () => {
       const certificates = new Certificates(folder);
       const [client, other] = [certificates.sign("client"), certificates.sign("other")];
       const tls = { enabled: true, ca: certificates.ca.cert, cert: client.cert, key: other.key };
       await using store = await startLogstore();
       const sink = { type, brokers: [`127.0.0.1:${await freePort()}`], tls };
-      // What cannot be delivered is not waited for.
+      // Do not wait at shutdown for lines that cannot be delivered.
       const more = { shutdown: { drainMs: 0 } };
       await using agent = await startAgent({ endpoint: store.endpoint, sink, more });
       await using kept = openClient(store.endpoint);

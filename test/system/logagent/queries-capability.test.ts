@@ -13,7 +13,7 @@ const rules = { allow: ["/**"], variables: new Map() };
 console.log(await matchFiles(question, { rules, clock, signal: new AbortController().signal }));
 `;
 
-test("matchFiles() counts a file that only a capability lets the agent read", async () => {
+test("matchFiles() counts a file that the agent can read only through a capability", async () => {
   const file = path.join(temporaryFolder("logs"), "closed.log");
   writeFileSync(file, "12345", { mode: 0 });
   const filesWith = async (...flags: readonly string[]) => {

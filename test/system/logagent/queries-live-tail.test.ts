@@ -42,7 +42,7 @@ const brief = (items: readonly TailItem[]) =>
   items.map((item) => ("text" in item ? item.text : item.skipped));
 
 suite("LineSampler", () => {
-  test("takes 100 lines a second, the last ones of a delivery, and says where it has skipped how many", () => {
+  test("keeps 100 lines per second, the last ones of a delivery, and reports the skipped counts in place", () => {
     const sampler = new LineSampler();
     sampler.offer(deliveryOf(numbers(0, 60)), 0);
     sampler.offer(deliveryOf(numbers(60, 200)), 10);
@@ -52,7 +52,7 @@ suite("LineSampler", () => {
     assert.deepEqual(brief(sampler.fetch()), [5, "next"]);
   });
 
-  test("cuts a long line between two characters, and takes a bounded number of bytes", () => {
+  test("truncates a long line at a character boundary, and limits the bytes per second", () => {
     const sampler = new LineSampler();
     sampler.offer(deliveryOf(Array(100).fill("€".repeat(3000))), 0);
     const [skipped, ...lines] = sampler.fetch();
@@ -63,14 +63,14 @@ suite("LineSampler", () => {
     assert.deepEqual(lines[0], { atMs: 7, source: path, text: "€".repeat(2730), moreBytes: 810 });
   });
 
-  test("holds no more while nobody fetches", () => {
+  test("does not grow while nobody fetches", () => {
     const sampler = new LineSampler();
     for (let second = 0; second < 50; second++) sampler.offer(deliveryOf(numbers(0, 100)), second * 1000);
     assert.deepEqual(brief(sampler.fetch()), [...numbers(0, 100), 4900]);
   });
 });
 
-test("tailTarget() allows only the hosts of the agent's own file, and no plain text beside a store with TLS", () => {
+test("tailTarget() allows only hosts from the agent's config, and no plain HTTP if the store uses TLS", () => {
   const cases = [
     ["http://Store.example:2379", "http://store.example:2382", "http://store.example:2382/agents/lines/1f"],
     ["store.example:2379", "https://u:p@store.example/ops/?a#b", "https://store.example/ops/agents/lines/1f"],
@@ -93,7 +93,7 @@ test("tailTarget() allows only the hosts of the agent's own file, and no plain t
   }
 });
 
-suite("answerTail()", () => {
+suite("handleTailQuery()", () => {
   function look(url: string, { store = {}, clock = systemClock, taps = new Taps() } = {}) {
     const deps = {
       config: agentConfigSchema.parse({ store }),
@@ -109,7 +109,7 @@ suite("answerTail()", () => {
     };
   }
 
-  test("follows no redirect", async () => {
+  test("does not follow redirects", async () => {
     const asked: unknown[] = [];
     using server = await serve((request, response) => {
       asked.push(request.url);
@@ -120,14 +120,14 @@ suite("answerTail()", () => {
     assert.deepEqual([asked, taps.size], [["/agents/lines/1f"], 0]);
   });
 
-  test("refuses a look too many", async () => {
+  test("refuses a live tail over the limit", async () => {
     const taps = new Taps();
     for (let count = 0; count < TAILS_MAX; count++) taps.add(path, () => undefined);
     using server = await serve(() => assert.fail("it has called"));
     assert.match(String(await look(server.url, { taps }).ended), /"busy"/);
   });
 
-  test("trusts a console by the store's authority alone", async () => {
+  test("trusts a console only through the store's CA", async () => {
     const [ours, other] = [1, 2].map(() => new Certificates(temporaryFolder("authority"))) as [
       Certificates,
       Certificates,
@@ -143,7 +143,7 @@ suite("answerTail()", () => {
     assert.equal(await look(url, trusting(ours)).ended, undefined);
   });
 
-  test("holds up no delivery for a console that stops reading, and tells it later what was skipped", async () => {
+  test("does not block deliveries for a console that stops reading, and later reports what was skipped", async () => {
     const called = Promise.withResolvers<IncomingMessage>();
     using server = await serve((request, response) => {
       response.flushHeaders();
@@ -153,7 +153,7 @@ suite("answerTail()", () => {
     const clock: Clock = { ...systemClock, monotonicMs: () => nowMs, sleep: () => nextTurn() };
     const { taps, gone, ended } = look(server.url, { clock });
     const request = await called.promise;
-    // Each delivery is within the limits, and is 64 kB. All of them are far more than the kernel holds for a connection.
+    // Each 64 kB delivery is within the limits. Together they far exceed the kernel's socket buffers.
     const [delivery, deliveries] = [deliveryOf(Array(8).fill("x".repeat(8000))), 1000];
     let shipped = 0;
     const deliver: Sink["deliver"] = async ({ spans }) => {
@@ -163,7 +163,7 @@ suite("answerTail()", () => {
     for (let count = 0; count < deliveries; count++) {
       await sink.deliver(delivery, gone);
       await nextTurn();
-      // The time stands still until the agent has had the console's answer.
+      // Keep the clock still until the agent has received the console's response.
       if (count > 100) nowMs += 1000;
     }
     assert.equal(shipped, 8 * deliveries);

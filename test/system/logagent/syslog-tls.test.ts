@@ -23,7 +23,7 @@ async function dial(fixture: SyslogFixture, own?: KeyPair, more: ConnectionOptio
   return socket.on("error", () => undefined).resume();
 }
 
-test("a TLS port takes up renewed files, keeps its connections, and keeps the old files while the new ones do not fit", async () => {
+test("a TLS port loads renewed files without dropping connections, and keeps the old ones while the new ones mismatch", async () => {
   const folder = temporaryFolder("syslog-tls");
   const tls = { cert: `${folder}/cert.pem`, key: `${folder}/key.pem` };
   await using fixture = await SyslogFixture.open({ tls });
@@ -43,7 +43,7 @@ test("a TLS port takes up renewed files, keeps its connections, and keeps the ol
   await fixture.arrived(["<13>a"]);
 });
 
-test("with syslog.tls.ca only a sender with a certificate of that authority is heard", async () => {
+test("with syslog.tls.ca, only senders with a certificate from that CA are accepted", async () => {
   await using fixture = await SyslogFixture.open({ tls: { ...first, ca: certificates.ca.cert } });
   await fixture.apply(fixture.entry("tls"));
   const stranger = new Certificates(temporaryFolder("syslog-tls")).ca;
@@ -56,7 +56,7 @@ test("with syslog.tls.ca only a sender with a certificate of that authority is h
   await fixture.arrived(["<13>true"]);
 });
 
-test("a full buffer stops the reading of TLS, and a stop reads it to its end", async () => {
+test("a full buffer pauses a TLS connection, and a stop drains it", async () => {
   await using fixture = await SyslogFixture.open({ tls: first });
   fixture.sink.closeTopic("t");
   await fixture.apply(fixture.entry("tls", { bufferBytes: 1024 * 1024 }));
@@ -71,7 +71,7 @@ test("a full buffer stops the reading of TLS, and a stop reads it to its end", a
   assert.deepEqual(fixture.sink.lines(), messages);
 });
 
-test("a TLS port sends no ticket: a sender that closed without reading it would lose its last messages", async () => {
+test("a TLS port sends no session ticket, because a sender that closes without reading it would lose messages", async () => {
   await using fixture = await SyslogFixture.open({ tls: first });
   await fixture.apply(fixture.entry("tls"));
   const socket = await dial(fixture, undefined, { minVersion: "TLSv1.3" });
@@ -81,13 +81,13 @@ test("a TLS port sends no ticket: a sender that closed without reading it would 
   await fixture.arrived(["<13>new", "<13>old"]);
 });
 
-test("a TLS port without a certificate says where one belongs", async () => {
+test("a TLS port without a certificate names the options to set", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tls"));
   await fixture.problem(/set syslog.tls.cert and syslog.tls.key/);
 });
 
-test("a plain port refuses a sender that speaks TLS, and makes no record of its handshake", async () => {
+test("a plain port rejects a TLS sender, and does not ship its handshake", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   const refused = assert.rejects(dial(fixture));

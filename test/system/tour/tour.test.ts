@@ -7,7 +7,7 @@ import { onTerminal } from "../../unit/ctl/on-terminal.ts";
 import { TOUR_LIMIT_MS, tourCommand } from "./tour-command.ts";
 
 const STAYING = path.resolve(import.meta.dirname, "../../../scripts/demo/tour/keep-running.ts");
-/** A scenario of one line, which goes on when something is typed, and leaves that unread. */
+/** A one-line scenario that continues once there is input, but leaves it unread. */
 const STAYER = `
   import { execFileSync } from "node:child_process";
   import { stay } from ${JSON.stringify(STAYING)};
@@ -19,7 +19,7 @@ const STAYER = `
   console.log("ended by", stop.signal.aborted ? "a signal" : "a line");`;
 
 suite("npm start", () => {
-  test("ends by itself under a script, and says where the console would be", async () => {
+  test("exits on its own when run from a script, and says where the console would be", async () => {
     const { args, env } = tourCommand();
     const { code, stdout, stderr } = await run(process.execPath, args, { env, timeoutMs: TOUR_LIMIT_MS });
     assert.equal(code, 0, stderr);
@@ -29,7 +29,7 @@ suite("npm start", () => {
     ]);
   });
 
-  test("stays until Ctrl-C where only its input is a terminal", async () => {
+  test("keeps running until Ctrl-C if only stdin is a terminal", async () => {
     const piped = `
       import { isStartedAtTerminal, stay } from ${JSON.stringify(STAYING)};
       const stop = new AbortController();
@@ -42,7 +42,7 @@ suite("npm start", () => {
     ["\r", "a line"],
     ["\x03", "a signal"],
   ] as const)
-    test(`stays at a terminal until ${cause}, also after an Enter during the scenario`, async () => {
+    test(`keeps running at a terminal until ${cause}, even after an Enter during the scenario`, async () => {
       const turns = [
         { ready: "a scenario", keys: "\r" },
         { ready: "until Enter or Ctrl-C", keys },
@@ -55,7 +55,7 @@ suite("npm start", () => {
       assert.equal(code, 0);
     });
 
-  test("readTourOptions() refuses what it does not know", () => {
+  test("readTourOptions() rejects unknown and empty options", () => {
     assert.match(JSON.stringify(readTourOptions(["--stay"])), /"problem":"Unknown option '--stay'/);
     assert.deepEqual(readTourOptions(["--folder="]), { problem: "--folder is empty, expected a path" });
   });

@@ -6,7 +6,7 @@ import { parseEntry } from "../../../../conf/collect/parse-entry.ts";
 import { TestJournal } from "../../../support/journal.ts";
 import { journalFixture, soon } from "../../../unit/logagent/inputs/journal/journal-fixture.ts";
 
-test("a link out of allow that is made while journalctl runs is not shipped", async (t) => {
+test("a symlink out of allow that is created while journalctl runs is not shipped", async (t) => {
   const { journal, start } = journalFixture(t);
   journal.write(["inside"]);
   const { sink, ships, problems } = start();
@@ -21,7 +21,7 @@ test("a link out of allow that is made while journalctl runs is not shipped", as
   assert.match(problems(), /is outside allow/);
 });
 
-test("a link out of allow is not read under any spelling of a machine's id", async (t) => {
+test("a symlink out of allow is not read under any spelling of a machine ID", async (t) => {
   const outside = new TestJournal();
   outside.write(["outside"]);
   for (const name of ["A".repeat(32), "01234567-89ab-cdef-0123-456789abcdef"]) {
@@ -43,13 +43,13 @@ test("a secret that redact hides in the message is not shipped in SYSLOG_RAW", a
   assert.doesNotMatch(sink.lines().join(), /token/);
 });
 
-test("a pattern of units with a range that descends is refused", () => {
+test("a unit pattern with a descending range is rejected", () => {
   const parsed = (unit: string) => parseEntry({ journal: { units: [unit] }, topic: "t" });
   assert.match(JSON.stringify(parsed("tty[9-1]*")), /ranges ascend/);
   for (const unit of ["tty[1-9]*", "[!a-z0-9-]", "web-a[xy]"]) assert.equal(parsed(unit).kind, "valid");
 });
 
-test("a file that can't be read for a while is not shipped again afterwards", async (t) => {
+test("a temporarily unreadable file is not shipped again afterwards", async (t) => {
   const { journal, dataDir, start } = journalFixture(t);
   const old = path.join(journal.folder, "remote-a.journal");
   const aside = path.join(dataDir, "aside");

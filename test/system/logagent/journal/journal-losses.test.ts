@@ -10,7 +10,7 @@ function vacuum(journal: TestJournal): void {
   assert.deepEqual(journal.archived, []);
 }
 
-/** Overwrites the heads of the entry objects with these sequence numbers. */
+/** Zeroes the headers of the entry objects with these sequence numbers. */
 function damage(file: string, isDamaged: (seqnum: number) => boolean): void {
   const bytes = readFileSync(file);
   const number = (at: number) => Number(bytes.readBigUInt64LE(at));
@@ -22,7 +22,7 @@ function damage(file: string, isDamaged: (seqnum: number) => boolean): void {
   writeFileSync(file, bytes);
 }
 
-test("entries that were vacuumed while the agent was down are one loss, with their number", async (t) => {
+test("entries vacuumed while the agent was offline are reported as one loss, with their count", async (t) => {
   const { journal, start, stored } = journalFixture(t);
   journal.write(["shipped"]);
   const first = start();
@@ -32,7 +32,7 @@ test("entries that were vacuumed while the agent was down are one loss, with the
   journal.writeLastOfFile("lost too");
   journal.write(["kept"]);
   vacuum(journal);
-  // The first of them ends without an acknowledgement.
+  // The first run stops without an acknowledgement.
   for (const autoAck of [false, true]) {
     const { ships, losses, task, stop } = start({}, { autoAck });
     await ships(["kept"]);
@@ -43,7 +43,7 @@ test("entries that were vacuumed while the agent was down are one loss, with the
   assert.equal((await stored())?.losses.entries, 40);
 });
 
-test("a quiet unit whose last entry was vacuumed has no loss, and neither has a journal that was vacuumed before", async (t) => {
+test("vacuuming causes no loss for a quiet unit's last entry, or for entries from before the first start", async (t) => {
   const { journal, start } = journalFixture(t);
   const quiet = (MESSAGE: string) => ({ MESSAGE, _SYSTEMD_UNIT: "quiet.service" });
   journal.writeLastOfFile("before the first start");
@@ -60,7 +60,7 @@ test("a quiet unit whose last entry was vacuumed has no loss, and neither has a 
   assert.deepEqual([first.sink.lines(), second.losses()], [["long ago"], []]);
 });
 
-test("while the topic waits, the backlog shows, and each entry is shipped or counted as lost", async (t) => {
+test("while the topic is blocked, the backlog is reported, and each entry is shipped or counted as lost", async (t) => {
   const { journal, start, later } = journalFixture(t);
   journal.write(["first"]);
   const { sink, task, ships } = start();
@@ -95,7 +95,7 @@ test("a file that is deleted between two others is a loss", async (t) => {
   assert.equal(second.task.status.journal.entriesLost, 1);
 });
 
-test("a volatile journal that a reboot has taken is a loss of unknown extent, and the new one is shipped whatever its clock", async (t) => {
+test("a volatile journal lost in a reboot is a loss of unknown size, and the new one is shipped despite its clock", async (t) => {
   const { journal, start } = journalFixture(t);
   journal.write(["before"]);
   const first = start();
@@ -168,7 +168,7 @@ test("the damaged end of a file that keeps its name is one loss, and no lasting 
   });
 });
 
-test("a file of which journalctl shows nothing at all is one loss, so that another folder gets its turn", async (t) => {
+test("a file that journalctl cannot read at all is one loss, and does not block other folders", async (t) => {
   const { journal, start, later } = journalFixture(t);
   journal.write(numbered("m", 0, 5));
   truncateSync(journal.active, 4096);
@@ -197,7 +197,7 @@ test("messages that journald has suppressed are a loss of their unit", async (t)
   assert.deepEqual(losses(), ["up to 15 entries suppressed by the rate limit of journald"]);
 });
 
-test("entries that one journalctl passes over are fetched by the next", async (t) => {
+test("entries that one journalctl skips are fetched by the next", async (t) => {
   const { journal, start, dataDir } = journalFixture(t);
   journal.write([{ MESSAGE: "a", SKIP: "no" }, "passed over", { MESSAGE: "c", SKIP: "no" }]);
   const once = `[ "$1" = --follow ] && mkdir '${dataDir}/once' 2>/dev/null && set -- "$@" SKIP=no`;

@@ -53,7 +53,7 @@ test("a JSON record has the time and the fields of its entry", async (t) => {
   });
 });
 
-test("the filters take what those of journalctl take", async (t) => {
+test("the filters select the same entries as journalctl's", async (t) => {
   const journal = new TestJournal();
   const writers: Fields[] = [
     { _SYSTEMD_UNIT: "web.service", _SYSTEMD_SLICE: "app.slice", SYSLOG_IDENTIFIER: "nginx" },
@@ -89,7 +89,7 @@ test("the filters take what those of journalctl take", async (t) => {
   }
 });
 
-test("the cursor on disk moves only over what is acknowledged, and a resent entry has its pos again", async (t) => {
+test("the stored cursor advances only over acknowledged entries, and a resent entry keeps its pos", async (t) => {
   const { journal, start, later, stored } = journalFixture(t);
   journal.write(["a", "b"]);
   const first = start({}, { autoAck: false });
@@ -104,7 +104,7 @@ test("the cursor on disk moves only over what is acknowledged, and a resent entr
   assert.deepEqual({ ...second.sink.arrived[0], topic: "t" }, first.sink.arrived[2]);
 });
 
-test("an entry with a name keeps its place when its filters change, and misses nothing behind it", async (t) => {
+test("a named entry keeps its cursor when its filters change, and misses nothing after it", async (t) => {
   const { journal, start } = journalFixture(t);
   const of = (name: string, text: string) => ({ MESSAGE: text, SYSLOG_IDENTIFIER: name });
   journal.write([of("b", "old b"), of("a", "old a")]);
@@ -115,7 +115,7 @@ test("an entry with a name keeps its place when its filters change, and misses n
   await start({ journal: { identifiers: ["b"] } }).ships(["new b"]);
 });
 
-test("from: end is the end at the first start, also if nothing was shipped before a restart", async (t) => {
+test("from: end means the end at the first start, even if nothing was shipped before a restart", async (t) => {
   const { journal, start } = journalFixture(t);
   journal.writeLastOfFile("old");
   journal.write(["old too"]);
@@ -138,7 +138,7 @@ test("from: end ships all of a journal that had no file at first", async (t) => 
   await later(() => assert.deepEqual([sink.lines(), problems()], [["a", "b"], ""]));
 });
 
-test("a link out of allow is not read, and from: end holds for the time of the first try", async (t) => {
+test("a symlink out of allow is not read, and from: end refers to the time of the first attempt", async (t) => {
   const { journal, start, later, clock } = journalFixture(t);
   const outside = new TestJournal();
   outside.write(["outside"]);
@@ -153,7 +153,7 @@ test("a link out of allow is not read, and from: end holds for the time of the f
   await later(() => assert.deepEqual([sink.lines(), problems()], [["meanwhile"], ""]));
 });
 
-test("all boots are shipped, also one whose clock is behind", async (t) => {
+test("all boots are shipped, even one whose clock is behind", async (t) => {
   const { journal, start } = journalFixture(t);
   journal.write(["boot 1"]);
   journal.reboot();
@@ -169,7 +169,7 @@ test("all boots are shipped, also one whose clock is behind", async (t) => {
   assert.deepEqual(second.losses(), []);
 });
 
-test("a series whose clock is behind is shipped, though journalctl passes over it and goes on with another", async (t) => {
+test("a series whose clock is behind is shipped, although journalctl skips it and continues with another", async (t) => {
   const { journal, start, later } = journalFixture(t);
   journal.write(["first host"]);
   const { sink, ships, losses } = start();
@@ -189,7 +189,7 @@ test("a series whose clock is behind is shipped, though journalctl passes over i
   assert.deepEqual(losses(), []);
 });
 
-test("entries that got their numbers a second time after a power cut are shipped", async (t) => {
+test("entries whose sequence numbers were reused after a power failure are shipped", async (t) => {
   for (const after of [1, 5]) {
     const { journal, start } = journalFixture(t);
     journal.write(["synced"]);
@@ -205,7 +205,7 @@ test("entries that got their numbers a second time after a power cut are shipped
   }
 });
 
-test("a journalctl that is missing, fails, dies or hangs is replaced, and nothing comes twice", async (t) => {
+test("a journalctl that is missing, fails, dies or hangs is replaced without duplicates", async (t) => {
   const { journal, start, later } = journalFixture(t);
   journal.write(["a"]);
   const { PATH } = process.env;
@@ -228,7 +228,7 @@ test("a journalctl that is missing, fails, dies or hangs is replaced, and nothin
   await soon(() => assert.deepEqual(journal.followers(), []));
 });
 
-test("journalctl gets nothing of the agent's environment but the PATH", async (t) => {
+test("journalctl inherits only PATH from the agent's environment", async (t) => {
   const { journal, start, dataDir } = journalFixture(t);
   const printed = path.join(dataDir, "environment");
   Object.assign(process.env, { NOTIFY_SOCKET: path.join(dataDir, "none"), LOGAGENT_PASSWORD: "secret" });
@@ -271,7 +271,7 @@ test("a damaged cursor ships the journal again, and that of a newer agent is lef
   assert.equal(readFileSync(file, "utf8"), '{"version":2}');
 });
 
-test("a journal that the agent may not read is a problem, though journalctl would say nothing", async (t) => {
+test("an unreadable journal is reported as a problem, although journalctl would stay silent", async (t) => {
   const { journal, start, later, dataDir } = journalFixture(t);
   journal.write(["a"]);
   chmodSync(journal.active, 0);

@@ -7,7 +7,7 @@ import { journalFixture } from "../../../unit/logagent/inputs/journal/journal-fi
 
 const TIME_US = 1_600_000_000_000_000;
 
-/** Each group of messages has one time, as lines that journald has read at once. */
+/** Each group of messages shares one timestamp, like lines that journald read in one go. */
 function write(journal: TestJournal, groups: readonly (readonly string[])[]): void {
   const input = groups.flatMap((group, i) =>
     group.map(
@@ -23,7 +23,7 @@ for (const [when, later] of [
   ["in this boot", []],
   ["before a reboot", ["next boot"]],
 ] as const)
-  test(`entries that journald has moved ${when} do not come twice`, async (t) => {
+  test(`entries that journald moved ${when} are not duplicated`, async (t) => {
     const { journal, start } = journalFixture(t);
     write(journal, [["a"], ["b", "c", "d"]]);
     const first = start();
@@ -37,7 +37,7 @@ for (const [when, later] of [
     assert.deepEqual(second.losses(), []);
   });
 
-test("entries around the time of the last one are shipped if they are no copies", async (t) => {
+test("entries near the last one's timestamp are shipped if they are not copies", async (t) => {
   const { journal, start } = journalFixture(t);
   write(journal, [["a"]]);
   const first = start();
@@ -48,7 +48,7 @@ test("entries around the time of the last one are shipped if they are no copies"
   await start().ships(["b", "c", "d"]);
 });
 
-test("entries that journald has moved within their series do not come twice, and equal lines behind them all come", async (t) => {
+test("entries that journald moved within their series are not duplicated, but identical later lines are all shipped", async (t) => {
   const { journal, start } = journalFixture(t);
   write(journal, [["a"], ["b", "c"]]);
   const first = start();

@@ -10,7 +10,7 @@ import { journalFixture, soon } from "../../../unit/logagent/inputs/journal/jour
 
 const MACHINE = "0123456789abcdef0123456789abcdef";
 
-/** From here on this process has a machine of its own, as far as journald can tell. It leaves the kernel's log alone. */
+/** Gives journald a private /run, /var/log and /etc, and keeps it away from the kernel log. */
 function makeMachine(): void {
   for (const folder of ["/run", "/var/log"]) must("mount", "-t", "tmpfs", "tmpfs", folder);
   const etc = temporaryFolder("etc");
@@ -30,7 +30,7 @@ function log(messages: readonly string[]): void {
 }
 
 inNamespace(import.meta.filename, () => {
-  test("the journal of the machine is followed from /run to /var and through a rotation, without that of another machine", async (t) => {
+  test("the local journal is followed from /run to /var and through a rotation, excluding other machines' journals", async (t) => {
     makeMachine();
     await using journald = await startProcess(JOURNAL_TOOLS.journald, [], {
       env: { ...JOURNAL_ENV, SYSTEMD_LOG_TARGET: "console" },

@@ -42,7 +42,7 @@ test("syncEndpoints() leaves out the proxy's own address, which a member adverti
   );
 });
 
-test("dial() expects a certificate for the file's name at a Unix socket, as a client does", async () => {
+test("dial() verifies a Unix socket's certificate against the file name, as a client does", async () => {
   const { ca, cert, key } = (await TestCa.make()).contents("members/m1");
   const dialAt = async (name: string) => {
     const path = join(temporaryFolder("dial"), name);
@@ -57,7 +57,7 @@ test("dial() expects a certificate for the file's name at a Unix socket, as a cl
   await assert.rejects(dialAt("other.test:0"), /other\.test/);
 });
 
-test("a watch that the proxy refuses before it has heard of a member is answered with a header", async () => {
+test("a watch that the proxy rejects before it has reached a member still gets a response header", async () => {
   await using proxy = await startProxy("grpc-proxy", [`--endpoints=127.0.0.1:${await freePort()}`]);
   using peer = new Peer(proxy.endpoint);
   const [refusal] = (await peer.watch("/a", { startRevision: -1 })).answers;

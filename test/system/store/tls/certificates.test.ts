@@ -8,7 +8,7 @@ import { run, temporaryFolder } from "../../../support/process.ts";
 import { TestCa } from "../../../support/store-tls.ts";
 
 suite("deploy/certificates", () => {
-  test("adds holders under the same authority, also from a list that Windows has saved", async () => {
+  test("issues more certificates from the same CA, even from a list saved on Windows", async () => {
     const authority = await TestCa.make();
     const before = readFileSync(authority.ca);
     const list = join(authority.folder, "agents.txt");

@@ -17,7 +17,7 @@ import { TestCa } from "../../../support/store-tls.ts";
 const HOST = "127.0.0.1";
 const named = (path: string) => ({ path, flag: "flag" });
 
-/** `advance` moves the side's clock. */
+/** `advance` moves this side's clock. */
 async function sideOf(authority: TestCa, holder: string, more: Partial<TlsSettings> = {}) {
   const { cert, key } = authority.pair(holder);
   const own = { cert: named(cert), key: named(key) };
@@ -49,7 +49,7 @@ async function sideOf(authority: TestCa, holder: string, more: Partial<TlsSettin
   return { ...side, logs, advance };
 }
 
-/** A port that greets each connection which it admits. `dial` resolves after the greeting. */
+/** A port that greets each connection that it accepts. `dial` resolves after the greeting. */
 async function serve(side: TlsProvider) {
   const acceptor = side.acceptor([]);
   const sockets: Socket[] = [];
@@ -74,7 +74,7 @@ async function serve(side: TlsProvider) {
   };
 }
 
-/** Writes the list again, with these holders added. */
+/** Revokes these certificates and rewrites the CRL. */
 async function revoke(authority: TestCa, holders: readonly string[]) {
   for (const holder of holders) await authority.opensslCa(["-revoke", `${holder}.pem`]);
   await authority.opensslCa(["-gencrl", "-out", "list.pem"]);
@@ -92,7 +92,7 @@ test("TlsDialer.secure() ends its connection when the other member's certificate
   assert.equal(good.destroyed, false);
 });
 
-test("a revoked certificate that has the serial number of the root locks nobody else out", async () => {
+test("revoking a certificate with the root's serial number does not lock out others", async () => {
   const authority = await TestCa.make();
   const { serialNumber } = new X509Certificate(authority.contents("members/m3").cert);
   const signAgain = `x509 -in ca.pem -signkey ca.key -set_serial 0x${serialNumber} -out same.pem`;
@@ -115,7 +115,7 @@ test("TlsAcceptor.accept() logs the address of a client whose certificate is not
   });
 });
 
-test("a changed file is read again if the process had no descriptor for it", async (t) => {
+test("a changed file is read again if the first read failed with EMFILE", async (t) => {
   const authority = await TestCa.make();
   const dialing = await sideOf(authority, "members/m2");
   const serving = await sideOf(authority, "members/m1", await revoke(authority, []));
