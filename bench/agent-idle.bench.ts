@@ -1,5 +1,5 @@
-// Agents with little to do: one quiet file, 10,000 quiet files, and steady work. They run side by side, because each needs five minutes
-// to show all that it does now and then. BENCH_SECONDS=2400 makes the run longer.
+// Measures lightly loaded agents: one quiet file, 10,000 quiet files, and a steady load. They run concurrently, because
+// each needs five minutes to cover all its periodic work. BENCH_SECONDS=2400 makes the run longer.
 import { LOOK_IDLE_AFTER_MS } from "../logagent/inputs/file/held/look-times.ts";
 import { IN_FULL_MS } from "../logagent/inputs/file/held/quiet-files.ts";
 import { costOver } from "./footprint/cost.ts";

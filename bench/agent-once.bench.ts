@@ -17,7 +17,7 @@ const QUICK = { lines: 3e6, delaySeconds: 3 };
 const PEER = "at-least-once";
 const COMPRESSIONS = { "gzip (the default)": "gzip", zstd: "zstd" } as const;
 
-/** What `delivery: exactly-once` costs, beside the same agent without it. */
+/** Measures the cost of `delivery: exactly-once` against at-least-once. */
 export const benchmark: Benchmark = async (setting) => {
   const { lines, delaySeconds } = setting.isQuick ? QUICK : FULL;
   const folder = temporaryFolder("once");

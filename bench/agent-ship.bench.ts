@@ -14,13 +14,13 @@ import { measure } from "./shipping/measure.ts";
 import { ourAgent } from "./shipping/our-agent.ts";
 import { kcat, library, SHIPPERS } from "./shipping/peers.ts";
 
-/** The first quarter counts as the start, so 30 million are measured. */
+/** The first quarter is warm-up, so 30 million lines are measured. */
 const LINES = 40e6;
-/** Real lines have any length, so their file has a size. */
+/** Real lines vary in length, so that file is sized in bytes. */
 const TEXT_BYTES = 1e9;
 const QUICK_TEXT_BYTES = 0.5e9;
 const QUICK_LINES = 4e6;
-/** The slowest peers would need minutes for the whole file. */
+/** Limits each peer's run, because the slowest would need minutes for the whole file. */
 const PEER_SECONDS = 6;
 
 const WAYS = {
@@ -31,7 +31,7 @@ const WAYS = {
 
 type Way = (typeof WAYS)[keyof typeof WAYS];
 
-/** One file to a real broker, flat out. The real text is what a broker logs, or some megabytes in the file that `BENCH_TEXT` names. */
+/** Ships one file to a real broker at full speed. The real text is a broker's log, or the file in `BENCH_TEXT`. */
 export const benchmark: Benchmark = async (setting) => {
   const folder = temporaryFolder("ship");
   const kafkaFolder = join(folder, "kafka");

@@ -1,4 +1,4 @@
-// Agents with many files at work: the first lines of more files than may be open, and a thousand files that all grow.
+// Measures agents with many active files: the first lines of more files than can be open, and 1,000 growing files.
 import { join } from "node:path";
 import { checkOutRelease, RELEASED } from "../test/support/release.ts";
 import { bareOpening } from "./footprint/bare-opener.ts";

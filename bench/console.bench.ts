@@ -17,10 +17,10 @@ type Command = readonly [string, ...string[]];
 const HOSTS = { full: 10_000, quick: 500 } as const;
 const TIME = { unit: "ms", better: "less" } as const;
 const MEMORY = { unit: "MB", better: "less" } as const;
-/** For `logctl agents --watch` to read the fleet and print it. */
+/** The timeout for `logctl agents --watch` to read and print the fleet. */
 const WATCH_LIMIT_MS = 120_000;
 
-/** The first view of a large fleet in a real browser, beside the commands that read the same keys. All share the machine's cores. */
+/** Measures a large fleet's first view in a real browser against commands that read the same keys. All share the CPU. */
 export const benchmark: Benchmark = async (setting) => {
   const size = setting.isQuick ? HOSTS.quick : HOSTS.full;
   await using cluster = await Cluster.start(await setting.command("logstore"), { members: 1 });
@@ -69,7 +69,7 @@ export const benchmark: Benchmark = async (setting) => {
   ];
 };
 
-/** One host in a hundred is behind. The statuses stay when their hosts have ended, so that the hosts cost no CPU later. */
+/** Writes the statuses, with 1% of the hosts lagging. They outlive the simulated hosts, which then cost no CPU. */
 async function fill(cluster: Cluster, size: number): Promise<void> {
   using client = openClient(endpointOf(cluster));
   await client.put(SHARED_KEY, JSON.stringify(entriesOf(cluster, "light")), {

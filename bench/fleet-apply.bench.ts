@@ -6,7 +6,7 @@ import { beside, bothStores } from "./store/cluster.ts";
 
 const GOAL = { goal: { figure: 1_000 } };
 
-/** One `logctl apply --wait` to connected agents. They share the cores with each other, with the store, and with `logctl`. */
+/** Measures `logctl apply --wait` with connected agents. The agents, the store and `logctl` share the CPU. */
 export const benchmark: Benchmark = async (setting) => {
   const fleets: readonly Fleet[] = [
     { kind: "light", size: setting.isQuick ? 200 : 2_000 },

@@ -6,7 +6,7 @@ import { beside, bothStores } from "./store/cluster.ts";
 const SHARE = { unit: "% of a core", better: "less" } as const;
 const goal = { figure: 5 };
 
-/** What busy agents cost one member while no config changes. It needs a hard limit of more than 10,000 open files. */
+/** Measures one member's CPU with busy agents and no config changes. Needs a hard limit above 10,000 open files. */
 export const benchmark: Benchmark = async (setting) => {
   const agents = `${scaleOf(setting).size.toLocaleString("en-US")} busy agents`;
   const stores = await bothStores(setting, { members: 1 }, (one) => runLeanAgents(one, setting));

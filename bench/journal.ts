@@ -1,4 +1,4 @@
-// Entries a second from a journal into Kafka, beside journalctl alone.
+// Measures entries per second from a journal into Kafka, against journalctl alone.
 //   node bench/journal.ts
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -11,7 +11,7 @@ import { eventually } from "../test/support/process.ts";
 const ENTRIES = 200_000;
 const ENTRIES_A_WRITE = 10_000;
 const TICKS_A_SECOND = 100;
-/** What journald adds to a line of a service. */
+/** The fields that journald adds to a service's output. */
 const FIELDS = {
   _TRANSPORT: "stdout",
   _STREAM_ID: "5e8f3c1b9a7d4e2f8c6b0a1d3e5f7a9c",

@@ -5,8 +5,8 @@ import { etcdProgram, startEtcd } from "../test/support/etcd/etcd.ts";
 import { run } from "../test/support/process.ts";
 
 /**
- * How long one `logctl put` takes beside one `etcdctl put`, on the same etcd: from an installed package, and in this clone.
- * They take turns, so that whatever else the machine does slows all; the fastest of each is what the command itself needs.
+ * Compares `logctl put`, from an installed package and from this clone, with `etcdctl put` on the same etcd. The runs
+ * are interleaved so that background load affects all alike. The fastest run shows a command's own cost.
  *
  *     node bench/logctl-start.ts [ROUNDS]
  */
@@ -22,7 +22,7 @@ const commands = {
 } as const;
 
 const times = new Map<string, number[]>(Object.keys(commands).map((name) => [name, []]));
-// The first round fills the caches of the disk and of compiled code, and does not count.
+// Round 0 warms the page cache and the compile cache, and is not counted.
 for (let round = 0; round <= ROUNDS; round++) {
   for (const [name, [command, ...args]] of Object.entries(commands)) {
     const startMs = performance.now();

@@ -1,5 +1,5 @@
-// Ships a rotating file to a real broker, flat out, and shows whether the agent's memory stays flat. It needs about 4 GB of disk.
-// Memory grows in the first minutes, while V8 compiles. So a short run misses the goal for growth.
+// Ships a rotating file to a real broker at full speed, to check that the agent's memory stays flat. Needs about 4 GB
+// of disk. Memory grows in the first minutes while V8 compiles, so a short run misses the growth goal.
 //
 //     node bench/long-run.ts [--minutes 60] [--compression gzip|zstd|none]
 import assert from "node:assert/strict";
@@ -21,7 +21,7 @@ import { ourAgent } from "./shipping/our-agent.ts";
 
 const POLL_MS = 200;
 const SILENCE_MS_MAX = 120_000;
-/** The run is cut into so many stretches, each with its median of memory. */
+/** The run is divided into this many intervals. */
 const STRETCHES = 12;
 const PEAK_MB_MAX = 120;
 const GROWTH_MB_MAX = 3;
@@ -85,7 +85,7 @@ const rows: readonly Row[] = [
 console.log(tableOf(rows));
 if (peakMb > PEAK_MB_MAX || grownMb > GROWTH_MB_MAX) process.exitCode = 1;
 
-/** Returns the memory of each stretch. Fails unless the broker gets as many lines as were written. */
+/** Returns the median RSS of each interval. Fails unless the broker receives as many lines as were written. */
 async function ship(countArrived: () => Promise<number>): Promise<readonly number[]> {
   const medians: number[] = [];
   const beganMs = performance.now();

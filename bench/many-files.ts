@@ -1,5 +1,5 @@
-// Many files of mixed rates through a real agent: is every line there once and in order, how late is the slowest file, what
-// does the agent take? See README.md here. Ends by itself; exit code 1 when something does not hold.
+// Ships many files of mixed rates through a real agent. Checks that every line arrives once and in order, and reports
+// delays and resource usage. Exits with 1 if a check fails. See README.md.
 // Run: node bench/many-files.ts [--files 10000] [--minutes 10] [--memory-max MIB] [--sink kafka|file]
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -19,13 +19,13 @@ import { fileSink, kafkaSink } from "./many-files/sinks.ts";
 import type { WriterTask } from "./many-files/writer.ts";
 import { inMiB, usageOf } from "./runner/usage.ts";
 
-/** A file none of whose lines arrives within this time was starved. */
+/** A file counts as starved if any of its lines is delayed by more than this. */
 const STARVED_MS = 30_000;
 const REPORT_EACH_MS = 10_000;
-/** What was written last has this long to arrive. */
+/** How long to wait for the last lines. */
 const REST_MS = 60_000;
 const MIB = 1024 * 1024;
-/** As pino numbers them. */
+/** pino's numeric level. */
 const WARN_LEVEL = 40;
 
 const { values } = parseArgs({
@@ -104,7 +104,7 @@ async function metricsOf({ http }: HarnessAgent): Promise<string> {
   return (await fetch(`http://${http}/metrics`)).text();
 }
 
-/** What stands in a log at WARN or above, and how often. */
+/** Counts the log messages at WARN or above. */
 function warningsIn(log: string): ReadonlyMap<string, number> {
   const times = new Map<string, number>();
   for (const text of log.split("\n").filter((one) => one.startsWith("{"))) {

@@ -1,4 +1,4 @@
-// What the packages cost: to download, on disk, at the start, and in memory. The programs are the commands of the packages.
+// Measures the packages: download size, startup time and memory. The programs run through the packages' commands.
 import assert from "node:assert/strict";
 import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ const BY_NPM = "the same, installed by npm";
 
 export const benchmark: Benchmark = async (setting) => {
   const npm = await npmPackage();
-  // Tests give each process a compile cache. A user's have none.
+  // The test helpers set a compile cache for each process, which users do not have.
   const byNpm = (folder: string): Command => [
     "env",
     "-u",
@@ -46,7 +46,7 @@ export const benchmark: Benchmark = async (setting) => {
 
 type Rows = Promise<Omit<Row, "better">[]>;
 
-/** Of the three formats the .rpm is the largest, and the quickest to make. */
+/** Of the three formats, .rpm is the largest and the fastest to build. */
 async function sizeRows({ isQuick }: Setting): Rows {
   const files = await makePackages({
     names: PROGRAM_NAMES,
@@ -78,7 +78,7 @@ async function agentRows(setting: Setting, byNpm: Command): Rows {
     [BY_NPM]: agent(byNpm),
     ...Object.fromEntries(peers),
   };
-  // A broker's first lines are slow, and a peer is fetched at its first start.
+  // Warm up: a broker's first writes are slow, and a peer is downloaded on its first start.
   for (const warmUp of [contestants.ours, ...peers.slice(0, 1).map(([, turn]) => turn)]) await warmUp();
   const figures = await inTurns(contestants, setting);
   return [
@@ -87,7 +87,7 @@ async function agentRows(setting: Setting, byNpm: Command): Rows {
   ];
 }
 
-/** For our agent the time includes the put of its list. */
+/** For our agent, the time includes putting its list into the store. */
 async function firstLine(shipper: Shipper, kafka: KafkaServer) {
   const folder = temporaryFolder("first-line");
   const [path, topic] = [join(folder, "app.log"), uniqueTopic("package")];
@@ -160,7 +160,7 @@ async function idleAfter(beganAtMs: number, pid: number) {
   return { startMs, idleMb: usageOf(pid).residentMb };
 }
 
-/** A row for each other contestant. */
+/** Returns one row for each contestant other than ours. */
 function beside<Figure extends string>(
   {
     ours,

@@ -1,5 +1,5 @@
-// What it costs to decode and encode the two messages that matter most, with each protobuf generator we considered.
-// The table in docs/adr/0001-protobuf-generator.md comes from here. Run: node bench/proto.ts
+// Measures decoding and encoding of the two most important messages with each candidate protobuf generator.
+// It produces the table in docs/adr/0001-protobuf-generator.md. Run: node bench/proto.ts
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ interface Codec {
   readonly name: string;
   decodePut(bytes: Uint8Array): unknown;
   decodeWatch(bytes: Uint8Array): unknown;
-  /** Takes what decodePut gave. */
+  /** Takes the result of `decodePut`. */
   encodePut(message: unknown): Uint8Array;
   encodeWatch(message: unknown): Uint8Array;
 }
@@ -51,7 +51,7 @@ function report(title: string, operation: (codec: Codec) => () => unknown): void
   });
 }
 
-/** Refuses to measure an encoder whose bytes differ from the others'. */
+/** Throws if the encoder's output differs from the others'. */
 function encoder<M>(encode: (message: M) => Uint8Array, message: M, expected: Uint8Array): () => unknown {
   if (Buffer.compare(encode(message), expected) !== 0)
     throw new Error("Cannot compare encoders: bytes differ");
@@ -154,7 +154,7 @@ async function protobufEs(): Promise<Codec> {
   };
 }
 
-/** Writes both candidates into the ignored cache folder, from the same .proto files. */
+/** Generates both candidates from the same .proto files into the cache folder. */
 function generateCandidates(): void {
   mkdirSync(cache, { recursive: true });
   const bin = (name: string) => join(root, "node_modules", ".bin", name);

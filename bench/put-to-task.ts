@@ -6,9 +6,8 @@ import { startEtcd } from "../test/support/etcd/etcd.ts";
 import { freePort, spawnBin, temporaryFolder } from "../test/support/process.ts";
 
 /**
- * From a put to a running task: how long after the store was asked to change the collect config does the agent run the
- * new task? Real processes, the same agent with our store and with a real etcd in turn; milliseconds from before the put
- * to the first answer of the agent's /tasks that shows the new list, asked every millisecond.
+ * Measures the latency from a put of the collect config until the agent runs the new task, first with our store and
+ * then with a real etcd. The end point is the first /tasks response with the new list, polled every millisecond.
  *   node bench/put-to-task.ts [ROUNDS]
  */
 const rounds = Number(process.argv[2] ?? 100);

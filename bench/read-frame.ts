@@ -19,8 +19,9 @@ import { CheckpointStore } from "../logagent/state/checkpoints/checkpoint-store.
 import { nullDisk } from "../logagent/state/checkpoints/null-disk.ts";
 
 /**
- * Reading and framing alone, into a sink that takes everything: `node bench/read-frame.ts [lines] [line bytes] [files] [fields]`.
- * Prints lines per second and per CPU second. The file is read once before, so that the page cache has it.
+ * Measures reading and framing alone, with a null sink: `node bench/read-frame.ts [lines] [line bytes] [files]
+ * [fields]`. Prints lines per second and per CPU second. The files have just been written, so they are in the page
+ * cache.
  */
 const lines = Number(process.argv[2] ?? 3_000_000);
 const lineBytes = Number(process.argv[3] ?? 150);

@@ -32,13 +32,13 @@ for (const name of names) {
   }
 }
 
-/** A clone strips types at each start, which costs time and memory that no user pays. So the benchmarks run the packages' commands. */
+/** Uses the packaged commands, because a clone strips types at every start, a cost that users do not pay. */
 async function builtCommand(program: BinName): Promise<readonly [string, ...string[]]> {
   built ??= builtPackage();
   return [join(await built, "usr", "bin", program)];
 }
 
-/** Replaces what stands between the benchmark's two marks in the page. */
+/** Replaces the text between the benchmark's markers in docs/performance.md. */
 function writeDown(name: string, table: string): void {
   const machine = `${availableParallelism()} cores of ${cpus()[0]?.model}, Node ${process.versions.node}`;
   const block = `<!-- ${name} -->\n${table}\n\`npm run bench -- ${name} --rounds ${setting.rounds}\` on ${machine}.\n<!-- end -->`;

@@ -1,4 +1,4 @@
-// What the agent of this checkout costs beside that of another one, in one run. See README.md here.
+// Compares the agent of this checkout with that of another one. See README.md.
 // Run: node bench/source-cost.ts OTHER-CHECKOUT [ROUNDS]
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -3,12 +3,12 @@ import { inTurns } from "./runner/turns.ts";
 import { beside, bothStores } from "./store/cluster.ts";
 import { runFleet } from "./store/fleet-load.ts";
 
-/** A fleet on one member. It needs a hard limit of more than 10,000 open files. */
+/** Measures one member that serves a fleet. Needs a hard limit above 10,000 open files. */
 export const benchmark: Benchmark = async (setting) => {
   const rows: Row[] = [];
   for (const size of setting.isQuick ? [2000] : [2000, 10_000]) {
     const stores = await bothStores(setting, { members: 1 }, (cluster) => runFleet(cluster, size));
-    // A median would hide the one round that loses a lease.
+    // Sum over the rounds, because a median would hide a single round that loses a lease.
     let lost = 0;
     const ours = async () => {
       const round = await stores.ours();

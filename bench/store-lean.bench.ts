@@ -18,7 +18,7 @@ const RENEWALS = {
   isStream: true,
 };
 
-/** What one member takes from a client that costs almost nothing. */
+/** Measures one member's throughput with a client of minimal overhead. */
 export const benchmark: Benchmark = async (setting) => {
   const ms = setting.isQuick ? 500 : 1500;
   const stores = await bothStores(setting, { members: 1 }, async (cluster) => {
@@ -48,7 +48,7 @@ export const benchmark: Benchmark = async (setting) => {
   ];
 };
 
-/** A warm-up of half the time comes first. */
+/** Warms up for `ms / 2`, then measures for `ms`. */
 async function measure(cluster: Cluster, load: Load, ms: number) {
   const { port } = await cluster.leader();
   const runUntil = (endMs: number) => leanLoad(port, load, () => performance.now() < endMs);

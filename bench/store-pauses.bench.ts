@@ -18,7 +18,7 @@ const ALL = { key: Buffer.from("k"), rangeEnd: Buffer.from("l") };
 const BY_AGE = { sortTarget: RangeRequest_SortTarget.MOD, sortOrder: RangeRequest_SortOrder.DESCEND };
 const PROBE_PAUSE_MS = 2;
 const SECTOR = Buffer.alloc(512);
-/** What the work leaves to the background counts too. */
+/** Probing continues this long after an operation, to cover its background work. */
 const AFTERMATH_MS = 300;
 const CATCH_UP = { timeoutMs: 60_000, intervalMs: 100 };
 
@@ -33,7 +33,7 @@ const WORKS = {
 
 type Work = keyof typeof WORKS;
 
-/** The slowest small request at the leader of three members, while the leader does something long. */
+/** Measures the worst latency of small requests while the leader of three members runs a long operation. */
 export const benchmark: Benchmark = async (setting) => {
   const keys = setting.isQuick ? 20_000 : 100_000;
   const figures = await inTurns(
@@ -82,7 +82,7 @@ async function measure(cluster: Cluster, keys: number): Promise<Record<Work | `$
   return figures as Record<Work | `${Work}Sync`, number>;
 }
 
-/** A put can't be faster than a sync. So this process syncs a sector too, and meets the same disk and the same busy cores. */
+/** A put cannot be faster than a sync, so this also syncs a sector on the same disk under the same load, as the floor. */
 async function slowest(
   work: () => Promise<unknown>,
   { port, folder }: { readonly port: number; readonly folder: string },

@@ -9,7 +9,7 @@ import { runFleet } from "./store/fleet-load.ts";
 
 const AGENTS = 2000;
 
-/** What TLS and logins cost. Each work runs on our store with them, on ours without them, and on etcd with them. */
+/** Measures the cost of TLS and authentication: our store with and without them, and etcd with them. */
 export const benchmark: Benchmark = async (setting) => {
   const authority = await TestCa.make();
   const compare = async <Figure extends string>(
@@ -58,7 +58,7 @@ export const benchmark: Benchmark = async (setting) => {
   ];
 };
 
-/** From here on, the name in a client's certificate is its user. */
+/** Enables authentication. The CN of a client's certificate is then its user name. */
 async function requireLogins(cluster: Cluster, authority: TestCa): Promise<void> {
   const endpoint = `https://127.0.0.1:${(await cluster.leader()).port}`;
   for (const command of ["user add root --no-password", "auth enable"]) {

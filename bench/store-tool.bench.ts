@@ -10,8 +10,8 @@ const RANGE = ["range", KEY, "--consistency=l"];
 const EMPTY = "a server that does nothing";
 
 /**
- * etcd's own `benchmark`. It shares the cores with the store, so its own cost bounds each rate. Each load has a warm-up
- * of its own size, because V8 needs some seconds to compile a server that then runs for months.
+ * Runs etcd's own `benchmark` tool. It shares the CPU with the store, so its own cost limits each rate. Each load first
+ * runs once as a warm-up, because V8 needs a few seconds to compile a server that would then run for months.
  */
 export const benchmark: Benchmark = async (setting) => {
   const scale = setting.isQuick ? 0.1 : 1;

@@ -1,15 +1,15 @@
-/** What is measured inside the page, by its own clock. The scripts are text, because this side knows no DOM. */
+/** Measurements taken inside the page, by its own clock. The scripts are strings because this side has no DOM types. */
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
 
-/** The last one that is drawn. */
+/** The last rendered host link. */
 const HOST_LINK = `[...document.querySelectorAll('main a[href^="#/host/"]')].at(-1)`;
 const SCROLL_MS = 3_000;
 const STILL_MS = 1_000;
-/** A fast turn of a wheel: each frame has new rows. */
+/** A fast wheel scroll, so that every frame has new rows. */
 const SCROLL_PIXELS_PER_FRAME = 120;
 
-/** From the start of the navigation, until the frame that has the first host is painted. */
+/** The time from the start of navigation until the first frame with a host is painted. */
 export function firstViewMs(page: Page): Promise<number> {
   return page.evaluate(`new Promise((resolve) => {
     const look = () => (${HOST_LINK} ? setTimeout(() => resolve(performance.now())) : requestAnimationFrame(look));
@@ -31,14 +31,14 @@ export async function scrolling(page: Page) {
   };
 }
 
-/** What is left after a collection. */
+/** The JavaScript heap in use after a garbage collection. */
 export async function heapMb(page: Page): Promise<number> {
   const session = await page.context().newCDPSession(page);
   await session.send("HeapProfiler.collectGarbage");
   return (await session.send("Runtime.getHeapUsage")).usedSize / 1e6;
 }
 
-/** Milliseconds from each frame to the next one. */
+/** Returns the intervals between frames, in milliseconds. */
 function frameTimes(
   page: Page,
   { pixels, forMs }: Readonly<Record<"pixels" | "forMs", number>>,

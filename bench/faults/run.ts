@@ -1,5 +1,6 @@
-// Prints the no-loss table; README.md beside this file has the options. This file has no types, so that any Node starts it.
-// It installs the clone's packages, and runs rig/main.ts with the clone's Node in a mount namespace of its own.
+// Prints the no-loss table. See README.md for the options. This file has no type annotations, so that older versions of
+// Node can run it. It installs the dependencies, then runs harness/main.ts with the project's Node in a new mount
+// namespace.
 const { spawnSync } = require("node:child_process");
 const { join } = require("node:path");
 

@@ -14,11 +14,11 @@ import type { Cluster } from "../store/cluster.ts";
 import { Crowds, endpointOf, entriesOf, type Fleet, PREFIX } from "./crowds.ts";
 
 const CHANGES = 5;
-/** The statuses and files of one change are written by then. */
+/** Long enough for the agents to write the statuses and files of one change. */
 const REST_MS = 5_000;
 const APPLY_TIMEOUT_MS = 300_000;
 
-/** All hosts join a new group by one `logctl apply`. Then its list of three entries changes, a few times: one gets another topic. */
+/** Adds all hosts to a new group with one `logctl apply`, then repeatedly changes the topic of one of its entries. */
 export async function runApplies(cluster: Cluster, fleet: Fleet, setting: Setting) {
   const endpoint = endpointOf(cluster);
   const [node, ...logctl] = await setting.command("logctl");
@@ -42,7 +42,7 @@ export async function runApplies(cluster: Cluster, fleet: Fleet, setting: Settin
     assert.equal(code, 0, stdout + stderr);
     const appliedAtMs = firstApplied(crowds, startMs);
     assert.equal(appliedAtMs.length, fleet.size);
-    // This process too may have to wait for a core.
+    // This process may see the commit late, because it competes for the CPU too.
     const commitMs = Math.min(commits.firstSince(startMs), ...appliedAtMs);
     const lastMs = Math.max(...appliedAtMs);
     return { sinceCommitMs: lastMs - commitMs, sinceStartMs: lastMs - startMs, knownMs };
@@ -60,13 +60,13 @@ export async function runApplies(cluster: Cluster, fleet: Fleet, setting: Settin
   };
 }
 
-/** For each host, by its own log. */
+/** Returns when each host first applied a config since `sinceMs`, according to its log. */
 function firstApplied(crowds: Crowds, sinceMs: number): readonly number[] {
   const lines = crowds.logged("config applied").filter(({ time }) => Date.parse(time) >= sinceMs);
   return [...new Map(lines.toReversed().map(({ host, time }) => [host, Date.parse(time)])).values()];
 }
 
-/** When a group's list or the switch was written. Its watch is older than those of the agents, so the store serves it first. */
+/** Records when a group's list or the rollout switch is written. Its watch predates the agents', so it is served first. */
 class Commits implements AsyncDisposable {
   readonly #closing = new AbortController();
   readonly #timesMs: number[] = [];

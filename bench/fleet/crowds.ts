@@ -8,15 +8,15 @@ import { usageOf } from "../runner/usage.ts";
 import type { Cluster } from "../store/cluster.ts";
 
 export const PREFIX = "/logagent";
-/** The files of each host. */
+/** The log files of each host. */
 const LOG_NAMES = ["access", "error", "app", "audit"] as const;
 const SCRIPTS = {
   light: join(import.meta.dirname, "light-crowd.ts"),
   whole: join(import.meta.dirname, "../../scripts/demo/fleet/simulated-agents.ts"),
 };
-/** Each agent has a socket, and a whole one has a dozen files open too. */
+/** Limits open files: each agent has a socket, and a whole agent has about a dozen files too. */
 const AGENTS_PER_PROCESS_MAX = 2_500;
-/** Characters of its log, for a process that ends by itself. */
+/** How many characters of its log to print when a process exits unexpectedly. */
 const SHOWN_MAX = 4_000;
 
 export interface Fleet {
@@ -24,7 +24,7 @@ export interface Fleet {
   readonly size: number;
 }
 
-/** The agents of a benchmark, in a process for each core or more. Their folders lie in that of the cluster. */
+/** Simulated agents, spread over at least one process per core. Their folders are inside the cluster's. */
 export class Crowds implements AsyncDisposable {
   readonly #processes: readonly RunningProcess[];
   #isClosed = false;
@@ -55,7 +55,7 @@ export class Crowds implements AsyncDisposable {
     return this.#processes.reduce((sum, { pid }) => sum + usageOf(pid).cpuSeconds, 0);
   }
 
-  /** What the agents have logged with this message. */
+  /** Returns the agents' log records with this message. */
   logged(
     message: string,
   ): readonly { readonly host: string; readonly time: string; readonly revision?: number }[] {
@@ -63,7 +63,7 @@ export class Crowds implements AsyncDisposable {
     return lines.filter((line) => line.endsWith(`"msg":"${message}"}`)).map((line) => JSON.parse(line));
   }
 
-  /** Resolves when so many agents run their first config. */
+  /** Resolves once `count` agents are running their first config. */
   async ready(count: number): Promise<void> {
     const limits = { timeoutMs: 600_000, intervalMs: 1_000 };
     await eventually(() => assert.equal(this.logged("agent is ready").length, count), limits);
@@ -79,7 +79,7 @@ export function endpointOf(cluster: Cluster): string {
   return `http://127.0.0.1:${cluster.members[0]?.port}`;
 }
 
-/** An entry for each log. An agent without files gets the paths that a server would have. */
+/** Returns one entry per log file. Light agents get realistic paths that do not exist. */
 export function entriesOf({ folder }: Cluster, kind: Fleet["kind"]) {
   return LOG_NAMES.map((name) => ({
     path: kind === "whole" ? logOnEachHost(folder, `${name}.log`) : `/var/log/shop/${name}.log`,

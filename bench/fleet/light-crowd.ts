@@ -18,9 +18,9 @@ import { agentConfigOf, type Host, hostsOf } from "../../scripts/demo/fleet/host
 import { agentView, taskStatus } from "../../test/unit/logagent/control/status/task-status.ts";
 
 /**
- * As scripts/demo/fleet/simulated-agents.ts, with agents that read no files: two cores can't look at the files of thousands. Each has the real client,
- * session, config, supervisor, status and log, and writes its lease and its last good config to disk. It has no sink, no checkpoints
- * and no lock on its folder, and does not look whether its machine has changed. Its tasks only count. The process runs until it is killed.
+ * Like scripts/demo/fleet/simulated-agents.ts, but the agents read no files, because two cores cannot poll the files of
+ * thousands. Each has the real client, session, config, supervisor, status and logger, and persists its lease and last
+ * good config. It has no sink, checkpoints, folder lock or machine check. Runs until it is killed.
  *   node bench/fleet/light-crowd.ts FOLDER ENDPOINT FROM TO
  */
 const STARTING_MAX = 20;
@@ -36,7 +36,7 @@ for (let at = Number(from); at < hosts.length; at += STARTING_MAX)
     hosts.slice(at, at + STARTING_MAX).map((host) => start(host, root.child({ host: host.ip }))),
   );
 
-/** Resolves when it runs its first list. */
+/** Resolves once the agent runs its first list. */
 async function start(host: Host, log: Logger): Promise<void> {
   const config = agentConfigSchema.parse({ ...agentConfigOf(host, endpoint), allow: ["/var/log/**"] });
   mkdirSync(config.dataDir, { recursive: true });
@@ -73,13 +73,13 @@ async function start(host: Host, log: Logger): Promise<void> {
   await ready.promise;
 }
 
-/** Agents on servers have started at different times. With one clock they would all wake together, which a store likes. */
+/** Real agents have different uptimes. With a shared clock they would wake together, which favors the store. */
 function ownClock(): Clock {
   const uptimeMs = random.next() * UPTIME_MS_MAX;
   return { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + uptimeMs };
 }
 
-/** It ships a line each millisecond, and is always a line behind. So the status names it. */
+/** Pretends to ship one line per millisecond and to lag by one line, so that the status lists it. */
 function busyTask(entry: Entry): InputTask {
   const startMs = Date.now();
   return {

@@ -9,7 +9,7 @@ import { fewAtATime } from "../store/fleet-load.ts";
 import { SHARED_KEY, SimulatedAgent } from "../store/simulated-agent.ts";
 import { Crowds, endpointOf, entriesOf, PREFIX } from "./crowds.ts";
 
-/** After `warmMs` the store has collected the garbage of the joins. After `readMs` logctl has read all keys. */
+/** `warmMs` lets the store collect the garbage from the joins. `readMs` lets logctl read all keys. */
 const FULL = { size: 10_000, warmMs: 140_000, windowMs: 120_000, readMs: 10_000, watchedMs: 40_000 };
 const QUICK = { size: 200, warmMs: 2_000, windowMs: 5_000, readMs: 2_000, watchedMs: 5_000 };
 const CALL = { signal: new AbortController().signal };
@@ -18,7 +18,7 @@ export function scaleOf({ isQuick }: Setting): typeof FULL {
   return isQuick ? QUICK : FULL;
 }
 
-/** Lean clients send the traffic of busy agents, and leave the cores to the store, as agents on other machines do. */
+/** Sends the traffic of busy agents from lean clients, which leave the CPU to the store as remote agents would. */
 export async function runLeanAgents(cluster: Cluster, setting: Setting) {
   const { size, warmMs, windowMs, readMs, watchedMs } = scaleOf(setting);
   const endpoint = endpointOf(cluster);
@@ -53,14 +53,14 @@ async function clientWithList(cluster: Cluster): Promise<StoreClient> {
   return client;
 }
 
-/** As an agent finds it out. */
+/** Detects a direct watch, as opposed to one through a proxy, in the same way as an agent. */
 async function isServedDirectly(client: StoreClient): Promise<boolean> {
   for await (const item of client.watch({ key: SHARED_KEY, extraRanges: [], resumes: false, ...CALL }))
     return item.kind === "created" && item.isDirect === true;
   return false;
 }
 
-/** Of an agent that runs the list. The agent is gone afterwards, and so is its key. */
+/** Captures the status of a real agent that runs the list, then removes the agent and its key. */
 async function realStatus(cluster: Cluster, client: StoreClient): Promise<Buffer> {
   await using crowds = await Crowds.start(cluster, { kind: "light", size: 1 });
   await crowds.ready(1);

@@ -1,6 +1,6 @@
-// What an idle agent needs of Node and the kernel, and no more. It loads Node's modules for gRPC, HTTP, hashes and codecs, and holds the
-// files of a folder open. It asks for the folder's time each second, and for each file's size as often as a wide task does.
-// It is plain JavaScript, because stripping types would cost memory. Arguments: the folder, the sweep's interval in ms, and seconds to run.
+// The floor for an idle agent. It loads Node's modules for gRPC, HTTP, hashes and codecs, and keeps a folder's files
+// open. It stats the folder every second, and each file at the agent's sweep interval. It is plain JavaScript because
+// type stripping costs memory. Arguments: the folder, the sweep interval in ms, and the seconds to run.
 import "node:crypto";
 import { fstatSync, openSync, readdirSync, statSync } from "node:fs";
 import "node:http";

@@ -2,12 +2,12 @@ import { closeSync, fstatSync, openSync, readdirSync, readlinkSync, readSync, st
 import { join } from "node:path";
 
 /**
- * The agent's calls for each of 50,000 new files, as `strace -c` counts them. Each guards against a rotation, a truncation or a link that
- * comes between two others. A file that has to wait for a descriptor is opened twice.
+ * The agent's system calls per file for 50,000 new files, as counted by `strace -c`. The repeated calls guard against a
+ * concurrent rotation, truncation or link. A file that has to wait for a descriptor is opened twice.
  */
 const CALLS_A_FILE = { open: 1.67, stat: 1.67, fstat: 5.3, readlink: 2.3, read: 4 };
 
-/** The seconds that these calls alone take from Node, for the files of a folder. */
+/** Returns the seconds that these system calls alone take from Node, for the files in a folder. */
 export function bareOpening(folder: string): number {
   const bytes = Buffer.allocUnsafe(4096);
   const beganAtMs = performance.now();

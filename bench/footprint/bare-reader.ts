@@ -1,7 +1,8 @@
-// The calls into the kernel and into Node's native code that the agent's promises need, with next to no JavaScript between them. At the
-// agent's pace it asks each file for its size, checks that its first and last known bytes are unchanged, reads what is new, compresses,
-// and sends. Once a second it lists the files and replaces its offsets on disk. It finds no lines and makes no records.
-// Arguments: the folder, a port of 127.0.0.1 that answers, and seconds to run.
+// The floor for a loaded agent: the system calls and native code that its guarantees require, with almost no
+// JavaScript. At the agent's intervals it stats each file, verifies its first and last known bytes, and reads,
+// compresses and sends the new data. Once a second it lists the files and checkpoints the offsets. It does no framing
+// or encoding.
+// Arguments: the folder, the port of a server on 127.0.0.1, and the seconds to run.
 import { hash } from "node:crypto";
 import { fstatSync, mkdirSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { connect } from "node:net";
@@ -37,7 +38,7 @@ setInterval(() => {
   for (const file of files) {
     const { size } = fstatSync(file.fd);
     const known = Math.min(file.offset, TAIL_BYTES);
-    // A zero at the end would show a preallocated file.
+    // A trailing zero would reveal a preallocated file.
     read(file.fd, size - 1, 1);
     file.head = hash("sha256", read(file.fd, 0, FINGERPRINT_BYTES));
     const bytes = read(file.fd, file.offset - known, known + size - file.offset);
@@ -45,7 +46,7 @@ setInterval(() => {
       throw new Error("A file was rewritten");
     file.tail = hash("sha256", bytes.subarray(-TAIL_BYTES));
     end += bytes.copy(batch, end, known);
-    // A truncation during the read would show in its first bytes.
+    // Rereading the first bytes would reveal a truncation during the read.
     read(file.fd, file.offset - known, TAIL_BYTES);
     file.offset += bytes.byteLength - known;
   }

@@ -4,7 +4,7 @@ import { usageOf } from "../runner/usage.ts";
 
 export type Cost = Readonly<Record<"corePercent" | "residentMb", number>>;
 
-/** The CPU that a process takes in the next seconds, and its memory at their end. */
+/** Measures a process's CPU over the next `seconds`, and its RSS at the end. */
 export async function costOver(pid: number, { seconds }: { readonly seconds: number }): Promise<Cost> {
   const before = { cpuMs: cpuMsOf(pid), atMs: performance.now() };
   await sleep(seconds * 1000);
@@ -12,7 +12,7 @@ export async function costOver(pid: number, { seconds }: { readonly seconds: num
   return { corePercent, residentMb: usageOf(pid).residentMb };
 }
 
-/** The scheduler counts nanoseconds. The ticks of `usageOf` are too coarse for an idle process. */
+/** Uses schedstat's nanoseconds, because the clock ticks of `usageOf` are too coarse for an idle process. */
 function cpuMsOf(pid: number): number {
   return readdirSync(`/proc/${pid}/task`)
     .map((thread) => Number.parseFloat(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "latin1")))

@@ -4,24 +4,24 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 const LINE_BYTES = 150;
 const TICK_MS = 10;
-/** Rotated files that stay beside a log. */
+/** The number of rotated files kept per log. */
 const GENERATIONS = 2;
 
 export interface Load {
   readonly files: number;
-  /** Of all files together. */
+  /** The total for all files. */
   readonly linesPerSecond: number;
   readonly linesPerWrite: number;
-  /** Each file is renamed this often, one after another. Absent: never. */
+  /** The rotation interval of each file, staggered across files. By default they never rotate. */
   readonly rotateSeconds?: number;
 }
 
-/** Each file gets one line. */
+/** Creates the files with one line each. */
 export function makeLogs(folder: string, files: number): void {
   for (let file = 0; file < files; file += 1) writeFileSync(pathOf(folder, file), lineOf(file));
 }
 
-/** Appends to the files in turns, and returns the number of lines. */
+/** Appends to the files round-robin, and returns the number of lines written. */
 export async function writeLogs(folder: string, load: Load, seconds: number): Promise<number> {
   const { files, linesPerSecond, linesPerWrite, rotateSeconds = Number.POSITIVE_INFINITY } = load;
   const fds = Array.from({ length: files }, (_, file) => openSync(pathOf(folder, file), "a"));
@@ -44,7 +44,7 @@ export async function writeLogs(folder: string, load: Load, seconds: number): Pr
   return lines;
 }
 
-/** As logrotate does it. Returns the new file. */
+/** Rotates by renaming, like logrotate. Returns the new file's descriptor. */
 function rotate(path: string, timesBefore: number): number {
   for (let age = Math.min(timesBefore, GENERATIONS - 1); age > 0; age -= 1)
     renameSync(`${path}.${age}`, `${path}.${age + 1}`);

@@ -10,21 +10,21 @@ import { linesIn } from "../runner/topic-lines.ts";
 const WAIT_MAX_MS = 300_000;
 const PARTITIONS = 4;
 
-/** Another agent than today's. */
+/** The command line of an agent, such as an earlier release. */
 export type Command = readonly [string, ...string[]];
 
-/** A store and a broker, for any number of agents. */
+/** A store and a broker, shared by any number of agents. */
 export interface Stage extends AsyncDisposable {
-  /** `fill` makes the files that are there before the agent. The agent has the default config, and ships `*.log` of that folder. */
+  /** Starts an agent with the default config that ships `*.log` from a new folder. `fill` populates it first. */
   startAgent(fill: (logs: string) => void, command?: Command): Promise<StagedAgent>;
 }
 
 export interface StagedAgent extends AsyncDisposable {
   readonly pid: number;
   readonly logs: string;
-  /** From the start of the process until its log says that it is ready. */
+  /** The time from process start until it logs that it is ready. */
   readonly startSeconds: number;
-  /** Waits until the broker has exactly so many lines. Gives the seconds since the start of the process. */
+  /** Waits until the broker has exactly `lines` lines. Returns the seconds since process start. */
   shipped(lines: number): Promise<number>;
   scrape(): Promise<string>;
 }

@@ -9,7 +9,7 @@ import { type Load, makeLogs, writeLogs } from "./logs.ts";
 import type { Stage } from "./stage.ts";
 
 export const BARE_NAME = "stat, read, hash, codec, socket and sync alone";
-/** The bare reader ends by itself this long after its measurement. */
+/** The bare processes exit this long after their measurement, in case they are not killed. */
 const OVERTIME_SECONDS = 60;
 
 export interface Times {
@@ -17,7 +17,7 @@ export interface Times {
   readonly seconds: number;
 }
 
-/** What an agent takes while its files are written. Fails unless the broker gets as many lines as were written. */
+/** Measures an agent while its files are written. Fails unless the broker receives as many lines as were written. */
 export async function agentUnder(
   load: Load,
   stage: Stage,
@@ -37,7 +37,7 @@ export async function agentUnder(
   };
 }
 
-/** What bare-idler.js takes for the files of a folder. */
+/** Measures bare-idler.js on the files in a folder. */
 export async function bareIdle(logs: string, { warmSeconds, seconds }: Times): Promise<Cost> {
   const args = [logs, `${SWEEP_SILENT_MS}`, `${warmSeconds + seconds + OVERTIME_SECONDS}`];
   await using idler = await startProcess(
@@ -49,7 +49,7 @@ export async function bareIdle(logs: string, { warmSeconds, seconds }: Times): P
   return await costOver(idler.pid, { seconds });
 }
 
-/** The per cent of a core that bare-reader.ts takes for the same lines, without rotation. */
+/** Returns the CPU of bare-reader.ts in percent of a core, for the same load without rotation. */
 export async function bareUnder(load: Load, seconds: number): Promise<number> {
   const logs = temporaryFolder("bare");
   makeLogs(logs, load.files);

@@ -1,15 +1,15 @@
-/** Wrong lines that are shown. */
+/** The number of problems to print. */
 const SHOWN_MAX = 10;
 
-/** The lines as they arrive, held against what each file is to have: its numbers from 0 on, in order, each once. */
+/** Checks that each file's lines arrive exactly once, in order from 0. */
 export class Arrivals {
   readonly problems: string[] = [];
   problemCount = 0;
   lines = 0;
-  /** Files that have shown their first line, which was there before the agent was. */
+  /** The number of files whose first line has arrived. */
   found = 0;
   readonly #next: Uint32Array;
-  /** The longest from a line's write to its arrival, of each file. */
+  /** Each file's longest delay from write to arrival. */
   readonly #slowestMs: Float64Array;
 
   constructor(files: number) {
@@ -33,7 +33,7 @@ export class Arrivals {
     return written.every((lines, file) => this.#next[file] === lines);
   }
 
-  /** After the end: what is missing is wrong as well. */
+  /** Reports missing lines at the end of the run. */
   check(written: Uint32Array): void {
     for (const [file, lines] of written.entries()) {
       if (this.#next[file] !== lines)
@@ -41,7 +41,7 @@ export class Arrivals {
     }
   }
 
-  /** The longest delay of each file among these, sorted. */
+  /** Returns the longest delay of each matching file, sorted. */
   slowestMs(isAmong: (file: number) => boolean): number[] {
     return [...this.#slowestMs].filter((ms, file) => ms > 0 && isAmong(file)).sort((a, b) => a - b);
   }

@@ -1,4 +1,4 @@
-/** The sum of a metric's samples, by its text. */
+/** Sums a metric's samples in the Prometheus text format. */
 export function metricOf(text: string, name: string): number {
   const samples = text
     .split("\n")

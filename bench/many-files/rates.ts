@@ -1,17 +1,17 @@
-/** How the files of the run are written to. */
+/** The number of files at each write rate. */
 export interface Rates {
-  /** One line, once. */
+  /** Files with just one line. */
   readonly idle: number;
   readonly lineEachMinute: number;
   readonly lineEachSecond: number;
-  /** `BUSY_BYTES_PER_SECOND` each. */
+  /** Files that grow by `BUSY_BYTES_PER_SECOND`. */
   readonly busy: number;
 }
 
 export const BUSY_BYTES_PER_SECOND = 1024 * 1024;
 const BUSY_FILES = 3;
 
-/** Most are idle or nearly so, some are at work, a few are busy: a tenth at a line a second, 3 at 1 MiB/s. */
+/** Three files get 1 MiB/s, a tenth one line per second, half one line per minute, and the rest are idle. */
 export function ratesOf(files: number): Rates {
   const busy = Math.min(BUSY_FILES, files);
   const lineEachSecond = Math.floor((files - busy) / 10);
@@ -21,7 +21,7 @@ export function ratesOf(files: number): Rates {
 
 export type Rate = keyof Rates;
 
-/** The rate of each file by its number: the busy ones first. */
+/** Returns a file's rate. The busiest files have the lowest numbers. */
 export function rateOf(file: number, rates: Rates): Rate {
   if (file < rates.busy) return "busy";
   if (file < rates.busy + rates.lineEachSecond) return "lineEachSecond";
@@ -30,12 +30,12 @@ export function rateOf(file: number, rates: Rates): Rate {
 
 const FILES_PER_FOLDER = 500;
 
-/** Where a file is, below the folder of all of them. */
+/** Returns a file's path relative to the root folder. */
 export function fileName(file: number): string {
   return `${folderName(Math.floor(file / FILES_PER_FOLDER))}/${file}.log`;
 }
 
-/** Folders that hold so many files; each is an entry with a topic of its own. */
+/** Returns the folders needed for this many files. Each has its own entry and topic. */
 export function folderNames(files: number): string[] {
   return Array.from({ length: Math.ceil(files / FILES_PER_FOLDER) }, (_, folder) => folderName(folder));
 }
@@ -46,7 +46,7 @@ function folderName(folder: number): string {
 
 export const LINE_BYTES = 150;
 
-/** `file sequence written-at`, and padding: what a reader needs in order to tell loss, repeats, order and delay. */
+/** Formats `file sequence written-at` plus padding, from which a reader detects loss, duplicates, reordering and delay. */
 export function line(file: number, sequence: number, writtenAtMs: number): string {
   return `${`${file} ${sequence} ${writtenAtMs} `.padEnd(LINE_BYTES - 1, ".")}\n`;
 }

@@ -5,18 +5,18 @@ import { startKafka } from "../../test/support/kafka/broker.ts";
 import "../../test/support/kafka/kafkajs-zstd.ts";
 import { temporaryFolder } from "../../test/support/process.ts";
 
-/** Where the agent's lines go, and who reads them there while they come. */
+/** A sink for the agent, and a reader that follows it. */
 export interface ReadSink extends AsyncDisposable {
-  /** The section of the agent's config. */
+  /** The `sink` section of the agent's config. */
   readonly section: Readonly<Record<string, unknown>>;
-  /** Calls back for each line from now on. */
+  /** Starts reading, and calls `onLine` for each line. */
   read(onLine: (text: string) => void): Promise<void>;
 }
 
 const { Kafka, logLevel } = kafkajs;
 const FETCH_WAIT_MS = 100;
 
-/** A real broker, a partition a topic; read by kafkajs, which shares no code with the agent's sink. */
+/** A real broker with one partition per topic. The reader is kafkajs, which shares no code with the agent's sink. */
 export async function kafkaSink(topics: readonly string[]): Promise<ReadSink> {
   const server = await startKafka({ jvm: "full", heapMiB: 1024 });
   for (const topic of topics) await server.createTopic(topic, { partitions: 1 });
@@ -48,7 +48,7 @@ export async function kafkaSink(topics: readonly string[]): Promise<ReadSink> {
 const FILE_POLL_MS = 50;
 const READ_BYTES = 1024 * 1024;
 
-/** Files of the file sink, a topic each, read as they grow. */
+/** The file sink, with one file per topic. The reader polls them. */
 export async function fileSink(): Promise<ReadSink> {
   const folder = temporaryFolder("out");
   const files = new Map<string, { readonly fd: number; offset: number; rest: string }>();

@@ -12,7 +12,7 @@ import {
   rateOf,
 } from "./rates.ts";
 
-/** What the thread is told. It says "created" when each file has its first line, is told to go on, and answers with the counts. */
+/** The worker's input. It posts "created" once every file has a line, waits for a message, and finally posts the counts. */
 export interface WriterTask {
   readonly folder: string;
   readonly files: number;
@@ -26,7 +26,7 @@ const SLOTS_PER_MINUTE = 60 * SLOTS_PER_SECOND;
 
 if (parentPort !== null) await writeAll(workerData as WriterTask, parentPort);
 
-/** Lines written of each file. */
+/** Writes the load, then posts each file's line count. */
 async function writeAll(task: WriterTask, port: NonNullable<typeof parentPort>): Promise<void> {
   const { folder, files, seconds } = task;
   const written = new Uint32Array(files);
@@ -54,7 +54,7 @@ async function writeAll(task: WriterTask, port: NonNullable<typeof parentPort>):
   port.postMessage(written);
 }
 
-/** Which files get a line when, within a minute; spread evenly. */
+/** Returns the files that get a line in each slot of a minute, spread evenly. */
 function slotsOf({ files, rates }: WriterTask): readonly number[][] {
   const slots: number[][] = Array.from({ length: SLOTS_PER_MINUTE }, () => []);
   for (let file = 0; file < files; file++) {

@@ -3,7 +3,7 @@ import type { Setting } from "./row.ts";
 
 const EXIT_USAGE = 2;
 
-/** Reads the command line of `npm run bench`. It ends the process after the help, and after a mistake. */
+/** Parses the command line of `npm run bench`. Exits after printing the help or a usage error. */
 export function readOptions(
   all: readonly string[],
 ): Pick<Setting, "rounds" | "isQuick"> & { readonly names: readonly string[] } {

@@ -1,6 +1,6 @@
 import type { BinName } from "../../test/support/process.ts";
 
-/** One line of the table in docs/performance.md. */
+/** One row of a table in docs/performance.md. */
 export interface Row {
   readonly work: string;
   readonly unit: string;
@@ -8,20 +8,20 @@ export interface Row {
   readonly ours: number;
   /** Measured in the same run. */
   readonly peer?: { readonly name: string; readonly figure: number };
-  /** So many times as good as the peer, or a figure in `unit`. Absent: the row explains another one. */
+  /** A ratio to the peer, or an absolute value in `unit`. A row without a goal only explains another row. */
   readonly goal?: { readonly ratio: number } | { readonly figure: number };
-  /** What is left when our code does nothing, in `unit`. Measured in the same run. */
+  /** The cost of the same work if our code did nothing, in `unit`. Measured in the same run. */
   readonly wall?: { readonly name: string; readonly figure: number };
 }
 
 export interface Setting {
-  /** How often each contestant has its turn. */
+  /** How often each contestant runs. */
   readonly rounds: number;
-  /** A short run that shows whether the benchmark works. Its figures are not written down. */
+  /** A short smoke run, whose results are not recorded. */
   readonly isQuick: boolean;
-  /** The command line of one of our programs, as it is built for the package. */
+  /** Returns the command line of one of our programs, as built for its package. */
   command(program: BinName): Promise<readonly [string, ...string[]]>;
 }
 
-/** Each file `bench/*.bench.ts` exports one, as `benchmark`. It starts what it needs, and stops it. */
+/** Each `bench/*.bench.ts` exports one as `benchmark`. It starts and stops everything that it needs. */
 export type Benchmark = (setting: Setting) => Promise<readonly Row[]>;

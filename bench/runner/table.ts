@@ -1,6 +1,6 @@
 import type { Row } from "./row.ts";
 
-/** Markdown. A ratio above 1 means that we are ahead, also where less is better. */
+/** Formats a Markdown table. A ratio above 1 means that we are ahead, even where less is better. */
 export function tableOf(rows: readonly Row[]): string {
   const cells = rows.map((row) => {
     const { work, unit, ours, peer, wall } = row;

@@ -1,7 +1,7 @@
 import type { Admin } from "kafkajs";
 import { eventually } from "../../test/support/process.ts";
 
-/** The records that a topic has taken so far. A busy broker may not lead a new topic's partitions yet, so a refusal is tried again. */
+/** Sums a topic's high watermarks. Retries on errors, because a new topic's partitions may have no leader yet. */
 export async function linesIn(admin: Admin, topic: string): Promise<number> {
   const offsets = await eventually(() => admin.fetchTopicOffsets(topic), {
     timeoutMs: 60_000,

@@ -1,4 +1,4 @@
-/** Runs the contestants in turns (A B A B), and returns the median of each of their figures. */
+/** Runs the contestants interleaved (A B A B), and returns the median of each metric. */
 export async function inTurns<Name extends string, Figure extends string>(
   contestants: Readonly<Record<Name, () => Promise<Readonly<Record<Figure, number>>>>>,
   { rounds }: { readonly rounds: number },

@@ -1,16 +1,16 @@
 import { readFileSync } from "node:fs";
 
-/** USER_HZ, which is the same on every Linux that Node runs on. */
+/** USER_HZ, which is the same on every Linux platform that Node supports. */
 const TICKS_PER_SECOND = 100;
 
 export interface Usage {
-  /** User and system time of all threads, and of the children that have ended. */
+  /** User and system time of all threads, plus that of terminated children. */
   readonly cpuSeconds: number;
   readonly residentMb: number;
   readonly peakMb: number;
 }
 
-/** What the kernel has counted for a living process. */
+/** Reads a running process's resource usage from /proc. */
 export function usageOf(pid: number): Usage {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
   const ticks = stat

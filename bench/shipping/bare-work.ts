@@ -17,8 +17,8 @@ const DISCARD =
   'const s = require("net").createServer((c) => c.resume()).listen(0, "127.0.0.1", () => console.log("port " + s.address().port))';
 
 /**
- * The wall, in millions of lines for each CPU second: the read, the codec, the checksum and the write to a socket. No line is looked
- * for and no record is made: one batch is encoded beforehand.
+ * Measures the floor in millions of lines per CPU second: read, compress, checksum and socket write. There is no
+ * framing or encoding, because one batch is encoded in advance.
  */
 export async function bareWork(
   log: LogFile,

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { startKafka, uniqueTopic } from "../../test/support/kafka/broker.ts";
 import { temporaryFolder } from "../../test/support/process.ts";
 
-/** More than a batch, so that no codec sees that the text is repeated. */
+/** Larger than a batch, so that no codec sees the repetition. */
 const BYTES_MIN = 2e6;
 const TOPICS_MAX = 100;
 const LOGGING = ["defaultLogLevel=debug", "showDateTime=true", "dateTimeFormat=yyyy-MM-dd_HH:mm:ss,SSS"];
 
-/** Real log text: what a Kafka broker says at the level DEBUG while it starts and makes topics. */
+/** Returns real log text: a Kafka broker's DEBUG output while it starts and creates topics. */
 export async function brokerLog(): Promise<Buffer> {
   const dataDir = temporaryFolder("broker-log");
   const path = join(dataDir, "kafka.log");

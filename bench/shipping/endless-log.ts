@@ -2,11 +2,11 @@ import { appendFileSync, existsSync, renameSync, truncateSync } from "node:fs";
 import type { LogFile } from "./log-text.ts";
 import { accessLog, BLOCK_LINES } from "./log-text.ts";
 
-/** The writer stays this far ahead of the broker. It is less than a generation, so only lines that have arrived are deleted. */
+/** The writer's lead over the broker. It is less than a generation, so only delivered lines are deleted. */
 const BACKLOG_LINES = 20 * BLOCK_LINES;
 const GENERATION_LINES = 50 * BLOCK_LINES;
 
-/** A log that always has a backlog. It rotates, and takes 1.5 GB of disk at most. */
+/** A rotating log that always has a backlog. It uses at most 1.5 GB of disk. */
 export class EndlessLog implements LogFile {
   readonly path: string;
   lines = 0;
@@ -26,7 +26,7 @@ export class EndlessLog implements LogFile {
 
   #rotate(): void {
     const rotated = `${this.path}.1`;
-    // The agent holds a deleted file open for a while, and with it the disk.
+    // Truncate first, because the agent keeps a deleted file open for a while, which holds its disk space.
     if (existsSync(rotated)) truncateSync(rotated);
     renameSync(this.path, rotated);
   }

@@ -1,4 +1,4 @@
-// Ships a file with a Kafka library of npm: one `send` for each chunk.
+// Ships a file with an npm Kafka library, with one `send` per chunk.
 import { createReadStream } from "node:fs";
 
 const CHUNK_BYTES = 512 * 1024;

@@ -10,13 +10,13 @@ import type { Shipper } from "./measure.ts";
 
 const WRITE_EVERY_MS = 10;
 const LINES_PER_WRITE = 10;
-/** Lines of the first seconds do not count: the code of agent and broker is not compiled yet. */
+/** The first seconds are not counted, because the JIT compilers of agent and broker are still warming up. */
 const WARM_SECONDS = 3;
 const PATIENCE = { timeoutMs: 60_000 };
 
 export type Delay = Record<"medianMs" | "p99Ms", number>;
 
-/** From the write of a line until a consumer with `read_committed` has it, at about 1,000 lines a second. Each line must come once. */
+/** Measures the latency from write to a `read_committed` consumer at about 1,000 lines/s. Each line must arrive once. */
 export async function measureDelay(
   shipper: Shipper,
   { kafka, seconds }: { readonly kafka: KafkaServer; readonly seconds: number },
@@ -67,7 +67,7 @@ function lineOf(number: number): string {
   return `${`${number} GET /api/v1/orders`.padEnd(150)}\n`;
 }
 
-/** By kafkajs, which shares no code with the agent's sink. */
+/** Uses kafkajs, which shares no code with the agent's sink. */
 async function consume(
   { brokers }: KafkaServer,
   topic: string,

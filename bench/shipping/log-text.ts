@@ -2,7 +2,7 @@ import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import { seededRandom } from "../../base/random.ts";
 
 const LINE_BYTES = 150;
-/** Far more than a batch, so that no codec sees the repeats. */
+/** Far more than a batch, so that no codec sees the repetition. */
 export const BLOCK_LINES = 100_000;
 const BROWSERS = [
   "Mozilla/5.0 (X11; Linux x86_64)",
@@ -15,7 +15,7 @@ export interface LogFile {
   readonly lines: number;
 }
 
-/** Made-up lines of a web server's access log, the same in each run. */
+/** Generates a synthetic access log, identical in every run. */
 export function accessLog(): Buffer {
   const random = seededRandom(1);
   const below = (limit: number) => Math.floor(random.next() * limit);
@@ -29,7 +29,7 @@ export function accessLog(): Buffer {
   return Buffer.from(lines.join(""));
 }
 
-/** Repeats a text until the file has so many lines or bytes. Empty lines are left out, because some peers drop them. */
+/** Repeats `text` until the file reaches `size`. Empty lines are omitted, because some peers drop them. */
 export function writeLog(
   path: string,
   text: Buffer,
@@ -47,7 +47,7 @@ export function writeLog(
   return { path, lines: repeats * all.length };
 }
 
-/** A log that was just written is in the page cache. This brings it back there, so that no contestant pays for the disk. */
+/** Reads the file into the page cache, where a fresh log would be, so that no contestant waits for the disk. */
 export function warm({ path }: LogFile): void {
   const chunk = Buffer.allocUnsafe(1024 * 1024);
   const fd = openSync(path, "r");

@@ -11,7 +11,7 @@ import { usageOf } from "../runner/usage.ts";
 import type { LogFile } from "./log-text.ts";
 
 const POLL_MS = 100;
-/** The start does not count: it ends after this time, or after a quarter of the file. */
+/** The warm-up ends after this time or after a quarter of the file, whichever comes first. */
 const START_SECONDS = 10;
 const SILENCE_SECONDS_MAX = 60;
 
@@ -19,7 +19,7 @@ export interface Job {
   readonly log: LogFile;
   readonly broker: string;
   readonly topic: string;
-  /** For the shipper's config and state. */
+  /** The folder for the shipper's config and state. */
   readonly folder: string;
 }
 
@@ -35,7 +35,7 @@ interface Track {
   readonly kafka: KafkaServer;
   readonly kafkaFolder: string;
   readonly log: LogFile;
-  /** A slow shipper is measured for so long after its start, and not to the end of the file. */
+  /** Limits the measurement after the warm-up, so that a slow shipper need not finish the file. */
   readonly secondsMax: number;
 }
 
@@ -44,7 +44,7 @@ interface Sample extends Usage {
   readonly seconds: number;
 }
 
-/** The broker counts the lines, and the kernel counts what they cost. */
+/** Measures a shipper from outside: line counts come from the broker, and CPU and memory from /proc. */
 export async function measure(shipper: Shipper, track: Track): Promise<Cost> {
   const { kafka, log } = track;
   const topic = uniqueTopic("bench");
@@ -74,7 +74,7 @@ export async function measure(shipper: Shipper, track: Track): Promise<Cost> {
   });
 }
 
-/** At the end of the start, and at the end. */
+/** Returns the samples at the end of the warm-up and at the end of the measurement. */
 async function sample(
   running: RunningProcess,
   count: () => Promise<number>,
@@ -87,7 +87,7 @@ async function sample(
     await sleep(POLL_MS);
     const lines = await count();
     const seconds = (performance.now() - beganMs) / 1000;
-    // kcat ends with its file.
+    // kcat exits at the end of the file.
     const usage = await Promise.resolve(running.pid)
       .then(usageOf)
       .catch(() => undefined);

@@ -5,7 +5,7 @@ import { openClient } from "../../test/support/harness.ts";
 import { startProcess } from "../../test/support/process.ts";
 import type { Shipper } from "./measure.ts";
 
-/** The agent with its defaults, but for these fields of the entry. */
+/** Our agent with its defaults, except for these fields of the entry. */
 export function ourAgent(
   parts: { readonly command: readonly [string, ...string[]]; readonly endpoint: string },
   fields: Partial<Entry>,
@@ -16,7 +16,7 @@ export function ourAgent(
   } = parts;
   return async ({ log, broker, topic, folder }) => {
     using client = openClient(endpoint);
-    // The agent of the last turn was killed, and its status is still there.
+    // The previous round's agent was killed, so its status key still exists.
     const options = { signal: AbortSignal.timeout(30_000) };
     await client.delete("/logagent/", { ...options, prefix: true });
     await client.put(
@@ -27,7 +27,7 @@ export function ourAgent(
     const config = {
       ip: "10.0.0.7",
       store: { endpoints: [endpoint] },
-      // With the positions of the last turn, the file would count as shipped.
+      // With the previous round's positions, the file would count as shipped.
       sink: { brokers: [broker], transactions: { positionsTopic: `${topic}-positions` } },
       dataDir: join(folder, "data"),
       allow: [`${log.path}*`],

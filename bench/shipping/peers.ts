@@ -25,7 +25,7 @@ export function library(name: "kafkajs" | "@platformatic/kafka"): Shipper {
     ]);
 }
 
-/** Log shippers. Each sends the bare lines without compression, which costs it least. */
+/** Log shippers. Each sends plain lines without compression, its cheapest mode. */
 export const SHIPPERS: Readonly<Record<string, Shipper>> = {
   rsyslog: (job) =>
     startRsyslog(
@@ -74,7 +74,7 @@ export async function startSyslogNg(
   return startProcess("syslog-ng", args, { ...options, env });
 }
 
-/** Other shippers have no package here, so `BENCH_SHIPPERS` names a script for each. Throws if one can't be run. */
+/** Wraps the scripts in `BENCH_SHIPPERS`, for shippers without a Debian package. Throws if one is not executable. */
 function byPath(): Record<string, Shipper> {
   const scripts = process.env.BENCH_SHIPPERS?.split(":") ?? [];
   for (const script of scripts) accessSync(script, constants.X_OK);
@@ -91,7 +91,7 @@ function configFile({ folder }: Job, text: string): string {
   return join(folder, "config");
 }
 
-/** The first folder of PATH is usr/sbin of the unpacked packages. */
+/** The first folder in PATH is usr/sbin of the unpacked packages. */
 function modulesIn({ PATH }: { readonly PATH: string }, pattern: string): string {
   return globSync(join(PATH.split(":")[0] ?? "", "../lib", pattern)).join(":");
 }

@@ -22,11 +22,11 @@ const READY_TIMEOUT_MS = 120_000;
 
 interface Layout {
   readonly members: number;
-  /** With it, clients and members have TLS with certificates on both sides. Clients show root's. */
+  /** Enables mutual TLS for clients and peers. Clients present root's certificate. */
   readonly authority?: TestCa;
 }
 
-/** The contestants for `inTurns()`. Each turn has a new cluster, and both stores get the same flags. */
+/** Returns the contestants for `interleave()`. Each round starts a new cluster, and both stores get the same flags. */
 export async function bothStores<Figures>(
   setting: Setting,
   { flags = [], ...layout }: Layout & { readonly flags?: readonly string[] },
@@ -38,7 +38,7 @@ export async function bothStores<Figures>(
   };
 }
 
-/** A third contestant: the server that does nothing. */
+/** A third contestant: the no-op server, which measures the floor. */
 export function emptyServer<Figures>(
   flags: readonly string[],
   measure: (cluster: Cluster) => Promise<Figures>,
@@ -50,7 +50,7 @@ export function emptyServer<Figures>(
   );
 }
 
-/** The cells of a row that compare one figure. */
+/** Returns the cells of a row that compare one metric with etcd. */
 export function beside<Figure extends string>(
   { ours, etcd }: Record<"ours" | "etcd", Record<Figure, number>>,
   figure: NoInfer<Figure>,
@@ -65,7 +65,7 @@ function turnOf<Figures>(command: Command, layout: Layout, measure: (cluster: Cl
   };
 }
 
-/** Members on the loopback, with fsync. Their data is removed at the end. */
+/** A cluster on the loopback interface, with fsync enabled. Disposing of it removes its data. */
 export class Cluster implements AsyncDisposable {
   readonly members: Member[] = [];
   readonly folder: string;
@@ -100,7 +100,7 @@ export class Cluster implements AsyncDisposable {
     return cluster;
   }
 
-  /** Of all members together. */
+  /** The total for all members. */
   get cpuSeconds(): number {
     return this.members.reduce((sum, { usage }) => sum + usage.cpuSeconds, 0);
   }

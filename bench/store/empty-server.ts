@@ -3,9 +3,9 @@ import { createServer } from "node:net";
 import { parseArgs } from "node:util";
 
 /**
- * The wall of the benchmarks: it takes a store's flags, keeps nothing, and gives each gRPC message the same answer.
- * With `--sync` it first writes one sector, and calls `fdatasync` in the thread pool. So does the store: a disk that hangs must not
- * hold up reads and leases.
+ * The floor of the store benchmarks: accepts a store's flags, stores nothing, and sends the same response to every gRPC
+ * message. With `--sync` it first writes a sector and calls `fdatasync` in the thread pool, as the store does so that a
+ * hung disk cannot block reads and leases.
  */
 const { values } = parseArgs({ strict: false });
 
@@ -18,7 +18,7 @@ const GREETING = Buffer.concat([
   frame({ type: WINDOW_UPDATE, flags: 0 }, "\x7f\0\0\0"),
 ]);
 const SETTINGS_ACK = frame({ type: SETTINGS, flags: 1 }, "");
-/** The message has an empty header, and 100 in field 3, where a lease has its TTL. */
+/** The message has an empty header, and 100 in field 3, which is the TTL in lease responses. */
 const ANSWER = Buffer.concat([
   frame({ type: HEADERS, flags: 4 }, "\x88\x0f\x10\x10application/grpc"),
   frame({ type: DATA, flags: 0 }, "\0\0\0\0\x04\x0a\0\x18\x64"),

@@ -13,7 +13,7 @@ const RUN_TIMEOUT_MS = 300_000;
 export const CROWD = ["--conns=100", "--clients=1000"];
 export const PUT = ["put", "--key-size=8", "--val-size=256", "--sequential-keys", "--key-space-size=100000"];
 
-/** Builds etcd's own `benchmark` once, with Go, and returns its path. */
+/** Builds etcd's own `benchmark` tool on first use, and returns its path. */
 export async function etcdTool(): Promise<string> {
   const folder = await ensureDependency("etcd-benchmark", RECIPE, async (target) => {
     const args = ["build", "-trimpath", "-buildvcs=false", "-o", join(target, "benchmark"), PACKAGE];
@@ -23,7 +23,7 @@ export async function etcdTool(): Promise<string> {
   return join(folder, "benchmark");
 }
 
-/** Runs the tool against the leader. CPU is in microseconds for each request. Throws if a request has failed. */
+/** Runs the tool against the leader. CPU is in microseconds per request. Throws if any request fails. */
 export async function runEtcdTool(cluster: Cluster, args: readonly string[], total: number) {
   const tool = await etcdTool();
   const endpoint = `--endpoints=127.0.0.1:${(await cluster.leader()).port}`;

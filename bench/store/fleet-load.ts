@@ -11,7 +11,7 @@ const OWN_PUTS = 500;
 const SHARED_PUTS = 5;
 const EVENT_TIMEOUT_MS = 30_000;
 
-/** Simulated agents join the leader, get changes, and come back after it was killed. */
+/** Simulated agents join the leader, receive changes, and reconnect after it is killed and restarted. */
 export async function runFleet(cluster: Cluster, size: number) {
   const member = await cluster.leader();
   using stack = new DisposableStack();
@@ -44,7 +44,7 @@ export async function runFleet(cluster: Cluster, size: number) {
   };
 }
 
-/** From before the put until the last of the agents has the event. */
+/** Measures the time from a put until the last of the agents has the event. */
 async function deliveryMs(
   operator: LeanClient,
   key: string,

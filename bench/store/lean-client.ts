@@ -10,27 +10,27 @@ const END_HEADERS = 4;
 const FRAME_HEADER_BYTES = 9;
 const PREFIX_BYTES = 5;
 const FIRST_WINDOW_BYTES = 65_535;
-/** No connection of a benchmark receives more, so the window is opened only once. */
+/** The flow-control window. No benchmark connection receives more, so it is never replenished. */
 const WINDOW_BYTES = Buffer.from([0x7f, 0, 0, 0]);
 const INITIAL_WINDOW_SIZE = Buffer.from([0, 4]);
 const CANCEL = Buffer.from([0, 0, 0, 8]);
-/** HPACK: `:method: POST`, `:scheme: http`, and the index of the newest field of the dynamic table. */
+/** HPACK: `:method: POST` and `:scheme: http`, and the index of the newest dynamic table entry. */
 const POST_HTTP = [0x83, 0x86];
 const NEWEST_FIELD = 62;
-/** A connection on which the store says nothing for this long is given up. */
+/** The connection's idle timeout. */
 const SILENCE_MS_MAX = 60_000;
 const EMPTY: Buffer = Buffer.alloc(0);
 
 export interface Listener {
-  /** Absent: the answers are dropped unread. */
+  /** If absent, responses are discarded without parsing. */
   readonly onMessage?: (message: Buffer) => void;
   readonly onEnd: (hadAnswer: boolean) => void;
 }
 
-/** A store on the loopback. */
+/** A store on the loopback interface. */
 export interface Target {
   readonly port: number;
-  /** For TLS. */
+  /** Enables TLS. */
   readonly secureContext?: SecureContext | undefined;
 }
 
@@ -42,13 +42,13 @@ interface Frame {
 }
 
 /**
- * A gRPC client that leaves the CPU to the store. It reads no headers: a call that ends without a message has failed.
- * A request has to fit into one frame of 16 KiB.
+ * A minimal gRPC client that leaves the CPU to the store. It ignores headers, so a call counts as failed if it ends
+ * without a message. A request must fit in one 16 KiB frame.
  */
 export class LeanClient implements Disposable {
   readonly #socket: Socket;
   readonly #streams = new Map<number, { readonly listener: Listener; rest: Buffer; hadAnswer: boolean }>();
-  /** The store's dynamic table, the newest first. The few fields never fill it. */
+  /** Mirrors the store's HPACK dynamic table, newest first. The few fields never fill it. */
   readonly #fields: string[] = [];
   readonly #blocks = new Map<string, Buffer>();
   readonly #outgoing: Frame[] = [];
@@ -85,7 +85,7 @@ export class LeanClient implements Disposable {
     return client;
   }
 
-  /** `method` is like "KV/Put". */
+  /** Makes a unary call such as "KV/Put". */
   call(method: string, request: Uint8Array): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       const onEnd = (hadAnswer: boolean) => hadAnswer || reject(new Error(`${method} has failed`));
@@ -217,7 +217,7 @@ function encodeFrames(frames: readonly Frame[], bytes: number): Buffer {
   return target;
 }
 
-/** Returns what is left behind the last whole message. */
+/** Returns the bytes after the last complete message. */
 function takeMessages(bytes: Buffer, onMessage: (message: Buffer) => void): Buffer {
   let at = 0;
   while (at + PREFIX_BYTES <= bytes.length) {

@@ -6,13 +6,13 @@ const IN_FLIGHT = 100;
 
 export interface Load {
   readonly method: string;
-  /** They are sent in a circle. */
+  /** Sent round-robin. */
   readonly requests: readonly Uint8Array[];
   /** Each caller keeps one stream open. */
   readonly isStream?: boolean;
 }
 
-/** Keeps 100 requests in flight on each of 10 connections while `goesOn`. Returns how many were answered. Throws if one fails. */
+/** Keeps 100 requests in flight on each of 10 connections while `shouldContinue`. Returns the count. Throws if one fails. */
 export async function leanLoad(
   port: number,
   { method, requests, isStream }: Load,
@@ -49,7 +49,7 @@ export function rangeOf(request: Partial<RangeRequest>): Buffer {
   return RangeRequest.encode(RangeRequest.fromPartial(request)).finish();
 }
 
-/** Keys of 8 bytes, from "k0000000" on. */
+/** Returns 8-byte keys, starting at "k0000000". */
 export function numberedKeys(count: number): string[] {
   return Array.from({ length: count }, (_, i) => `k${String(i).padStart(7, "0")}`);
 }

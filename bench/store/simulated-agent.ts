@@ -18,10 +18,10 @@ import { LeanClient, type Target } from "./lean-client.ts";
 import { rangeOf } from "./lean-load.ts";
 
 const PREFIX = "/logagent";
-/** Every agent follows it. */
+/** Every agent watches this key. */
 export const SHARED_KEY = groupListKey(PREFIX, ALL);
 const LEASE_SECONDS = 30;
-/** As in status-writer.ts, session.ts and store-client.ts. */
+/** The intervals of status-writer.ts, identity/session.ts and store-client.ts in logagent/control. */
 const PACE = {
   statusMs: 600_000,
   readAgainMs: 300_000,
@@ -35,13 +35,14 @@ const STATUS = Buffer.alloc(1_200, "s");
 type Range = ReturnType<typeof keyRange>;
 
 /**
- * What logagent/control/identity/session.ts asks of the store, without the rest of an agent: one connection, a stream and a read for its own
- * keys and those of the group `all`, the same for rivals, a lease that is renewed on a third stream, and a status under that
- * lease. It does not read again after an event: `fleet-apply` measures that, with the agent's own code.
+ * Sends the store the same traffic as logagent/control/identity/session.ts, without the rest of an agent. On one
+ * connection it watches and reads its own keys and those of the group `all`, does the same for rivals, keeps a lease
+ * alive, and writes a status under it. It does not reread after an event: `fleet-apply` measures that with the agent's
+ * own code.
  */
 export class SimulatedAgent implements Disposable {
   readonly configKey: string;
-  /** Told of each change of a key that it follows. */
+  /** Called for each change of a watched key. */
   onEvent: () => void = () => undefined;
   hasLostLease = false;
   readonly #statusKey: string;
@@ -60,13 +61,13 @@ export class SimulatedAgent implements Disposable {
     const { list, groups, queries: questions } = hostKeys(PREFIX, ip);
     this.configKey = list;
     this.#statusKey = `${PREFIX}/${ip}/status`;
-    // As in host-follower.ts, for a host that is in no other group.
+    // The ranges of host-follower.ts, for a host that is in no other group.
     this.#ranges = [list, groups, questions, commonFolder(PREFIX)].map((key) =>
       keyRange(key, { prefix: true }),
     );
   }
 
-  /** Resolves when it is served in full. An agent that comes back keeps its lease. */
+  /** Resolves once the watches, the lease and the status are in place. An agent that rejoins keeps its lease. */
   async join(target: Target): Promise<void> {
     this.#client = await LeanClient.connect(target);
     this.#renewals = this.#openRenewals();
@@ -77,11 +78,11 @@ export class SimulatedAgent implements Disposable {
     );
   }
 
-  /** From now on it does all that an agent does that is well, whose counters always change, and has done so for long. A renewal stands for a ping. */
+  /** Starts the periodic traffic of a healthy agent whose counters keep changing. A renewal stands in for the ping. */
   async stayBusy(status: Buffer, { isDirect }: { readonly isDirect: boolean }): Promise<void> {
     this.#status = status;
     await this.#putStatus(this.#lease);
-    // The wait for the beat makes it whole minutes.
+    // Timer alignment rounds this up to whole minutes.
     this.#repeat(
       () => this.#putStatus(this.#lease),
       () => PACE.statusMs - 500,
@@ -97,7 +98,7 @@ export class SimulatedAgent implements Disposable {
     );
   }
 
-  /** In a crowd the kernel may reset a connection, and the store may refuse a write. Then the agent tries again. */
+  /** Retries, because with thousands of agents the kernel may reset a connection and the store may reject a write. */
   async comeBack(target: Target): Promise<void> {
     for (let tries = 1; ; tries += 1) {
       try {
@@ -110,7 +111,7 @@ export class SimulatedAgent implements Disposable {
     }
   }
 
-  /** It may join again. */
+  /** Disconnects. The agent can join again. */
   [Symbol.dispose](): void {
     for (const timer of this.#timers) clearTimeout(timer);
     this.#timers.clear();
@@ -122,7 +123,7 @@ export class SimulatedAgent implements Disposable {
     return this.#client ?? assert.fail("the agent has not joined");
   }
 
-  /** It begins anywhere in an interval. A failure is left to the next time. */
+  /** Runs `act` periodically with a random phase, ignoring failures. */
   #repeat(act: () => Promise<unknown>, intervalMs: () => number, { isOnBeat = true } = {}): void {
     const after = (ms: number) => {
       const onTime = () => {
@@ -154,7 +155,7 @@ export class SimulatedAgent implements Disposable {
     await this.#store.call("KV/Range", rangeOf(range));
   }
 
-  /** Resolves when all of them are watched, on one stream. */
+  /** Watches all ranges on one stream, and resolves once every watch is created. */
   #watch(ranges: readonly Range[]): Promise<unknown> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     let uncreated = ranges.length;
@@ -183,7 +184,7 @@ export class SimulatedAgent implements Disposable {
     await this.#putStatus(before);
   }
 
-  /** `before`: the lease that the key has. */
+  /** `before` is the lease that the key must currently have. */
   async #putStatus(before: bigint): Promise<void> {
     const key = Buffer.from(this.#statusKey);
     const txn = TxnRequest.fromPartial({
@@ -198,7 +199,7 @@ export class SimulatedAgent implements Disposable {
     this.hasLostLease ||= !succeeded;
   }
 
-  /** The stream lasts as long as the connection. */
+  /** Opens the keep-alive stream, which lasts as long as the connection. */
   #openRenewals(): number {
     return this.#store.open("Lease/LeaseKeepAlive", {
       onMessage: (message) => {

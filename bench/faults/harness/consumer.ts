@@ -7,17 +7,17 @@ import { numberOf } from "./count.ts";
 export interface Source {
   readonly broker: string;
   readonly topic: string;
-  /** With which kcat runs. */
+  /** The environment for kcat. */
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** Follows a topic with kcat, so that a fault can wait for lines. */
+/** Consumes a topic with kcat, so that a fault can wait for specific lines. */
 export class Follower implements Disposable {
   readonly seen = new Set<number>();
   readonly #kcat: ChildProcess;
 
   constructor(source: Source) {
-    // -E: it outlives the broker.
+    // -E keeps kcat running while the broker is down.
     const args = [...argumentsOf(source), "-u", "-E", "-X", "reconnect.backoff.max.ms=1000"];
     const kcat = spawn("kcat", args, { env: source.env, stdio: ["ignore", "pipe", "ignore"] });
     const { pid } = kcat;
@@ -35,7 +35,7 @@ export class Follower implements Disposable {
   }
 }
 
-/** All committed records, read anew from the start. These are the ones that are counted. */
+/** Rereads all committed records from the start. The verdict is based on these. */
 export async function recordsOf(source: Source): Promise<string[]> {
   const { code, stdout, stderr } = await run("kcat", [...argumentsOf(source), "-e"], { env: source.env });
   if (code !== 0) throw new Error(`kcat cannot read ${source.topic}: ${stderr}`);

@@ -1,30 +1,30 @@
 const PADDING = "the quick brown fox jumps over the lazy dog, and writes a line about it into the log";
 
-/** What a consumer has found in a topic. */
+/** What a consumer found in the topic. The field names are stored in result.json. */
 export interface Counts {
   readonly written: number;
   readonly missing: number;
-  /** Records that repeat an earlier one. */
+  /** Duplicate records. */
   readonly twice: number;
-  /** Lines that first came after a later line of their path. */
+  /** Lines that first arrived after a later line of the same path. */
   readonly outOfOrder: number;
-  /** Records that are no line as it was written. */
+  /** Records that match no written line. */
   readonly torn: number;
-  /** Whether the last line came. It is written when the fault is over. */
+  /** Whether the last line arrived, which is written after the fault. */
   readonly goesOn: boolean;
 }
 
-/** The lines of a trial are numbered from 0, over all its files. */
+/** A trial's lines are numbered from 0, across all its files. */
 export function lineOf(number: number, file: string): string {
   return `${String(number).padStart(7, "0")} ${file} ${PADDING}`;
 }
 
-/** NaN for a record that begins with no number. */
+/** Returns NaN if the record does not start with a number. */
 export function numberOf(record: string): number {
   return Number.parseInt(record, 10);
 }
 
-/** `files` has the name of the file for each line that was written. */
+/** `files[n]` is the name of the file to which line n was written. */
 export function count(files: readonly string[], records: Iterable<string>): Counts {
   const seen = new Set<number>();
   const highest = new Map<string, number>();
@@ -44,7 +44,7 @@ export function count(files: readonly string[], records: Iterable<string>): Coun
   return { written, missing: written - seen.size, ...found, goesOn: seen.has(written - 1) };
 }
 
-/** The worst that has happened. */
+/** Returns the most severe verdict that applies. */
 export function verdictOf({ goesOn, missing, torn, twice, outOfOrder }: Counts): string {
   if (!goesOn) return "**stalls**";
   if (missing > 0) return "**loses**";

@@ -8,20 +8,20 @@ import type { Wire } from "./wire.ts";
 
 export const SMALL_DISK_BYTES = 16 * 1024 * 1024;
 
-/** What a fault has beside its trial. */
+/** The infrastructure that a fault can manipulate. */
 export interface Stage {
-  /** Only a fault that needs it sends through it. */
+  /** The shipper uses the proxy only if the fault needs it. */
   readonly wire: Wire;
-  /** Resolves when the broker is dead, which is when all trials of the fault have asked for it. */
+  /** Kills the broker once every trial of the fault has called this, and resolves when it is dead. */
   killBroker(): Promise<void>;
   restartBroker(): Promise<void>;
 }
 
-/** Before `play`, the shipper has shipped some lines of the live file and is at rest. After it, some more are written. */
+/** Before `inject`, the shipper has shipped some lines of the live file and is idle. More are written afterward. */
 export interface Fault {
   readonly name: string;
   readonly title: string;
-  /** `the machine`: it takes much CPU. So it begins when the others are under way. */
+  /** "the machine" marks a CPU-heavy fault, which starts only after another fault has finished. */
   readonly needs?: "a wire" | "its own broker" | "a small disk" | "the machine";
   play(trial: Trial, stage: Stage): Promise<void>;
 }
@@ -34,7 +34,7 @@ export const FAULTS: readonly Fault[] = [
       for (let round = 0; round < 5; round++) {
         const first = trial.files.length;
         await trial.load(2_000);
-        // The shipper has found this generation. One that it never saw is the fault "down".
+        // Wait until the shipper has found this generation. The fault "down" covers generations that it never saw.
         await trial.arrival(first);
         trial.write(1_000);
         await trial.rotate("create");
@@ -80,7 +80,7 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "copytruncate-gap",
     title: "`copytruncate`, lines between copy and cut",
-    // logrotate has no hook between its two steps.
+    // Done by hand, because logrotate has no hook between the copy and the truncation.
     play: (trial) =>
       trial.shipper.heldStill(() => {
         const live = join(trial.logs, LIVE);
@@ -135,14 +135,14 @@ export const FAULTS: readonly Fault[] = [
     title: "ten thousand short files",
     needs: "the machine",
     async play(trial) {
-      // In two halves: rsyslog takes two descriptors for a file, and the machine's limit must not decide.
+      // Use two halves: rsyslog needs two descriptors per file, and the open file limit must not decide the result.
       const names = Array.from({ length: 10_000 }, (_, file) => `job-${file}-done.log`);
       await shipBacklog(trial, names.slice(0, 5_000));
       await trial.end();
       await trial.shipper.stop();
       const aside = join(trial.folder, "aside");
       mkdirSync(aside);
-      // They are kept, so that chance does not decide whether their inodes are used again.
+      // Move the files instead of deleting them, so that the result does not depend on inode reuse.
       for (const name of names.slice(0, 5_000)) await rename(join(trial.logs, name), join(aside, name));
       await shipBacklog(trial, names.slice(5_000));
     },
@@ -165,7 +165,7 @@ async function shipBacklog(trial: Trial, names: readonly string[]): Promise<void
     await nextTurn();
   }
   await trial.shipper.start();
-  // A shipper may open all files before it reads one.
+  // A shipper may open every file before it reads any.
   await trial.arrival(trial.files.length - 1, START_MS);
 }
 
@@ -173,13 +173,13 @@ function underLoad(trial: Trial): Promise<void> {
   return trial.load(1_000);
 }
 
-/** The moment at which a shipper repeats lines, unless it asks the broker what has arrived. */
+/** A kill at this point causes duplicates, unless the shipper asks the broker what has arrived. */
 async function arrivedButUnanswered(trial: Trial, wire: Wire): Promise<void> {
   wire.state = "answers late";
   await trial.arrival(trial.write(100));
 }
 
-/** The moment at which a shipper loses lines, if its position moves before the broker has them. */
+/** A kill at this point loses lines, if the shipper advances its position before the acknowledgement. */
 async function sentButNotArrived(trial: Trial, wire: Wire): Promise<void> {
   const before = wire.droppedBytes;
   wire.state = "drops requests";

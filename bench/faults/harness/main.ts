@@ -38,7 +38,7 @@ try {
   report(await measure());
 } catch (error) {
   console.error(error instanceof DependencyError ? `${error.message}\n${error.output}` : error);
-  // Other trials are still running. They end with this process.
+  // Exit explicitly, to stop the trials that are still running.
   process.exit(1);
 }
 

@@ -16,9 +16,9 @@ import { Wire } from "./wire.ts";
 
 const CREATE_TIMEOUT_MS = 30_000;
 const LINES_BEFORE = 1_000;
-/** Fewer than before: a truncated file stays shorter than it was, so that its size shows the cut. */
+/** Fewer than LINES_BEFORE, so that a truncated file stays smaller and its size reveals the truncation. */
 const LINES_AFTER = 100;
-/** Kafka's default. With the tests' shorter one, a busy machine would add faults of its own. */
+/** Restores Kafka's default. With the tests' shorter timeout, a busy machine would cause extra faults. */
 const PATIENT = { "broker.session.timeout.ms": "9000" };
 
 interface Player {
@@ -26,7 +26,7 @@ interface Player {
   readonly wire: Wire;
 }
 
-/** Runs each fault against each shipper. Each pair has a folder below `folder`, a topic and a process of its own. */
+/** Runs each fault against each shipper. Each pair has its own process, topic and subfolder of `folder`. */
 export async function playAll(
   faults: readonly Fault[],
   shippers: readonly Shipper[],
@@ -55,7 +55,7 @@ interface Place {
   readonly folder: string;
 }
 
-/** Makes topics and configs while the machine is still calm. */
+/** Creates the topics and configs before the trials load the machine. */
 async function prepare(faults: readonly Fault[], shippers: readonly Shipper[], place: Place): Promise<void> {
   const pairs = faults.flatMap((fault) =>
     shippers.map((shipper) => ({ shipper, topic: topicOf(fault, shipper) })),
@@ -83,7 +83,7 @@ async function playOne(fault: Fault, shipper: Shipper, stage: Stage & Place): Pr
   const topic = topicOf(fault, shipper);
   const folder = join(stage.folder, topic);
   const folders = { folder, logs: join(folder, "logs"), state: join(folder, "state") };
-  // logrotate refuses a folder that others may write to.
+  // logrotate refuses a folder that is writable by others.
   for (const made of Object.values(folders)) mkdirSync(made, { mode: 0o755 });
   using mounts = new DisposableStack();
   if (fault.needs === "a small disk") {
@@ -116,7 +116,7 @@ function topicOf(fault: Fault, shipper: Shipper): string {
   return `${fault.name}-${shipper.name.replace(/\W+/g, "-")}`;
 }
 
-/** A client goes to the address that the broker names. So the broker has a listener for each wire, which names the wire. */
+/** Clients connect to the advertised address, so the broker has one listener per proxy that advertises that proxy. */
 async function startWiredKafka(wires: readonly Wire[]): Promise<KafkaServer> {
   const [port, controller] = [await freePort(), `127.0.0.1:${await freePort()}`];
   const listeners = [
@@ -138,7 +138,7 @@ async function startWiredKafka(wires: readonly Wire[]): Promise<KafkaServer> {
   return startKafka({ own: true, port, settings });
 }
 
-/** Returns a function for `callers` callers. `work` is done once, when the last of them has called. */
+/** Returns a barrier for `callers` callers. `work` runs once, when the last one arrives. */
 function whenAllAsk(callers: number, work: () => Promise<void>): () => Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   let asked = 0;

@@ -7,7 +7,7 @@ import type { Job, Shipper } from "./shippers.ts";
 const RESTART_MS = 2_000;
 const STOP_TIMEOUT_MS = 30_000;
 
-/** A shipper as a service manager keeps it: if it ends by itself, it is started again. */
+/** Supervises a shipper like a service manager, restarting it if it exits. */
 export class Service {
   crashes = 0;
   peakMiB = 0;
@@ -41,13 +41,13 @@ export class Service {
     await (await this.#release())?.kill();
   }
 
-  /** The shipper gets no CPU meanwhile. So all of `work` falls between two of its looks, however fast it is. */
+  /** Runs `work` while the shipper is stopped by SIGSTOP, so that it falls between two polls of even the fastest one. */
   async heldStill(work: () => Promise<void> | void): Promise<void> {
     const running = await this.#running;
     const isAlive = running !== undefined && memoryMiB(running.pid) > 0;
     if (isAlive) process.kill(running.pid, "SIGSTOP");
     try {
-      // The signal takes a moment to reach each thread.
+      // The signal takes a moment to reach every thread.
       if (isAlive) await eventually(() => assertStopped(running.pid), { timeoutMs: STOP_TIMEOUT_MS });
       await work();
     } finally {
@@ -69,7 +69,7 @@ function assertStopped(pid: number): void {
     assert.match(readFileSync(`/proc/${pid}/task/${thread}/status`, "utf8"), /^State:\s*T/m);
 }
 
-/** The most that a process has had in memory; 0 if it has ended. */
+/** Returns the peak RSS of a process, or 0 if it has exited. */
 function memoryMiB(pid: number): number {
   try {
     const kiB = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];

@@ -6,12 +6,12 @@ import { startRsyslog, startSyslogNg } from "../../shipping/peers.ts";
 
 const PUT_TIMEOUT_MS = 60_000;
 
-/** A shipper sends each line of `logs/*.log` as one record. */
+/** The shipper must send each line of `logs/*.log` as one record. */
 export interface Job {
-  /** For its config. */
+  /** The folder for its config. */
   readonly folder: string;
   readonly logs: string;
-  /** For all that it keeps on disk. */
+  /** The folder for its persistent state. */
   readonly state: string;
   readonly broker: string;
   readonly topic: string;
@@ -57,7 +57,7 @@ export const PEERS: readonly Shipper[] = [
   },
 ];
 
-/** A program that takes the arguments of those in `BENCH_SHIPPERS`, with a pattern as its file. Throws if it can't be run. */
+/** Wraps a script with the `BENCH_SHIPPERS` interface, passing a glob as the file. Throws if it is not executable. */
 export function byPath(program: string): Shipper {
   accessSync(program, constants.X_OK);
   return {

@@ -3,12 +3,12 @@ import { type Counts, verdictOf } from "./count.ts";
 export interface Outcome extends Counts {
   readonly fault: string;
   readonly shipper: string;
-  /** How often the shipper ended by itself, and was started again. */
+  /** How often the shipper exited unexpectedly and was restarted. */
   readonly crashes: number;
   readonly peakMiB: number;
 }
 
-/** The table of the README: a row for each fault, and a column for each shipper. */
+/** Formats the README's table: one row per fault and one column per shipper. */
 export function verdictTable(outcomes: readonly Outcome[]): string {
   const shippers = [...new Set(outcomes.map(({ shipper }) => shipper))];
   const rows = [...Map.groupBy(outcomes, ({ fault }) => fault)];
@@ -18,7 +18,7 @@ export function verdictTable(outcomes: readonly Outcome[]): string {
   );
 }
 
-/** The figures behind the verdicts. They differ from run to run. */
+/** Formats the counts behind the verdicts, which vary between runs. */
 export function countTable(outcomes: readonly Outcome[]): string {
   const figures = ["written", "missing", "twice", "outOfOrder", "torn", "crashes", "peakMiB"] as const;
   return markdown(
@@ -27,7 +27,7 @@ export function countTable(outcomes: readonly Outcome[]): string {
   );
 }
 
-/** A sentence for each verdict that is another than the recorded one. */
+/** Describes each verdict that differs from the recorded one. */
 export function differences(outcomes: readonly Outcome[], recorded: readonly Outcome[]): string[] {
   return outcomes.flatMap((now) => {
     const then = recorded.find(({ fault, shipper }) => fault === now.fault && shipper === now.shipper);
@@ -36,7 +36,7 @@ export function differences(outcomes: readonly Outcome[], recorded: readonly Out
   });
 }
 
-/** The text with this table in the place of the one that it has. */
+/** Replaces the fault table in `text`. */
 export function withTable(text: string, table: string): string {
   const old = /^\| fault \|.*\n(?:\|.*\n)+/m;
   if (!old.test(text)) throw new Error('The text has no table that begins with "| fault |"');

@@ -8,11 +8,11 @@ import { lineOf } from "./count.ts";
 import type { Service } from "./service.ts";
 
 export const LIVE = "app.log";
-/** No event says that a line will never come. So a wait ends when the topic has got no new line for so long. */
+/** Nothing signals that a line is lost, so a wait ends after this long without a new line in the topic. */
 const PATIENCE_MS = 40_000;
-/** The same after a start that has much to do, or that dozens of shippers make at one time. */
+/** The same timeout after a start with a large backlog, or when dozens of shippers start at once. */
 export const START_MS = 180_000;
-/** A shipper has written down its position by then. */
+/** Long enough for a shipper to persist its position. */
 const REST_MS = 3_000;
 const POLL_MS = 20;
 const LOAD = { lines: 50, everyMs: 50 };
@@ -25,9 +25,9 @@ interface Parts {
   readonly follower: Follower;
 }
 
-/** One shipper under one fault: the program that logs, and what a fault may do and wait for. */
+/** One shipper under one fault. It writes and rotates the logs, and waits for lines to arrive. */
 export class Trial {
-  /** The name of the file for each line that was written. */
+  /** For each line written, the name of its file. */
   readonly files: string[] = [];
   readonly folder: string;
   readonly logs: string;
@@ -43,7 +43,7 @@ export class Trial {
     this.#follower = parts.follower;
   }
 
-  /** Returns the number of the first of these lines. */
+  /** Appends lines, and returns the number of the first. */
   write(lines: number, file = LIVE): number {
     const first = this.files.length;
     let text = "";
@@ -71,25 +71,25 @@ export class Trial {
     if (code !== 0) throw new Error(`logrotate ended with ${code}: ${stderr}`);
   }
 
-  /** Waits for a line, by default the last one. False if it does not come. */
+  /** Waits for a line, by default the last one. Returns false on timeout. */
   arrival(number = this.files.length - 1, patienceMs = PATIENCE_MS): Promise<boolean> {
     return this.until(() => this.#follower.seen.has(number), patienceMs);
   }
 
-  /** Waits until the shipper has nothing on its way. */
+  /** Waits until the shipper has nothing in flight. */
   async rest(): Promise<void> {
     await this.arrival();
     await sleep(REST_MS);
   }
 
-  /** Waits for all lines that will still come. */
+  /** Waits until all lines have arrived or progress stops. */
   async end(): Promise<void> {
     if (!(await this.arrival())) return;
     await this.until(() => this.files.every((_, number) => this.#follower.seen.has(number)));
     await sleep(REST_MS);
   }
 
-  /** Patience is counted in polls, so it stretches when the machine is busy. */
+  /** The timeout is counted in polls, so it stretches when the machine is busy. */
   async until(holds: () => boolean, patienceMs = PATIENCE_MS): Promise<boolean> {
     for (let idleMs = 0; idleMs < patienceMs; ) {
       if (holds()) return true;

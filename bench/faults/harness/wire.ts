@@ -2,14 +2,14 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** A consumer sees a line long before its shipper hears that it has arrived. */
+/** The response delay, long enough for a consumer to see a line before the shipper gets its acknowledgement. */
 const LATE_MS = 1_000;
 
-/** The network between one shipper and the broker. It lets a kill fall at a chosen moment. */
+/** A TCP proxy between one shipper and the broker, used to time a kill precisely. */
 export class Wire implements Disposable {
   state: "sound" | "answers late" | "drops requests" = "sound";
   droppedBytes = 0;
-  /** Where the broker listens for this wire. It names the wire's port as its address. */
+  /** The broker's listener for this proxy, which advertises the proxy's address. */
   readonly brokerPort: number;
   readonly #server = createServer({ noDelay: true }, (shipper) => this.#join(shipper));
 
