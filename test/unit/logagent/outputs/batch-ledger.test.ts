@@ -31,7 +31,7 @@ describe("BatchLedger", () => {
     assert.deepEqual(b.settled, [{ from: 0, to: 2, lines: 1 }]);
   });
 
-  it("add() of a part of a delivery ends where the next part starts", () => {
+  it("add() of part of a delivery ends where the next part starts", () => {
     const [left, right] = [new BatchLedger(), new BatchLedger()];
     const file = new RecordedFile("a");
     const { spans } = file.next("t", ["1", "22", "333"]);
@@ -51,7 +51,7 @@ describe("BatchLedger", () => {
       ledger.select(ledger.linesWhere((line) => line >= at)),
     ] as const;
 
-  it("select() cuts between any two lines", () => {
+  it("select() splits between any two lines", () => {
     for (let at = 1; at < 7; at++) {
       const ledger = new BatchLedger();
       const [a, b] = [new RecordedFile("a"), new RecordedFile("b")];

@@ -13,7 +13,7 @@ import { RecordedFile, spansOf, testDeps } from "./recorded-file.ts";
 
 const LINE_BYTES = 10;
 
-/** Lines of LINE_BYTES each, of which rules have made records with longer values, and with keys. */
+/** Lines of LINE_BYTES each that rules have expanded into records with longer values and with keys. */
 function ruledSpans(file: RecordedFile, record: { readonly value: string; readonly key: string }): LineSpans {
   const count = 10;
   const from = file.length;
@@ -39,7 +39,7 @@ describe("BatchedSink", () => {
   };
   for (const [kind, { newBatch, overheadBytes }] of Object.entries(kinds)) {
     for (const [what, record] of Object.entries(records)) {
-      it(`deliver() keeps its limit for ${what} that rules have made long (${kind})`, async () => {
+      it(`deliver() stays within its limit when rules produce long ${what} (${kind})`, async () => {
         const maxInFlightBytes = 1_000_000;
         const destination: Destination = {
           describe: async (name) => ({ name, partitions: 1, batchBytesMax: 1_000_000, warnings: [] }),
@@ -70,7 +70,7 @@ describe("BatchedSink", () => {
     }
   }
 
-  it("topic() is ready while lines flow, though the brokers do not say what has become of the topic", async () => {
+  it("topic() stays ready while lines flow, even if the metadata refresh fails", async () => {
     const clock = new SettlingClock();
     let isKnown = true;
     let sent = 0;

@@ -4,40 +4,40 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Sink } from "../../../../logagent/outputs/output.ts";
 import { RecordedFile } from "./recorded-file.ts";
 
-/** A line as it is at the destination. */
+/** A line as stored at the destination. */
 export interface ArrivedLine {
   readonly value: Buffer;
-  /** `<file id>:<offset>`, where the destination keeps headers. */
+  /** `<file id>:<offset>`, if the destination stores headers. */
   readonly pos?: string;
-  /** Lines of different partitions have no order. */
+  /** Lines in different partitions are not ordered. */
   readonly partition?: number;
 }
 
-/** A destination to hold a driver to the contract with. */
+/** A destination against which a sink implementation runs the contract tests. */
 export interface ContractFixture extends AsyncDisposable {
-  /** What the status says of a topic that is missing, until `createTopic`; undefined where any can be written to. */
+  /** The problem reported for a missing topic until `createTopic`. Undefined if topics cannot be missing. */
   readonly missingReason?: RegExp;
-  /** What becomes of a line of `oversizedBytes`. */
+  /** The expected outcome for a line of `bytes` bytes: it arrives, or is rejected with a matching reason. */
   readonly oversized: { readonly bytes: number; readonly outcome: "arrives" | RegExp };
-  /** A topic that exists. */
+  /** Creates a topic and returns its name. */
   newTopic(options?: { readonly partitions?: number }): Promise<string>;
-  /** A name that no topic has. */
+  /** The name of a topic that does not exist. */
   unusedTopic(): string;
   createTopic(topic: string): Promise<void>;
   open(options?: { readonly maxInFlightBytes?: number }): Sink;
-  /** All lines of a topic, those of one partition in order. */
+  /** All lines of a topic, in order within each partition. */
   arrived(topic: string): Promise<readonly ArrivedLine[]>;
-  /** Nothing can become durable until `back()`. */
+  /** Makes the destination unavailable, so that nothing becomes durable until `restore()`. */
   away(): Promise<void>;
   back(): Promise<void>;
-  /** Requests, writes or whatever costs a round trip, so far; undefined where it cannot be told. */
+  /** The number of round trips so far (requests or syncs), if they can be counted. */
   roundTrips?(): number;
 }
 
 const never = new AbortController().signal;
 const within = (ms: number) => AbortSignal.timeout(ms);
 
-/** Holds a driver to what port.ts says of every sink. */
+/** Tests a sink against the contract in logagent/outputs/output.ts. */
 export function sinkContract(name: string, newFixture: () => Promise<ContractFixture>): void {
   describe(name, () => {
     let fixture: ContractFixture;
@@ -74,7 +74,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
       }
     });
 
-    it("deliver() carries every byte as it is", async () => {
+    it("deliver() preserves every byte", async () => {
       const topic = await fixture.newTopic();
       await using sink = fixture.open();
       const file = new RecordedFile(`bytes-${topic}`);
@@ -106,7 +106,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
       file.assertComplete();
     });
 
-    it("deliver() has taken the bytes when it resolves", async () => {
+    it("deliver() has copied the bytes when it resolves", async () => {
       const topic = await fixture.newTopic();
       await using sink = fixture.open();
       const file = new RecordedFile(`taken-${topic}`);
@@ -121,7 +121,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
       );
     });
 
-    it("flush() settles everything accepted before, and at once when there is nothing", async () => {
+    it("flush() settles everything accepted earlier, and returns immediately if nothing is pending", async () => {
       const topic = await fixture.newTopic();
       await using sink = fixture.open();
       await sink.flush({ signal: within(1_000) });
@@ -136,7 +136,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
       assert.equal(sink.topic("never used").kind, "unknown");
     });
 
-    it("deliver() acknowledges bytes without a line", async () => {
+    it("deliver() acknowledges a byte range without lines", async () => {
       const topic = await fixture.newTopic();
       await using sink = fixture.open();
       const file = new RecordedFile(`empty-${topic}`);
@@ -192,7 +192,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
       }
     });
 
-    it("deliver() to a missing topic waits with a reason and stops no other topic", async () => {
+    it("deliver() to a missing topic waits, reports the reason, and blocks no other topic", async () => {
       if (fixture.missingReason === undefined) return await assertAnyTopicIsThere(fixture);
       const missing = fixture.unusedTopic();
       const topic = await fixture.newTopic();
@@ -219,7 +219,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
       assert.equal(others.length, 0);
     });
 
-    it("deliver() waits within its limit while the destination is away, and goes on when it is back", async () => {
+    it("deliver() applies backpressure at its limit during an outage, and resumes afterwards", async () => {
       const topic = await fixture.newTopic();
       const maxInFlightBytes = 256 * 1024;
       await using sink = fixture.open({ maxInFlightBytes });
@@ -264,7 +264,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
       assert.deepEqual(withoutRepeats(arrived), sent);
     });
 
-    it("close() leaves unacknowledged what is not, at once and again", async () => {
+    it("close() is prompt and idempotent, and leaves pending lines unacknowledged", async () => {
       const topic = await fixture.newTopic();
       const sink = fixture.open();
       const file = new RecordedFile(`close-${topic}`);
@@ -287,7 +287,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
   });
 }
 
-/** Where no topic can be missing, one that nobody made is ready after the first line. */
+/** If topics cannot be missing, a topic that was never created is ready after its first line. */
 async function assertAnyTopicIsThere(fixture: ContractFixture): Promise<void> {
   const topic = fixture.unusedTopic();
   await using sink = fixture.open();
@@ -297,7 +297,7 @@ async function assertAnyTopicIsThere(fixture: ContractFixture): Promise<void> {
   assert.equal((await fixture.arrived(topic)).length, 1);
 }
 
-/** Lines may arrive twice where an attempt broke off after it had succeeded, but never out of order. */
+/** Removes duplicates, which a retry after a lost response may cause. Retries must not reorder lines. */
 function withoutRepeats(lines: readonly string[]): readonly string[] {
   const kept: string[] = [];
   let highest = -1;
@@ -310,7 +310,7 @@ function withoutRepeats(lines: readonly string[]): readonly string[] {
   return kept;
 }
 
-/** Text that does not compress, without a newline. */
+/** Incompressible bytes without a newline. */
 function randomText(bytes: number): Buffer {
   const random = Buffer.alloc(bytes);
   let state = 12345;

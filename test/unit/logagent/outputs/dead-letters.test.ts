@@ -62,7 +62,7 @@ describe("DeadLetters", () => {
     ]);
   });
 
-  it("write() appends in order, also when asked at the same time", async () => {
+  it("write() appends in order, even when called concurrently", async () => {
     const letters = open();
     const lines = Array.from({ length: 20 }, (_, i) => `line ${i}`);
     await Promise.all(lines.map((line) => letters.write([letter("t2", line)])));
@@ -72,7 +72,7 @@ describe("DeadLetters", () => {
     );
   });
 
-  it("write() cuts what a crash left of a letter", async () => {
+  it("write() truncates a torn record left by a crash", async () => {
     const letters = open();
     await letters.write([letter("t3", "whole")]);
     appendFileSync(path.join(folder, "t3.jsonl"), '{"version":1,"at":');
@@ -80,7 +80,7 @@ describe("DeadLetters", () => {
     assert.equal(lettersOf("t3").length, 2);
   });
 
-  it("write() refuses at the limit, and goes on when the file is taken away", async () => {
+  it("write() fails at the size limit, and resumes when the file is removed", async () => {
     const letters = open(400);
     await letters.write([letter("t4", "fits")]);
     const expected = { code: "DEAD_LETTERS_FULL", remedy: "wait", message: /holds \d+ of at most 400/ };
@@ -91,7 +91,7 @@ describe("DeadLetters", () => {
     assert.equal(lettersOf("t4").length, 1);
   });
 
-  it("write() syncs the folder for a file's first letter only, and again when the file was taken away", async () => {
+  it("write() syncs the folder only for a file's first record, and again after the file was removed", async () => {
     const disk = new MemoryDisk();
     const letters = new DeadLetters({ folder: "/dead", disk, bytesMax: 10_000 });
     disk.failNth("syncFolder", 1, "EIO");
@@ -103,7 +103,7 @@ describe("DeadLetters", () => {
     assert.equal(disk.counts.get("syncFolder"), 3);
   });
 
-  it("write() says that the disk is full, whatever it fails at, and goes on when there is room", async () => {
+  it("write() reports a full disk from a write or a sync, and resumes when there is space", async () => {
     for (const operation of ["write", "sync"] as const) {
       const disk = new MemoryDisk();
       const letters = new DeadLetters({ folder: "/dead", disk, bytesMax: 10_000 });
@@ -121,7 +121,7 @@ describe("DeadLetters", () => {
         .trimEnd()
         .split("\n")
         .map((line) => JSON.parse(line).bytes);
-      // What failed to be synced may be there: then it is there twice.
+      // A record whose sync failed may be on disk, so the retry duplicates it.
       const expected = ["before", ...(operation === "sync" ? ["then"] : []), "then"];
       assert.deepEqual(
         kept,
@@ -130,7 +130,7 @@ describe("DeadLetters", () => {
     }
   });
 
-  it("write() says why a file cannot be written, and stays within its folder", async () => {
+  it("write() reports why a file cannot be written, and stays within its folder", async () => {
     mkdirSync(path.join(folder, "dir.jsonl"));
     await assert.rejects(open().write([letter("dir", "x")]), { code: "EISDIR", remedy: "wait" });
     writeFileSync(path.join(folder, "file"), "");
@@ -155,7 +155,7 @@ describe("Batch.lines()", () => {
     "lines alone": () => new LineBatch(1_000_000),
   };
   for (const [kind, newBatch] of Object.entries(kinds)) {
-    it(`gives the bytes of the line, also after a cut (${kind})`, async () => {
+    it(`returns the bytes of each line, even after a split (${kind})`, async () => {
       const lines = ["", "\0\xff", "a".repeat(63), "b".repeat(64), "c".repeat(100_000)];
       for (const headers of [true, false]) {
         const file = new RecordedFile("one");

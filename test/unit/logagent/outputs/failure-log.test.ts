@@ -21,7 +21,7 @@ function newLog() {
 }
 
 suite("FailureLog", () => {
-  test("says once for each reason that a topic is held up, then every minute with counts, then that it goes on", () => {
+  test("logs a blocked topic once per reason, then every minute with counts, then its recovery", () => {
     const { troubleLog, clock, lines, messages } = newLog();
     for (let second = 0; second < 150; second += 1) {
       troubleLog.failed("web", second === 100 ? MISSING : AWAY);
@@ -43,7 +43,7 @@ suite("FailureLog", () => {
     assert.deepEqual([lines[4]?.failedAttempts, lines[4]?.heldUpMs], [150, 150_000]);
   });
 
-  test("logs a permanently rejected line at once, and further ones once a minute with their count", () => {
+  test("logs the first permanently rejected line immediately, and later ones once a minute with a count", () => {
     const { troubleLog, clock, lines } = newLog();
     const error = new DeliveryError("MESSAGE_TOO_LARGE", "Cannot deliver: too large", {
       remedy: "too-large",
@@ -61,7 +61,7 @@ suite("FailureLog", () => {
     );
   });
 
-  test("writes few lines for thousands of topics, and their number", () => {
+  test("logs few lines for a thousand blocked topics, with their count", () => {
     const { troubleLog, clock, lines } = newLog();
     for (let round = 0; round < 61; round += 1) {
       for (let topic = 0; topic < 1_000; topic += 1) troubleLog.failed(`t${topic}`, AWAY);
@@ -74,7 +74,7 @@ suite("FailureLog", () => {
 });
 
 suite("BatchedSink", () => {
-  test("does not log that delivery goes on when it is closed with the destination away", async () => {
+  test("does not log a recovery when it is closed during an outage", async () => {
     const { log, lines } = recordedLog();
     const clock = new SettlingClock();
     const destination: Destination = {

@@ -15,19 +15,19 @@ import { temporaryFolder } from "../../../support/process.ts";
 import { type ContractFixture, sinkContract } from "./contract.ts";
 import { RecordedFile, testDeps } from "./recorded-file.ts";
 
-/** A disk that can be full. */
+/** A disk that can simulate ENOSPC. */
 class FullableDisk implements SharedDisk {
   isFull = false;
   syncs = 0;
-  /** What others do between a sync and the acknowledgement; once. */
+  /** Runs once, between a sync and the acknowledgement. */
   afterSync: (() => Promise<void>) | undefined;
   readonly list = nodeDisk.list;
   readonly makeFolder = nodeDisk.makeFolder;
   readonly rename = nodeDisk.rename;
   readonly remove = nodeDisk.remove;
-  /** Handles that are not closed. */
+  /** The number of open handles. */
   openFiles = 0;
-  /** What a folder's sync waits for; once. */
+  /** Runs once, before the next folder sync. */
   beforeSyncFolder: (() => Promise<unknown>) | undefined;
 
   async syncFolder(folder: string) {
@@ -48,7 +48,7 @@ class FullableDisk implements SharedDisk {
       },
       write: async (buffers: readonly Uint8Array[], position: number) => {
         if (!this.isFull) return await file.write(buffers, position);
-        // As a full disk does: some of it is written.
+        // A full disk may accept part of a write.
         await file.write([(buffers[0] ?? new Uint8Array()).subarray(0, 3)], position);
         throw new CodedError("ENOSPC", "no space left on device");
       },
@@ -78,7 +78,7 @@ async function newFileFixture(): Promise<
     newTopic: async () => unusedTopic(),
     unusedTopic: () => {
       const topic = unusedTopic();
-      // A folder where the file should be is as good as a topic that is not there.
+      // A folder in place of the file simulates a missing topic.
       mkdirSync(join(folder, `${topic}.log`));
       return topic;
     },
@@ -115,7 +115,7 @@ function linesOf(content: Buffer): { readonly value: Buffer }[] {
 sinkContract("file sink", newFileFixture);
 
 describe("FileDestination", () => {
-  it("describe() cuts off a torn last line, so that nothing is glued to it", async () => {
+  it("describe() truncates a torn last line, so that the next line is not appended to it", async () => {
     await using fixture = await newFileFixture();
     const path = join(fixture.folder, "torn.log");
     await writeFile(path, "whole\nalso whole\ntor");
@@ -138,7 +138,7 @@ describe("FileDestination", () => {
     assert.equal(await readFile(path, "utf8"), "next\n");
   });
 
-  it("send() names file and reason while the disk is full, and writes each line once", async () => {
+  it("send() reports the file and the reason while the disk is full, and writes each line once", async () => {
     await using fixture = await newFileFixture();
     await using sink = fixture.open();
     const file = new RecordedFile("full");
@@ -242,7 +242,7 @@ describe("FileDestination", () => {
   });
 });
 
-it("a write that fails halfway leaves nothing of its batch in the file", async () => {
+it("a write that fails halfway leaves no part of its batch in the file", async () => {
   const folder = temporaryFolder("half-write");
   const open: typeof nodeDisk.open = async (...args) => {
     const file = await nodeDisk.open(...args);

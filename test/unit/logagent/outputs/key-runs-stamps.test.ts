@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { keyRuns } from "../../../../logagent/outputs/batching/partitioner.ts";
 import { spansOf } from "./recorded-file.ts";
 
-test("keyRuns() leaves each record what the runtime of its container says of it", () => {
+test("keyRuns() preserves each record's container stream and timestamp", () => {
   const spans = {
     ...spansOf(["1", "2", "3"]),
     keys: ["a", "b", "b"].map((key) => Buffer.from(key)),

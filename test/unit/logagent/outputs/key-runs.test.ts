@@ -25,7 +25,7 @@ const linesOf = ({ bytes, starts, ends, count, base, parts = [], positions = sta
     part: parts.find(({ record }) => record === i)?.part,
   }));
 
-test("keyRuns() gives each line once, with its key, and accounts for each byte once", () => {
+test("keyRuns() returns each line once, with its key, and accounts for each byte once", () => {
   const property = fc.property(
     fc.array(line, { minLength: 1, maxLength: 12 }),
     fc.boolean(),
@@ -69,14 +69,14 @@ test("keyRuns() gives each line once, with its key, and accounts for each byte o
   fc.assert(property);
 });
 
-test("keyRuns() leaves lines as they are that have one key, or none", () => {
+test("keyRuns() returns the spans unchanged if they have one key or none", () => {
   const spans = spansOf(["a", "b"]);
   assert.deepEqual(keyRuns(spans), [{ spans, key: undefined }]);
   const keyed = { ...spans, keys: Buffer.from("k") };
   assert.deepEqual(keyRuns(keyed), [{ spans: keyed, key: keyed.keys }]);
 });
 
-test("keyRuns() goes over the marks of parts once, however many runs there are", () => {
+test("keyRuns() scans the part marks once, however many runs there are", () => {
   const count = 1_000;
   const plain = spansOf(Array.from({ length: count }, () => "x"));
   let reads = 0;

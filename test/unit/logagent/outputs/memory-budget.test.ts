@@ -5,7 +5,7 @@ import { MemoryBudget } from "../../../../logagent/outputs/batching/memory-budge
 const signal = new AbortController().signal;
 const isPaused = () => false;
 
-/** True when `promise` has settled by now. */
+/** Whether `promise` resolves within one turn of the event loop. */
 async function isSettled(promise: Promise<void>): Promise<boolean> {
   let settled = false;
   void promise.then(
@@ -19,7 +19,7 @@ async function isSettled(promise: Promise<void>): Promise<boolean> {
 }
 
 describe("MemoryBudget", () => {
-  it("take() leaves room for others, however many accounts are stuck", async () => {
+  it("acquire() leaves capacity for others, however many accounts are stuck", async () => {
     const bytes = new MemoryBudget(1_000_000);
     for (let i = 0; i < 10; i++) {
       const stuck = bytes.newAccount();
@@ -30,14 +30,14 @@ describe("MemoryBudget", () => {
     await bytes.acquire(bytes.newAccount(), 10_000, { signal, isPaused });
   });
 
-  it("take() lets one account have a fifth of the limit", () => {
+  it("tryAcquire() limits one account to a fifth of the budget", () => {
     const bytes = new MemoryBudget(1_000_000);
     const account = bytes.newAccount();
     while (bytes.tryAcquire(account, 1_000, isPaused));
     assert.ok(account.heldBytes > 190_000 && account.heldBytes <= 200_000, `${account.heldBytes} bytes`);
   });
 
-  it("resize() lets nothing in above the new limit, and those in that wait when it is raised", async () => {
+  it("resize() grants nothing above a lowered limit, and wakes waiters when it is raised", async () => {
     const bytes = new MemoryBudget(1_000);
     const holder = bytes.newAccount();
     await bytes.acquire(holder, 200, { signal, isPaused });
@@ -49,7 +49,7 @@ describe("MemoryBudget", () => {
     assert.equal(bytes.heldBytes, 250);
   });
 
-  it("take() passes by an account that has its share, and keeps the order within one", async () => {
+  it("acquire() skips an account that has used its share, and is FIFO within an account", async () => {
     const bytes = new MemoryBudget(1_000);
     const busy = bytes.newAccount();
     await bytes.acquire(busy, 200, { signal, isPaused });
@@ -61,7 +61,7 @@ describe("MemoryBudget", () => {
     assert.deepEqual(await Promise.all([first, second].map(isSettled)), [true, true]);
   });
 
-  it("take() of more than the limit goes alone", async () => {
+  it("acquire() grants a request larger than the limit once nothing else is held", async () => {
     const bytes = new MemoryBudget(1_000);
     const a = bytes.newAccount();
     await bytes.acquire(a, 10, { signal, isPaused });
@@ -72,7 +72,7 @@ describe("MemoryBudget", () => {
     assert.deepEqual(await Promise.all([large, behind].map(isSettled)), [true, false]);
   });
 
-  it("take() waits while it is paused, until wake()", async () => {
+  it("acquire() waits while paused, until wake()", async () => {
     const bytes = new MemoryBudget(1_000);
     let paused = true;
     const account = bytes.newAccount();
@@ -84,7 +84,7 @@ describe("MemoryBudget", () => {
     assert.equal(account.heldBytes, 10);
   });
 
-  it("take() rejects with the signal's reason and takes nothing", async () => {
+  it("acquire() rejects with the signal's reason and holds nothing", async () => {
     const bytes = new MemoryBudget(1_000);
     const aborter = new AbortController();
     const waiting = bytes.acquire(bytes.newAccount(), 10, { signal: aborter.signal, isPaused: () => true });
@@ -93,7 +93,7 @@ describe("MemoryBudget", () => {
     assert.deepEqual([bytes.heldBytes, bytes.waiting], [0, 0]);
   });
 
-  it("fail() ends every wait", async () => {
+  it("fail() rejects every waiter", async () => {
     const bytes = new MemoryBudget(1_000);
     const waiting = bytes.acquire(bytes.newAccount(), 10, { signal, isPaused: () => true });
     bytes.fail(new Error("closing"));

@@ -5,7 +5,7 @@ import { partitionFor } from "../../../../logagent/outputs/batching/partitioner.
 import { RecordedFile } from "./recorded-file.ts";
 
 describe("partitionFor()", () => {
-  it("chooses as a producer would for the key, and without one for ip + path", () => {
+  it("matches the default partitioner for the key, or for ip + path without one", () => {
     const partitioner = kafkajs.Partitioners.DefaultPartitioner();
     const used = new Set<number>();
     for (let i = 0; i < 200; i++) {

@@ -10,17 +10,17 @@ interface Settled {
   readonly from: number;
   readonly to: number;
   readonly lines: number;
-  /** Why, where it was refused. */
+  /** The reason, if the range was rejected. */
   readonly reason?: string;
 }
 
-/** A file that remembers what was settled, and fails the test when a byte is settled twice. */
+/** A file that records the settled ranges, and fails the test if a byte is settled twice. */
 export class RecordedFile implements ShippedFile {
   readonly id: string;
   readonly ip: string;
   readonly path: string;
   readonly settled: Settled[] = [];
-  /** Bytes that were made into deliveries. */
+  /** The number of bytes turned into deliveries so far. */
   length = 0;
 
   constructor(name: string, ip = "10.1.2.3") {
@@ -60,7 +60,7 @@ export class RecordedFile implements ShippedFile {
     return { topic, file: this, spans, readAtMs: Date.now(), headers: options.headers ?? true };
   }
 
-  /** Every byte was settled, and none is left out. */
+  /** Asserts that every byte was settled. */
   assertComplete(): void {
     const ranges = this.settled.toSorted((a, b) => a.from - b.from);
     let end = 0;
@@ -84,7 +84,7 @@ export class RecordedFile implements ShippedFile {
   }
 }
 
-/** The lines as they would stand in a file from `base` on, each with its newline, and where they are. */
+/** Spans for these lines as newline-terminated text at file offset `base`. */
 export function spansOf(lines: readonly (string | Buffer)[], base = 0): LineSpans {
   const buffers = lines.map((line) => (typeof line === "string" ? Buffer.from(line) : line));
   const bytes = Buffer.concat(buffers.flatMap((line) => [line, Buffer.from("\n")]));
@@ -99,7 +99,7 @@ export function spansOf(lines: readonly (string | Buffer)[], base = 0): LineSpan
   return { bytes, base, count: lines.length, starts, ends, from: base, to: base + bytes.length };
 }
 
-/** Clock and randomness of the machine, and a log that nobody reads. */
+/** The system clock and random source, and a silent logger. */
 export function testDeps(more: Partial<SinkDeps> = {}): SinkDeps {
   return { clock: systemClock, random: systemRandom, logger: pino({ level: "silent" }), ...more };
 }

@@ -9,8 +9,8 @@ const SEEDS = Number(process.env.SEND_WINDOW_SEEDS ?? 1_000);
 const FIRST_SEED = Number(process.env.SEND_WINDOW_SEED ?? 1);
 const STEPS = 300;
 
-describe("RetryWindow, from seeds", () => {
-  it("loses nothing, keeps order, and repeats nothing but where that is documented", () => {
+describe("RetryWindow simulation", () => {
+  it("never loses, reorders or duplicates lines, except in the documented cases", () => {
     let faults = 0;
     let strict = 0;
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
@@ -55,13 +55,13 @@ describe("RetryWindow", () => {
     return { window, next, send, answer, pass };
   }
 
-  it("next() asks for an identity first", () => {
+  it("next() requests a producer id first", () => {
     const window = new RetryWindow<string>({ isIdempotent: true });
     window.add("a", 1);
     assert.deepEqual(window.next({ nowMs: 0, partition: 0 }), { kind: "init-producer", isFresh: false });
   });
 
-  it("next() sends the first alone, and up to five once it is taken", () => {
+  it("next() sends the first batch alone, and up to five once it is acknowledged", () => {
     const { next, send, answer } = newWindow(10);
     const first = send();
     assert.deepEqual(first.producer, { producerId: 4n, epoch: 0, baseSequence: 0 });
@@ -77,7 +77,7 @@ describe("RetryWindow", () => {
     assert.equal(send().batch, "b6");
   });
 
-  it("next() sends one at a time, without a stamp, where nothing is numbered", () => {
+  it("next() sends one batch at a time, without a producer id, if idempotence is off", () => {
     const { next, send, answer } = newWindow(3, { isIdempotent: false });
     for (const batch of ["b0", "b1", "b2"]) {
       const sent = send();
@@ -87,7 +87,7 @@ describe("RetryWindow", () => {
     }
   });
 
-  it("answered() sends everything again with the same numbers once all answers are there", () => {
+  it("completed() retries with the same sequence numbers once all responses have arrived", () => {
     const { next, send, answer, pass } = newWindow(5);
     answer(send().attempt);
     const [a, b, c] = [send(), send(), send()];
@@ -107,7 +107,7 @@ describe("RetryWindow", () => {
     assert.deepEqual([after.batch, after.producer], ["b3", c.producer]);
   });
 
-  it("answered() begins a new epoch at 0 where the sequence cannot go on, and another producer where the id is fenced", () => {
+  it("completed() bumps the epoch after a sequence error, and gets a new producer id when fenced", () => {
     const { window, next, send, answer, pass } = newWindow(4);
     answer(send().attempt);
     answer(send().attempt, fail("next-epoch"));
@@ -121,7 +121,7 @@ describe("RetryWindow", () => {
     assert.deepEqual(send().producer, { producerId: 9n, epoch: 0, baseSequence: 0 });
   });
 
-  it("takes another producer behind the last epoch", () => {
+  it("gets a new producer id when the epoch is exhausted", () => {
     const window = new RetryWindow<string>({ isIdempotent: true });
     window.add("a", 1);
     window.setProducer({ producerId: 1n, epoch: 0x7fff });
@@ -131,7 +131,7 @@ describe("RetryWindow", () => {
     assert.deepEqual(window.next({ nowMs: 60_000, partition: 0 }), { kind: "init-producer", isFresh: true });
   });
 
-  it("replace() keeps the numbers, and begins a new epoch if lines are missing", () => {
+  it("replace() keeps the sequence numbers, and bumps the epoch if lines were dropped", () => {
     const { window, next, send, answer, pass } = newWindow(3);
     answer(send().attempt);
     const [large, behind] = [send(), send()];
@@ -157,13 +157,13 @@ describe("RetryWindow", () => {
     assert.deepEqual([next1.batch, next1.producer], ["b2", { producerId: 4n, epoch: 1, baseSequence: 0 }]);
   });
 
-  it("next() takes another producer where the partition becomes another", () => {
+  it("next() gets a new producer id when the partition changes", () => {
     const { next, send, answer } = newWindow(2);
     answer(send(5).attempt);
     assert.deepEqual(next(1), { kind: "init-producer", isFresh: true });
   });
 
-  it("numbers begin again behind 2^31 - 1", () => {
+  it("sequence numbers wrap around after 2^31 - 1", () => {
     const window = new RetryWindow<string>({ isIdempotent: true });
     window.setProducer({ producerId: 1n, epoch: 0 });
     const sequences: number[] = [];

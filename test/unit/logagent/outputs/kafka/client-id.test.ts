@@ -10,7 +10,7 @@ test("the client id is logagent by default", async () => {
   assert.deepEqual([...fixture.cluster.clientIds], ["logagent"]);
 });
 
-test("a new connection has the client id of the current identity", async () => {
+test("a new connection uses the client id of the current identity", async () => {
   let ip = "10.0.0.7";
   await using fixture = await SinkFixture.start(
     { clientId: `a-\${ip}` },
@@ -25,7 +25,7 @@ test("a new connection has the client id of the current identity", async () => {
   assert.deepEqual([...fixture.cluster.clientIds], ["a-10.0.0.7", "a-10.0.0.8"]);
 });
 
-test("sink.clientId is refused if it is empty, too long, or has an unknown variable", () => {
+test("sink.clientId is rejected if it is empty, too long, or has an unknown variable", () => {
   const variables = { long: "x".repeat(1_000) };
   const refusedAt = (clientId: string) =>
     agentConfigSchema

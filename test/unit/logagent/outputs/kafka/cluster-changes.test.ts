@@ -18,8 +18,8 @@ import { fileFor, SinkFixture, until, within } from "./sink-fixture.ts";
 
 const soon = () => ({ signal: within(20_000) });
 
-suite("a cluster with another id", () => {
-  test("gets no line until the file is removed, and then a new producer id", async () => {
+suite("a cluster with a different id", () => {
+  test("gets no lines until the pin file is removed, and then a new producer id is used", async () => {
     const clusterFile = join(temporaryFolder("pin"), "cluster.json");
     await using fixture = await SinkFixture.start({ clusterFile });
     await fixture.deliver(2);
@@ -37,7 +37,7 @@ suite("a cluster with another id", () => {
     assert.equal(JSON.parse(readFileSync(clusterFile, "utf8")).clusterId, "other");
   });
 
-  test("is followed with sink.clusterId: any", async () => {
+  test("is accepted with sink.clusterId: any", async () => {
     await using fixture = await SinkFixture.start({ clusterId: "any" });
     for (const id of ["one", "two"]) {
       fixture.cluster.clusterId = id;
@@ -48,7 +48,7 @@ suite("a cluster with another id", () => {
     assert.deepEqual(fixture.stamps(), ["1/0/0", "2/0/0"]);
   });
 
-  test("is taken when the config names all new brokers", async () => {
+  test("is accepted if the config lists only new brokers", async () => {
     const clusterFile = join(temporaryFolder("pin"), "cluster.json");
     writeFileSync(clusterFile, JSON.stringify({ version: 1, clusterId: "old", brokers: ["old:9092"] }));
     await using fixture = await SinkFixture.start({ clusterFile });
@@ -57,14 +57,14 @@ suite("a cluster with another id", () => {
     fixture.assertExactlyOnce();
   });
 
-  test("than sink.clusterId is refused from the start", async () => {
+  test("is rejected from the start if sink.clusterId is set", async () => {
     await using fixture = await SinkFixture.start({ clusterId: "ours" });
     fixture.deliver(1).catch(() => undefined);
     await fixture.reason(/belongs to cluster fake, expected ours/);
   });
 });
 
-test("a broker that is too old is named with its address and versions", async () => {
+test("a broker that is too old is reported with its address and API versions", async () => {
   await using fixture = await SinkFixture.start();
   fixture.cluster.versions.set(PRODUCE.key, 2);
   fixture.deliver(1).catch(() => undefined);
@@ -73,7 +73,7 @@ test("a broker that is too old is named with its address and versions", async ()
   );
 });
 
-test("a silent broker at the head of the list keeps no line waiting", async () => {
+test("an unresponsive first broker does not delay delivery", async () => {
   await using cluster = await FakeCluster.start();
   await using silent = await TcpProxy.start(`http://${cluster.brokers[0]}`);
   silent.isMute = true;
@@ -87,7 +87,7 @@ test("a silent broker at the head of the list keeps no line waiting", async () =
   assert.deepEqual(cluster.log("t").lines, ["a"]);
 });
 
-test("a refused compression is replaced by the next one", async () => {
+test("a rejected compression codec falls back to the next one", async () => {
   await using fixture = await SinkFixture.start({ compression: "zstd" });
   fixture.cluster.script = () =>
     fixture.cluster.calls.length <= 2 ? { code: CODES.UNSUPPORTED_FOR_MESSAGE_FORMAT } : undefined;
@@ -97,7 +97,7 @@ test("a refused compression is replaced by the next one", async () => {
   assert.deepEqual(fixture.codes, ["UNSUPPORTED_FOR_MESSAGE_FORMAT", "UNSUPPORTED_FOR_MESSAGE_FORMAT"]);
 });
 
-test("a line that no request has room for is set aside", async () => {
+test("a line that exceeds the broker's request size limit is dead-lettered", async () => {
   await using fixture = await SinkFixture.start();
   fixture.cluster.requestBytesMax = 20_000;
   await fixture.deliver(1, "y".repeat(30_000));
@@ -110,7 +110,7 @@ test("a line that no request has room for is set aside", async () => {
   );
 });
 
-test("when partitions are added, only a file that leaves unacknowledged lines behind waits", async () => {
+test("when partitions are added, only a file with unacknowledged lines in its old partition waits", async () => {
   await using fixture = await SinkFixture.start();
   const { cluster, sink } = fixture;
   const moves = (file: RecordedFile) => partitionFor(file, undefined, 2) === 1;
@@ -135,7 +135,7 @@ suite("Sink.letGo()", () => {
     ["TOPIC_AUTHORIZATION_FAILED", false, ["kept"]],
     ["REQUEST_TIMED_OUT", true, ["dropped", "kept"]],
   ] as const) {
-    test(`of one file in a shared batch after ${name} sends the other's line once`, async () => {
+    test(`of one file in a shared batch after ${name} sends the other file's line once`, async () => {
       await using fixture = await SinkFixture.start();
       const { cluster, sink, file } = fixture;
       const other = new RecordedFile("other");
@@ -155,7 +155,7 @@ suite("Sink.letGo()", () => {
   }
 });
 
-test("answers that are lost again and again are not taken for a limit of size", async () => {
+test("repeatedly lost responses are not mistaken for a request size limit", async () => {
   await using fixture = await SinkFixture.start();
   fixture.cluster.maxMessageBytes = 1_000_000;
   let lost = 0;
@@ -166,7 +166,7 @@ test("answers that are lost again and again are not taken for a limit of size", 
   assert.ok(!fixture.codes.includes("REQUEST_CUT_OFF"));
 });
 
-test("a producer id of the old cluster is not used, even if the new one gives us the same number", async () => {
+test("a producer id from the old cluster is not reused, even if the new one assigns the same number", async () => {
   await using fixture = await SinkFixture.start({ clusterId: "any" });
   const { cluster, sink } = fixture;
   const idle = new RecordedFile("idle");
@@ -181,7 +181,7 @@ test("a producer id of the old cluster is not used, even if the new one gives us
   assert.deepEqual(cluster.log("idle").stamps, [{ producerId: 1002n, epoch: 0, baseSequence: 0 }]);
 });
 
-test("lines are let go while a slow broker keeps answering", async () => {
+test("letGo() drops queued lines while a slow broker keeps responding", async () => {
   await using fixture = await SinkFixture.start();
   fixture.cluster.script = () => {
     if (fixture.cluster.calls.length === 2) fixture.sink.letGo?.({ topics: ["t"], files: [fixture.file] });
@@ -192,7 +192,7 @@ test("lines are let go while a slow broker keeps answering", async () => {
   assert.ok(fixture.cluster.calls.length <= 1 + IN_FLIGHT_MAX);
 });
 
-test("a topic whose stuck partitions hold more than its share still takes a delivery for another one", () => {
+test("a topic whose stuck partitions exceed its share still accepts a delivery for another partition", () => {
   const bytes = new MemoryBudget(1_000);
   const account = bytes.newAccount(() => 800);
   assert.deepEqual(
@@ -201,7 +201,7 @@ test("a topic whose stuck partitions hold more than its share still takes a deli
   );
 });
 
-test("a proxy that cuts off every Produce for a while gets no line set aside", async () => {
+test("a proxy that temporarily resets every Produce request causes no dead letters", async () => {
   await using fixture = await SinkFixture.start(
     {},
     { deps: { random: { ...systemRandom, next: () => 0.01 } } },

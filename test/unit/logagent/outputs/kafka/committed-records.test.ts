@@ -9,7 +9,7 @@ const CHANGES = [
   { key: Buffer.from("deleted"), value: undefined },
 ];
 
-/** One batch of all the changes, as a broker has it at an offset. */
+/** One batch of all the changes, as a broker stores it at `offset`. */
 function stored(offset: number, producerId: bigint): Buffer {
   const stamp = { producerId, epoch: 0, baseSequence: 0, transaction: { id: "id", isVersion2: true } };
   const bytes = Buffer.concat(positionBatches(CHANGES, 1_000).flatMap((batch) => batch.seal(stamp)));
@@ -17,7 +17,7 @@ function stored(offset: number, producerId: bigint): Buffer {
   return bytes;
 }
 
-test("committedRecords() leaves out a batch that is cut short, wherever the cut is", async () => {
+test("committedRecords() omits a partial batch, wherever it is truncated", async () => {
   const [first, second] = [stored(10, 1n), stored(13, 1n)];
   for (let length = 0; length < second.length; length++) {
     const batches = Buffer.concat([first, second.subarray(0, length)]);
@@ -33,7 +33,7 @@ test("committedRecords() hides a producer only from the start of its aborted tra
   });
 });
 
-test("committedRecords() refuses a damaged batch", async () => {
+test("committedRecords() rejects a corrupt batch", async () => {
   const batches = stored(5, 1n);
   batches.write("V", batches.indexOf("value"));
   await assert.rejects(committedRecords({ batches, aborted: [] }), /at offset 5 has a wrong checksum/);

@@ -8,15 +8,15 @@ import { CODECS, CodecContexts } from "../../../../../logagent/pipeline/encode/c
 import { compress, decompress, SYNC_BATCHES_MAX } from "../../../../../logagent/pipeline/encode/compress.ts";
 import { SinkFixture, within } from "./sink-fixture.ts";
 
-test("a zstd frame says how long it is unpacked", async () => {
+test("a zstd frame includes its uncompressed size", async () => {
   const frame = await compress(Buffer.alloc(1_000_000, "a line\n"), "zstd");
-  // RFC 8878 §3.1.1.1: the top bits say that the length has four bytes. A window byte stands before it, unless bit 5 is set.
+  // RFC 8878 §3.1.1.1: the top two bits select a 4-byte size. A window byte precedes it unless bit 5 is set.
   const descriptor = frame.readUInt8(4);
   assert.equal(descriptor >> 6, 2);
   assert.equal(frame.readUInt32LE(descriptor & 0x20 ? 5 : 6), 1_000_000);
 });
 
-test("each delivery gets the compression of its entry, also within one partition", async (t) => {
+test("each delivery uses the compression of its entry, even within one partition", async (t) => {
   const { send } = KafkaDestination.prototype;
   const sent: string[] = [];
   t.mock.method(
@@ -38,7 +38,7 @@ test("each delivery gets the compression of its entry, also within one partition
 });
 
 for (const name of ["gzip", "zstd"] as const) {
-  test(`CodecContexts makes one whole ${name} of each batch, whatever came before and however long it is`, async () => {
+  test(`CodecContexts makes a self-contained ${name} frame of each batch, regardless of size and earlier batches`, async () => {
     const contexts = new CodecContexts(CODECS[name], { inputBytesMax: 2000 });
     for (let round = 0; round < 100; round += 1) {
       const batches = Array.from({ length: 8 }, (_, at) =>
@@ -56,14 +56,14 @@ for (const name of ["gzip", "zstd"] as const) {
     }
   });
 
-  test(`compress() has room for bytes that ${name} makes longer`, async () => {
+  test(`compress() handles input that ${name} expands`, async () => {
     for (const length of [1, 40_000, 100_000, 1 << 20, 1 << 20, (1 << 20) + 1, 5_000_000]) {
       const bytes = randomBytes(length);
       assert.ok(bytes.equals(await decompress(await compress(bytes, name), name)), `${length} bytes`);
     }
   });
 
-  test(`CodecContexts writes each ${name} into the same memory`, async () => {
+  test(`CodecContexts reuses one output buffer for ${name}`, async () => {
     const contexts = new CodecContexts(CODECS[name], { inputBytesMax: 200_000 });
     const used = new Set();
     for (let round = 0; round < 5; round += 1)
@@ -72,7 +72,7 @@ for (const name of ["gzip", "zstd"] as const) {
   });
 }
 
-test("a partition takes no more lines while 2 MiB wait for the codec, and goes on behind it", async (t) => {
+test("a partition accepts no more lines while 2 MiB wait for the codec, and resumes afterwards", async (t) => {
   const codec = Promise.withResolvers<void>();
   const { prepare } = KafkaBatch.prototype;
   t.mock.method(KafkaBatch.prototype, "prepare", function (this: KafkaBatch) {
@@ -89,7 +89,7 @@ test("a partition takes no more lines while 2 MiB wait for the codec, and goes o
   fixture.assertExactlyOnce();
 });
 
-test("compress() does only a few small batches of each turn on the main thread", async (t) => {
+test("compress() handles only a few small batches per event loop turn on the main thread", async (t) => {
   const { mock } = t.mock.method(CODECS.gzip, "compressSync");
   for (const turn of [1, 2]) {
     await nextTurn();

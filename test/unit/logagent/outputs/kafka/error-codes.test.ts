@@ -8,12 +8,12 @@ import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 import { fileFor, SinkFixture, until, within } from "./sink-fixture.ts";
 
-/** What each code has to lead to while a broker keeps giving it. All others wait, and name the cause. */
+/** The expected handling of each code while a broker keeps returning it. All other codes wait and report the cause. */
 const DONE = [0, 46];
 const SET_ASIDE = [10, 18, 87];
 const NEXT_EPOCH = [45, 59];
 const NEW_PRODUCER = [47, 48, 49, 90, 120];
-/** These are warnings in the log, and no errors. */
+/** These are logged as warnings, not errors. */
 const PASSING = [
   -1,
   2,
@@ -50,9 +50,9 @@ const PASSING = [
   ...NEW_PRODUCER,
 ];
 
-suite("a broker that answers each batch with one line by", { concurrency: 16 }, () => {
+suite("a broker that responds to every batch containing one bad line with", { concurrency: 16 }, () => {
   for (const [name, code] of [...Object.entries(CODES), ["KAFKA_ERROR_999", 999] as const]) {
-    test(`${name}: nothing is lost, and other partitions and topics go on`, async () => {
+    test(`${name}: nothing is lost, and other partitions and topics continue`, async () => {
       const folder = temporaryFolder("outcomes");
       const { log, lines: logged } = recordedLog();
       await using fixture = await SinkFixture.start({ deadLetterFolder: folder }, { deps: { logger: log } });

@@ -7,7 +7,7 @@ import "../../../../support/kafka/kafkajs-zstd.ts";
 import { NONE, SequenceLog } from "./sequence-log.ts";
 
 const require = createRequire(import.meta.url);
-/** kafkajs's decoder of record batches, which shares no code with our encoder. */
+/** kafkajs's record batch decoder, which shares no code with our encoder. */
 const decodeBatch: (decoder: object) => Promise<DecodedBatch> =
   require("kafkajs/src/protocol/recordBatch/v0/decoder");
 const Decoder: new (bytes: Buffer) => object = require("kafkajs/src/protocol/decoder");
@@ -19,7 +19,7 @@ interface DecodedBatch {
   readonly firstSequence: number;
 }
 
-/** A batch of a Produce request, as a script sees it before the broker takes it. */
+/** One batch of a Produce request, as the script sees it before the broker appends it. */
 export interface ProduceCall {
   readonly node: number;
   readonly topic: string;
@@ -29,8 +29,8 @@ export interface ProduceCall {
 }
 
 /**
- * What becomes of it: a code is answered without a look at the log, or after appending; an answer can be lost with its
- * connection, or never come; undefined is what a broker does by itself.
+ * The scripted outcome of a batch: an error code, with or without appending, or a lost request or response. "silently"
+ * drops the response but keeps the connection open. Undefined means normal broker behaviour.
  */
 export type Fate =
   | undefined
@@ -62,16 +62,16 @@ const TOPIC_AUTHORIZATION_FAILED = 29;
 const SASL_AUTHENTICATION_FAILED = 58;
 
 /**
- * Brokers that speak Kafka's protocol over TCP, hold logs by Kafka's sequence rules, and do what a script says: for what a
- * real broker cannot be made to do.
+ * Scriptable brokers that speak the Kafka protocol over TCP and enforce its sequence rules. They inject faults that a
+ * real broker cannot be made to produce.
  */
 export class FakeCluster implements AsyncDisposable {
-  /** Asked for each batch that arrives at a broker that leads its partition. */
+  /** Called for each batch that arrives at its partition's leader. */
   script: (call: ProduceCall) => Fate | Promise<Fate> = () => undefined;
   clusterId = "fake";
-  /** A larger request ends its connection. */
+  /** A larger request closes the connection. */
   requestBytesMax = Number.POSITIVE_INFINITY;
-  /** The one version that it speaks of each request, by key. */
+  /** The only supported version of each API, by key. */
   readonly versions = new Map([
     [API.produce, 9],
     [API.metadata, 8],
@@ -80,25 +80,25 @@ export class FakeCluster implements AsyncDisposable {
     [API.saslHandshake, 1],
     [API.login, 0],
   ]);
-  /** Of every topic. */
+  /** `max.message.bytes` of every topic. */
   maxMessageBytes = 1_048_588;
-  /** Topics whose limits may not be read. */
+  /** Topics for which DescribeConfigs is not authorized. */
   readonly unreadableConfigs = new Set<string>();
   /** The topics of each DescribeConfigs request. */
   readonly configRequests: (readonly string[])[] = [];
-  /** In each Produce response. */
+  /** The throttle time in each Produce response. */
   throttleMs = 0;
-  /** Code of the answers to InitProducerId. */
+  /** The error code in InitProducerId responses. */
   initProducerCode = 0;
-  /** Who was asked for a producer id. */
+  /** The nodes that received an InitProducerId request. */
   readonly initProducerNodes = new Set<number>();
-  /** The one password that PLAIN logins are taken with; undefined: no login is asked for. */
+  /** The only password that SASL PLAIN accepts. Undefined if no login is required. */
   password: string | undefined;
-  /** Of all requests. */
+  /** The client ids of all requests. */
   readonly clientIds = new Set<string>();
   /** Batches that arrived, in order. */
   readonly calls: ProduceCall[] = [];
-  /** Arrival of each Produce request, and what was on its way then, itself included. */
+  /** When each Produce request arrived, and how many requests were in flight on its connection, including itself. */
   readonly requests: { readonly atMs: number; readonly pending: number }[] = [];
   readonly #topics = new Map<string, Partition[]>();
   readonly #nodes: Node[] = [];
@@ -120,7 +120,7 @@ export class FakeCluster implements AsyncDisposable {
     return this.#nodes.map(({ server }) => `127.0.0.1:${(server.address() as AddressInfo).port}`);
   }
 
-  /** Another cluster takes its place, and counts its producer ids from the start. */
+  /** Replaces the cluster with an empty one, whose producer ids start over. */
   replace(clusterId: string): void {
     this.clusterId = clusterId;
     this.#lastProducerId = 1000n;
@@ -156,7 +156,7 @@ export class FakeCluster implements AsyncDisposable {
     this.#partition(topic, partition).leader = node;
   }
 
-  /** Another log in its place, as after an unclean election. */
+  /** Replaces a partition's log, as an unclean leader election does. */
   setLog(topic: string, partition: number, log: SequenceLog<string>): void {
     this.#partition(topic, partition).log = log;
   }
@@ -191,7 +191,7 @@ export class FakeCluster implements AsyncDisposable {
         received = received.subarray(end);
         pending += 1;
         if (frame.readInt16BE(0) === API.produce) this.requests.push({ atMs: performance.now(), pending });
-        // One after another, as a broker does with those of a connection.
+        // Like a real broker, handle the requests of one connection sequentially.
         last = last.then(async () => {
           await this.#answer(frame, node, socket);
           pending -= 1;
@@ -388,7 +388,7 @@ async function decode(records: Buffer): Promise<Pick<ProduceCall, "stamp" | "lin
 
 function appendPartition(w: Writer, { leader }: Partition, index: number): void {
   w.appendInt16(NONE).appendInt32(index).appendInt32(leader).appendInt32(0);
-  // Replicas, those in sync, those offline.
+  // Replicas, in-sync replicas, offline replicas.
   for (const nodes of [[leader], [leader], []])
     w.appendArray(nodes, (one, node) => one.appendInt32(node), false, false);
 }

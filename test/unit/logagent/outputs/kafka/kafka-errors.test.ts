@@ -6,7 +6,7 @@ suite("connectionError()", () => {
   const remedyOf = (code: string, message = code) =>
     connectionError("Cannot connect", Object.assign(new Error(message), { code })).remedy;
 
-  test("waits for a person where a certificate is refused, and for the broker where it is away", () => {
+  test("waits for an operator on a certificate error, and retries if the broker is unreachable", () => {
     for (const code of [
       "CERT_HAS_EXPIRED",
       "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
@@ -18,7 +18,7 @@ suite("connectionError()", () => {
       assert.equal(remedyOf(code), "again", code);
   });
 
-  test("names what the error is about in the end, also through what the library wraps it in", () => {
+  test("reports the root cause, even through the library's wrapper errors", () => {
     const root = Object.assign(new Error("certificate has expired"), { code: "CERT_HAS_EXPIRED" });
     const wrapped = new AggregateError([new Error("Connection failed", { cause: root })]);
     const error = connectionError("Cannot connect to Kafka broker k:9092", wrapped);

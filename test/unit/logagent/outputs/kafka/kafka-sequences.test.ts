@@ -13,7 +13,7 @@ import { SinkFixture, until, within } from "./sink-fixture.ts";
 const COORDINATOR_NOT_AVAILABLE = 15;
 const CLUSTER_AUTHORIZATION_FAILED = 31;
 
-/** A script that gives the batch with line `number` this fate, the first time it comes. */
+/** A script that applies this outcome to the first batch that contains line `number`. */
 function once(number: number, fate: Fate): (call: ProduceCall) => Fate {
   let isOver = false;
   return ({ lines }) => {
@@ -23,13 +23,13 @@ function once(number: number, fate: Fate): (call: ProduceCall) => Fate {
   };
 }
 
-describe("Kafka sink, numbered batches", () => {
-  it("numbers by producer and line, the first batch alone and then five on their way", async () => {
+describe("Kafka sink, idempotent producer", () => {
+  it("assigns sequence numbers, sending the first batch alone and then up to five in flight", async () => {
     await using fixture = await SinkFixture.start();
     const { cluster } = fixture;
     cluster.script = async () => {
       if (cluster.calls.length === 1) assert.equal(cluster.requests.length, 1);
-      // The second is not answered before five are here.
+      // Hold the second response until five requests are in flight.
       if (cluster.calls.length === 2) await until(() => cluster.requests.length === 6);
       return undefined;
     };
@@ -44,7 +44,7 @@ describe("Kafka sink, numbered batches", () => {
   });
 
   for (const lost of ["request", "answer"] as const) {
-    it(`sends again with the same numbers when the ${lost} is lost with its connection`, async () => {
+    it(`retries with the same sequence numbers when the ${lost} is lost with its connection`, async () => {
       await using fixture = await SinkFixture.start();
       fixture.cluster.script = once(8, { lost });
       await fixture.deliver(30);
@@ -55,7 +55,7 @@ describe("Kafka sink, numbered batches", () => {
     });
   }
 
-  it("ends a connection that stays open and silent, and sends again with the same numbers", async () => {
+  it("closes an unresponsive connection, and retries with the same sequence numbers", async () => {
     await using fixture = await SinkFixture.start({ requestTimeoutMs: 400 });
     fixture.cluster.script = once(8, { lost: "silently" });
     await fixture.deliver(30);
@@ -66,7 +66,7 @@ describe("Kafka sink, numbered batches", () => {
   });
 
   for (const code of [7, 20]) {
-    it(`sends again what is appended and not confirmed (code ${code})`, async () => {
+    it(`retries a batch that was appended but not acknowledged (code ${code})`, async () => {
       await using fixture = await SinkFixture.start();
       fixture.cluster.script = once(8, { code, appended: true });
       await fixture.deliver(30);
@@ -75,7 +75,7 @@ describe("Kafka sink, numbered batches", () => {
     });
   }
 
-  it("takes DUPLICATE_SEQUENCE_NUMBER for success", async () => {
+  it("treats DUPLICATE_SEQUENCE_NUMBER as success", async () => {
     await using fixture = await SinkFixture.start();
     fixture.cluster.script = once(8, { code: 46, appended: true });
     await fixture.deliver(30);
@@ -85,7 +85,7 @@ describe("Kafka sink, numbered batches", () => {
     assert.equal(fixture.cluster.calls.length, 15);
   });
 
-  it("begins the next epoch at OUT_OF_ORDER_SEQUENCE_NUMBER, when the broker has lost what it confirmed", async () => {
+  it("bumps the epoch on OUT_OF_ORDER_SEQUENCE_NUMBER after the broker lost acknowledged batches", async () => {
     await using fixture = await SinkFixture.start();
     await fixture.deliver(10);
     await fixture.flush();
@@ -101,7 +101,7 @@ describe("Kafka sink, numbered batches", () => {
     assert.deepEqual(fixture.stamps().slice(3), ["1/1/0", "1/1/2", "1/1/4", "1/1/6", "1/1/8"]);
   });
 
-  it("begins the next epoch at UNKNOWN_PRODUCER_ID", async () => {
+  it("bumps the epoch on UNKNOWN_PRODUCER_ID", async () => {
     await using fixture = await SinkFixture.start();
     fixture.cluster.script = once(8, { code: 59 });
     await fixture.deliver(20);
@@ -114,7 +114,7 @@ describe("Kafka sink, numbered batches", () => {
     ["INVALID_PRODUCER_EPOCH", 47],
     ["PRODUCER_FENCED", 90],
   ] as const) {
-    it(`takes another producer id at ${name}, for that partition alone`, async () => {
+    it(`gets a new producer id on ${name}, for that partition only`, async () => {
       await using fixture = await SinkFixture.start();
       fixture.cluster.createTopic("other");
       const other = new RecordedFile("other");
@@ -132,7 +132,7 @@ describe("Kafka sink, numbered batches", () => {
     });
   }
 
-  it("follows the leader", async () => {
+  it("follows a leader change", async () => {
     await using fixture = await SinkFixture.start({}, { nodes: 2 });
     fixture.cluster.script = ({ lines }) => {
       if (lines[0]?.startsWith("8 ")) fixture.cluster.lead("t", 0, 1);
@@ -145,7 +145,7 @@ describe("Kafka sink, numbered batches", () => {
     assert.equal(fixture.cluster.calls.at(-1)?.node, 1);
   });
 
-  it("sends one at a time, without numbers, when it is told to", async () => {
+  it("sends one request at a time, without sequence numbers, if idempotence is off", async () => {
     await using fixture = await SinkFixture.start({ idempotent: false });
     fixture.cluster.script = once(8, { lost: "request" });
     await fixture.deliver(20);
@@ -155,7 +155,7 @@ describe("Kafka sink, numbered batches", () => {
     assert.equal(Math.max(...fixture.cluster.requests.map(({ pending }) => pending)), 1);
   });
 
-  it("waits with a reason while it gets no producer id", async () => {
+  it("waits and reports the reason while it cannot get a producer id", async () => {
     await using fixture = await SinkFixture.start();
     fixture.cluster.initProducerCode = CLUSTER_AUTHORIZATION_FAILED;
     await fixture.deliver(4);
@@ -166,7 +166,7 @@ describe("Kafka sink, numbered batches", () => {
     fixture.assertExactlyOnce();
   });
 
-  it("says that no broker helps, not that none is reached, while all of them answer and refuse", async () => {
+  it("distinguishes brokers that all return an error from unreachable brokers", async () => {
     await using fixture = await SinkFixture.start({}, { nodes: 2 });
     fixture.cluster.initProducerCode = COORDINATOR_NOT_AVAILABLE;
     await fixture.deliver(4);
@@ -178,7 +178,7 @@ describe("Kafka sink, numbered batches", () => {
     fixture.assertExactlyOnce();
   });
 
-  it("takes a definite refusal from the first broker that answers", async () => {
+  it("accepts a non-retriable error from the first broker that responds", async () => {
     await using fixture = await SinkFixture.start({}, { nodes: 2 });
     fixture.cluster.initProducerCode = CLUSTER_AUTHORIZATION_FAILED;
     await fixture.deliver(4);
@@ -187,8 +187,8 @@ describe("Kafka sink, numbered batches", () => {
   });
 });
 
-describe("Kafka sink, what is asked about topics", () => {
-  it("reads the limits of many topics with one request, without those that it may not read", async () => {
+describe("Kafka sink, topic configs", () => {
+  it("reads the limits of many topics in one request, and tolerates unauthorized ones", async () => {
     await using fixture = await SinkFixture.start();
     const { cluster, sink } = fixture;
     const topics = Array.from({ length: 50 }, (_, i) => `topic-${i}`);
@@ -203,14 +203,14 @@ describe("Kafka sink, what is asked about topics", () => {
     await fixture.flush();
     assert.deepEqual(cluster.configRequests, [topics]);
     const batches = (topic: string) => cluster.calls.filter((call) => call.topic === topic).length;
-    // As small as the topic's limit wants them, or as large as the broker's default allows.
+    // Batches respect the topic's limit if it is readable, and the broker default otherwise.
     assert.equal(batches("topic-6"), 2);
     assert.equal(batches("topic-7"), 1);
   });
 });
 
 describe("Kafka sink, topics that change", () => {
-  /** A clock that can be set forward; sleeps are those of the machine. */
+  /** A clock that can jump forward. Sleeps use real time. */
   function aheadClock() {
     let aheadMs = 0;
     return {
@@ -221,7 +221,7 @@ describe("Kafka sink, topics that change", () => {
     };
   }
 
-  it("settles what a path has in its old partition before its lines go to a new one", async () => {
+  it("drains a path's old partition before its lines go to a new one", async () => {
     const { clock, pass } = aheadClock();
     await using fixture = await SinkFixture.start({ requestTimeoutMs: 10 ** 9 }, { deps: { clock } });
     const { cluster } = fixture;
@@ -235,7 +235,7 @@ describe("Kafka sink, topics that change", () => {
     await fixture.deliver(10);
     cluster.addPartitions("t", 7);
     pass(10 * 60_000);
-    // The next one asks about the topic; then one is made to wait.
+    // The next delivery refreshes the metadata, and a later one has to wait.
     let waiting: Promise<void> | undefined;
     for (let i = 0; i < 500 && waiting === undefined; i++) {
       const delivered = fixture.deliver(1);
@@ -258,7 +258,7 @@ describe("Kafka sink, topics that change", () => {
     assert.ok(cluster.calls.slice(first).every((call) => call.partition === partition));
   });
 
-  it("sends lines with a key to the partition of the key, those without to that of the path, and settles every byte", async () => {
+  it("partitions by key, or by path for lines without one, and settles every byte", async () => {
     await using fixture = await SinkFixture.start();
     const { cluster } = fixture;
     cluster.createTopic("t", 8);
@@ -285,7 +285,7 @@ describe("Kafka sink, topics that change", () => {
     for (const [partition, lines] of expected) assert.deepEqual(cluster.log("t", partition).lines, lines);
   });
 
-  it("goes on in a topic that was deleted and created again with fewer partitions", async () => {
+  it("continues in a topic that was deleted and recreated with fewer partitions", async () => {
     await using fixture = await SinkFixture.start();
     const { cluster } = fixture;
     cluster.createTopic("t", 8);
@@ -306,7 +306,7 @@ describe("Kafka sink, topics that change", () => {
     assert.equal(fixture.stamps()[0], "2/0/0", "under an id that no other queue uses there");
   });
 
-  it("keeps order while a topic is deleted and created again with batches on their way", async () => {
+  it("keeps the order when a topic is deleted and recreated with batches in flight", async () => {
     await using fixture = await SinkFixture.start();
     const { cluster } = fixture;
     let old: readonly string[] = [];
@@ -327,10 +327,10 @@ describe("Kafka sink, topics that change", () => {
   });
 });
 
-describe("Kafka sink, lines that are refused", () => {
+describe("Kafka sink, rejected lines", () => {
   const isHuge = ({ lines }: ProduceCall) => lines.some((line) => line.endsWith("HUGE"));
 
-  it("cuts batches down to the line that is too large, keeps it, and goes on in order", async () => {
+  it("splits batches down to the oversized line, dead-letters it, and continues in order", async () => {
     const folder = temporaryFolder("dead-letters");
     const { log, lines: logged } = recordedLog();
     const dead = { deadLetterFolder: folder };
@@ -354,7 +354,7 @@ describe("Kafka sink, lines that are refused", () => {
     rmSync(folder, { recursive: true });
   });
 
-  it("waits where the dead letters are full, stops no other topic, and goes on when they are taken away", async () => {
+  it("waits while the dead-letter file is full, blocks no other topic, and resumes when it is removed", async () => {
     const folder = temporaryFolder("dead-letters");
     await using fixture = await SinkFixture.start({ deadLetterFolder: folder, maxDeadLetterBytes: 500 });
     fixture.cluster.createTopic("fine");
@@ -376,11 +376,11 @@ describe("Kafka sink, lines that are refused", () => {
   });
 });
 
-describe("Kafka sink, brokers that hold it up", () => {
-  it("leaves a broker alone for as long as it asks for", async () => {
+describe("Kafka sink, throttling and authentication", () => {
+  it("honours a broker's throttle time", async () => {
     const sleeps: number[] = [];
     let aheadMs = 0;
-    // Long sleeps pass at once.
+    // Long sleeps return immediately.
     const clock = {
       ...systemClock,
       monotonicMs: () => systemClock.monotonicMs() + aheadMs,
@@ -407,7 +407,7 @@ describe("Kafka sink, brokers that hold it up", () => {
     assert.deepEqual(fixture.codes, []);
   });
 
-  it("says that the login fails, loses nothing, and goes on when it is right", async () => {
+  it("reports a failed login, loses nothing, and resumes once it succeeds", async () => {
     const { log, lines } = recordedLog();
     const sasl = { mechanism: "plain", username: "agent", password: "secret" } as const;
     await using fixture = await SinkFixture.start({ sasl }, { deps: { logger: log } });
@@ -425,8 +425,8 @@ describe("Kafka sink, brokers that hold it up", () => {
   });
 });
 
-describe("Kafka sink, closed", () => {
-  it("ends at once at any moment, with batches on their way, waiting and being compressed", async () => {
+describe("Kafka sink, close()", () => {
+  it("returns promptly at any point, with batches in flight, queued or being compressed", async () => {
     for (let turns = 0; turns < 40; turns++) {
       await using fixture = await SinkFixture.start({ compression: turns % 2 === 0 ? "zstd" : "none" });
       fixture.cluster.script = async () => {

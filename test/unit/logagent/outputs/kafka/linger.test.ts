@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { partitionFor } from "../../../../../logagent/outputs/batching/partitioner.ts";
 import { fileFor, SinkFixture, until, within } from "./sink-fixture.ts";
 
-test("the small batches of all partitions go in one request", async () => {
+test("small batches for all partitions share one request", async () => {
   const requests: number[] = [];
   const observer = {
     onError: () => undefined,

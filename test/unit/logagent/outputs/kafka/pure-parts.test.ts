@@ -10,7 +10,7 @@ import { FrameReader } from "../../../../../logagent/outputs/kafka/connection/fr
 import { scram } from "../../../../../logagent/outputs/kafka/connection/scram.ts";
 import { NO_UUID } from "../../../../../logagent/outputs/kafka/protocol/wire.ts";
 
-test("scram() makes the messages of RFC 7677, and refuses a wrong signature", async () => {
+test("scram() produces the messages of RFC 7677, and rejects a wrong server signature", async () => {
   const nonce = "rOprNGfwEbeRWgbNEkqO";
   const both = `${nonce}%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0`;
   const sent: string[] = [];
@@ -27,7 +27,7 @@ test("scram() makes the messages of RFC 7677, and refuses a wrong signature", as
   await assert.rejects(run("v=AAAA"), /does not know the password/);
 });
 
-test("FrameReader finds the same answers wherever the bytes are cut, and knows other protocols", () => {
+test("FrameReader returns the same frames wherever the bytes are split, and detects HTTP and TLS", () => {
   const bytes = Buffer.from("0000000600000001aabb0000000400000002", "hex");
   for (let at = 1; at < bytes.length; at++) {
     const reader = new FrameReader();
@@ -42,7 +42,7 @@ test("FrameReader finds the same answers wherever the bytes are cut, and knows o
 });
 
 suite("RequestLimit", () => {
-  test("suspects the size from the second cut on, and forgets a limit after its time", () => {
+  test("suspects the request size from the second reset, and lets a limit expire", () => {
     const limit = new RequestLimit();
     assert.deepEqual(
       [800_000, 800_000, 400_000].map((bytes) => limit.recordReset(bytes, 0)),
@@ -52,7 +52,7 @@ suite("RequestLimit", () => {
     assert.deepEqual([limit.bytesMax(1), limit.bytesMax(LIMIT_KEPT_MS)], [200_000, REQUEST_BYTES_MAX]);
   });
 
-  test("does not blame a size that passes between the cuts", () => {
+  test("does not blame a size that succeeds between the resets", () => {
     const limit = new RequestLimit();
     for (let cut = 0; cut < 10; cut++) {
       assert.equal(limit.recordReset(800_000, cut), false);
@@ -61,7 +61,7 @@ suite("RequestLimit", () => {
   });
 });
 
-test("Leaders keeps a leader against old news, until it fails", () => {
+test("LeaderCache ignores an older leader epoch until the current leader fails", () => {
   const leaders = new LeaderCache();
   const learn = (port: number, leaderEpoch: number) => {
     leaders.update({

@@ -32,7 +32,7 @@ interface DecodedBatch {
 }
 
 const require = createRequire(import.meta.url);
-/** kafkajs's decoder: not ours, and not the one of the library that sends. */
+/** kafkajs's decoder, which shares no code with our encoder. */
 const decodeBatch: (
   decoder: object,
 ) => Promise<DecodedBatch> = require("kafkajs/src/protocol/recordBatch/v0/decoder");
@@ -63,7 +63,7 @@ function encode(deliveries: readonly Delivery[], encoder = new RecordBatchEncode
   return sealed(encoder);
 }
 
-/** The same batch by the encoder of `@platformatic/kafka`. */
+/** The same batch, encoded by `@platformatic/kafka`. */
 function encodeElsewhere(deliveries: readonly Delivery[]): Buffer {
   const messages = deliveries.flatMap(({ file, spans, readAtMs, headers }) =>
     Array.from({ length: spans.count }, (_, i) => ({
@@ -167,7 +167,7 @@ describe("RecordBatchEncoder", () => {
       "6600000201 00",
       "060469701031302e302e302e31",
       "0870617468 1c2f7661722f6c6f672f312e6c6f67",
-      "06706f73 10 69642d313a313034", // pos id-1:104: a digit more
+      "06706f73 10 69642d313a313034", // pos id-1:104, one digit longer
       "68000004010278",
       "060469701031302e302e302e31",
       "0870617468 1c2f7661722f6c6f672f312e6c6f67",
@@ -186,7 +186,7 @@ describe("RecordBatchEncoder", () => {
     );
   });
 
-  it("append() writes what another encoder writes", () => {
+  it("append() matches the output of an independent encoder", () => {
     fc.assert(
       fc.property(deliveries, (parts) => {
         const all = toDeliveries(parts);
@@ -196,7 +196,7 @@ describe("RecordBatchEncoder", () => {
     );
   });
 
-  it("append() writes what another decoder reads", async () => {
+  it("append() writes what an independent decoder reads back", async () => {
     await fc.assert(
       fc.asyncProperty(deliveries, async (parts) => {
         const all = toDeliveries(parts);
@@ -227,7 +227,7 @@ describe("RecordBatchEncoder", () => {
     );
   });
 
-  it("append() stops before a record that would exceed the limit, and takes one that is larger alone", () => {
+  it("append() stops before a record that would exceed the limit, but accepts an oversized first record", () => {
     fc.assert(
       fc.property(deliveries, fc.integer({ min: 200, max: 20_000 }), (parts, recordsBytesMax) => {
         const all = toDeliveries(parts);
@@ -255,7 +255,7 @@ describe("RecordBatchEncoder", () => {
     );
   });
 
-  it("append() takes no more memory than the sink is charged", () => {
+  it("append() uses no more memory than the sink is charged", () => {
     fc.assert(
       fc.property(deliveries, (parts) => {
         const all = toDeliveries(parts);
@@ -271,7 +271,7 @@ describe("RecordBatchEncoder", () => {
 });
 
 describe("sealBatchHeader()", () => {
-  it("puts another producer on the same records, checksum included", async () => {
+  it("stamps the same records with another producer, and updates the checksum", async () => {
     const encoder = new RecordBatchEncoder(bigBatch);
     encode(
       [{ topic: "t", file: new RecordedFile("s"), spans: spansOf(["a", "b"]), readAtMs: 5, headers: false }],
@@ -297,7 +297,7 @@ describe("sealBatchHeader()", () => {
 });
 
 describe("writeRecords()", () => {
-  it("makes two batches that hold what one held", async () => {
+  it("splits a batch into two that hold the same records", async () => {
     await fc.assert(
       fc.asyncProperty(deliveries, fc.nat(), async (parts, at) => {
         const all = toDeliveries(parts);
@@ -361,7 +361,7 @@ describe("KafkaBatch", () => {
     });
   }
 
-  it("prepare() keeps records as they are when compression makes them larger", async () => {
+  it("prepare() leaves records uncompressed if compression would enlarge them", async () => {
     const file = new RecordedFile("k");
     const batch = newKafkaBatch({ ...shared, compression: "zstd" }, bigBatch);
     batch.append(file.next("t", ["x"], { headers: false }), { first: 0, lineOverheadBytes: 0 });

@@ -35,11 +35,11 @@ interface Ruled {
   readonly value: string;
   readonly key?: string | undefined;
   readonly part?: Omit<PartMark, "record"> | undefined;
-  /** Bytes of the file that the record stands for. */
+  /** The number of file bytes that the record covers. */
   readonly bytes: number;
 }
 
-/** Values of records in a buffer of their own, as rules leave them. */
+/** Spans whose values are in a separate buffer, as rules produce them. */
 function spansOf(records: readonly Ruled[], keyOfAll?: string): LineSpans {
   const starts = new Uint32Array(records.length);
   const ends = new Uint32Array(records.length);
@@ -94,8 +94,8 @@ const ruled: fc.Arbitrary<Ruled> = fc.record({
 const partText = (part: Ruled["part"]): string | undefined =>
   part === undefined ? undefined : part.isLast ? `${part.part}/${part.part}` : `${part.part}`;
 
-suite("records that rules have made", () => {
-  test("KafkaBatch.append() gives them key, part and position, however many fit a batch", async () => {
+suite("records produced by rules", () => {
+  test("KafkaBatch.append() writes their key, part and position, for any batch size", async () => {
     const property = fc.asyncProperty(
       fc.array(ruled, { minLength: 1, maxLength: 30 }),
       fc.boolean(),
@@ -146,7 +146,7 @@ suite("records that rules have made", () => {
     await fc.assert(property, { numRuns: 300 });
   });
 
-  test("lineOverheadBytes() and keptBytesPerLine() are at least what the records take", async () => {
+  test("lineOverheadBytes() and bookkeepingBytesPerLine() cover the encoded size", async () => {
     const records = Array.from({ length: 20 }, (_, i) => ({
       value: "x".repeat(500),
       key: "k".repeat(i * 10),
@@ -168,7 +168,7 @@ suite("records that rules have made", () => {
     assert.ok(batch.ledger.chargedBytes >= batch.recordsBytes);
   });
 
-  test("MessageBatch.append() gives them key, part and position", () => {
+  test("MessageBatch.append() sets their key, part and position", () => {
     const file = new RecordedFile("s");
     const records: Ruled[] = [
       { value: "a", key: "k", bytes: 5 },

@@ -6,7 +6,7 @@ export const OUT_OF_ORDER_SEQUENCE_NUMBER = 45;
 export const INVALID_PRODUCER_EPOCH = 47;
 export const UNKNOWN_PRODUCER_ID = 59;
 
-/** Batches of a producer that a broker remembers, KIP-98. */
+/** How many batches per producer a broker retains for deduplication. */
 const REMEMBERED = 5;
 const SEQUENCES = 2 ** 31;
 
@@ -23,9 +23,8 @@ interface BrokerProducerState {
 }
 
 /**
- * The log of one partition, as a broker keeps it: what it makes of a batch with a producer's stamp follows Kafka's
- * ProducerStateManager. A producer of which it knows nothing may begin with any sequence number (KIP-360), or, as brokers before
- * 2.5 have it (`isOld`), with 0 only.
+ * A broker's log for one partition. It validates sequence numbers as Kafka's ProducerStateManager does. An unknown
+ * producer may start at any sequence number (KIP-360), or only at 0 on brokers before 2.5 (`isOld`).
  */
 export class SequenceLog<Line> {
   readonly #isOld: boolean;
@@ -48,17 +47,17 @@ export class SequenceLog<Line> {
     return this.#entries.flatMap(({ lines }) => lines);
   }
 
-  /** Stamps of the batches, in order. */
+  /** The producer id, epoch and base sequence of each batch, in order. */
   get stamps(): readonly ProducerState[] {
     return this.#entries.map(({ stamp }) => stamp);
   }
 
-  /** What the log is where only the first `batches` were replicated: state follows from what is there. */
+  /** The log of a replica that has only the first `batches`. Producer state is rebuilt from them. */
   prefix(batches: number): SequenceLog<Line> {
     return new SequenceLog({ isOld: this.#isOld, entries: this.#entries.slice(0, batches) });
   }
 
-  /** The code of the answer; 0 when it holds the batch, also from before. */
+  /** Returns the error code: 0 if the batch was appended or is a duplicate. */
   append(stamp: ProducerState, lines: readonly Line[]): number {
     const code = stamp.producerId === -1n ? NONE : this.#check(stamp, lines.length);
     if (code === "duplicate") return NONE;
@@ -69,12 +68,12 @@ export class SequenceLog<Line> {
     return NONE;
   }
 
-  /** As after producer.id.expiration.ms without a batch. */
+  /** Simulates producer.id.expiration.ms passing without a batch. */
   forgetProducers(): void {
     this.#producers = new Map();
   }
 
-  /** Somebody else has sent under every known id, in a later epoch. */
+  /** Simulates another client using every known producer id with a later epoch. */
   fenceProducers(): void {
     for (const state of this.#producers.values()) {
       state.epoch += 2;

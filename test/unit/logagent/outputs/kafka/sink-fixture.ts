@@ -9,10 +9,10 @@ import { FakeCluster } from "./fake-cluster.ts";
 
 export const within = (ms: number): AbortSignal => AbortSignal.timeout(ms);
 
-/** Bytes of a batch that holds two of the lines below, and not three. */
+/** A batch size that fits two of the default lines, but not three. */
 const TWO_LINES = 500;
 
-/** A sink at a fake cluster, and a file whose lines go to it, two in a batch. */
+/** A sink connected to a fake cluster, and a file whose lines it ships, two per batch. */
 export class SinkFixture implements AsyncDisposable {
   readonly cluster: FakeCluster;
   readonly sink: Sink;
@@ -41,7 +41,7 @@ export class SinkFixture implements AsyncDisposable {
     return new SinkFixture(cluster, options, more.deps ?? {});
   }
 
-  /** Hands over the next `count` lines of the file. */
+  /** Delivers the next `count` lines of the file. */
   async deliver(count: number, text = "x".repeat(120)): Promise<void> {
     const lines = Array.from({ length: count }, (_, i) => `${this.sent.length + i} ${text}`);
     this.sent.push(...lines);
@@ -52,23 +52,23 @@ export class SinkFixture implements AsyncDisposable {
     await this.sink.flush({ signal: within(20_000) });
   }
 
-  /** Every line is settled, and stands in the log once, in order. */
+  /** Asserts that every line is settled and is in the log once, in order. */
   assertExactlyOnce(partition = 0): void {
     this.file.assertComplete();
     assert.deepEqual(this.cluster.log(this.topic, partition).lines, this.sent);
   }
 
-  /** `producer id from 1/epoch/base sequence` of each batch in the log. */
+  /** `producer/epoch/base sequence` of each batch in the log, with producer ids counted from 1. */
   stamps(partition = 0): readonly string[] {
     return this.cluster.log(this.topic, partition).stamps.map(stampText);
   }
 
-  /** Likewise, of each batch that arrived. */
+  /** Like `stamps()`, for every batch that arrived. */
   arrivals(): readonly string[] {
     return this.cluster.calls.map(({ stamp }) => stampText(stamp));
   }
 
-  /** The reason why the topic waits, once it does. */
+  /** Waits until the topic is waiting with a problem that matches `pattern`. */
   async reason(pattern: RegExp): Promise<void> {
     let status = this.sink.topic(this.topic);
     for (let i = 0; i < 750; i++) {
@@ -102,7 +102,7 @@ function stampText({
   return `${producerId === -1n ? "none" : producerId - 1000n}/${epoch}/${baseSequence}`;
 }
 
-/** The first of many files that passes a test, such as one on its partition. */
+/** Generates files until one satisfies the predicate, for example to hit a given partition. */
 export function fileFor(isRight: (file: RecordedFile) => boolean): RecordedFile {
   for (let number = 0; ; number++) {
     const file = new RecordedFile(`file-${number}`);

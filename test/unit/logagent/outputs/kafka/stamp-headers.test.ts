@@ -65,7 +65,7 @@ function spansOf(records: readonly Stamped[], base: number): LineSpans {
   };
 }
 
-suite("headers of a container's records", () => {
+suite("headers of container log records", () => {
   const base = fc.constantFrom(0, 95, 999_999_990, 2 ** 40);
   const records = fc.array(fc.oneof({ weight: 4, arbitrary: stamped }, { weight: 1, arbitrary: plain }), {
     minLength: 1,
@@ -79,7 +79,7 @@ suite("headers of a container's records", () => {
       ...(headers ? { pos: `${file.id}:${spans.base + (spans.positions as Uint32Array)[i]!}` } : {}),
     }));
 
-  test("KafkaBatch.append() writes the stream and the runtime's time, however many records fit a batch", async () => {
+  test("KafkaBatch.append() writes the stream and the runtime's timestamp, for any batch size", async () => {
     const templates = new HeaderTemplates();
     const property = fc.asyncProperty(
       records,
@@ -115,7 +115,7 @@ suite("headers of a container's records", () => {
     await fc.assert(property, { numRuns: 500 });
   });
 
-  test("MessageBatch.append() gives the same ones", () => {
+  test("MessageBatch.append() sets the same headers", () => {
     const property = fc.property(records, base, fc.boolean(), (all, from, headers) => {
       const file = new RecordedFile("s");
       const spans = spansOf(all, from);

@@ -18,7 +18,7 @@ interface Request {
   readonly partition: number;
   readonly stamp: ProducerState;
   readonly lines: Lines;
-  /** Code of the answer, once there is one. */
+  /** The error code of the response, once the broker has handled the request. */
   code?: number;
 }
 
@@ -29,22 +29,22 @@ const REQUEST_TIMED_OUT = 7;
 const MESSAGE_TOO_LARGE = 10;
 const NOT_ENOUGH_REPLICAS = 19;
 const NOT_ENOUGH_REPLICAS_AFTER_APPEND = 20;
-/** Every such line is larger than the topic takes, while it takes little. */
+/** Every nth line is oversized while the topic's limit is at its lowest. */
 const HUGE_EVERY = 17;
 
-/** What has happened that excuses something; documented in docs/operations/each-line-once.md. */
+/** The anomalies that the faults so far permit. See docs/operations/each-line-once.md. */
 export interface Excuses {
-  /** A repeat of lines is allowed. */
+  /** Lines may be duplicated. */
   mayRepeat: boolean;
-  /** The brokers lost lines that they had confirmed. */
+  /** The brokers lost acknowledged lines. */
   mayLoseSettled: boolean;
-  /** Lines may come before others that were first. */
+  /** Lines may be reordered. */
   mayReorder: boolean;
 }
 
 /**
- * A window, a source that fills it, a network that loses, and brokers that fail: one partition's life from a seed. The network
- * keeps order within a connection; what was on a connection that broke may reach its broker at any later time.
+ * A seeded simulation of one partition: a RetryWindow, a source that fills it, a lossy network and failing brokers.
+ * A connection preserves order. A request on a broken connection may still reach its broker at any later time.
  */
 export class WindowWorld {
   readonly excuses: Excuses = { mayRepeat: false, mayLoseSettled: false, mayReorder: false };
@@ -55,11 +55,11 @@ export class WindowWorld {
   #log: SequenceLog<number>;
   #leader = 0;
   #believedLeader = 0;
-  /** Batches that all in-sync replicas have. */
+  /** The number of batches that all in-sync replicas have. */
   #replicated = 0;
-  /** Written and not answered, in order. */
+  /** Requests in flight, in order. */
   #wire: Request[] = [];
-  /** Left behind on broken connections, in order within each. */
+  /** Requests stranded on broken connections, in order within each connection. */
   #ghosts: Request[][] = [];
   #nextLine = 0;
   #nextProducer = 1n;
@@ -70,7 +70,7 @@ export class WindowWorld {
   readonly #wasCut = new Set<Lines>();
   readonly settled = new Set<number>();
   readonly dropped = new Set<number>();
-  /** Lines of topics that were deleted. */
+  /** The lines of deleted topics. */
   readonly #deleted: number[] = [];
   faults = 0;
 
@@ -82,7 +82,7 @@ export class WindowWorld {
     if (!options.isIdempotent) this.excuses.mayRepeat = true;
   }
 
-  /** One random thing happens. */
+  /** Performs one random action. */
   step(): void {
     const dice = this.#random.next();
     if (dice < 0.2) this.#add();
@@ -93,7 +93,7 @@ export class WindowWorld {
     else this.#fault();
   }
 
-  /** From here on nothing fails; everything must become settled. */
+  /** Stops injecting faults, and runs until every batch is settled. */
   finish(): void {
     this.#linesMax = Number.POSITIVE_INFINITY;
     for (let i = 0; this.window.size > 0; i++) {
@@ -107,13 +107,13 @@ export class WindowWorld {
     while (this.#ghosts.length > 0) this.#haunt();
   }
 
-  /** Holds what arrived against what was sent. */
+  /** Compares what arrived with what was sent. */
   assertTrue(): void {
     const arrived = [...this.#deleted, ...this.#log.lines];
     const seen = new Set<number>();
     let highest = -1;
     for (const line of arrived) {
-      // Given up, and here all the same: an earlier attempt was on a connection that broke.
+      // A dropped line can still arrive through an earlier attempt on a broken connection.
       if (this.dropped.has(line)) continue;
       if (seen.has(line)) assert.ok(this.excuses.mayRepeat, `line ${line} arrives once`);
       else if (!this.excuses.mayReorder)
@@ -141,7 +141,7 @@ export class WindowWorld {
     return { nowMs: this.#nowMs, random: this.#random };
   }
 
-  /** The client does what the window says; false when it waits. */
+  /** Performs the window's next step. Returns false if that is to wait. */
   #client(): boolean {
     const step = this.window.next({ nowMs: this.#nowMs, partition: this.#partition });
     switch (step.kind) {
@@ -192,7 +192,7 @@ export class WindowWorld {
     );
   }
 
-  /** A broker takes the next request of the connection. */
+  /** A broker handles the next request on the connection. */
   #broker(isCalm = false): void {
     const request = this.#wire.find(({ code }) => code === undefined);
     if (request === undefined) return;
@@ -204,13 +204,14 @@ export class WindowWorld {
     if (request.node !== this.#leader) return NOT_LEADER;
     const isHuge = request.lines.some((line) => line % HUGE_EVERY === 0);
     if (request.lines.length > this.#linesMax || (isHuge && this.#linesMax === 1)) {
-      // Appended before, its answer lost, and refused for its size since: its parts are not known for repeats.
+      // Appended earlier, with the response lost, and now rejected as too large: the broker cannot deduplicate its
+      // halves.
       if (this.#log.lines.includes(request.lines[0] ?? -1)) this.excuses.mayRepeat = true;
       return MESSAGE_TOO_LARGE;
     }
     const dice = isCalm ? 1 : this.#random.next();
     if (dice < 0.03) return NOT_ENOUGH_REPLICAS;
-    // Of a batch that was cut since, an attempt is taken whole: its parts are not known for repeats.
+    // An old attempt of a batch that has since been split is appended whole: the broker cannot deduplicate its halves.
     if (this.#wasCut.has(request.lines)) this.excuses.mayRepeat = true;
     const code = this.#log.append(request.stamp, request.lines);
     if (code !== NONE) return code;
@@ -220,7 +221,7 @@ export class WindowWorld {
     return NONE;
   }
 
-  /** The next answer of the connection arrives. */
+  /** Delivers the next response on the connection. */
   #answer(): void {
     const [request] = this.#wire;
     if (request?.code === undefined) return;
@@ -239,7 +240,7 @@ export class WindowWorld {
     this.#check();
   }
 
-  /** Settled means durable at that moment. */
+  /** Asserts that every settled line is durable now. */
   #check(): void {
     const there = new Set([...this.#deleted, ...this.#log.prefix(this.#replicated).lines]);
     for (const line of this.settled) {
@@ -259,7 +260,7 @@ export class WindowWorld {
     else this.#createTopic();
   }
 
-  /** What is documented to cost something. */
+  /** Injects a fault that is documented to cause duplicates or loss. */
   #rare(): void {
     const kind = this.#pick(4);
     if (kind === 0) this.#forgetProducers();
@@ -268,7 +269,7 @@ export class WindowWorld {
     else this.#deleteTopic();
   }
 
-  /** Expiry takes a producer that had nothing to send for a day: nothing of it is under way. */
+  /** A producer id expires only after a day of idleness, so nothing is in flight. */
   #forgetProducers(): void {
     if (this.window.size > 0 || this.#ghosts.length > 0) return;
     this.#log.forgetProducers();
@@ -280,7 +281,7 @@ export class WindowWorld {
     this.excuses.mayRepeat = true;
   }
 
-  /** What was confirmed is gone, and may even come back, late, from a connection that broke. */
+  /** Acknowledged batches are lost, and may even reappear later from a broken connection. */
   #electUncleanly(): void {
     this.excuses.mayLoseSettled = true;
     this.excuses.mayRepeat = true;
@@ -295,7 +296,7 @@ export class WindowWorld {
     for (const request of broken) this.#tell(request, connectionError("cut", new Error("ECONNRESET")));
   }
 
-  /** Something that was on a broken connection reaches its broker after all. */
+  /** A request from a broken connection reaches its broker late. */
   #haunt(): void {
     const ghosts = this.#ghosts[this.#pick(this.#ghosts.length)];
     const request = ghosts?.shift();
@@ -303,7 +304,7 @@ export class WindowWorld {
     this.#ghosts = this.#ghosts.filter((left) => left.length > 0);
   }
 
-  /** A follower that has `kept` batches or more takes over. */
+  /** A follower with at least `kept` batches becomes the leader. */
   #moveLeader(kept: number): void {
     const has = kept + this.#pick(this.#log.batches - kept + 1);
     this.#log = this.#log.prefix(has);
@@ -318,11 +319,11 @@ export class WindowWorld {
     this.#deleted.push(...this.#log.lines);
     this.#log = new SequenceLog({ isOld: this.#isOld });
     this.#replicated = 0;
-    // Lines that were appended, and whose answer is lost, are sent to the next topic too.
+    // Lines that were appended but not acknowledged are also sent to the recreated topic.
     this.excuses.mayRepeat = true;
   }
 
-  /** Not within a round trip: what was on its way to the old topic is not taken by the new one. */
+  /** Recreation takes longer than a round trip, so no request for the old topic reaches the new one. */
   #createTopic(): void {
     const isNoticed = this.#heardOfDeletion || this.window.size === 0;
     if (!this.#isDeleted || !isNoticed || this.#wire.length > 0) return;

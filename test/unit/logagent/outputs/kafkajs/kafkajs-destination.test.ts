@@ -14,19 +14,19 @@ function refusal(code: number): Error {
   return Object.assign(new Error("refused"), { name: "KafkaJSProtocolError", code });
 }
 
-/** A client of the library, as far as the driver uses it, and what became of it. */
+/** The connection state of a fake kafkajs client. */
 interface FakeClient {
   isConnected: boolean;
 }
 
-/** Brokers without a network: what the library's clients do is what these say. */
+/** Mocks kafkajs's admin and producer clients. The fields control their behaviour. */
 class FakeBrokers implements Disposable {
   readonly topics = new Set<string>();
   readonly admins: FakeClient[] = [];
   readonly producers: FakeClient[] = [];
-  /** What connecting fails with; once. */
+  /** The error that the next connect fails with. */
   connectFailure: Error | undefined;
-  /** What becomes of a question about a topic; undefined: it is answered. */
+  /** Runs on each metadata request, to make it hang or fail. */
   question: (() => Promise<never>) | undefined;
   configFailure: Error | undefined;
   sent = 0;
@@ -100,7 +100,7 @@ async function send(destination: KafkajsDestination, topic: string): Promise<voi
 }
 
 suite("KafkajsDestination", () => {
-  test("describe() of a missing topic, or of one whose limits may not be read, leaves the client of the others", async () => {
+  test("describe() keeps the shared admin client if a topic is missing or its config is unreadable", async () => {
     using brokers = new FakeBrokers();
     const { topics, admins } = brokers;
     const destination = brokers.destination();
@@ -119,7 +119,7 @@ suite("KafkajsDestination", () => {
     assert.deepEqual(admins, [{ isConnected: false }]);
   });
 
-  test("describe() that fails late leaves the client that took its client's place", async () => {
+  test("a late describe() failure does not disconnect the replacement client", async () => {
     using brokers = new FakeBrokers();
     const destination = brokers.destination();
     brokers.topics.add("there");
@@ -142,7 +142,7 @@ suite("KafkajsDestination", () => {
     await destination.close();
   });
 
-  test("send() connects anew after a broker refused the connection", async () => {
+  test("send() reconnects after a failed connect", async () => {
     using brokers = new FakeBrokers();
     const destination = brokers.destination();
     brokers.connectFailure = refusal(COORDINATOR_NOT_AVAILABLE);

@@ -16,7 +16,7 @@ import { MemoryBroker } from "./memory-log.ts";
 export const LINGER_MS = 40;
 export const NEVER = { signal: new AbortController().signal };
 
-/** Its position is its offset, as text. */
+/** A file whose stored position is its offset as a string. */
 export class PlacedFile extends RecordedFile implements PositionedFile {
   get key(): string {
     return `host/${this.id}`;
@@ -31,7 +31,7 @@ export class PlacedFile extends RecordedFile implements PositionedFile {
   }
 }
 
-/** A broker in memory, and time that passes when it is told to. */
+/** An in-memory broker and a manual clock. */
 export class Fixture {
   readonly broker = new MemoryBroker();
   readonly clock = new SettlingClock();
@@ -48,7 +48,7 @@ export class Fixture {
     });
   }
 
-  /** A sink with a session. `losses` gets the loss of that session. */
+  /** Opens a sink. If its session is lost, the kind of loss is appended to `losses`. */
   async opened(more: Partial<TransactionSinkOptions> = {}) {
     const sink = this.sink(more);
     const { positions, lost } = await sink.open(NEVER);
@@ -67,7 +67,7 @@ export function refusal(code: string, remedy: DeliveryRemedy): DeliveryError {
   return new DeliveryError(code, `The broker says ${code}`, { remedy });
 }
 
-/** A hook that acts at its first call only. */
+/** A hook that acts only on its first call. */
 export function once(act: () => unknown): () => unknown {
   let isDone = false;
   return () => {

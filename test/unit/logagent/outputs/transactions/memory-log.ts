@@ -15,7 +15,7 @@ import {
   SKIPPED,
 } from "../../../../../logagent/outputs/transactions/transactional-destination.ts";
 
-/** What a test does to the calls. A hook may wait or throw. */
+/** Hooks into the broker's calls. A hook may wait or throw. */
 export interface Hooks {
   describe?: (topic: string) => unknown;
   fence?: () => unknown;
@@ -27,7 +27,7 @@ export interface Hooks {
   retire?: () => unknown;
 }
 
-/** Topics and positions of one transactional id, in memory. Each `connect()` is an agent's way to them. */
+/** In-memory topics and positions for one transactional id. Each `connect()` returns one agent's client. */
 export class MemoryBroker {
   /** The committed lines of each topic. */
   readonly topics = new Map<string, string[]>();
@@ -44,7 +44,7 @@ export class MemoryBroker {
     return this.topics.get(topic) ?? [];
   }
 
-  /** As the coordinator does when a transaction is open for too long. */
+  /** Bumps the epoch, as the coordinator does when a transaction times out. */
   timeOut(): void {
     this.#epoch += 1;
   }

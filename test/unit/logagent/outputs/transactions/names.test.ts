@@ -3,11 +3,11 @@ import { describe, it } from "node:test";
 import { transactionsSection } from "../../../../../conf/agent/transactions.ts";
 import { transactionOptionsOf } from "../../../../../logagent/outputs/transactions/names.ts";
 
-describe("logOptionsOf()", () => {
+describe("transactionOptionsOf()", () => {
   const topicOf = (identity: string) =>
     transactionOptionsOf(transactionsSection.parse({}), identity).positionsTopic;
 
-  it("names id and topic after the identity, unless they are set", () => {
+  it("derives the id and the topic from the identity, unless they are set", () => {
     assert.partialDeepStrictEqual(transactionOptionsOf(transactionsSection.parse({}), "10.0.0.7"), {
       id: "logagent-10.0.0.7",
       positionsTopic: "logagent-positions-10.0.0.7",

@@ -9,13 +9,13 @@ import { Fixture, failing, LINGER_MS, NEVER, once, PlacedFile, refusal } from ".
 const NO_ANSWER = new ProducerLost("ETIMEDOUT", "The coordinator does not answer");
 
 describe("TransactionSink.open()", () => {
-  it("returns the positions of its identity alone, without the run's mark", async () => {
+  it("returns only its own identity's positions, without the run mark", async () => {
     const fixture = new Fixture();
     fixture.broker.positions.set("host/a", Buffer.from("7")).set("host2/a", Buffer.from("9"));
     assert.deepEqual((await fixture.opened()).positions, ["host/a=7"]);
   });
 
-  it("says why it waits, and goes on by itself", async () => {
+  it("reports why it waits, and recovers automatically", async () => {
     const fixture = new Fixture();
     const sink = fixture.sink();
     fixture.broker.hooks.fence = failing(refusal("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "wait"));
@@ -31,7 +31,7 @@ describe("TransactionSink.open()", () => {
     assert.deepEqual(sink.state, { kind: "open", failure: undefined });
   });
 
-  it("takes no line of a file of the session before", async () => {
+  it("accepts no lines from a file of the previous session", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
     const file = new PlacedFile("a");
@@ -54,7 +54,7 @@ describe("A TransactionSink that loses its producer", () => {
     "with a commit that was not answered": () => ({ afterCommit: once(failing(NO_ANSWER)) }),
   };
   for (const [name, hooksOf] of Object.entries(cases))
-    it(`${name} goes on, with each line once`, async () => {
+    it(`${name} continues, with each line once`, async () => {
       const fixture = new Fixture();
       const { sink, losses } = await fixture.opened();
       const file = new PlacedFile("a");
@@ -71,7 +71,7 @@ describe("A TransactionSink that loses its producer", () => {
       file.assertComplete();
     });
 
-  it("to a successor gives up, and does not fence it", async () => {
+  it("to a successor gives up without fencing it", async () => {
     const fixture = new Fixture();
     const { sink, losses } = await fixture.opened();
     const file = new PlacedFile("a");
@@ -85,7 +85,7 @@ describe("A TransactionSink that loses its producer", () => {
     assert.deepEqual([sink.state.kind, sink.inFlightBytes], ["closed", 0]);
   });
 
-  it("sends nothing again if a successor has come between its look and its new epoch", async () => {
+  it("resends nothing if a successor ran between its check and its new epoch", async () => {
     const fixture = new Fixture();
     const { sink, losses } = await fixture.opened();
     const successor = async () => {
@@ -111,11 +111,11 @@ describe("A TransactionSink that loses its producer", () => {
   });
 });
 
-describe("A TransactionSink with one setback after another", () => {
+describe("A TransactionSink with repeated failures", () => {
   const limits = { lingerMs: LINGER_MS, bytes: 64 * 1024, timeoutMs: 5_000 };
   const reasonOf = (status: TopicStatus) => (status.kind === "waiting" ? status.problem.message : "");
 
-  it("has its lines read again for smaller transactions, when a transaction batch is too large for the link", async () => {
+  it("has its lines reread for smaller transactions if a transaction batch is too large for the link", async () => {
     const fixture = new Fixture();
     const { sink, losses } = await fixture.opened({ limits });
     const lines = Array.from({ length: 40 }, (_, index) => `${index}`.padEnd(500));
@@ -135,7 +135,7 @@ describe("A TransactionSink with one setback after another", () => {
     assert.deepEqual(fixture.broker.lines("t"), lines);
   });
 
-  it("names timeoutMs and keeps its session, when the smallest transaction is too slow", async () => {
+  it("suggests raising timeoutMs and keeps its session if even the smallest transaction times out", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened({ limits });
     fixture.broker.hooks.send = async () => {
@@ -151,7 +151,7 @@ describe("A TransactionSink with one setback after another", () => {
     assert.match(reasonOf(sink.topic("t")), /raise sink\.transactions\.timeoutMs/);
   });
 
-  it("names the id that another identity takes again and again, though it commits in between", async () => {
+  it("names the transactional id if another identity keeps fencing it, even with commits in between", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened({ limits });
     const file = new PlacedFile("a");
@@ -170,7 +170,7 @@ describe("A TransactionSink with one setback after another", () => {
 });
 
 describe("TransactionSink.close()", () => {
-  it("aborts the open transaction before it closes the log, but does not wait long for that", async () => {
+  it("aborts the open transaction before it closes the destination, with a short timeout", async () => {
     const fixture = new Fixture();
     const calls: string[] = [];
     const close = async () => void calls.push("close");
@@ -195,7 +195,7 @@ describe("TransactionSink.letGo()", () => {
   }
 
   for (const moment of ["before", "within"] as const)
-    it(`drops the lines of its files alone, ${moment} their transaction`, async () => {
+    it(`drops only the lines of the given files, ${moment} their transaction`, async () => {
       const { fixture, sink, losses, gone, kept, letGo } = await twoFiles();
       if (moment === "before") letGo();
       else fixture.broker.hooks.put = once(letGo);
@@ -208,7 +208,7 @@ describe("TransactionSink.letGo()", () => {
       kept.assertComplete();
     });
 
-  it("ends the session if the commit is asked for, and the next one has the position", async () => {
+  it("ends the session if the commit was already requested, and the next session has the position", async () => {
     const { fixture, sink, losses, gone, letGo } = await twoFiles();
     fixture.broker.hooks.beforeCommit = once(letGo);
     await fixture.clock.advance(LINGER_MS);
@@ -217,7 +217,7 @@ describe("TransactionSink.letGo()", () => {
     assert.equal(String(positions.find(({ key }) => String(key) === gone.key)?.value), String(gone.length));
   });
 
-  it("does not fence a successor that has come while the commit was in doubt", async () => {
+  it("does not fence a successor that started while the commit was in doubt", async () => {
     const { fixture, sink, letGo } = await twoFiles();
     fixture.broker.hooks.beforeCommit = once(letGo);
     await fixture.clock.advance(LINGER_MS);
@@ -229,7 +229,7 @@ describe("TransactionSink.letGo()", () => {
     assert.deepEqual([fixture.broker.fences, sink.state.kind], [3, "open"]);
   });
 
-  it("ends the trouble of a topic that has no lines left", async () => {
+  it("clears the failure of a topic that has no lines left", async () => {
     const { fixture, sink, gone, kept } = await twoFiles();
     fixture.broker.hooks.send = failing(refusal("TOPIC_AUTHORIZATION_FAILED", "wait"));
     await fixture.clock.advance(LINGER_MS);

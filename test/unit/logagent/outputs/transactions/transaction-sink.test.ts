@@ -29,7 +29,7 @@ describe("TransactionSink", () => {
     a.assertComplete();
   });
 
-  it("begins a transaction after the linger, or at once when it is full, and writes nothing while it is idle", async () => {
+  it("begins a transaction after the linger or when full, and writes nothing while idle", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened({ limits: { lingerMs: LINGER_MS, bytes: 100 } });
     const file = new PlacedFile("a");
@@ -47,7 +47,7 @@ describe("TransactionSink", () => {
     assert.equal(fixture.broker.commits, commits);
   });
 
-  it("moves the position over a delivery whose lines are all filtered", async () => {
+  it("advances the position over a delivery whose lines are all filtered", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
     const file = new PlacedFile("a");
@@ -79,7 +79,7 @@ describe("TransactionSink", () => {
     assert.deepEqual(fixture.broker.lines("t"), ["a1"]);
   });
 
-  it("leaves a topic in trouble out, with its positions, and ships it once when it is back", async () => {
+  it("excludes a failing topic and its positions, and ships it once when it recovers", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
     const [a, b] = [new PlacedFile("a"), new PlacedFile("b")];
@@ -102,7 +102,7 @@ describe("TransactionSink", () => {
     );
   });
 
-  it("gives a topic whose attempts are slow a small part of the time", async () => {
+  it("limits the time spent on a topic whose attempts are slow", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
     let spentMs = 0;
@@ -116,7 +116,7 @@ describe("TransactionSink", () => {
     assert.ok(spentMs >= 10_000 && spentMs <= 24_000, `${spentMs}`);
   });
 
-  it("sets a refused line aside once, and counts it with the commit that passes it", async () => {
+  it("dead-letters a rejected line once, and counts it with the commit that skips it", async () => {
     const fixture = new Fixture();
     const deadLetters = new DeadLetters({ folder: "/dead", disk: new MemoryDisk(), bytesMax: 10_000 });
     const letters: string[] = [];
@@ -138,7 +138,7 @@ describe("TransactionSink", () => {
     file.assertComplete();
   });
 
-  it("waits for a topic that does not exist, and says so", async () => {
+  it("waits for a missing topic, and reports that", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
     fixture.broker.hooks.describe = failing(refusal("UNKNOWN_TOPIC_OR_PARTITION", "wait"));
@@ -151,7 +151,7 @@ describe("TransactionSink", () => {
     assert.deepEqual([fixture.broker.lines("t"), sink.topic("t").kind], [["a1"], "ready"]);
   });
 
-  it("holds no more than its memory while a commit hangs, and gives all back when it is closed", async () => {
+  it("stays within its memory share while a commit hangs, and releases everything on close", async () => {
     const fixture = new Fixture();
     const budget = new MemoryBudget(10_000);
     const { sink } = await fixture.opened({ budget });
@@ -171,7 +171,7 @@ describe("TransactionSink", () => {
 });
 
 describe("A TransactionSink with compression", () => {
-  it("charges lines that wait for their commit with their compressed size", async () => {
+  it("charges uncommitted lines at their compressed size", async () => {
     const fixture = new Fixture();
     const budget = new MemoryBudget(64 * 1024 * 1024);
     const kafka = new KafkaDestination(sinkOptions({ compression: "gzip" }), fixture.deps);
