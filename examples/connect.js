@@ -6,7 +6,7 @@ const CALL_TIMEOUT_MS = 5_000;
 const RETRY_MS = 1_000;
 
 /**
- * Runs `work` again and again, each time with a new client. So no watch, lease or token outlives a failure.
+ * Runs `work` in a loop, each time with a new client, so that no watch, lease or token outlives a failure.
  *
  * @param {(client: Etcd3) => Promise<void>} work
  */
@@ -19,7 +19,7 @@ export async function keepRunning(work) {
   }
 }
 
-/** Takes the same variables as logctl. */
+/** Reads the same environment variables as logctl. */
 function connect() {
   const { ETCDCTL_ENDPOINTS = "127.0.0.1:2379", ETCDCTL_USER = "", ETCDCTL_PASSWORD } = process.env;
   const [username, ...afterColon] = ETCDCTL_USER.split(":");

@@ -1,4 +1,4 @@
-// Prints all services under PREFIX as one line of JSON, at the start and after each change.
+// Prints all services under PREFIX as one line of JSON, at startup and after each change.
 //   node discover.js /services/web/
 import { keepRunning } from "./connect.js";
 
@@ -10,7 +10,7 @@ await keepRunning(async (client) => {
   const services = new Map(kvs.map(({ key, value }) => [key.toString(), value.toString()]));
   print(services);
 
-  // The watch begins right after the read, so no change falls between the two.
+  // Start the watch at the revision after the read, so that no change is missed.
   const next = String(BigInt(header.revision) + 1n);
   const watcher = client.watch().prefix(prefix).startRevision(next).watcher();
   watcher.on("data", ({ events }) => {
@@ -21,8 +21,8 @@ await keepRunning(async (client) => {
     print(services);
   });
 
-  // After a break everything is read anew: the missed changes may be compacted, or the store restored from a backup.
-  // The last list stands until then.
+  // After a disconnect, reread everything: the missed revisions may be compacted, or the store may have been restored
+  // from a backup. The last list remains valid until then.
   const reason = await new Promise((resolve) => watcher.on("error", resolve).on("disconnected", resolve));
   watcher.cancel().catch(console.error);
   throw reason;

@@ -1,14 +1,14 @@
-// One of many workers. It takes a job, runs COMMAND with the job's text as the last argument, and reports.
+// One of many workers. It claims a job, runs COMMAND with the job's text as the last argument, and writes a report.
 //   node work.js "$(hostname)" gzip --verbose
-//   logctl put /workers/jobs/1 /var/log/old.log       adds a job; each one needs an id of its own
-//   logctl get --prefix /workers/claims/              shows who works on what
-//   logctl get --prefix /workers/reports/             shows what became of each job
+//   logctl put /workers/jobs/1 /var/log/old.log       adds a job; each needs a unique id
+//   logctl get --prefix /workers/claims/              shows which worker has which job
+//   logctl get --prefix /workers/reports/             shows the result of each job
 import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { keepRunning } from "./connect.js";
 
 const TTL_SECONDS = Number(process.env.TTL ?? 10);
-/** Keep it above the number of workers. */
+/** Keep this above the number of workers. */
 const JOBS_READ_MAX = 500;
 const IDLE_MS = 1_000;
 const [worker, command, ...args] = process.argv.slice(2);
@@ -16,7 +16,7 @@ if (command === undefined) throw new Error("usage: node work.js NAME COMMAND..."
 
 await keepRunning(async (client) => {
   const store = client.namespace("/workers/");
-  // The claims of a worker that dies end with its lease. Its job is then free again.
+  // If this worker dies, its claim expires with the lease and the job becomes available again.
   const lease = store.lease(TTL_SECONDS);
   const lost = new AbortController();
   lease.on("lost", (error) => lost.abort(error));
@@ -33,7 +33,7 @@ await keepRunning(async (client) => {
   }
 });
 
-/** Picks by chance, so that the workers do not all reach for the same job. */
+/** Picks a random unclaimed job, so that the workers do not all compete for the same one. */
 async function freeJob(store) {
   const { kvs } = await store.getAll().prefix("jobs/").limit(JOBS_READ_MAX).exec();
   const claims = new Set(await store.getAll().prefix("claims/").keys());
@@ -59,7 +59,7 @@ async function claimAndWork(store, { job: { id, kv }, leaseId, signal }) {
   });
   signal.throwIfAborted();
 
-  // The store takes the report only while this very claim stands. So a job may run twice, but it gets one report.
+  // The report is written only if this exact claim still exists. A job may run twice, but it gets one report.
   const reported = await store
     .if(claim, "Create", "==", claimed.header.revision)
     .then(

@@ -1,8 +1,8 @@
-// Run by npm as `prepare`: builds dist/, the JavaScript of an installed package. npm runs `prepare` when it makes a package, of a
-// clone (`npm pack`) or of a git address (`npm install git+…`), and also after it has filled a clone's node_modules. A clone runs its
-// TypeScript as it is, so that the last builds only the console's page.
+// npm's `prepare` script: builds dist/, the JavaScript of an installed package. npm runs it when it packs a clone (`npm
+// pack`) or a git URL (`npm install git+…`), and also after installing a clone's node_modules. A clone runs the
+// TypeScript directly, so that last case builds only the console's page.
 //
-//     node scripts/build/build-package.js [FOLDER]      builds FOLDER/dist, and not the one beside package.json
+//     node scripts/build/build-package.js [FOLDER]      builds FOLDER/dist instead of ./dist
 import { existsSync, rmSync } from "node:fs";
 import path from "node:path";
 import process from "node:process";
@@ -13,24 +13,24 @@ import { bundleOptions, WORKERS } from "./bundle-options.js";
 const root = path.resolve(fileURLToPath(new URL("../..", import.meta.url)));
 
 const PROGRAMS = ["logagent", "store", "ctl"];
-/** The first three have native code. gRPC loads the last only for a server that tells of its channels. */
+/** The first three have native code. gRPC loads the last only for a server with channelz. */
 const NOT_BUNDLED = ["lmdb", "@node-rs/crc32", "koffi", "@grpc/proto-loader"];
 
-/** npm names the folder that it packs, and none when it only installs. */
+/** npm sets `npm_package_resolved` when it packs a folder, but not when it only installs. */
 const isInstall = ["ci", "install"].includes(process.env.npm_command ?? "");
 if (!isInstall || process.env.npm_package_resolved) {
   const dist = path.resolve(process.argv[2] ?? root, "dist");
   rmSync(dist, { recursive: true, force: true });
   for (const program of PROGRAMS) await bundle(program, dist);
 } else if (existsSync(path.join(root, "node_modules", "rolldown"))) {
-  // `npm ci --omit=dev` brings nothing to build with. The other commands run all the same.
+  // `npm ci --omit=dev` does not install the bundler. Everything except the console still works.
   await ensurePage();
 }
 
 /**
- * The packages that a bundle has are also in node_modules, with their licences.
+ * Bundles a program and its workers. The bundled packages also ship in node_modules, with their licences.
  *
- * @param {string} program the folder of its main.ts
+ * @param {string} program the folder that contains its main.ts
  * @param {string} dist
  */
 async function bundle(program, dist) {

@@ -1,4 +1,4 @@
-// Builds the console's page. Plain JavaScript, because npm runs it on whatever Node the machine has.
+// Builds the console's page. This is plain JavaScript, because npm runs it with the system's Node.
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,25 +8,25 @@ import { builtPageFile, digestOf, isCurrent } from "../../console/server/http/pa
 
 const checkout = path.resolve(fileURLToPath(new URL("../..", import.meta.url)));
 const FOLDER = "console/web";
-/** These are served as they are. */
+/** Served unmodified. */
 const PLAIN_FILES = ["index.html", "icon.svg"];
 
-/** Builds the page of this clone, unless it is as new as its source. */
+/** Builds this clone's page, unless it is up to date. */
 export async function ensurePage() {
   const file = builtPageFile();
   if (existsSync(file) && isCurrent(JSON.parse(readFileSync(file, "utf8")))) return;
   const page = await buildPage(checkout);
   mkdirSync(path.dirname(file), { recursive: true });
-  // Tests build side by side.
+  // Write atomically, because tests build concurrently.
   writeFileSync(`${file}.${process.pid}`, JSON.stringify(page));
   renameSync(`${file}.${process.pid}`, file);
 }
 
 /**
- * Puts the built page into a bundle, in place of the module that reads it in a clone.
+ * Returns a plugin that inlines the built page, replacing the module that reads it from disk in a clone.
  *
  * @param {string} root the checkout
- * @param {string[]} sources gets the files that the page is made of
+ * @param {string[]} sources receives the page's source files
  * @returns {import("rolldown").Plugin}
  */
 export function pageInside(root, sources = []) {
@@ -44,7 +44,7 @@ export function pageInside(root, sources = []) {
 }
 
 /**
- * main.tsx with all that it imports becomes page.js. The style sheets among that become page.css, in the order of their imports.
+ * Bundles main.tsx into page.js, and concatenates its style sheets in import order into page.css.
  *
  * @param {string} root the checkout
  * @returns {Promise<BuiltPage>}
@@ -62,7 +62,7 @@ export async function buildPage(root) {
     transform: { jsx: { runtime: "automatic", importSource: "preact" } },
     moduleTypes: { ".css": "empty" },
     plugins: [listModules(modules)],
-    // Otherwise an import that is not found is only a warning.
+    // By default an unresolved import is only a warning.
     onLog: (level, log, handle) => handle(log.code === "UNRESOLVED_IMPORT" ? "error" : level, log),
     output: { format: "esm", minify: true, codeSplitting: false },
     write: false,
@@ -82,7 +82,7 @@ export async function buildPage(root) {
 }
 
 /**
- * Adds the files of a build to `modules`, each one after those that it imports.
+ * Returns a plugin that appends the build's files to `modules`, each after its imports.
  *
  * @param {string[]} modules
  * @returns {import("rolldown").Plugin}

@@ -1,4 +1,4 @@
-// Where fetched and built parts of the tests are kept: .cache/parts, or the folder that TEST_DOWNLOADS names.
+// Caches the tests' downloaded and built dependencies in .cache/parts, or in the folder named by TEST_DOWNLOADS.
 import { createHash } from "node:crypto";
 import { accessSync, constants, existsSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rename, rm } from "node:fs/promises";
@@ -7,23 +7,23 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { CommandError } from "./progress.js";
 
-/** The project's folder. */
+/** The repository root. */
 export const root = path.resolve(fileURLToPath(new URL("../..", import.meta.url)));
 
 /**
- * For each `go build` of a part. The flags are the same for all, so Go compiles its standard library once. No debug data and
- * fewer collections of garbage save the compiler a sixth of its time, and the machine code is the same.
+ * Shared by every `go build`, so that Go compiles its standard library only once. Omitting debug data and raising GOGC
+ * save a sixth of the compile time, and do not change the machine code.
  */
 export const GO_BUILD = {
   args: ["build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-s -w"],
   env: { CGO_ENABLED: "0", GOGC: "400" },
 };
 
-/** A part cannot be had; the message says what is missing and how to get it. */
+/** A dependency is unavailable. The message says what is missing and how to get it. */
 export class DependencyError extends Error {
   /**
    * @param {string} message
-   * @param {string} [output] the end of what the failed command printed
+   * @param {string} [output] the tail of the failed command's output
    */
   constructor(message, output = "") {
     super(message);
@@ -33,13 +33,13 @@ export class DependencyError extends Error {
 }
 
 /**
- * Makes a part unless it is there. It is made beside its place and renamed into it, so that a part that is there is
- * complete; of two processes that make it at once, the second drops its copy.
+ * Builds a dependency unless it is cached. It is built in a temporary folder and renamed, so a cached dependency is
+ * always complete. If two processes race, the loser discards its copy.
  *
  * @param {string} name
- * @param {string} recipe folder of files the part is made from: a change to them makes it anew
+ * @param {string} recipe the folder of its input files; changing them triggers a rebuild
  * @param {(target: string) => Promise<void>} make
- * @returns {Promise<string>} the part's folder
+ * @returns {Promise<string>} the dependency's folder
  */
 export async function ensureDependency(name, recipe, make) {
   const folder = await dependencyFolder(name, recipe);
@@ -57,7 +57,7 @@ export async function ensureDependency(name, recipe, make) {
 }
 
 /**
- * The part's folder; undefined if it was not made yet.
+ * Returns the dependency's folder, or undefined if it is not cached.
  *
  * @param {string} name
  * @param {string} recipe
@@ -80,7 +80,7 @@ async function dependencyFolder(name, recipe) {
 }
 
 /**
- * Runs `work`, and tells of a command that failed in it as of a part that cannot be had.
+ * Runs `work`, and rethrows a CommandError as a DependencyError.
  *
  * @param {string} what
  * @param {() => Promise<void>} work
@@ -99,7 +99,7 @@ export async function translated(what, work) {
 }
 
 /**
- * True when this program can be run by its name.
+ * Whether the program is on the PATH.
  *
  * @param {string} program
  */

@@ -1,5 +1,5 @@
-// `npm run setup`: installs node_modules and builds the console's page, unless they are up to date. It runs on the
-// machine's own Node, so it is plain JavaScript without dependencies.
+// `npm run setup`: installs node_modules and builds the console's page, unless they are up to date. It runs with the
+// system's Node, so it is plain JavaScript without dependencies.
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
@@ -20,14 +20,14 @@ try {
   process.exitCode = 1;
 }
 
-/** Runs `npm ci` unless node_modules holds exactly what package-lock.json names. */
+/** Runs `npm ci` unless node_modules matches package-lock.json exactly. */
 async function installPackages() {
   const reason = whyInstall();
   if (reason === undefined) return;
   process.stderr.write(
     `Installing the packages of package-lock.json into node_modules/, because ${reason}.\n`,
   );
-  // The machine's own npm and Node: the Node in node_modules is what gets replaced.
+  // Use the system's npm and Node, because the Node in node_modules is about to be replaced.
   const searchPath = (process.env.PATH ?? "")
     .split(path.delimiter)
     .filter((folder) => !folder.endsWith(path.join("node_modules", ".bin")))
@@ -46,8 +46,8 @@ async function installPackages() {
 }
 
 /**
- * What node_modules lacks, as the end of a sentence; undefined if it is complete. npm keeps what it installed in
- * node_modules/.package-lock.json, in the format of package-lock.json.
+ * Returns why node_modules needs installing, as a clause, or undefined if it is up to date. npm records what it
+ * installed in node_modules/.package-lock.json, in the format of package-lock.json.
  *
  * @returns {string | undefined}
  */
@@ -72,7 +72,7 @@ function whyInstall() {
   for (const folder of installed.keys()) {
     if (!wanted.has(folder)) return `${folder} is no longer wanted`;
   }
-  // Its install script puts it there, and npm can be set to run no scripts.
+  // An install script creates this file, and npm can be configured to ignore scripts.
   if (!existsSync(path.join(root, "node_modules", ".bin", "node")))
     return "node_modules/.bin/node is missing";
   return undefined;

@@ -1,13 +1,13 @@
 import { spawn } from "node:child_process";
 
-/** How much of a command's output is kept to show when it fails. */
+/** How much of a command's output is kept for the error message. */
 const OUTPUT_BYTES_MAX = 64 * 1024;
 const OUTPUT_LINES_SHOWN = 60;
-/** How often a waiting person is told that work goes on. */
+/** How often progress is printed. */
 const TERMINAL_INTERVAL_MS = 250;
 const PLAIN_INTERVAL_MS = 5000;
 
-/** A command that could not be run or did not exit with 0; `output` is the end of what it printed. */
+/** A command could not be started or exited with a nonzero code. `output` is the tail of its output. */
 export class CommandError extends Error {
   /**
    * @param {string} message
@@ -21,15 +21,15 @@ export class CommandError extends Error {
 }
 
 /**
- * Runs a command, says what it is for, and shows that time passes: one line that is rewritten at a terminal, a line every
- * five seconds elsewhere. The command's own output is kept back, and shown only if it fails.
+ * Runs a command and shows its title and elapsed time: on one updating line in a terminal, otherwise every five
+ * seconds. The command's own output is captured, and shown only if it fails.
  *
- * @param {string} title what is being done, in a person's words
+ * @param {string} title a description of the step
  * @param {string} command
  * @param {string[]} args
  * @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options]
  * @returns {Promise<void>}
- * @throws {CommandError} the command is missing, or its exit code is not 0
+ * @throws {CommandError} if the command is missing, or its exit code is not 0
  */
 export async function runWithProgress(title, command, args, options = {}) {
   const startedMs = Date.now();

@@ -25,7 +25,7 @@ function startsWith(path: readonly string[], prefix: readonly string[]): boolean
   return prefix.every((name, depth) => path[depth] === name);
 }
 
-/** The section headings in `parents` that the previous option has not opened already. */
+/** Returns the section headings in `parents` that the previous option has not already opened. */
 function openSections(before: readonly string[], parents: readonly string[]): string[] {
   const shared = parents.findIndex((name, depth) => before[depth] !== name);
   if (shared === -1) return [];

@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { ensureNodePackages } from "../../test/support/deps/language-packages.js";
 
 const FOLDER = join(import.meta.dirname, "../../logagent/pipeline/encode/simd");
-/** 173 pages of 64 KiB hold all areas of lines.as. */
+/** 173 pages of 64 KiB hold all the memory regions of lines.as. */
 const FLAGS = "-O3 --runtime stub --enable simd --noAssert --initialMemory 173 --maximumMemory 173".split(
   " ",
 );
 
-/** logagent/pipeline/encode/simd/lines.as as WebAssembly, in base64. The compiler is large, so it is fetched only for this. */
+/** Compiles lines.as to WebAssembly, in base64. The compiler is large, so it is fetched on demand. */
 export async function compileSimd(): Promise<string> {
   const packages = await ensureNodePackages(join(import.meta.dirname, "assemblyscript"));
   using work = mkdtempDisposableSync(join(tmpdir(), "logagent-simd-"));
