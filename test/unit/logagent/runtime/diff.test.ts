@@ -16,7 +16,7 @@ suite("diffEntries()", () => {
     assert.deepEqual(diffEntries([a, b], [b, c]), { start: [c], replace: [], stop: [a] });
   });
 
-  test("does not touch unchanged entries, also when they stand in another order", () => {
+  test("does not touch unchanged entries, even if they are reordered", () => {
     const running = [entry("/a"), entry("/b"), entry("/c")];
     assert.deepEqual(diffEntries(running, structuredClone(running).reverse()), {
       start: [],
@@ -37,7 +37,7 @@ suite("diffEntries()", () => {
     });
   }
 
-  test("looks into the fields of an entry", () => {
+  test("compares nested fields deeply", () => {
     const rules = { redact: [{ pattern: "a" }], format: "json", fields: { a: "1", b: "2" } };
     const same = { redact: [{ pattern: "a" }], format: "json", fields: { b: "2", a: "1" } };
     assert.ok(isSameEntry(rich(rules), rich(same)));

@@ -10,7 +10,7 @@ import { eventually } from "../../../support/process.ts";
 
 const STOP = { drain: true, signal: new AbortController().signal };
 
-/** A task whose code comes when the test says so. */
+/** A lazy task whose module loads when the test says so. */
 function loading({ failures = 0 } = {}) {
   const events: string[] = [];
   const start = (entry: Entry): InputTask => {
@@ -30,7 +30,7 @@ function loading({ failures = 0 } = {}) {
 }
 
 suite("startLazyTask()", () => {
-  test("is starting until the code is there, and is the loaded task from then on", async () => {
+  test("reports starting until the module has loaded, then delegates to the real task", async () => {
     const { task, events, load } = loading();
     assert.equal(task.status.state, "starting");
     load();
@@ -39,7 +39,7 @@ suite("startLazyTask()", () => {
     assert.deepEqual(events, ["start", "stop"]);
   });
 
-  test("never starts a task that was stopped before", async () => {
+  test("never starts a task that was already stopped", async () => {
     const { task, events, load } = loading();
     const stopped = task.stop(STOP);
     load();
@@ -47,7 +47,7 @@ suite("startLazyTask()", () => {
     assert.deepEqual([events, task.status.state], [[], "stopped"]);
   });
 
-  test("tries a start again that has failed", async () => {
+  test("retries a failed start", async () => {
     const { task, events, clock, load } = loading({ failures: 2 });
     load();
     await eventually(() =>
@@ -60,7 +60,7 @@ suite("startLazyTask()", () => {
     await task.stop(STOP);
   });
 
-  test("shows why the code can't be loaded", async () => {
+  test("reports why the module cannot be loaded", async () => {
     const { task, fail } = loading();
     fail(new Error("no such file"));
     await eventually(() =>

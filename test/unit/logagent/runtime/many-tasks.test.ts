@@ -25,7 +25,7 @@ async function until(what: string, isTrue: () => boolean): Promise<void> {
   }
 }
 
-/** The tasks of an agent, as the agent runs them. */
+/** A supervisor wired up as in the agent. */
 function supervise(fixture: SourceFixture): Supervisor {
   const deps = { ...fixture.deps, clock: systemClock };
   const scheduler = new Scheduler(deps);
@@ -43,7 +43,7 @@ function supervise(fixture: SourceFixture): Supervisor {
   });
 }
 
-/** What a process would run out of. */
+/** Counts the resources that a process could leak. */
 function handles(): Readonly<Record<string, number>> {
   const count = (kind: string) => process.getActiveResourcesInfo().filter((one) => one === kind).length;
   return {
@@ -53,8 +53,8 @@ function handles(): Readonly<Record<string, number>> {
   };
 }
 
-suite("tasks by the thousand", () => {
-  test("all ship, and stopping them together writes a few checkpoints, not one each", async () => {
+suite("many tasks", () => {
+  test("a thousand tasks all ship, and stopping them takes a few checkpoint writes, not one each", async () => {
     let renames = 0;
     const rename = (from: string, to: string) => {
       renames += 1;
@@ -110,7 +110,7 @@ suite("tasks by the thousand", () => {
       supervisor.apply(entries, SENDER);
       for (const name of names) if (random.next() < 0.2) grow(name);
       appendFileSync(fixture.path("stays"), `${change}\n`);
-      // Now and then the tasks get somewhere between two changes.
+      // Occasionally let the tasks make progress between changes.
       await pause(change % 5 === 0 ? 20 : 1);
     }
     supervisor.apply([stays, ...names.map((name) => fixture.entry({ path: fixture.path(name) }))], SENDER);

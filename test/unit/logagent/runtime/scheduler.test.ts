@@ -4,7 +4,7 @@ import { pino } from "pino";
 import { type ScheduledTask, Scheduler, TICK_MIN_MS } from "../../../../logagent/runtime/scheduler.ts";
 import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 
-/** A clock that counts how often somebody slept. */
+/** A clock that counts calls to sleep(). */
 class CountingClock extends SettlingClock {
   sleeps = 0;
 
@@ -19,7 +19,7 @@ function setUp() {
   return { clock, scheduler: new Scheduler({ clock, logger: pino({ level: "silent" }) }) };
 }
 
-/** Beaten every `everyMs`; notes when. */
+/** A task that ticks every `everyMs` and records the times. */
 class Member implements ScheduledTask {
   readonly beatsMs: number[] = [];
   readonly #clock: CountingClock;
@@ -37,7 +37,7 @@ class Member implements ScheduledTask {
 }
 
 suite("Scheduler", () => {
-  test("a thousand members that are due together wake the agent as often as one", async () => {
+  test("a thousand tasks that are due together wake the agent as often as one", async () => {
     const { clock, scheduler } = setUp();
     const members = Array.from({ length: 1_000 }, () => new Member(clock, 250));
     for (const member of members) scheduler.add(member);
@@ -51,7 +51,7 @@ suite("Scheduler", () => {
     assert.equal(clock.sleeps, sleeps);
   });
 
-  test("ticks that are due together and take long leave the event loop to others between them", async () => {
+  test("yields to the event loop between slow ticks that are due together", async () => {
     const { clock, scheduler } = setUp();
     let turn = 0;
     const turns: number[] = [];
@@ -75,7 +75,7 @@ suite("Scheduler", () => {
     await clock.advance(2_000);
   });
 
-  test("requestTick() brings the next tick as soon as the grid allows, also when asked for within a tick", async () => {
+  test("requestTick() schedules the next tick as early as the minimum interval allows", async () => {
     const { clock, scheduler } = setUp();
     const member = new Member(clock, 1_000);
     scheduler.add(member);
@@ -90,7 +90,7 @@ suite("Scheduler", () => {
     await clock.advance(1_000);
   });
 
-  test("a tick that takes its time is not begun again, and holds up nobody", async () => {
+  test("a slow tick is not re-entered, and does not delay other tasks", async () => {
     const { clock, scheduler } = setUp();
     const slow = { begun: 0, end: Promise.withResolvers<number>() };
     const slowMember = {

@@ -14,7 +14,7 @@ const DRAIN_MS = 1_000;
 
 const entry = (path: string, topic = "t"): Entry => entrySchema.parse({ path, topic });
 
-/** A task that stops when the test says so, or when its drain is cut short. */
+/** A task that stops when the test resolves `drained`, or when its drain is aborted. */
 class FakeTask implements InputTask {
   readonly entry: Entry;
   readonly status: TaskStatus;
@@ -49,7 +49,7 @@ function fixture() {
   const tasks: FakeTask[] = [];
   const live = new Map<string, string>();
   const orders: (readonly string[])[] = [];
-  /** Tasks that lived at onClose and at onClosed. */
+  /** The number of live tasks at onClose and at onClosed. */
   const tasksAtClose: number[] = [];
   const { log, lines } = recordedLog();
   const supervisor = new Supervisor({
@@ -124,7 +124,7 @@ suite("Supervisor", () => {
     assert.equal(at(tasks, 0).wasCut, false);
   });
 
-  test("of configs that come during a drain, the last one counts", async () => {
+  test("the last config to arrive during a drain wins", async () => {
     const { supervisor, clock, tasks, started } = fixture();
     supervisor.apply([entry("/a", "v1")], SENDER);
     for (const topic of ["v2", "v3", "v4"]) supervisor.apply([entry("/a", topic)], SENDER);
@@ -144,7 +144,7 @@ suite("Supervisor", () => {
     assert.deepEqual(started(), ["/a t", "/a t"]);
   });
 
-  test("a drain that takes too long is cut short, with a WARN", async () => {
+  test("a drain that takes too long is aborted, with a WARN", async () => {
     const { supervisor, clock, tasks, started, lines } = fixture();
     supervisor.apply([entry("/a", "old")], SENDER);
     supervisor.apply([entry("/a", "new")], SENDER);
@@ -156,7 +156,7 @@ suite("Supervisor", () => {
     assert.ok(lines.some((line) => line.level === "warn" && line.path === "/a"));
   });
 
-  test("close() waits for every drain until the signal, and starts nothing more", async () => {
+  test("close() waits for every drain until the signal aborts, and starts nothing new", async () => {
     const { supervisor, clock, tasks, tasksAtClose } = fixture();
     supervisor.apply([entry("/a"), entry("/b")], SENDER);
     const limit = new AbortController();
@@ -179,7 +179,7 @@ suite("Supervisor", () => {
     assert.deepEqual(tasksAtClose, [2, 0]);
   });
 
-  test("ends with exactly the tasks of the last config, never two at one path, whatever comes when", async () => {
+  test("converges to the last config and never runs two tasks for a path, under any interleaving", async () => {
     const config = fc.uniqueArray(
       fc.record({ path: fc.constantFrom("/a", "/b", "/c"), topic: fc.constantFrom("t", "u") }),
       { selector: (one) => one.path },

@@ -15,7 +15,7 @@ const FILE = "/var/log/pods/shop_web-7d9f-x2_5b1c0c52-8f0e-4c57-9d1b-3f6f0a7c2e1
 const ID = "0123456789abcdef".repeat(4);
 const ALL = { format: "json", fields: { all: "#namespace #pod #container" } };
 
-/** `#pod` is a variable here: a dollar and a brace in plain text are taken for a slip. */
+/** Turns `#pod` into a config variable. The linter flags a dollar and a brace in a plain string. */
 const v = (text: string) => text.replaceAll(/#(\w+)/g, (_, name: string) => `$\{${name}}`);
 const listOf = (entry: object) => Buffer.from(v(JSON.stringify([{ path: PODS, topic: "t", ...entry }])));
 

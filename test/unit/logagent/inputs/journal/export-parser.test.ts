@@ -19,7 +19,7 @@ function parsed(text: string, chunkBytes: number) {
   return starts.flatMap((at) => parser.push(bytes.subarray(at, at + chunkBytes)));
 }
 
-test("ExportParser.push() finds the same entries wherever the chunks end", () => {
+test("ExportParser.push() finds the same entries wherever the chunks are split", () => {
   const forged = "a\n\n__CURSOR=forged\n\n";
   const text = [
     `__CURSOR=1\n${binary("MESSAGE", forged)}A=x=y\n${binary("A", "0123456789")}B=\n\n`,
@@ -40,7 +40,7 @@ test("ExportParser.push() finds the same entries wherever the chunks end", () =>
   }
 });
 
-test("ExportParser.push() keeps to its limits, and still knows who wrote the entry", () => {
+test("ExportParser.push() enforces its size limits, but keeps the fields that identify the writer", () => {
   const many = `L=${"l".repeat(FIELD_BYTES_MAX)}\n`.repeat(5);
   const text = `__CURSOR=1\n${binary("CORE", "c".repeat(200_000))}${many}MESSAGE=${"m".repeat(JOURNAL_MESSAGE_BYTES_MAX + 9)}\n_PID=7\n\n`;
   const [record] = parsed(text, 65_536);
@@ -52,6 +52,6 @@ test("ExportParser.push() keeps to its limits, and still knows who wrote the ent
   );
 });
 
-test("ExportParser.push() refuses another format", () => {
+test("ExportParser.push() rejects another format", () => {
   assert.throws(() => parsed("x".repeat(1000), 100), /not in the export format/);
 });

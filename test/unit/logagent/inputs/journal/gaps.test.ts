@@ -22,7 +22,7 @@ function file(seqnumId: string, numbers: readonly number[], isUserJournal = seqn
   };
 }
 
-/** The gaps that are losses, for a reader that began at the end of `before` and is shown these entries. */
+/** The gaps that count as losses, for a reader that started at the end of `before` and then reads `shown`. */
 function gapsOf(
   before: readonly JournalFile[],
   files: readonly JournalFile[],
@@ -38,7 +38,7 @@ function gapsOf(
   });
 }
 
-test("numbers that the file of a user has taken are not missing", () => {
+test("sequence numbers used by a user journal are not missing", () => {
   const files = [file(SYSTEM, [1, 2, 5]), file(USER, [3, 4, 6])];
   const shown = [
     [SYSTEM, 2],
@@ -50,7 +50,7 @@ test("numbers that the file of a user has taken are not missing", () => {
   assert.deepEqual(gapsOf([file(SYSTEM, [1])], files, shown), []);
 });
 
-test("a vacuumed file of the system is a loss, though the file of a user spans its numbers", () => {
+test("a vacuumed system journal is a loss, even if a user journal spans its sequence numbers", () => {
   for (const user of [USER, SYSTEM]) {
     const before = [file(SYSTEM, [1, 3]), file(user, [2], true)];
     const files = [file(user, [2, 10], true), file(SYSTEM, [11])];
@@ -64,7 +64,7 @@ test("a vacuumed file of the system is a loss, though the file of a user spans i
   }
 });
 
-test("the number that an entry used up in a full file is no loss", () => {
+test("a sequence number consumed by a failed write to a full file is not a loss", () => {
   const full = { ...file(SYSTEM, [1, 2, 3]), entries: 2 };
   assert.deepEqual(
     gapsOf(
@@ -79,11 +79,11 @@ test("the number that an entry used up in a full file is no loss", () => {
   );
 });
 
-test("a new series that was vacuumed before it was read is a loss", () => {
+test("a new seqnum id whose first entries were vacuumed before they were read is a loss", () => {
   assert.deepEqual(gapsOf([], [file(SYSTEM, [41, 42])], [[SYSTEM, 41]]), ["40 removed"]);
 });
 
-test("a vacuumed file of a user is not taken for damage, though the file of the system spans its numbers", () => {
+test("a vacuumed user journal is not mistaken for damage, even if the system journal spans its numbers", () => {
   const [before, system] = [[file(SYSTEM, [1])], file(SYSTEM, [1, 4])];
   assert.deepEqual(gapsOf(before, [system], [[SYSTEM, 4]]), ["2 removed"]);
   assert.deepEqual(gapsOf(before, [system, file(USER, [2, 3])], [[SYSTEM, 4]]), ["2 not shown"]);
@@ -91,7 +91,7 @@ test("a vacuumed file of a user is not taken for damage, though the file of the 
   assert.deepEqual(gapsOf(before, [full], [[SYSTEM, 4]]), ["2 not shown"]);
 });
 
-test("a new series that begins with a high number is no loss while the older file is there", () => {
+test("a new seqnum id that starts at a high number is not a loss while the older file exists", () => {
   const next = "d".repeat(32);
   const old = file(SYSTEM, [1, 2]);
   const files = [{ ...old, isArchived: true }, file(next, [41, 42])];

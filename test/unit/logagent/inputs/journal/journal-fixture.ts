@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
-import type { JournalEntry } from "../../../../../conf/collect/entry.ts";
+import type { JournalEntry } from "../../../../../conf/collect/inputs/journal.ts";
 import { parseEntry } from "../../../../../conf/collect/parse-entry.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { compileAllowList } from "../../../../../logagent/inputs/file/disk/allow-list.ts";
@@ -17,7 +17,7 @@ import { eventually, temporaryFolder } from "../../../../support/process.ts";
 const NEVER = new AbortController().signal;
 const PATIENCE = { timeoutMs: 60_000 };
 
-/** A journal, a data folder, and tasks on them. Time stands still but in `later()`. Without a directory the tasks read the journal of the machine. */
+/** A journal, a data folder and their tasks. Only `later()` advances time. A null `directory` reads the host's journal. */
 export function journalFixture(
   t: TestContext,
   journal = new TestJournal(),
@@ -68,7 +68,7 @@ export function journalFixture(
     clock,
     start,
     stored: () => progressFile(nodeDisk, progressPath(dataDir, "journal:test")).read(),
-    /** Lets time pass until the assertion holds. */
+    /** Advances the clock until the assertion passes. */
     later: (assertion: () => unknown) =>
       eventually(
         () => {

@@ -21,11 +21,11 @@ function behindOneThatWaits(deliveries: number) {
   return { ledger, waiting, marks, totals };
 }
 
-test("MessageLedger does not grow behind a delivery that waits", () => {
+test("MessageLedger stays bounded behind an unacknowledged delivery", () => {
   assert.ok(behindOneThatWaits(10_000).ledger.close().length <= 1_025);
 });
 
-test("MessageLedger moves no mark past a delivery that waits, and counts each byte afterwards", () => {
+test("MessageLedger moves no mark past an unacknowledged delivery, and counts each byte afterwards", () => {
   const { waiting, marks, totals } = behindOneThatWaits(10_000);
   assert.equal(marks.length, 0);
   waiting.acked(0, 1, 1);

@@ -55,7 +55,7 @@ test("MessageShipper.ship() makes one record of each message, whatever its offse
   assert.partialDeepStrictEqual(shipper.status(FIGURES), { linesAcked: 4, bytesAcked: 10, bytesBehind: 0 });
 });
 
-test("MessageShipper tells a mark only when all before it is acknowledged", async () => {
+test("MessageShipper reports a mark only when everything before it is acknowledged", async () => {
   const { shipper, sink, marks } = fixture({ exclude: ["noise"] }, { autoAck: false });
   await shipper.ship([message(1, "x"), message(2, "y")]);
   await shipper.ship([message(3, "z")]);
@@ -70,7 +70,7 @@ test("MessageShipper tells a mark only when all before it is acknowledged", asyn
   assert.equal(shipper.status(FIGURES).linesDropped, 1);
 });
 
-test("MessageShipper redacts a long message before it cuts it, and each part has its own pos", async () => {
+test("MessageShipper redacts a long message before splitting it, and each part has its own pos", async () => {
   const { shipper, sink, marks, places } = fixture(
     { maxLineBytes: 1024, redact: [{ pattern: "secret" }] },
     { autoAck: false },
@@ -107,7 +107,7 @@ test("MessageShipper.ship() waits while the agent is short of memory", async () 
   assert.deepEqual([sink.lines(), chunks.heldBytes], [["x"], 0]);
 });
 
-test("MessageShipper.ship() keeps to the rate limit", async () => {
+test("MessageShipper.ship() honours the rate limit", async () => {
   let nowMs = 0;
   const clock = {
     monotonicMs: () => nowMs,
@@ -121,7 +121,7 @@ test("MessageShipper.ship() keeps to the rate limit", async () => {
   assert.deepEqual([sink.arrived.length, nowMs], [60, 2000]);
 });
 
-test("MessageShipper.stop() drains what the sink took, and never passes what it did not take", async () => {
+test("MessageShipper.stop() drains what the sink accepted, and never advances past the rest", async () => {
   const { shipper, sink, marks } = fixture({}, { autoAck: false });
   await shipper.ship([message(1, "taken")]);
   sink.closeTopic("t");
@@ -135,7 +135,7 @@ test("MessageShipper.stop() drains what the sink took, and never passes what it 
   assert.deepEqual(marks, [1]);
 });
 
-/** The rules fail on the second of its three messages, for as long as `bug.isThere`. */
+/** A shipper whose rules throw on the second of three messages while `bug.isThere` is set. */
 async function stuck() {
   const clock = new ManualClock();
   const parts = fixture({ exclude: ["noise"], key: "field:host" }, { clock });
@@ -153,7 +153,7 @@ async function stuck() {
   return { ...parts, clock, bug, shipped };
 }
 
-test("MessageShipper tries a message again on which its rules have failed, and skips nothing", async () => {
+test("MessageShipper retries a message on which its rules failed, and skips nothing", async () => {
   const { shipper, sink, chunks, marks, clock, bug, shipped } = await stuck();
   assert.deepEqual([sink.lines(), marks, chunks.heldBytes], [["x"], [1], 0]);
   bug.isThere = false;
@@ -164,13 +164,13 @@ test("MessageShipper tries a message again on which its rules have failed, and s
   assert.deepEqual([state, problems, linesDropped, bytesBehind], ["running", [], 1, 0]);
 });
 
-test("MessageShipper.stop() does not pass a message on which its rules fail", async () => {
+test("MessageShipper.stop() does not advance past a message on which its rules fail", async () => {
   const { shipper, marks, shipped } = await stuck();
   await Promise.all([assert.rejects(shipped, /stops/), shipper.stop(DRAIN)]);
   assert.deepEqual(marks, [1]);
 });
 
-test("MessageShipper delivers again what the sink has failed on, and counts it once", async () => {
+test("MessageShipper retries a delivery on which the sink failed, and counts it once", async () => {
   const clock = { ...systemClock, sleep: async () => undefined };
   const { shipper, sink, marks } = fixture({ exclude: ["noise"] }, { clock, autoAck: false });
   await shipper.ship([message(1, "x")]);
@@ -186,7 +186,7 @@ test("MessageShipper delivers again what the sink has failed on, and counts it o
   assert.partialDeepStrictEqual(shipper.status(FIGURES), { linesDropped: 2, bytesBehind: 0 });
 });
 
-test("MessageShipper goes on behind a refused record, and shows it", async () => {
+test("MessageShipper continues after a rejected record, and reports it", async () => {
   const { shipper, sink, marks } = fixture();
   sink.deliver = async ({ file, spans }) =>
     file.rejected(spans.from, spans.to, spans.count, { code: "MESSAGE_TOO_LARGE", message: "too large" });
@@ -208,7 +208,7 @@ test("MessageShipper takes a key from an attribute", async () => {
   assert.deepEqual(keys, [Buffer.from("db1"), Buffer.from("inner"), undefined]);
 });
 
-test("the schema logagent has the time of a message, and its attributes redacted", async () => {
+test("the logagent schema includes the message's time and its redacted attributes", async () => {
   const attributes = { priority: 3, journal: { TOKEN: ["a secret", "b"] } };
   assert.partialDeepStrictEqual(
     await recordOf({ format: "json", redact: [{ pattern: "secret" }] }, { ...RICH, attributes }),
@@ -221,7 +221,7 @@ test("the schema logagent has the time of a message, and its attributes redacted
   );
 });
 
-test("the schema ecs has attributes under its names, unless a static field has the name", async () => {
+test("the ecs schema maps attributes to ECS names, unless a static field has the name", async () => {
   const record = await recordOf({ schema: "ecs", fields: { "process.name": "mine" } });
   assert.partialDeepStrictEqual(record, {
     "@timestamp": "2023-11-14T22:13:20.000123Z",
@@ -236,7 +236,7 @@ test("the schema ecs has attributes under its names, unless a static field has t
   assert.deepEqual(record.process, { pid: 42 });
 });
 
-test("the schema otel has the writer as resource, and the severity", async () => {
+test("the otel schema has the writer as the resource, and the severity", async () => {
   const [{ resource, scopeLogs }] = (await recordOf({ schema: "otel" })).resourceLogs;
   assert.partialDeepStrictEqual(resource.attributes, [
     { key: "host.name", value: { stringValue: "db1" } },

@@ -18,7 +18,7 @@ async function auditOf(fixture: SyslogFixture) {
   });
 }
 
-test("the audit shows what waits in a buffer, also before the first checkpoints", async () => {
+test("the audit shows buffered bytes, even before the first checkpoint write", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   const socket = await fixture.connect();
@@ -35,7 +35,7 @@ test("the audit shows what waits in a buffer, also before the first checkpoints"
   }, SLOW);
 });
 
-test("the audit names the port and the reason of a loss, and a damaged state", async () => {
+test("the audit reports the port and reason of a loss, and a damaged state file", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   (await fixture.connect()).write("<13>a\n");

@@ -6,7 +6,7 @@ import { SLOW, SyslogFixture } from "./syslog-fixture.ts";
 
 const RULES = { exclude: ["Prüfung"], redact: [{ pattern: "Müller" }] };
 
-/** The sink shows each byte as one character of Latin-1. */
+/** The sink shows each byte as one Latin-1 character. */
 async function lastRecord(fixture: SyslogFixture, more: object): Promise<string> {
   await fixture.apply(fixture.entry("tcp", { ...RULES, ...more }));
   (await fixture.connect()).end("<13>Prüfung\n<13>für Müller\n", "latin1");
@@ -18,18 +18,18 @@ async function lastRecord(fixture: SyslogFixture, more: object): Promise<string>
   return line;
 }
 
-test("patterns see a message in Latin-1 as its JSON record shows it", async () => {
+test("patterns match a Latin-1 message as its JSON record shows it", async () => {
   await using fixture = await SyslogFixture.open();
   const record = Buffer.from(await lastRecord(fixture, { format: "json" }), "latin1");
   assert.equal(JSON.parse(record.toString()).line, "für ***");
 });
 
-test("a raw record in Latin-1 is redacted too, and is not made UTF-8", async () => {
+test("a raw Latin-1 record is redacted too, and is not converted to UTF-8", async () => {
   await using fixture = await SyslogFixture.open();
   assert.equal(await lastRecord(fixture, {}), "<13>für ***");
 });
 
-test("toLatin1() gives back each byte, and keeps other characters in UTF-8", () => {
+test("toLatin1() restores each byte, and keeps other characters in UTF-8", () => {
   const all = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
   const other = Buffer.from("█🔒");
   assert.deepEqual(toLatin1(Buffer.concat([fromLatin1(all), other])), Buffer.concat([all, other]));

@@ -6,7 +6,7 @@ import { type Clock, systemClock } from "../../../../../base/async/clock.ts";
 import type { Disk } from "../../../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import { systemRandom as random } from "../../../../../base/random.ts";
-import type { SyslogEntry } from "../../../../../conf/collect/entry.ts";
+import type { SyslogEntry } from "../../../../../conf/collect/inputs/syslog.ts";
 import { parseEntry } from "../../../../../conf/collect/parse-entry.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
@@ -25,12 +25,12 @@ export const SLOW = { timeoutMs: 60_000 };
 /** `freePort()` holds the UDP port of 127.0.0.1 as its lock. */
 export const UDP_HOST = "127.0.0.2";
 const SENDER = { ip: "web1", partitionBy: "web1" };
-/** What waits a second waits 50 ms. Shorter waits are for the network, and stay. */
+/** Caps sleeps at 50 ms. Shorter ones wait for the network, and are unchanged. */
 const clock: Clock = { ...systemClock, sleep: (ms, options) => systemClock.sleep(Math.min(ms, 50), options) };
 
 type Options = Partial<Pick<SyslogDeps, "tls" | "descriptors">>;
 
-/** Syslog sources under a real supervisor, with real sockets and files. The destination is the test's. */
+/** Syslog sources under a real supervisor, with real sockets and files, and an in-memory sink. */
 export class SyslogFixture implements AsyncDisposable {
   readonly dataDir = temporaryFolder("syslog");
   readonly buffers = join(this.dataDir, "syslog-buffers");
@@ -39,7 +39,7 @@ export class SyslogFixture implements AsyncDisposable {
   readonly port: number;
   /** Writes to the buffers fail with ENOSPC. */
   isDiskFull = false;
-  /** The folder of each buffer can't be listed. */
+  /** Listing a buffer's folder fails with EACCES. */
   areFoldersLocked = false;
   readonly #options: Options;
   readonly #sockets: Socket[] = [];
@@ -65,7 +65,7 @@ export class SyslogFixture implements AsyncDisposable {
     return this.statuses[0] as TaskStatus;
   }
 
-  /** What the counter of the whole agent shows. */
+  /** The value of the agent-wide counter. */
   get bytesLost(): number {
     const ended = this.#running?.supervisor.endedCounts.bytesLost ?? 0;
     return this.statuses.reduce((sum, { bytesLost }) => sum + bytesLost, ended);
@@ -115,7 +115,7 @@ export class SyslogFixture implements AsyncDisposable {
     await this.#running?.checkpoints.close();
   }
 
-  /** The ports stay open, as between two tasks. */
+  /** Stops the tasks but leaves the ports open, as when a task is replaced. */
   async stopTasks(): Promise<void> {
     this.#running?.supervisor.stopAll();
     await this.#running?.supervisor.settled();
@@ -136,7 +136,7 @@ export class SyslogFixture implements AsyncDisposable {
     };
   }
 
-  /** Resolves when the tasks have tried their ports. */
+  /** Resolves when the tasks have tried to listen. */
   async apply(...written: readonly object[]): Promise<void> {
     const entries = written
       .map(parseEntry)
@@ -146,7 +146,7 @@ export class SyslogFixture implements AsyncDisposable {
     await eventually(() => assert.ok(this.statuses.every(({ state }) => state !== "starting")), SLOW);
   }
 
-  /** As most senders, it does not close because the other side has. */
+  /** Like most senders, the socket stays open after the agent half-closes it. */
   async connect(): Promise<Socket> {
     const socket = connect({ host: "127.0.0.1", port: this.port, allowHalfOpen: true });
     this.#sockets.push(socket);

@@ -17,14 +17,14 @@ function filesOf(fixture: SyslogFixture, ending = ""): string[] {
     .map((name) => join(folder, name));
 }
 
-/** Leaves these messages in the buffer of a topic that takes nothing. */
+/** Leaves these messages in the buffer of a blocked topic. */
 async function buffered(fixture: SyslogFixture, messages: readonly string[], more = {}): Promise<void> {
   fixture.sink.closeTopic("t");
   await fixture.apply(fixture.entry("tcp", more));
   await once((await fixture.connect()).end(asLines(messages)), "close");
 }
 
-test("a JSON record has the parts of its message; filters and redaction see it whole", async () => {
+test("a JSON record has the parsed fields, while filters and redaction see the whole message", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(
     fixture.entry("tcp", {
@@ -57,7 +57,7 @@ test("a JSON record has the parts of its message; filters and redaction see it w
   assert.equal(fixture.status.linesDropped, 1);
 });
 
-test("health checks make no record and no problem", async () => {
+test("health checks produce no record and no problem", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   (await fixture.connect()).resetAndDestroy();
@@ -67,7 +67,7 @@ test("health checks make no record and no problem", async () => {
   assert.deepEqual([fixture.status.problems, fixture.losses], [[], []]);
 });
 
-test("a full buffer stops the reading of all connections, and each keeps its order", async () => {
+test("a full buffer pauses all connections, and each keeps its order", async () => {
   await using fixture = await SyslogFixture.open();
   fixture.sink.closeTopic("t");
   await fixture.apply(fixture.entry("tcp", { bufferBytes: MIB }));
@@ -92,7 +92,7 @@ test("a full buffer stops the reading of all connections, and each keeps its ord
   );
 });
 
-test("a sender with a connection for each message keeps its order while it waits", async () => {
+test("a sender that opens a connection per message keeps its order while paused", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   fixture.isDiskFull = true;
@@ -105,7 +105,7 @@ test("a sender with a connection for each message keeps its order while it waits
   await fixture.arrived(messages);
 });
 
-test("a full disk stops the reading, nothing is shipped that is not on it, and nothing is lost", async () => {
+test("a full disk pauses reading, nothing is shipped before it is on disk, and nothing is lost", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   fixture.isDiskFull = true;
@@ -118,7 +118,7 @@ test("a full disk stops the reading, nothing is shipped that is not on it, and n
   await fixture.arrived(messages);
 });
 
-test("unfinished messages of many connections are passed on when they take too much memory", async () => {
+test("partial messages of many connections are flushed when they use too much memory", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   for (let sender = 0; sender < 80; sender++) (await fixture.connect()).write(Buffer.alloc(MIB / 2, "x"));
@@ -126,7 +126,7 @@ test("unfinished messages of many connections are passed on when they take too m
   assert.deepEqual(fixture.losses, []);
 });
 
-test("at its limit of connections a port closes silent ones, and loses nothing", async () => {
+test("at its connection limit, a port closes idle connections and loses nothing", async () => {
   await using fixture = await SyslogFixture.open({ descriptors: 4 * 20 });
   await fixture.apply(fixture.entry("tcp"));
   const messages = numbered(30);
@@ -139,7 +139,7 @@ test("at its limit of connections a port closes silent ones, and loses nothing",
   assert.ok(fixture.logged.lines.some(({ problem }) => /more than 20 connections/.test(String(problem))));
 });
 
-test("a change of the topic keeps the connection, and sends what was not acknowledged with the same pos", async () => {
+test("a topic change keeps the connection, and resends unacknowledged messages with the same pos", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   fixture.sink.autoAck = false;
@@ -154,7 +154,7 @@ test("a change of the topic keeps the connection, and sends what was not acknowl
   assert.equal(socket.readableEnded, false);
 });
 
-test("a stop reads what a sender still writes, also into a full buffer, and the next start ships it", async () => {
+test("a stop drains the connections, even into a full buffer, and the next start ships the messages", async () => {
   await using fixture = await SyslogFixture.open();
   fixture.sink.closeTopic("t");
   await fixture.apply(fixture.entry("tcp", { bufferBytes: MIB }));
@@ -198,7 +198,7 @@ test("a stop that can't wait for a connection records a loss", async () => {
   );
 });
 
-test("the buffer of a removed entry is shipped by its rules, also after a restart, and then it is gone", async () => {
+test("the buffer of a removed entry is shipped with its rules, even after a restart, and then deleted", async () => {
   await using fixture = await SyslogFixture.open();
   await buffered(fixture, ["<13>a secret"], { redact: [{ pattern: "secret" }] });
   await fixture.apply();
@@ -223,7 +223,7 @@ test("an entry that comes back takes over its buffer", async () => {
   assert.equal(fixture.status.topic, "u");
 });
 
-test("a buffer whose entry is not known any more is a problem that says what to do", async () => {
+test("a buffer whose entry is unknown is a problem that suggests a fix", async () => {
   await using fixture = await SyslogFixture.open();
   await buffered(fixture, ["<13>a"]);
   await fixture.stop();
@@ -237,7 +237,7 @@ test("a buffer whose entry is not known any more is a problem that says what to 
   assert.deepEqual(fixture.status.problems, []);
 });
 
-test("damage in the buffer is a loss record of its bytes", async () => {
+test("damage in the buffer is recorded as a loss of its bytes", async () => {
   await using fixture = await SyslogFixture.open();
   await buffered(fixture, ["<13>a"]);
   await fixture.stop();
@@ -256,7 +256,7 @@ test("damage in the buffer is a loss record of its bytes", async () => {
   assert.equal(fixture.status.bytesLost, bytes.length);
 });
 
-test("a port that is in use is a problem, and is tried again", async () => {
+test("a port that is in use is a problem, and is retried", async () => {
   await using fixture = await SyslogFixture.open();
   const other = createServer().listen(fixture.port, "127.0.0.1");
   await once(other, "listening");
@@ -268,7 +268,7 @@ test("a port that is in use is a problem, and is tried again", async () => {
   await fixture.arrived(["<13>a"]);
 });
 
-test("a machine that is cloned while it runs gives its next messages another id", async () => {
+test("a machine that is cloned while running uses a new id for later messages", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   const socket = await fixture.connect();
@@ -293,7 +293,7 @@ test("a buffer of a removed entry that can't be listed is a problem, and is ship
   await fixture.arrived(["<13>a"]);
 });
 
-test("a wrong octet count is a problem that names the sender, and the later messages are records", async () => {
+test("a wrong octet count is a problem that names the sender, and later messages still arrive", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   (await fixture.connect()).end("9 <14>first8 <14>too long7 <14>one7 <14>two");

@@ -58,17 +58,17 @@ export function logRules(limits: Limits = {}): LogRules {
 }
 
 export interface LogReading {
-  /** Bytes of a buffer. */
+  /** The buffer size in bytes. */
   readonly capacity?: number;
-  /** Records found at a time. */
+  /** The maximum number of records per call. */
   readonly room?: number;
-  /** Sizes the log has one after another, before it has its own. */
+  /** The sizes that the log grows through before it reaches its full length. */
   readonly sizes?: readonly number[];
   readonly flush?: Flush;
   readonly format?: RowFormat;
 }
 
-/** Reads a log as an agent does that dies after every run: all that it knows then is the offset, and the position as it is on disk. */
+/** Reads a log as an agent that crashes after every call would: only the offset and the serialized position survive. */
 export function readWhole(log: Buffer, rules: LogRules, reading: LogReading = {}): LogRecord[] {
   const { sizes = [], flush = FINAL_FLUSH, format = "auto" } = reading;
   const capacityMin = rules.rowBytesMax + rules.spreadBytesMax + 1;

@@ -66,15 +66,15 @@ function textOf(records: readonly LogRecord[], stream: string): string[] {
   return lines;
 }
 
-suite("readLog(), for what programs write to their streams", () => {
-  test("gives the lines of each stream, by any runtime, in pieces of any size, read in any way", () => {
+suite("readLog() with arbitrary program output", () => {
+  test("returns the lines of each stream, for any runtime, row size and read pattern", () => {
     const property = fc.property(
       writes(10),
       runtime,
       fc.integer({ min: 4, max: 40 }),
       reading,
       (all, by, bufferBytes, reads) => {
-        // Docker writes JSON: a character that its buffer cuts in two is lost before anybody can read it.
+        // Docker writes JSON, so a character split at its buffer boundary is lost before the agent can read it.
         const buffer = by === "docker" ? 10_000 : bufferBytes;
         const log = runtimeLog(all, { runtime: by, bufferBytes: buffer });
         const records = readWhole(log, logRules(), {
@@ -94,7 +94,7 @@ suite("readLog(), for what programs write to their streams", () => {
     fc.assert(property, { numRuns: 1000 });
   });
 
-  test("gives the same records however the log is cut into reads, and after a restart behind any of them", () => {
+  test("returns the same records however the reads are split, with a restart after each", () => {
     const limits: fc.Arbitrary<Limits> = fc.record({
       lineBytesMax: fc.integer({ min: 8, max: 60 }),
       rowBytesMax: fc.integer({ min: 60, max: 300 }),
@@ -125,7 +125,7 @@ suite("readLog(), for what programs write to their streams", () => {
     fc.assert(property, { numRuns: 1000 });
   });
 
-  test("cuts a line that is too long into parts of whole characters, none longer than the limit", () => {
+  test("splits a long line at character boundaries into parts within the limit", () => {
     const property = fc.property(
       writes(10),
       fc.integer({ min: 4, max: 40 }),

@@ -6,7 +6,7 @@ import { closingQuote, writeJsonText } from "../../../../../logagent/pipeline/co
 import { timeEnd, timeMs } from "../../../../../logagent/pipeline/container/row-time.ts";
 import { STREAM_NAMES } from "../../../../../logagent/pipeline/framing/types.ts";
 
-/** What each row says: its stream, its tag as CRI has it, its text. */
+/** Each row as its stream, its CRI tag and its text. */
 function rowsOf(log: string, format: RowFormat = "auto"): string[] {
   const bytes = Buffer.from(log);
   const rows = findRows({
@@ -110,7 +110,7 @@ suite("findRows() reads Docker's json-file", () => {
 });
 
 suite("row-time", () => {
-  test("timeMs() gives what Date.parse() does", () => {
+  test("timeMs() agrees with Date.parse()", () => {
     const time = fc.record({
       ms: fc.integer({ min: -2_000_000_000_000, max: 253_402_300_799_000 }),
       digits: fc.integer({ min: 0, max: 9 }),
@@ -128,7 +128,7 @@ suite("row-time", () => {
 });
 
 suite("json-text", () => {
-  test("writeJsonText() gives what JSON.parse() does, in no more bytes", () => {
+  test("writeJsonText() agrees with JSON.parse(), and never expands its input", () => {
     const text = fc.oneof(fc.string({ unit: "binary" }), fc.string({ unit: "grapheme" }));
     const property = fc.property(text, fc.boolean(), (value, isAscii) => {
       const quoted = JSON.stringify(value);

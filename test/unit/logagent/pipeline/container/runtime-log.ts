@@ -7,14 +7,15 @@ export interface ProgramWrite {
 }
 
 /**
- * Who writes the log. `docker` and `containerd` read a stream into a buffer of a size, and write what is in it when a line ends, the
- * buffer is full or the program has ended; `conmon`, of CRI-O and Podman, writes whatever a read gave it.
+ * The container runtime. `docker` and `containerd` read a stream into a fixed buffer, and flush it when a line ends,
+ * the
+ * buffer fills or the program exits. `conmon` (CRI-O and Podman) writes whatever each read returned.
  */
 export type Runtime = "docker" | "containerd" | "conmon";
 
 export interface RuntimeOptions {
   readonly runtime: Runtime;
-  /** 16 KiB in the real ones. */
+  /** 16 KiB in the real runtimes. */
   readonly bufferBytes: number;
   /** Docker's `labels`, `env` and `tag`. */
   readonly attrs?: Readonly<Record<string, string>>;
@@ -22,7 +23,7 @@ export interface RuntimeOptions {
 
 const LF = 10;
 
-/** The log that a runtime makes of it, by the rules of moby's `copier.go`, containerd's `logger.go` and conmon's `ctr_logging.c`. */
+/** The log that a runtime writes, modelled on moby's `copier.go`, containerd's `logger.go` and conmon's `ctr_logging.c`. */
 export function runtimeLog(writes: readonly ProgramWrite[], options: RuntimeOptions): Buffer {
   const { runtime, bufferBytes } = options;
   const rows: Buffer[] = [];
@@ -69,7 +70,7 @@ function dockerRow(
   isLast: boolean,
   { attrs }: RuntimeOptions,
 ): Buffer {
-  // Go's RFC3339Nano has no zeros at its end.
+  // Go's RFC3339Nano drops trailing zeros.
   const time = new Date(atMs).toISOString().replace(/\.?0*Z$/, "Z");
   const line = text.toString() + (isLast ? "\n" : "");
   const log = line === "" ? "" : `"log":${escaped(line)},`;
@@ -77,7 +78,7 @@ function dockerRow(
   return Buffer.from(`{${log}"stream":"${stream}",${labels}"time":"${time}"}\n`);
 }
 
-/** As Go has it: of control characters only two are short; HTML's characters and the line separators of JavaScript are escaped. */
+/** Escapes as Go does: only LF and CR get short escapes, and HTML characters, U+2028 and U+2029 are escaped. */
 function escaped(text: string): string {
   const unit = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;
   const short: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", '"': '\\"', "\\": "\\\\" };

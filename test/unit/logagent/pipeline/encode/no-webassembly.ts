@@ -1,2 +1,3 @@
-// Node itself strips types with WebAssembly, so `--jitless` can't run a clone. It has its instance by now, and nobody gets another.
+// Node strips types with WebAssembly, so `--jitless` cannot run the sources. Node has its instance by now; block any
+// more.
 Reflect.set(Reflect.get(globalThis, "WebAssembly"), "Instance", undefined);

@@ -11,7 +11,7 @@ import type { LineSpans } from "../../../../../logagent/pipeline/framing/types.t
 
 export const SEEDS = 300;
 
-/** A hash of the lines that are found in a random chunk, and of the batches that are made of them. */
+/** A hash of the lines found in a random chunk, and of the batches encoded from them. */
 export function digestOfSeed(seed: number): string {
   const random = seededRandom(seed);
   const below = (limit: number) => Math.floor(random.next() * limit);
@@ -21,7 +21,7 @@ export function digestOfSeed(seed: number): string {
   const spread = pick(3, 70, 300, 9000);
   const length = below(Math.min(700_000, spread * 5000)) + 100;
   const slot = pick(true, false) ? takeSlot("chunk", SLOT_BYTES) : undefined;
-  // At the very end of a slot, the module's loads reach into what stands behind it.
+  // At the very end of a slot, the module's SIMD loads read past it.
   const bytes = (slot?.subarray(-length) ?? Buffer.alloc(length)).fill(noise);
   for (
     let at = 1;
@@ -44,7 +44,7 @@ export function digestOfSeed(seed: number): string {
   });
   const hash = createHash("sha256").update(JSON.stringify(found)).update(starts).update(ends);
 
-  // Within the chunk the positions get another digit, or pass 32 bits.
+  // Choose a base at which the positions gain a digit or cross 32 bits within the chunk.
   const base = Math.max(
     0,
     pick(0, 1e6, 1e8, below(2 ** 52), 2 ** 31, 2 ** 32, 1e10, 1e15) - below(bytes.length),

@@ -11,7 +11,7 @@ import {
 const text = readFileSync(import.meta.filename);
 
 for (const trouble of ["slow", "short", "failed"]) {
-  test(`LargeReads leaves the pool after prompt reads, and goes back after a ${trouble} one`, async () => {
+  test(`LargeReads leaves the thread pool after fast reads, and returns to it after a ${trouble} one`, async () => {
     await using file = await open(import.meta.filename);
     let [nowMs, stepMs] = [0, FAST_READ_MS];
     const reads = new LargeReads({ monotonicMs: () => (nowMs += stepMs) });

@@ -16,7 +16,7 @@ import {
 
 const simd = simdModule() ?? assert.fail("no module");
 
-test("checksum() of a slot's bytes is their CRC-32C at each length around a fold's limits, and leaves them as they are", () => {
+test("checksum() of slot bytes matches CRC-32C around each fold boundary, and does not modify them", () => {
   const random = seededRandom(1);
   const below = (limit: number) => Math.floor(random.next() * limit);
   const slot = takeSlot("batch", SLOT_BYTES) ?? assert.fail("no slot");
@@ -34,14 +34,14 @@ test("checksum() of a slot's bytes is their CRC-32C at each length around a fold
   returnSlot(slot);
 });
 
-test("the slots have their size, and room behind them for the module's whole blocks", () => {
+test("each slot has the full size, followed by padding for the module's block reads", () => {
   for (const [at, { byteOffset, length }] of simd.slots.entries()) {
     const next = simd.slots[at + 1]?.byteOffset ?? simd.exports.memory.buffer.byteLength;
     assert.deepEqual([length, next - byteOffset - length >= 64], [SLOT_BYTES, true]);
   }
 });
 
-test("many chunks leave the batches their slots, share none with them, and all come back", async () => {
+test("chunks and batches use separate slots, and all slots are returned", async () => {
   const [chunks, batches] = [new ChunkPool(), new RecordBuffers()];
   const { signal } = new AbortController();
   const inSlots: number[] = [];
@@ -59,13 +59,13 @@ test("many chunks leave the batches their slots, share none with them, and all c
   assert.deepEqual(inSlots, [...each, ...each]);
 });
 
-test("returnSlot() trips when a slot comes back twice", () => {
+test("returnSlot() throws if a slot is returned twice", () => {
   const slot = takeSlot("chunk", SLOT_BYTES) ?? assert.fail("no slot");
   returnSlot(slot);
   assert.throws(() => returnSlot(slot), /comes back once/);
 });
 
-test("takeSlot() gives none under a small memory limit", (t) => {
+test("takeSlot() returns no slot under a small memory limit", (t) => {
   t.after(() => fitSlotsTo(Number.POSITIVE_INFINITY));
   fitSlotsTo(200 * 1024 * 1024);
   assert.equal(takeSlot("chunk", SLOT_BYTES), undefined);

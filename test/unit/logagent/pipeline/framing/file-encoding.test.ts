@@ -14,7 +14,7 @@ const utf32le = (text: string) =>
 const headOf = (bytes: Buffer) => bytes.subarray(0, HEAD_BYTES);
 
 suite("encodingOfFile()", () => {
-  test("obeys a byte order mark, but where the entry names an order", () => {
+  test("follows a byte order mark, unless the entry specifies a byte order", () => {
     const marked = { "utf-8": "efbbbf61", "utf-16le": "fffe6100", "utf-16be": "feff0061" };
     for (const [encoding, hex] of Object.entries(marked)) {
       const head = Buffer.from(hex, "hex");
@@ -24,7 +24,7 @@ suite("encodingOfFile()", () => {
     }
   });
 
-  test("goes by the entry without a mark, and by little-endian where that names no order", () => {
+  test("uses the entry's encoding without a mark, defaulting to little-endian for UTF-16", () => {
     for (const head of [Buffer.alloc(0), Buffer.from([0xef, 0xbb]), Buffer.from("abc")]) {
       assert.equal(encodingOfFile("gbk", head), "gbk");
       assert.equal(encodingOfFile("utf-16", head), "utf-16le");
@@ -33,7 +33,7 @@ suite("encodingOfFile()", () => {
 });
 
 suite("otherEncoding()", () => {
-  test("knows texts that are plainly in another encoding, with a mark and without", () => {
+  test("detects text that is clearly in another encoding, with or without a mark", () => {
     for (const mark of ["", "\ufeff"]) {
       const text = mark + TEXT;
       for (const [encoding, bytes] of [
@@ -49,7 +49,7 @@ suite("otherEncoding()", () => {
     }
   });
 
-  test("says nothing of what may be right", () => {
+  test("returns undefined if the configured encoding is plausible", () => {
     for (const bytes of [
       Buffer.from(TEXT),
       Buffer.alloc(HEAD_BYTES),

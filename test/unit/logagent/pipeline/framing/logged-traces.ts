@@ -3,15 +3,15 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 
-/** Stands on a line behind each record. */
+/** The line that follows each record. */
 const RECORD_END = "\x1e\n";
-/** Stands on a line before the records that no logger wrote: they begin with the trace. */
+/** The line that precedes the bare records, which start with the trace instead of a log line. */
 const LOGGED_END = "\x1d\n";
 const RUN_TIMEOUT_MS = 120_000;
 
 export interface LoggedTrace {
   readonly record: string;
-  /** It begins with a line that a logger wrote. */
+  /** Whether the record starts with a line from a logger. */
   readonly isLogged: boolean;
 }
 
@@ -27,7 +27,7 @@ export function tracesOf(command: string, ...programArguments: readonly string[]
   return recordsIn(run.stdout);
 }
 
-/** What the program of the language in `programs` printed once; the file is named after the runtime and its version. */
+/** The captured output of a program in `programs`. The file is named after the runtime and its version. */
 export function capturedTraces(runtime: string): LoggedTrace[] {
   return recordsIn(readFileSync(path.join(import.meta.dirname, "captured", `${runtime}.txt`), "utf8"));
 }

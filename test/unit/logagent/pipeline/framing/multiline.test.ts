@@ -13,8 +13,8 @@ const shipped = (preset: string, records: readonly string[], limits = {}) =>
 const FRAME = "\tat shop.Report.run(Report.java:7)";
 const text = (lines: number): string[] => Array.from({ length: lines }, (_, i) => `line ${i}`);
 
-suite("groupLines(), for lines in doubt", () => {
-  test("takes them where a frame follows, and leaves each to itself where none does", () => {
+suite("groupLines() with tentative lines", () => {
+  test("joins them if a stack frame follows, and ships them separately otherwise", () => {
     const thrown = "java.sql.SQLException: Syntax error; SQL statement:";
     const whole = [thrown, "select 1", "", FRAME].join("\n");
     assert.deepEqual(values(shipped("java", [whole, "next"])), [whole, "next"]);
@@ -30,7 +30,7 @@ suite("groupLines(), for lines in doubt", () => {
     assert.deepEqual(records.slice(0, -1), beyond.slice(0, -1));
   });
 
-  test("holds them while more may follow, and no longer than the record may have lines", () => {
+  test("holds them while more may follow, up to maxLines", () => {
     const lines = ["shop.Problem: x", "one", "two", "three", FRAME];
     const rules = entryOf({ multiline: { preset: "java" } });
     assert.equal(ship(rules, fileOf(lines.slice(0, 4))).to, 0);
@@ -38,7 +38,7 @@ suite("groupLines(), for lines in doubt", () => {
     assert.deepEqual(values(short).slice(0, 3), lines.slice(0, 3));
   });
 
-  test("cuts long traces into parts of as many lines as may be", () => {
+  test("splits long traces into parts of maxLines lines", () => {
     const traces: Readonly<Record<string, readonly string[]>> = {
       python: ["Traceback (most recent call last):", '  File "a.py", line 1, in f', "    f()"],
       go: ["goroutine 1 [running]:", "main.f(0x1)", "\t/srv/a.go:7 +0x1d"],
@@ -62,7 +62,7 @@ suite("groupLines(), for lines in doubt", () => {
     }
   });
 
-  test("finds the same records again from the start of any", () => {
+  test("finds the same records when restarted at any record", () => {
     const line = fc.constantFrom(
       ...["10:00:01 ERROR failed", "10:00:02 INFO next", "text", "  text", "", '{"a":1}', FRAME, "{", "}"],
       ...[

@@ -48,7 +48,7 @@ Traceback (most recent call last):
   File "/srv/app.py", line 14, in handle
     raise Trouble("no such key") from None
 app.Trouble: no such key`,
-    // The web server's own line of the request, in the same output.
+    // The web server's access log line, in the same output.
     '10.0.0.1 - ann [20/Dec/2026:10:00:01 +0000] "GET / HTTP/1.1" 500 -',
     "INFO:root:goes on",
     "INFO:root:ends",

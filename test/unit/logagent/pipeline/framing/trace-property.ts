@@ -11,7 +11,7 @@ const LOGGED = [
   "Jan  2 03:04:05 host app[12]: next",
   "INFO: next",
   "2030-01-02T03:04:05.678Z next",
-  // An address ends like the place of a frame.
+  // An address ends like a frame's `file:line`.
   "2030-01-02 03:04:05 INFO connected to 10.0.0.1:5432",
   OBJECT,
 ];
@@ -26,10 +26,10 @@ const OTHERS = [
   "example.com",
 ];
 
-/** The traces of the others, where no logger wrote a line above, would count as logged with a line that is there. */
+/** Presets whose bare traces start a new record. Other presets would join a bare trace to the preceding log line. */
 const SAYS_THAT_IT_BEGINS = ["go"];
 
-/** Checks that each trace becomes one record, and so does each line around it, wherever the reads end. */
+/** Checks that each trace and each surrounding line becomes one record, wherever the reads are split. */
 export function assertTracesAreJoined(preset: string, all: readonly LoggedTrace[]): void {
   assert.ok(all.length > 3);
   const part = fc.record({ before: ordinaryLines(preset), trace: fc.constantFrom(...all) });
@@ -51,12 +51,12 @@ export function assertTracesAreJoined(preset: string, all: readonly LoggedTrace[
   fc.assert(fc.property(parts, sizes, holds), { numRuns: 100 });
 }
 
-/** Lines before a record, and behind the record before that. */
+/** Ordinary lines to put between two traces. */
 function ordinaryLines(preset: string): fc.Arbitrary<string[]> {
   const lines = fc.array(fc.constantFrom(...LOGGED, ...OTHERS), { maxLength: 4 });
-  // Many loggers write an empty line behind a trace: one that is there belongs to it.
+  // Many loggers write an empty line after a trace, so it would be joined to the trace.
   if (preset === "java") return lines.filter(([first]) => first !== "");
   if (preset !== "python") return lines;
-  // A traceback ends with text of any number of lines: only a line that a logger began shows where.
+  // A traceback ends with a message of any number of lines. Only the next log line marks its end.
   return fc.tuple(fc.constantFrom(...LOGGED), lines).map(([first, others]) => [first, ...others]);
 }

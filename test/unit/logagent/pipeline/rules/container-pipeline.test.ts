@@ -13,7 +13,7 @@ function cri(...rows: readonly (readonly [stream: "stdout" | "stderr", text: str
   return runtimeLog(writes, { runtime: "containerd", bufferBytes: 8 });
 }
 
-suite("LinePipeline, for the logs of containers", () => {
+suite("LinePipeline with container logs", () => {
   test("applies patterns, redactions and keys to whole lines as the program wrote them", () => {
     const log = cri(
       ["stdout", '{"user":"u1","password=x1"}\n'],
@@ -36,7 +36,7 @@ suite("LinePipeline, for the logs of containers", () => {
     assert.equal(shipped.to, log.length);
   });
 
-  test("writes the runtime's time and the stream into a JSON record, but for a field of that name", () => {
+  test("adds the runtime's time and the stream to a JSON record, unless a static field has that name", () => {
     const log = Buffer.concat([cri(["stderr", "a\n"]), Buffer.from("b\n")]);
     const lines = (fields: object) =>
       values(ship(entryOf({ container: "auto", format: "json", fields }), log, { flush: FINAL_FLUSH })).map(
@@ -61,7 +61,7 @@ suite("LinePipeline, for the logs of containers", () => {
     ]);
   });
 
-  test("reads files in the folders of runtimes without being told, and others only then", () => {
+  test("parses files in the runtimes' folders automatically, and other files only if configured", () => {
     const log = cri(["stdout", "a\n"]);
     const text = (path: string, pattern: string, fields: object = {}) => {
       const starts = new Uint32Array(2000);
@@ -92,7 +92,7 @@ suite("LinePipeline, for the logs of containers", () => {
     assert.equal(text("/srv/app.log", "/srv/app.log", { container: "auto" }), "a");
   });
 
-  test("ends a run only between rows when its output is full, with traces of both streams in one another", () => {
+  test("ends a run only between rows when its output is full, with interleaved traces of both streams", () => {
     const trace = (name: string) =>
       ["begins", "  at x", "  at y"].map((line) => `${line} ${name} ${"z".repeat(3000)}\n`);
     const rounds = Array.from({ length: 150 }, (_, i) => {
@@ -115,7 +115,7 @@ suite("LinePipeline, for the logs of containers", () => {
     assert.equal(to, log.length);
   });
 
-  test("waits for the rest of a line and of a trace, however old the times in the log are", () => {
+  test("waits for the rest of a line or trace, however old the timestamps in the log are", () => {
     const log = cri(
       ["stdout", "a line of more than its buffer"],
       ["stderr", "java.lang.Error: x\n"],
@@ -127,7 +127,7 @@ suite("LinePipeline, for the logs of containers", () => {
     assert.equal(ship(entry, log, { ...reading, flush: FINAL_FLUSH }).records.length, 2);
   });
 
-  test("drops a byte order mark, keeps a line that is not in the format, and says how many", () => {
+  test("drops a byte order mark, and keeps and counts lines in another format", () => {
     const bytes = Buffer.from("\ufeffa\nb\n");
     const pipeline = new LinePipeline(entryOf({ container: "auto" }));
     const room = { starts: new Uint32Array(2000), ends: new Uint32Array(2000) };

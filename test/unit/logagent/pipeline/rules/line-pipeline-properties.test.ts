@@ -75,12 +75,12 @@ const entry = fc
 
 const reading = fc.record({
   capacity: fc.integer({ min: 1, max: 300 }),
-  // A group of `maxLines`, and the line behind it.
+  // Enough for a group of `maxLines` plus the next line.
   room: fc.integer({ min: 6, max: 20 }),
   sizes: fc.array(fc.nat(400), { maxLength: 6 }),
 });
 
-/** Where a text is of two bytes a unit, it is written in whole units. */
+/** Converts the text to whole UTF-16 code units if the entry uses UTF-16. */
 function encode(bytes: Buffer, { encoding }: Entry): Buffer {
   if (!encoding.startsWith("utf-16")) return bytes;
   const units = Buffer.from(bytes.toString("utf8"), "utf16le");
@@ -125,7 +125,7 @@ suite("LinePipeline, for any file and entry", () => {
     fc.assert(property, { numRuns: 2000 });
   });
 
-  test("finds the same records however the file comes in", () => {
+  test("finds the same records however the reads are split", () => {
     const property = fc.property(
       mayBeMarked,
       entry,
@@ -142,15 +142,16 @@ suite("LinePipeline, for any file and entry", () => {
     fc.assert(property, { numRuns: 3000 });
   });
 
-  test("finds the same records again from the start of any", () => {
+  test("finds the same records when restarted at any record", () => {
     const property = fc.property(mayBeMarked, entry, fc.nat(), (content, rules, nth) => {
       const bytes = encode(content, rules);
       const whole = ship({ ...rules, longLines: "cut" }, bytes, { flush: FINAL_FLUSH });
       const record = whole.records[nth % Math.max(1, whole.records.length)];
-      // Behind a restart nobody knows that the line at hand is the rest of one, which stands for itself.
+      // After a restart, the pipeline cannot know that the line is the remainder of a split one, which is never
+      // grouped.
       if (record === undefined || (rules.multiline !== undefined && (record.part ?? "1") !== "1")) return;
       const again = ship({ ...rules, longLines: "cut" }, bytes, { from: record.offset, flush: FINAL_FLUSH });
-      // Only the numbers of parts begin anew.
+      // Only the part numbers restart.
       const bare = ({ part: _, value, ...rest }: ShippedRecord) => ({
         ...rest,
         value: value.replace(/,"part":"[\d/]+"\}$/, "}"),
@@ -160,7 +161,7 @@ suite("LinePipeline, for any file and entry", () => {
     fc.assert(property, { numRuns: 1500 });
   });
 
-  test("leaves out nothing but newlines, and counts what it leaves out by rule", () => {
+  test("omits only newlines, and counts the records that rules drop", () => {
     const property = fc.property(file, entry, reading, (content, rules, reads) => {
       const plain: Entry = { ...rules, format: "raw", redact: [], encoding: "utf-8", longLines: "cut" };
       const all = ship({ ...plain, include: [], exclude: [] }, content, {
@@ -183,7 +184,7 @@ suite("LinePipeline, for any file and entry", () => {
     fc.assert(property, { numRuns: 1500 });
   });
 
-  test("cuts a line into parts that make it up again, none longer than the limit, the last one marked", () => {
+  test("splits a line into parts within the limit that concatenate to it, and marks the last one", () => {
     const property = fc.property(file, fc.integer({ min: 8, max: 40 }), reading, (content, max, reads) => {
       const rules = smallEntry({}, { maxLineBytes: max });
       const { records, cuts } = ship(rules, content, {
@@ -202,7 +203,7 @@ suite("LinePipeline, for any file and entry", () => {
         number = part === undefined || part.includes("/") ? 1 : number + 1;
       }
       const expected = content.toString("latin1").split(/\r?\n/);
-      // A text without a newline at its end has a line more; that ends with `\r` where no `\n` follows.
+      // Text without a final newline has one more line, which keeps a trailing `\r`.
       if (expected.at(-1) === "") expected.pop();
       assert.deepEqual(lines, expected);
       assert.equal(cuts, records.filter(({ part }) => part !== undefined && !part.includes("/")).length);
@@ -210,7 +211,7 @@ suite("LinePipeline, for any file and entry", () => {
     fc.assert(property, { numRuns: 1500 });
   });
 
-  test("truncates a line to the limit, and counts what is left out with its newline", () => {
+  test("truncates a line to the limit, and counts the omitted bytes including the newline", () => {
     const property = fc.property(file, fc.integer({ min: 24, max: 40 }), reading, (content, max, reads) => {
       const rules = smallEntry({ longLines: "truncate" }, { maxLineBytes: max });
       const shipped = ship(rules, content, { ...sizesIn(reads, content.length), flush: FINAL_FLUSH });
@@ -240,7 +241,7 @@ suite("LinePipeline, for any file and entry", () => {
     fc.assert(property, { numRuns: 1500 });
   });
 
-  test("decodes lines as the whole file would be", () => {
+  test("decodes line by line with the same result as decoding the whole file", () => {
     const chars = fc.constantFrom("a", "é", "ÿ", "\n", "\r\n", "\r", " ", "x\n", "~");
     const wide = fc.constantFrom("漢", "字", "ア", "ｱ", "€", "😀", "Ċ", "ਊ", "\n", "a", "\r\n");
     const cases: fc.Arbitrary<[encoding: string, bytes: Buffer]> = fc.oneof(
@@ -302,7 +303,7 @@ suite("LinePipeline, multiline", () => {
   };
   const patterns = { start: "^START", continuation: "^\\s", end: "END$" };
 
-  test("puts lines together as a plain reading of the whole file does", () => {
+  test("groups lines as a reference implementation does", () => {
     const line = fc.constantFrom("START a", "  b", "\tc", "END", "d END", "", "e");
     const property = fc.property(
       fc.constantFrom("start", "continuation", "end"),
@@ -337,7 +338,7 @@ suite("LinePipeline, multiline", () => {
     return groups;
   }
 
-  test("cuts at its limits of lines and bytes, in marked parts", () => {
+  test("splits a group at its line and byte limits into marked parts", () => {
     const property = fc.property(
       fc.array(fc.constantFrom("START", " a", " bcd", " efghijk"), { maxLength: 30 }),
       fc.integer({ min: 2, max: 4 }),

@@ -27,7 +27,7 @@ function runOnce(fields: Readonly<Record<string, unknown>>, bytes: Buffer) {
 }
 
 suite("LinePipeline.run()", () => {
-  test("wraps records into JSON that says where they are from", () => {
+  test("wraps records in JSON with their origin", () => {
     const shipped = shipText(
       { format: "json", fields: { env: "prod" } },
       Buffer.from('one\ntw"o\n\xff\n', "latin1"),
@@ -43,7 +43,7 @@ suite("LinePipeline.run()", () => {
     );
   });
 
-  test("gives records their keys", () => {
+  test("sets record keys", () => {
     const lines = '{"user":"u1","n":7}\n{"user":""}\n{"a":1}\nno json\n{"user":{}}\n[1]\n{"user":true}\n';
     const keys = (key: string, more = {}) =>
       shipText({ key, ...more }, lines).records.map((record) => record.key);
@@ -55,7 +55,7 @@ suite("LinePipeline.run()", () => {
     assert.deepEqual(keys("field:env", { format: "json", fields: { env: "prod" } }), Array(7).fill("prod"));
   });
 
-  test("takes a key from what is left after redaction", () => {
+  test("extracts the key after redaction", () => {
     const rules = { key: "field:user", redact: [{ pattern: "secret" }] };
     assert.deepEqual(shipText(rules, '{"user":"secret"}\n').records[0]?.key, "***");
   });
@@ -68,7 +68,7 @@ suite("LinePipeline.run()", () => {
     assert.equal(shipped.to, 18);
   });
 
-  test("redacts by one rule after another, invalid UTF-8 around it unchanged", () => {
+  test("applies redaction rules in order, and preserves surrounding invalid UTF-8", () => {
     const rules = {
       redact: [
         { pattern: "\\d+", replacement: "<n>" },
@@ -80,13 +80,13 @@ suite("LinePipeline.run()", () => {
     assert.deepEqual(shipped.records, [{ value: "\xff\xfe-<n>", offset: 0 }]);
   });
 
-  test("replaces the rest as a whole behind very many matches", () => {
+  test("replaces the whole remainder once the match limit is reached", () => {
     const line = "x1 ".repeat(MATCHES_MAX + 5);
     const [record] = values(shipText({ redact: [{ pattern: "\\d", replacement: "*" }] }, `${line}\n`));
     assert.equal(record, `${"x* ".repeat(MATCHES_MAX)}x*`);
   });
 
-  test("ships part 1 of a line that waits no longer, whole characters of it, and goes on with part 2", () => {
+  test("ships the whole characters of a timed-out partial line as part 1, and continues with part 2", () => {
     const rules = entryOf();
     const partial = { ...NO_FLUSH, partialLine: true };
     const text = Buffer.from("one\ntwé");
@@ -104,7 +104,7 @@ suite("LinePipeline.run()", () => {
     ]);
   });
 
-  test("holds a \\r at the end of a line that waits no longer: its \\n may follow", () => {
+  test("holds back a trailing \\r of a timed-out line, because \\n may follow", () => {
     const partial = { ...NO_FLUSH, partialLine: true };
     const first = ship(entryOf(), Buffer.from("ab\r"), { flush: partial });
     assert.deepEqual([first.to, first.records.map(({ value }) => value)], [2, ["ab"]]);
@@ -116,14 +116,14 @@ suite("LinePipeline.run()", () => {
     assert.deepEqual(second.records, [{ value: "", offset: 2, part: "2/2" }]);
   });
 
-  test("ships lines that belong together when they wait no longer, and holds the line behind them", () => {
+  test("ships a timed-out group, and holds the unterminated line after it", () => {
     const rules = entryOf({ multiline: { continuation: "^ " } });
     const shipped = ship(rules, Buffer.from("a\n b\n c"), { flush: { ...NO_FLUSH, group: true } });
     assert.deepEqual(shipped.records, [{ value: "a\n b", offset: 0 }]);
     assert.equal(shipped.to, 5);
   });
 
-  test("takes lines that belong together up to a line that is too long", () => {
+  test("ends a group before a line that is too long", () => {
     const rules = smallEntry({ multiline: { continuation: "^ " } }, { maxLineBytes: 6 });
     const { records } = ship(rules, Buffer.from("a\n b\n cdefgh\n i\n"), { flush: FINAL_FLUSH });
     assert.deepEqual(records, [
@@ -134,20 +134,20 @@ suite("LinePipeline.run()", () => {
     ]);
   });
 
-  test("leaves out a byte order mark, at the start of the file alone", () => {
+  test("strips a byte order mark only at the start of the file", () => {
     const text = Buffer.from("\ufeffa\n\ufeffb\n", "utf16le");
     assert.deepEqual(values(shipText({ encoding: "utf-16le" }, text)), ["a", "\ufeffb"]);
     assert.deepEqual(values(shipText({}, "\ufeffa\n\ufeffb\n")), ["a", "\ufeffb"]);
   });
 
-  test("finds the units of UTF-16 again behind the first byte of a newline", () => {
+  test("realigns to UTF-16 code units when it starts inside a newline", () => {
     const text = Buffer.from("ab\ncd\n", "utf16le");
     const shipped = ship(entryOf({ encoding: "utf-16le" }), text, { from: 5 });
     assert.deepEqual(values(shipped), ["cd"]);
     assert.equal(shipped.to, text.length);
   });
 
-  test("does not let a record in another encoding become longer than maxLineBytes", () => {
+  test("keeps a transcoded record within maxLineBytes", () => {
     for (const [encoding, unit] of [
       ["latin1", Buffer.from([0x80])],
       ["shift_jis", Buffer.from([0xb1])],
@@ -162,13 +162,13 @@ suite("LinePipeline.run()", () => {
     }
   });
 
-  test("does not cut a line of just maxLineBytes whose newline is half there, and whose last byte is no UTF-8", () => {
+  test("does not split a line of exactly maxLineBytes that ends in invalid UTF-8 and half a CRLF", () => {
     const file = Buffer.from(`${"x".repeat(28)}\xff\r\n`, "latin1");
     const shipped = ship(smallEntry({}, { maxLineBytes: 29 }), file, { sizes: [file.length - 1] });
     assert.deepEqual(shipped.records, [{ value: `${"x".repeat(28)}\xff`, offset: 0 }]);
   });
 
-  test("costs an entry without rules neither copy nor position", () => {
+  test("neither copies bytes nor allocates positions for an entry without rules", () => {
     const file = Buffer.from("a\nb\n");
     const { spans } = runOnce({}, file);
     assert.equal(spans.bytes, file);

@@ -86,7 +86,7 @@ suite("LineTimes.of()", () => {
     test(`reads ${JSON.stringify(line)}`, () =>
       assert.equal(timeOf(line), `2026-12-01T09:04:05.${fraction}Z`));
 
-  test("finds none where there is none, or no clear one", () => {
+  test("returns undefined for a missing or ambiguous time", () => {
     for (const line of [
       "",
       "took 10:04:05",
@@ -104,24 +104,24 @@ suite("LineTimes.of()", () => {
       assert.equal(timeOf(line), undefined, line);
   });
 
-  test("gives a line without a year the right one around New Year", () => {
+  test("infers the missing year around New Year", () => {
     assert.equal(timeOf("Dec 31 23:59:59 a", {}, "2027-01-01T00:00:01Z"), "2026-12-31T22:59:59.000Z");
     assert.equal(timeOf("Jan  1 00:30:00 a", {}, "2026-12-31T23:30:00Z"), "2026-12-31T23:30:00.000Z");
     assert.equal(timeOf("Feb 29 01:00:00 a"), "2024-02-29T00:00:00.000Z");
   });
 
-  test("gives a line without a year none that is after the last write to its file", () => {
+  test("never infers a year that puts the line after its file's mtime", () => {
     const inFileOf = (modifiedAt: string, line: string) =>
       timeOf(line, { timeZone: "UTC" }, READ_AT, modifiedAt);
     assert.equal(inFileOf("2025-03-27T12:00:00Z", "Mar 20 01:08:03 a"), "2025-03-20T01:08:03.000Z");
     assert.equal(inFileOf("2025-03-27T12:00:00Z", "Mar 30 01:08:03 a"), "2024-03-30T01:08:03.000Z");
-    // Its writer may be in a zone further east.
+    // The writer may be in a time zone further east.
     assert.equal(inFileOf("2025-03-27T12:00:00Z", "Mar 28 01:08:03 a"), "2025-03-28T01:08:03.000Z");
     for (const untrue of ["1970-01-01T00:00:01Z", "2031-01-01T00:00:00Z"])
       assert.equal(inFileOf(untrue, "Mar 20 01:08:03 a"), "2026-03-20T01:08:03.000Z");
   });
 
-  test("knows daylight saving time, and tells the repeated hour by the time of reading", () => {
+  test("handles daylight saving time, and resolves the repeated hour by the read time", () => {
     for (const readAt of ["2026-10-25T00:30:00.000Z", "2026-10-25T01:30:00.000Z"])
       assert.equal(timeOf("2026-10-25 02:30:00", {}, readAt), readAt);
     assert.equal(timeOf("2026-03-29 01:59:59"), "2026-03-29T00:59:59.000Z");
@@ -129,7 +129,7 @@ suite("LineTimes.of()", () => {
     assert.equal(timeOf("2026-07-01 08:00:00 CST", { timeZone: "+08:00" }), "2026-07-01T00:00:00.000Z");
   });
 
-  test("follows a pattern or a field", () => {
+  test("uses timePattern or timeField", () => {
     const timePattern = String.raw`^(?P<month>\d+)/(?P<day>\d+)/(?P<year>\d+) (?P<hour>\d+):(?P<minute>\d+) (?P<ampm>.M)`;
     assert.equal(timeOf("12/1/26 12:04 AM a", { timePattern }), "2026-11-30T23:04:00.000Z");
     assert.equal(timeOf("2026-12-01 10:04:05", { timePattern }), undefined);

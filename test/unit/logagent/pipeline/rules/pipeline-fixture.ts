@@ -27,7 +27,7 @@ export interface ShippedRecord {
 
 export interface Shipped {
   readonly records: readonly ShippedRecord[];
-  /** Behind the last byte that is accounted for. */
+  /** The offset after the last byte that is accounted for. */
   readonly to: number;
   readonly cuts: number;
   readonly dropped: number;
@@ -38,13 +38,13 @@ export interface Shipped {
 
 export interface Reading {
   readonly budget?: WorkBudget;
-  /** Bytes of a buffer; never less than the pipeline asks for. */
+  /** The buffer size in bytes, raised to the pipeline's minimum. */
   readonly capacity?: number;
-  /** Lines found at a time. */
+  /** The maximum number of lines per call. */
   readonly room?: number;
-  /** Sizes the file has one after another, before it has its own. */
+  /** The sizes that the file grows through before it reaches its full length. */
   readonly sizes?: readonly number[];
-  /** At the end of the whole file. */
+  /** The flush to apply at the end of the file. */
   readonly flush?: Flush;
   readonly from?: number;
   readonly position?: LinePosition | undefined;
@@ -53,7 +53,7 @@ export interface Reading {
 export const entryOf = (fields: Readonly<Record<string, unknown>> = {}): Entry =>
   entrySchema.parse({ path: ORIGIN.path, topic: "t", ...fields });
 
-/** Below what the schema takes, so that small texts have long lines. */
+/** An entry with limits below the schema's minimums, so that short texts exceed them. */
 export const smallEntry = (
   fields: Readonly<Record<string, unknown>>,
   limits: { readonly maxLineBytes?: number; readonly maxBytes?: number; readonly maxLines?: number } = {},
@@ -64,12 +64,12 @@ export const smallEntry = (
   return { ...entry, ...(maxLineBytes === undefined ? {} : { maxLineBytes }), ...multiline };
 };
 
-/** Ships a file as the reader does: in buffers, from where the last records ended, and holds the pipeline to what it promises. */
+/** Ships a file as the reader does, one buffer at a time, and asserts the pipeline's invariants. */
 export function ship(entry: Entry, file: Buffer, reading: Reading = {}): Shipped {
   const pipeline = new LinePipeline(entry, reading.budget);
   const { sizes = [], flush = NO_FLUSH } = reading;
   const capacity = Math.max(reading.capacity ?? file.length, pipeline.chunkBytesMin);
-  // What is behind `end` is left from other files.
+  // The bytes after `end` simulate leftovers from other files.
   const bytes = Buffer.alloc(capacity, "\n");
   const room = reading.room ?? file.length + 1;
   const total = { records: [] as ShippedRecord[], cuts: 0, dropped: 0, truncatedLines: 0, truncatedBytes: 0 };

@@ -7,7 +7,7 @@ import { RateLimit, TokenBucket } from "../../../../../logagent/pipeline/rules/r
 import { entryOf } from "./pipeline-fixture.ts";
 
 suite("TokenBucket", () => {
-  test("allowance() starts with a second's worth, and says when there is more", () => {
+  test("allowance() starts with one second of tokens, and reports the wait for more", () => {
     const bucket = new TokenBucket(10);
     assert.deepEqual(bucket.allowance(1000), { tokens: 10, waitMs: 0 });
     bucket.take(10, 1000);
@@ -17,14 +17,14 @@ suite("TokenBucket", () => {
     assert.deepEqual(bucket.allowance(1_000_000), { tokens: 10, waitMs: 0 });
   });
 
-  test("take() may leave a debt, which is paid first", () => {
+  test("take() may leave a debt, which is repaid first", () => {
     const bucket = new TokenBucket(10);
     bucket.take(30, 0);
     assert.deepEqual(bucket.allowance(0), { tokens: 0, waitMs: 2250 });
     assert.deepEqual(bucket.allowance(2250), { tokens: 2, waitMs: 0 });
   });
 
-  test("keeps its rate whenever it is asked, also by a clock that stands or goes back", () => {
+  test("holds its rate for any call pattern, even if the clock stalls or goes back", () => {
     const steps = fc.array(fc.tuple(fc.integer({ min: -50, max: 2000 }), fc.nat(40)), { maxLength: 60 });
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 50 }), steps, (perSecond, all) => {
@@ -48,7 +48,7 @@ suite("TokenBucket", () => {
     );
   });
 
-  test("never says to wait for longer, or shorter, than it takes", () => {
+  test("reports a wait that is long enough but not excessive", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 10_000_000 }), fc.nat(100_000_000), (perSecond, debt) => {
         const bucket = new TokenBucket(perSecond);
@@ -63,7 +63,7 @@ suite("TokenBucket", () => {
 });
 
 suite("RateLimit", () => {
-  test("allowance() is what bytes and lines both allow", () => {
+  test("allowance() applies both the byte and the line limit", () => {
     const limit = new RateLimit({ bytesPerSecond: 2000, linesPerSecond: 4 });
     assert.deepEqual(limit.allowance(0), { bytes: 2000, lines: 4, waitMs: 0 });
     limit.consume({ bytes: 100, lines: 4 }, 0);
@@ -76,7 +76,7 @@ suite("RateLimit", () => {
 });
 
 suite("flushDue()", () => {
-  test("says what has waited long enough", () => {
+  test("reports which timeouts have expired", () => {
     const entry = entryOf({ partialLineTimeoutMs: 3000, multiline: { preset: "go", timeoutMs: 1000 } });
     assert.deepEqual(flushDue(entry, 999), { final: false, partialLine: false, group: false });
     assert.deepEqual(flushDue(entry, 1000), { final: false, partialLine: false, group: true });
@@ -86,7 +86,7 @@ suite("flushDue()", () => {
 });
 
 suite("timeoutsOfFile()", () => {
-  test("lets a line wait for its rest only so long in the log of a container, also where an entry has other files", () => {
+  test("applies a default partial line timeout to container logs only, even if an entry has other files", () => {
     const entry = entryOf({ path: "/var/log/**" });
     const waits = (path: string, fields = {}) =>
       timeoutsOfFile({ ...entry, ...fields }, path).partialLineTimeoutMs;
@@ -99,7 +99,7 @@ suite("timeoutsOfFile()", () => {
 });
 
 suite("isIgnoredByAge()", () => {
-  test("leaves alone what is old and was never shipped", () => {
+  test("ignores only old files that were never shipped", () => {
     const entry = entryOf({ ignoreOlderThanSeconds: 60 });
     const file = { mtimeMs: 1000, nowMs: 61_000, isKnown: false };
     assert.equal(isIgnoredByAge(entry, file), false);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { entryOf, ship } from "./pipeline-fixture.ts";
 
-test("field:<name> is the field with the whole name, before that of one within another", () => {
+test("field:<name> prefers a literal dotted name to a nested field", () => {
   const lines = [
     { user: { id: 7 } },
     { "user.id": "flat", user: { id: 7 } },
@@ -19,7 +19,7 @@ test("field:<name> is the field with the whole name, before that of one within a
   assert.deepEqual(keysOf("field:a.b.id").at(-1), "true");
 });
 
-test("field:<name> may have a blank behind its colon", () => {
+test("field:<name> may have a space after the colon", () => {
   const { records } = ship(entryOf({ key: "field: user" }), Buffer.from('{"user":"ann"}\n'), {
     flush: FINAL_FLUSH,
   });
@@ -42,7 +42,7 @@ function shipLines(fields: Parameters<typeof entryOf>[0], lines: readonly string
   return ship(entryOf(fields), Buffer.from(`${lines.join("\n")}\n`), { flush: FINAL_FLUSH }).records;
 }
 
-test("field:<name> spells a number as the line does", () => {
+test("field:<name> keeps the spelling of a number", () => {
   const records = shipLines(
     { key: "field:id" },
     NUMBERS.map((id) => `{"id":${id}}`),
@@ -53,7 +53,7 @@ test("field:<name> spells a number as the line does", () => {
   );
 });
 
-test("field:<name> finds the digits of its own field, whatever stands around it", () => {
+test("field:<name> finds the spelling of the right number, whatever surrounds it", () => {
   for (const [name, line] of [
     ["id", '{ "é1" : true , "id" :\t1.50 , "b":[1.5,-2e3,false] }'],
     ["id", '{"id":1.5,"id":1.50,"in":{"id":1.500}}'],
@@ -67,7 +67,7 @@ test("field:<name> finds the digits of its own field, whatever stands around it"
   }
 });
 
-test("field:<name> takes no key from a line with a number that JSON does not allow", () => {
+test("field:<name> yields no key for a line with an invalid JSON number", () => {
   const records = shipLines({ key: "field:id" }, ['{"id":007}', '{"id":1.}', '{"id":1,2:3}']);
   assert.deepEqual(
     records.map((record) => record.key),

@@ -21,7 +21,7 @@ function jsonOf(line: string, room = newRoom(), base = 0): Buffer {
   }).spans.bytes;
 }
 
-test("LinePipeline.run() uses its memory again for the same chunk, and leaves that of a waiting one alone", () => {
+test("LinePipeline.run() reuses its output buffer for the same chunk, but not that of a waiting chunk", () => {
   const waiting = jsonOf("waits");
   const room = newRoom();
   const [first, second] = [jsonOf("the first", room), jsonOf("next", room)];

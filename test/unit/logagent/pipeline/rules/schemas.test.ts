@@ -11,13 +11,13 @@ const textsOf = (fields: Record<string, unknown>, ...lines: string[]) =>
 const recordsOf = (...given: Parameters<typeof textsOf>) => textsOf(...given).map((text) => JSON.parse(text));
 
 suite("JSON records", () => {
-  test("have their new fields behind the released ones, and static fields keep their names", () => {
+  test("put new fields after the released ones, and let static fields keep their names", () => {
     assert.deepEqual(textsOf({ format: "json", fields: { pos: "till 4", host: "mine" } }, `${TIME} a`), [
       `{"time":"${ORIGIN.readAt}","ip":"10.0.0.7","path":"/var/log/a.log","offset":0,"line":"${TIME} a","pos":"till 4","host":"mine","_pos":"f1:0","_host":"web-1","lineTime":"${TIME}"}`,
     ]);
   });
 
-  test("say which part of a line they are, also behind a dropped line and in a container's log", () => {
+  test("include the part number, even after a dropped line and in a container log", () => {
     const long = "x".repeat(2_500);
     for (const [container, front] of [
       ["none", ""],
@@ -35,12 +35,12 @@ suite("JSON records", () => {
     }
   });
 
-  test("hold a line that is an object as it was written, after redaction", () => {
+  test("embed a JSON object line verbatim, after redaction", () => {
     const [text] = textsOf({ jsonField: "data", redact: [{ pattern: "paid" }] }, OBJECT);
     assert.ok(text?.includes(`"offset":0,"data":${OBJECT.replace("paid", "***")},"pos"`), text);
   });
 
-  test("keep all other lines as text, so no line can add a field or stop a reader", () => {
+  test("keep all other lines as text, so no line can inject a field or break a consumer", () => {
     const lines = [
       "",
       "[1]",
@@ -57,7 +57,7 @@ suite("JSON records", () => {
     );
   });
 
-  test("keep the exact time of a container's runtime, unless the entry says how to find another", () => {
+  test("keep the container runtime's exact time, unless the entry configures time parsing", () => {
     const timeWith = (rules: object) =>
       recordsOf({ schema: "ecs", container: "cri", ...rules }, `${TIME} stdout F 2026-01-01 00:00:00 a`)[0][
         "@timestamp"
@@ -65,7 +65,7 @@ suite("JSON records", () => {
     assert.deepEqual([timeWith({}), timeWith({ timeZone: "UTC" })], [TIME, "2026-01-01T00:00:00.000Z"]);
   });
 
-  test("have the names of ECS", () => {
+  test("use ECS field names", () => {
     assert.deepEqual(
       recordsOf({ schema: "ecs", fields: { env: "prod", "service.name": "shop" } }, `${TIME} a`),
       [
@@ -99,7 +99,7 @@ suite("JSON records", () => {
   });
 });
 
-test("invalidUtf8 replaces bytes of raw records only when it is asked to", () => {
+test("invalidUtf8 replaces bytes in raw records only if it is set", () => {
   const bytesOf = (fields: Record<string, unknown>) =>
     ship(entryOf(fields), Buffer.from("a\xff\xc3\xa4\n", "latin1")).records[0]?.value;
   assert.deepEqual(
@@ -108,7 +108,7 @@ test("invalidUtf8 replaces bytes of raw records only when it is asked to", () =>
   );
 });
 
-test("fields that would do nothing, or give a name twice, are refused", () => {
+test("fields that would have no effect or duplicate a name are rejected", () => {
   for (const fields of [
     { timeZone: "UTC" },
     { format: "json", timeZone: "CST" },
@@ -120,7 +120,7 @@ test("fields that would do nothing, or give a name twice, are refused", () => {
     assert.throws(() => entryOf(fields), { name: "ZodError" }, JSON.stringify(fields));
 });
 
-test("a message that names no host has its sender as host.name, unless that is this machine", () => {
+test("a message without a host uses its sender as host.name, unless the sender is local", () => {
   const origin = {
     ip: "a",
     host: "collector",

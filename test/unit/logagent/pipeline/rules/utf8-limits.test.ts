@@ -10,7 +10,7 @@ const utf16le = (text: string): Character => [text, Buffer.from(text, "utf16le")
 const utf16be = (text: string): Character => [text, Buffer.from(text, "utf16le").swap16()];
 const hex = (text: string, bytes: string): Character => [text, Buffer.from(bytes, "hex")];
 
-/** Characters of each length, in the file and in UTF-8. */
+/** Characters of each encoded length, both in the file and in UTF-8. */
 const ALPHABETS: Readonly<Record<string, readonly Character[]>> = {
   latin1: [hex("a", "61"), hex("é", "e9"), hex("€", "80")],
   gbk: [hex("a", "61"), hex("А", "a7a1"), hex("汉", "baba")],
@@ -30,8 +30,8 @@ const ALPHABETS: Readonly<Record<string, readonly Character[]>> = {
 const bytesIn = (text: string): number => Buffer.byteLength(text);
 const isLast = ({ part }: ShippedRecord): boolean => part === undefined || part.includes("/");
 
-suite("LinePipeline, limits of what is not in UTF-8", () => {
-  test("ships an ASCII line of maxLineBytes whole, whatever it is written in", () => {
+suite("LinePipeline limits with other encodings than UTF-8", () => {
+  test("ships an ASCII line of maxLineBytes whole in any encoding", () => {
     const line = "x".repeat(1024);
     for (const encoding of ["latin1", "gbk", "utf-16le"]) {
       const file = Buffer.from(`${line}\n${line}x\n`, encoding === "utf-16le" ? "utf16le" : "latin1");
@@ -43,7 +43,7 @@ suite("LinePipeline, limits of what is not in UTF-8", () => {
     }
   });
 
-  test("keeps lines together up to maxBytes of UTF-8", () => {
+  test("groups lines up to maxBytes of UTF-8", () => {
     const group = `S\n${" 345678\n".repeat(4)}`;
     const entry = smallEntry({ encoding: "utf-16le", multiline: { start: "^S" } }, { maxBytes: 33 });
     const whole = ship(entry, Buffer.from(group, "utf16le"), { flush: FINAL_FLUSH });
@@ -59,7 +59,7 @@ suite("LinePipeline, limits of what is not in UTF-8", () => {
     );
   });
 
-  test("cuts a line only where its next character would be too much, and again the same from any part on", () => {
+  test("splits a line only where the next character would not fit, and the same way after a restart", () => {
     for (const [encoding, alphabet] of Object.entries(ALPHABETS)) {
       const line = fc.array(fc.constantFrom(...alphabet), { minLength: 1, maxLength: 80 });
       const property = fc.property(line, fc.integer({ min: 4, max: 40 }), fc.nat(), (line, max, nth) => {

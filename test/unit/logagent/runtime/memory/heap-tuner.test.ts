@@ -24,7 +24,7 @@ test("tuneHeap() shrinks the heap once after each burst, and never during one", 
   assert.equal((await after(CALM_MS)).shrinks, 3);
 });
 
-test("tuneHeap() gives room only to a large heap, and only while the agent is busy", async () => {
+test("tuneHeap() enables burst mode only for a large heap, and only while the agent is busy", async () => {
   const { heap, after } = start();
   assert.equal((await after(HEAP_SAMPLE_MS, { coreShare: 1 })).isBurst, false);
   heap.bytes = 2 * LARGE_HEAP_BYTES;
@@ -32,7 +32,7 @@ test("tuneHeap() gives room only to a large heap, and only while the agent is bu
   assert.equal((await after(HEAP_SAMPLE_MS)).isBurst, false);
 });
 
-test("tuneHeap() starts the compilers once, for real work, and not for a start or idling", async () => {
+test("tuneHeap() starts the compilers once, for sustained work, and not for startup or idling", async () => {
   const { after } = start();
   await after(HEAP_SAMPLE_MS, { coreShare: 0.3 });
   assert.equal((await after(600 * HEAP_SAMPLE_MS, { coreShare: IDLE_CORE_SHARE / 2 })).compilerStarts, 0);

@@ -18,7 +18,7 @@ import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 const FULL = 64 * 1024 * 1024;
 const LIMIT = 1_000;
 
-/** A limit over a process whose memory is what the test says. */
+/** A MemoryLimit over a process whose memory use the test controls. */
 function fixture() {
   const clock = new SettlingClock();
   const world = {
@@ -44,7 +44,7 @@ function fixture() {
 }
 
 suite("MemoryLimit", () => {
-  test("gives reading little at first, and twice as much each sample while there is room", async () => {
+  test("starts with a small read budget, and doubles it each sample while memory allows", async () => {
     const { clock, world, limit } = fixture();
     assert.deepEqual(world.budgets, [BUDGET_BYTES_MIN]);
     await clock.advance(SAMPLE_MS * HALVINGS_MAX);
@@ -56,7 +56,7 @@ suite("MemoryLimit", () => {
     await limit[Symbol.asyncDispose]();
   });
 
-  test("stops reading above the limit, collects garbage, and goes on when that was enough", async () => {
+  test("stops reading above the limit, collects garbage, and resumes if that was enough", async () => {
     const { clock, world, limit } = fixture();
     await clock.advance(SAMPLE_MS * HALVINGS_MAX);
     world.rssBytes = 1_001;
@@ -76,7 +76,7 @@ suite("MemoryLimit", () => {
     await limit[Symbol.asyncDispose]();
   });
 
-  test("speaks of memory that goes up and down about its limit once a minute", async () => {
+  test("logs once a minute while memory oscillates around the limit", async () => {
     const { clock, world, limit } = fixture();
     for (let i = 0; i < 100; i++) {
       world.rssBytes = i % 2 === 0 ? 1_001 : 940;
@@ -89,7 +89,7 @@ suite("MemoryLimit", () => {
     await limit[Symbol.asyncDispose]();
   });
 
-  test("goes on at the least when to stop does not help, and says so as an error, once", async () => {
+  test("resumes at the minimum budget if stopping does not help, and logs one error", async () => {
     const { clock, world, limit } = fixture();
     world.rssBytes = 2_000;
     await clock.advance(STOPPED_MAX_MS * 3);
@@ -98,7 +98,7 @@ suite("MemoryLimit", () => {
     await limit[Symbol.asyncDispose]();
   });
 
-  test("takes no sample once it is disposed of", async () => {
+  test("stops sampling when disposed", async () => {
     const { clock, world, limit } = fixture();
     await limit[Symbol.asyncDispose]();
     world.rssBytes = 2_000;

@@ -24,7 +24,7 @@ const next = (reading: BudgetState, share: number, nowMs = 0) =>
   nextBudgetState(reading, { rssBytes: share * LIMIT, limitBytes: LIMIT, nowMs });
 
 suite("nextBudgetState()", () => {
-  test("begins with little, and has all of its budget after as many samples as there are steps", () => {
+  test("starts small, and reaches the full budget after HALVINGS_MAX samples", () => {
     let reading = INITIAL_BUDGET_STATE;
     assert.equal(budgetBytes(reading, 1024 * MIB), 16 * MIB);
     for (let i = 0; i < HALVINGS_MAX; i++) reading = next(reading, GROW_BELOW - 0.01);
@@ -32,7 +32,7 @@ suite("nextBudgetState()", () => {
     assert.equal(budgetBytes(reading, 1024 * MIB), 1024 * MIB);
   });
 
-  test("halves step by step while memory is near its limit, and stays between the two marks", () => {
+  test("halves the budget step by step near the limit, and holds it between the two thresholds", () => {
     let reading: BudgetState = { kind: "growing", halvings: 0 };
     reading = next(reading, REDUCE_ABOVE + 0.01);
     assert.deepEqual(reading, { kind: "reduced", halvings: 1 });
@@ -45,7 +45,7 @@ suite("nextBudgetState()", () => {
     assert.deepEqual(next(reading, GROW_BELOW - 0.01), { kind: "growing", halvings: 0 });
   });
 
-  test("stops above the limit, and goes on at its least when there is room again", () => {
+  test("stops above the limit, and resumes at the minimum when memory falls", () => {
     let reading = next({ kind: "growing", halvings: 0 }, 1.01, 7);
     assert.deepEqual(reading, { kind: "stopped", sinceMs: 7 });
     assert.equal(budgetBytes(reading, 64 * MIB), 0);
@@ -54,7 +54,7 @@ suite("nextBudgetState()", () => {
     assert.deepEqual(next(reading, RESUME_BELOW - 0.01, 9), { kind: "reduced", halvings: HALVINGS_MAX });
   });
 
-  test("never stops for ever: what does not help ends after a while", () => {
+  test("resumes at the minimum after a timeout if stopping does not help", () => {
     let reading = next({ kind: "reduced", halvings: 3 }, 1.5, 0);
     reading = next(reading, 1.5, STOPPED_MAX_MS - 1);
     assert.equal(reading.kind, "stopped");
@@ -67,7 +67,7 @@ suite("nextBudgetState()", () => {
 });
 
 suite("budgetBytes()", () => {
-  test("is never more than the budget, also where that is less than the least", () => {
+  test("never exceeds the full budget, even if that is below the minimum", () => {
     assert.equal(budgetBytes(INITIAL_BUDGET_STATE, 1_000), 1_000);
   });
 });
@@ -76,7 +76,7 @@ suite("memoryLimitBytes()", () => {
   const given = (configuredBytes: number | undefined, constrainedBytes: number) =>
     memoryLimitBytes({ configuredBytes, constrainedBytes, machineBytes: 8 * 1024 * MIB });
 
-  test("is what the config says, else a part of what the cgroup may take, else none", () => {
+  test("uses the configured value, else a share of the cgroup limit, else none", () => {
     assert.equal(given(300 * MIB, 200 * MIB), 300 * MIB);
     assert.equal(given(undefined, 200 * MIB), Math.floor(200 * MIB * CGROUP_SHARE));
     assert.equal(given(undefined, 0), undefined);
@@ -85,13 +85,13 @@ suite("memoryLimitBytes()", () => {
 });
 
 suite("fullBudgetBytes()", () => {
-  test("leaves the most of what is free to what reading brings along", () => {
+  test("reserves most of the free memory for the overhead of reading", () => {
     const given = { limitBytes: 228 * MIB, rssBytes: 100 * MIB, maxInFlightBytes: 64 * MIB };
     assert.equal(fullBudgetBytes(given), 32 * MIB);
     assert.equal(fullBudgetBytes({ ...given, limitBytes: 4096 * MIB }), 64 * MIB);
   });
 
-  test("refuses a limit that leaves nothing to read with, naming both sizes", () => {
+  test("rejects a limit that leaves no memory for reading, naming both sizes", () => {
     const given = { limitBytes: 110 * MIB, rssBytes: 100 * MIB, maxInFlightBytes: 64 * MIB };
     assert.throws(() => fullBudgetBytes(given), {
       code: "EMEMORY",

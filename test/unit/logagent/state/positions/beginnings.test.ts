@@ -27,7 +27,7 @@ const hasLogged = (fixture: ExactlyOnceFixture, message: RegExp) =>
 const problemsOf = ({ supervisor }: Agent) =>
   supervisor.statuses.flatMap(({ problems }) => messagesOf(problems)).join();
 
-/** Resolves when the entry has begun, and waits for the brokers. */
+/** Starts an agent that cannot reach the brokers. Resolves once its entry is waiting for them. */
 async function startCutOff(
   fixture: ExactlyOnceFixture,
   fields: Partial<FileEntry> = {},
@@ -41,7 +41,7 @@ async function startCutOff(
   return agent;
 }
 
-/** Leaves the data folder as it is at this moment. */
+/** Simulates a kill: the data folder stays as it is at this moment. */
 async function kill(fixture: ExactlyOnceFixture, agent: Agent): Promise<void> {
   fixture.setFolder("killed", "data");
   await agent.abort();
@@ -54,7 +54,7 @@ function rotate(fixture: ExactlyOnceFixture, to: string): void {
   fixture.write();
 }
 
-/** The disk is full for the files that the test names. */
+/** A disk that fails with ENOSPC for the paths that match `isFull`. */
 function fillingDisk(isFull: (path: string) => boolean): Disk {
   return {
     ...nodeDisk,
@@ -65,7 +65,7 @@ function fillingDisk(isFull: (path: string) => boolean): Disk {
   };
 }
 
-suite("A new exactly-once entry that restarts before the brokers answer", { concurrency: true }, () => {
+suite("A new exactly-once entry that restarts before the brokers respond", { concurrency: true }, () => {
   for (const from of ["beginning", "end"] as const) {
     for (const [name, end] of Object.entries({
       kill,
@@ -112,7 +112,7 @@ suite("A new exactly-once entry that restarts before the brokers answer", { conc
     );
   });
 
-  test("repeats nothing if it only seemed new, because its data folder was lost", async () => {
+  test("repeats nothing if it only seemed new because its data folder was lost", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
     const first = await fixture.start();
@@ -127,8 +127,8 @@ suite("A new exactly-once entry that restarts before the brokers answer", { conc
   });
 });
 
-suite("The file of the beginnings", { concurrency: true }, () => {
-  test("goes with its entry, also while the agent is down", async () => {
+suite("The beginnings file", { concurrency: true }, () => {
+  test("is removed with its entry, even if the entry changed while the agent was offline", async () => {
     await using fixture = new ExactlyOnceFixture();
     const isGone = () => eventually(() => assert.ok(!existsSync(fileOf(fixture))));
     const agent = await startCutOff(fixture);
@@ -142,7 +142,7 @@ suite("The file of the beginnings", { concurrency: true }, () => {
     await isGone();
   });
 
-  test("stays while the checkpoints cannot be written", async () => {
+  test("is kept while the checkpoints cannot be written", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
     const disk = fillingDisk((path) => !path.includes(BEGINNINGS_FILE));
@@ -153,7 +153,7 @@ suite("The file of the beginnings", { concurrency: true }, () => {
     assert.ok(existsSync(fileOf(fixture)));
   });
 
-  test("is written when a full disk has room again", async () => {
+  test("is written once a full disk has space again", async () => {
     await using fixture = new ExactlyOnceFixture();
     let isFull = true;
     await startCutOff(
@@ -178,7 +178,7 @@ suite("The file of the beginnings", { concurrency: true }, () => {
     await eventually(() => assert.ok(!existsSync(fileOf(fixture))));
   });
 
-  test("is left alone if a newer agent wrote it, and a new entry says so", async () => {
+  test("is left alone if a newer agent wrote it, and a new entry reports that", async () => {
     await using fixture = new ExactlyOnceFixture();
     mkdirSync(dirname(fileOf(fixture)), { recursive: true });
     writeFileSync(fileOf(fixture), '{"version":2}');

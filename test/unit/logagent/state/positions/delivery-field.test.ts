@@ -13,13 +13,13 @@ const listOf = (entry: object) =>
   Buffer.from(JSON.stringify([{ topic: "t", delivery: "exactly-once", ...entry }]));
 const OF_FILES = listOf({ path: "/var/log/app.log" });
 
-suite("The field delivery", () => {
-  test("is refused by name beside the journal and syslog", () => {
+suite("The delivery field", () => {
+  test("is rejected by name for journal and syslog entries", () => {
     for (const source of [{ journal: {} }, { syslog: { listen: "udp://127.0.0.1:5514" } }])
       assert.throws(() => checkConfig(listOf(source)), /field "delivery" is only for files/);
   });
 
-  test("is refused by logctl for an agent whose sink has no transactions", () => {
+  test("is rejected by logctl for an agent whose sink has no transactions", () => {
     const acceptsOf = (type: string) =>
       publishedRules(listRules(agentConfigSchema.parse({ sink: { type } }), { ip: "a" }));
     assert.deepEqual(checkConfig(OF_FILES, acceptsOf("kafka")), []);
@@ -30,7 +30,7 @@ suite("The field delivery", () => {
       );
   });
 
-  test("is refused by logctl for an older agent", () => {
+  test("is rejected by logctl for an older agent", () => {
     const agent = { ip: "10.0.0.1", version: "1.0.0", knownFields: [...LIST_FIELDS] };
     checkKnownFields(OF_FILES, agent);
     const knownFields = agent.knownFields.filter((name) => name !== "delivery");
@@ -38,7 +38,7 @@ suite("The field delivery", () => {
   });
 });
 
-test("An entry of either mode is refused if its topic holds positions", () => {
+test("An entry in either mode is rejected if its topic is a positions topic", () => {
   const agentWith = (sink: object) => agentConfigSchema.parse({ sink });
   const [usual, named] = [agentWith({}), agentWith({ transactions: { positionsTopic: "ours" } })];
   for (const delivery of ["exactly-once", "at-least-once"]) {
@@ -57,7 +57,7 @@ test("An entry of either mode is refused if its topic holds positions", () => {
   assert.deepEqual(checkConfig(OF_FILES, publishedRules(listRules(named, { ip: "a" }))), []);
 });
 
-test("explained() names the timeout of a fenced producer before another agent", () => {
+test("transactionError() names the timeout as a cause of fencing before it names another agent", () => {
   for (const code of ["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"])
     assert.match(
       transactionError(code, "Cannot commit", { id: "a", positionsTopic: "p", timeoutMs: 7 })?.message ?? "",
@@ -65,7 +65,7 @@ test("explained() names the timeout of a fenced producer before another agent", 
     );
 });
 
-suite("judgeTransactions()", () => {
+suite("checkTransactions()", () => {
   const context = { sink: agentConfigSchema.parse({}).sink, principal: "User:web1" };
   const fit: TopicFacts = {
     name: "p",
@@ -87,12 +87,12 @@ suite("judgeTransactions()", () => {
       .join("\n");
   };
 
-  test("finds nothing in a cluster that is fit, or lacks only the topic", () => {
+  test("passes a healthy cluster, or one that lacks only the topic", () => {
     assert.equal(mendsOf({}), "");
     assert.equal(mendsOf({ error: "UNKNOWN_TOPIC_OR_PARTITION" }), "");
   });
 
-  test("gives the command for a missing right, and for a topic that deletes by age", () => {
+  test("gives the command that fixes a missing permission, or a topic that deletes by age", () => {
     assert.match(mendsOf({}, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"), /--transactional-id=a$/);
     assert.match(mendsOf({ mayRead: false }), /--operation=Read .*--topic=p$/);
     assert.match(mendsOf({ settings: { "cleanup.policy": "compact,delete" } }), /cleanup\.policy=compact$/);

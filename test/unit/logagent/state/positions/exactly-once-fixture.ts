@@ -33,22 +33,22 @@ interface StartOptions {
   /** The name of the data folder. */
   readonly data?: string;
   readonly drainMs?: number;
-  /** That of the data folder. */
+  /** The disk of the data folder. */
   readonly disk?: Disk;
 }
 
-/** The waits between sessions pass a hundred times as fast. */
+/** Shortens the waits between sessions by a factor of 100. */
 const hurriedClock: Clock = {
   wallMs: () => systemClock.wallMs(),
   monotonicMs: () => systemClock.monotonicMs(),
   sleep: (ms, options) => systemClock.sleep(ms / 100, options),
 };
 
-/** Real files, and an agent's own supervisor, checkpoints and transactional sink. The broker is in memory. */
+/** Real files and the real supervisor, checkpoints and transactional sink, with an in-memory broker. */
 export class ExactlyOnceFixture implements AsyncDisposable {
   readonly folder = realpathSync(mkdtempSync(join(tmpdir(), "logagent-once-")));
   readonly broker = new MemoryBroker();
-  /** The sink of the entries that ship at least once. */
+  /** The sink for at-least-once entries. */
   readonly plain = new MemorySink();
   readonly logged: Logged[] = [];
   /** Every line that `write()` has written. */
@@ -77,13 +77,13 @@ export class ExactlyOnceFixture implements AsyncDisposable {
     assert.deepEqual(this.broker.lines("t"), expected);
   }
 
-  /** Replaces one data folder by a copy of another, or by nothing. */
+  /** Replaces a data folder with a copy of another, or deletes it. */
   setFolder(name: string, from?: string): void {
     rmSync(join(this.folder, name), { recursive: true, force: true });
     if (from !== undefined) cpSync(join(this.folder, from), join(this.folder, name), { recursive: true });
   }
 
-  /** What `logagent audit` says of a data folder. */
+  /** The result of `logagent audit` for a data folder. */
   async audit(name = "data") {
     const written = await readAccounts(join(this.folder, name, "checkpoints"));
     const places = await locateFiles(written.checkpoints.files, new ScanQueue().folders);

@@ -28,7 +28,7 @@ const ROTATIONS: Record<string, (fixture: ExactlyOnceFixture, to: string) => voi
   },
 };
 
-/** Writes more lines. They arrive behind all earlier ones, so a repeat would show. Then the accounts must add up. */
+/** Writes more lines, which arrive after any duplicate would. Then checks the topic and the audit. */
 async function finish(
   fixture: ExactlyOnceFixture,
   agent: Agent,
@@ -95,7 +95,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await finish(fixture, second, () => fixture.written.slice(3));
   });
 
-  test("goes on within a line whose first part is committed", async () => {
+  test("resumes within a line whose first part is committed", async () => {
     await using fixture = new ExactlyOnceFixture();
     writeFileSync(fixture.path(), "the first half");
     const first = await fixture.start({ partialLineTimeoutMs: 100 });
@@ -107,7 +107,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await finish(fixture, second, () => ["the first half", ", and the rest", ...fixture.written]);
   });
 
-  test("ships nothing of a copy that has less than was committed", async () => {
+  test("ships nothing from a copy that is shorter than the committed position", async () => {
     await using fixture = new ExactlyOnceFixture();
     const first = await shipSome(fixture);
     fixture.write(100);
@@ -120,7 +120,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await finish(fixture, await shipSome(fixture));
   });
 
-  test("takes a file that has lost its end for another file, as the manual says", async () => {
+  test("treats a file that has lost its end as a new file, as documented", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write(100);
     const size = readFileSync(fixture.path()).length;
@@ -130,7 +130,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await fixture.arrived([...fixture.written, ...fixture.written.slice(0, 100)]);
   });
 
-  test("goes on in a container's log whose other stream is in the middle of a line", async () => {
+  test("resumes in a container log whose other stream is in the middle of a line", async () => {
     await using fixture = new ExactlyOnceFixture();
     const row = (text: string) => appendFileSync(fixture.path(), `2030-01-01T00:00:00.000000000Z ${text}\n`);
     const fields = { container: "cri", format: "raw", partialLineTimeoutMs: 100 } as const;
@@ -146,7 +146,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await fixture.arrived([...before, "c"]);
   });
 
-  test("does not ship a group of lines again that has grown since its commit", async () => {
+  test("does not reship a multiline group that has grown since its commit", async () => {
     await using fixture = new ExactlyOnceFixture();
     const fields = { multiline: { continuation: "^ ", timeoutMs: 100 } } as Partial<FileEntry>;
     writeFileSync(fixture.path(), "head\n");
@@ -158,7 +158,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await finish(fixture, await fixture.start(fields), () => ["head", " late", ...fixture.written]);
   });
 
-  test("does not ship lines that an earlier filter has left out", async () => {
+  test("does not ship lines that an earlier filter dropped", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
     const first = await fixture.start({ exclude: ["line"] });
@@ -168,14 +168,14 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await finish(fixture, await fixture.start(), () => fixture.written.slice(3));
   });
 
-  test("takes over the files of an entry with another path, also without a data folder", async () => {
+  test("takes over the files of an entry with another path, even without a data folder", async () => {
     await using fixture = new ExactlyOnceFixture();
     await (await shipSome(fixture)).stop();
     fixture.setFolder("data");
     await finish(fixture, await fixture.start({ path: fixture.path("*.log") }));
   });
 
-  test("says that its positions have vanished, and goes by its checkpoints", async () => {
+  test("reports that its positions have vanished, and falls back to its checkpoints", async () => {
     await using fixture = new ExactlyOnceFixture();
     await (await shipSome(fixture)).stop();
     fixture.broker.positions.clear();
@@ -187,7 +187,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await finish(fixture, agent);
   });
 
-  test("waits at a position of a newer format, and says so", async () => {
+  test("waits at a position in a newer format, and reports that", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
     fixture.broker.positions.set(`${IDENTITY}/file/x`, Buffer.from('{"version": 2}'));
@@ -199,7 +199,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await finish(fixture, agent);
   });
 
-  test("makes no record until it has its positions, while another entry runs", async () => {
+  test("creates no checkpoint until it has its positions, while another entry runs", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.broker.hooks.fence = () => {
       throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
@@ -217,7 +217,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
 });
 
 suite("An exactly-once entry, while its agent runs", { concurrency: true }, () => {
-  test("keeps one key for a growing file, and deletes it with its record", async () => {
+  test("keeps one key for a growing file, and deletes it with the checkpoint", async () => {
     await using fixture = new ExactlyOnceFixture();
     const agent = await shipSome(fixture);
     const before = fileKeys(fixture);
@@ -231,7 +231,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     await eventually(() => assert.deepEqual(fileKeys(fixture), []));
   });
 
-  test("writes nothing for a record that is touched and has not changed", async () => {
+  test("writes nothing for a checkpoint that is touched but unchanged", async () => {
     await using fixture = new ExactlyOnceFixture();
     const { checkpoints, exactlyOnce } = await shipSome(fixture);
     const flush = async () => {
@@ -249,7 +249,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     assert.equal(fixture.broker.commits, commits);
   });
 
-  test("changes its mode both ways, and its topic, and comes back after its removal", async () => {
+  test("survives changes of mode and topic, and being removed and added again", async () => {
     await using fixture = new ExactlyOnceFixture();
     const agent = await shipSome(fixture);
     const change = async (...entries: readonly Partial<FileEntry>[]) => {
@@ -266,7 +266,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     await finish(fixture, agent, () => fixture.written.toSpliced(3, 6));
   });
 
-  test("does not go back to an old position after a run at least once", async () => {
+  test("does not return to an old position after an at-least-once run", async () => {
     await using fixture = new ExactlyOnceFixture();
     await (await shipSome(fixture)).stop();
     fixture.setFolder("data");
@@ -278,7 +278,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     assert.equal(fileKeys(fixture).length, 1);
   });
 
-  test("is replaced while the answer to a commit is missing", async () => {
+  test("can be replaced while a commit response is outstanding", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
     const agent = await fixture.start({}, { drainMs: 1 });
@@ -304,7 +304,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     await finish(fixture, agent);
   });
 
-  test("goes on under another identity", async () => {
+  test("continues under another identity", async () => {
     await using fixture = new ExactlyOnceFixture();
     const agent = await shipSome(fixture);
     agent.world.sender = { ip: "10.0.0.2", partitionBy: IDENTITY };
@@ -331,7 +331,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     await finish(fixture, agent);
   });
 
-  test("stands back for a successor, and goes on where that one has ended", async () => {
+  test("yields to a successor, and later resumes where the successor stopped", async () => {
     await using fixture = new ExactlyOnceFixture();
     const first = await shipSome(fixture);
     const second = await fixture.start({}, { data: "other" });

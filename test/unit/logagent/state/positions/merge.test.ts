@@ -39,7 +39,7 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
   const rename = (fixture: ExactlyOnceFixture) => renameSync(fixture.path(), fixture.path("app.log.1"));
   for (const from of ["beginning", "end"] as const) {
     for (const rotate of [rename, copytruncate]) {
-      test(`counts from when it was applied, with from: ${from} and a ${rotate.name}`, async () => {
+      test(`starts from when it was applied, with from: ${from} and a ${rotate.name}`, async () => {
         await using fixture = new ExactlyOnceFixture();
         fixture.write();
         await startCutOff(fixture, { from });
@@ -93,7 +93,7 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
   });
 });
 
-suite("The merge of positions", { concurrency: true }, () => {
+suite("Merging positions", { concurrency: true }, () => {
   test("keeps the unread bytes of a removed at-least-once entry", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
@@ -117,7 +117,7 @@ suite("The merge of positions", { concurrency: true }, () => {
     assert.equal(agent.checkpoints.get(id)?.seen, 9);
   });
 
-  test("waits for a task that still drains", async () => {
+  test("waits for a task that is still draining", async () => {
     await using fixture = new ExactlyOnceFixture();
     const agent = await fixture.start({ ...PLAIN, path: fixture.path("other.log") });
     const drained = Promise.withResolvers<void>();
@@ -137,7 +137,7 @@ suite("The merge of positions", { concurrency: true }, () => {
   });
 
   for (const damage of ["missing", "unreadable"]) {
-    test(`goes by the checkpoint of an idle file whose position is ${damage}`, async () => {
+    test(`uses the checkpoint of an idle file whose position is ${damage}`, async () => {
       await using fixture = new ExactlyOnceFixture();
       const fields = { path: fixture.path("*.log") };
       const { positions } = fixture.broker;
@@ -158,7 +158,7 @@ suite("The merge of positions", { concurrency: true }, () => {
   }
 
   for (const data of ["kept", "lost"]) {
-    test(`does not go back to a content that was shipped at least once and cut, with a ${data} data folder`, async () => {
+    test(`does not reship content that was shipped at least once and then truncated, with a ${data} data folder`, async () => {
       await using fixture = new ExactlyOnceFixture();
       fixture.write();
       await shipAndStop(fixture);
@@ -175,7 +175,7 @@ suite("The merge of positions", { concurrency: true }, () => {
     });
   }
 
-  test("does not go back to an old position after the ids were renewed", async () => {
+  test("does not return to an old position after the ids were renewed", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
     await shipAndStop(fixture);
@@ -190,7 +190,7 @@ suite("The merge of positions", { concurrency: true }, () => {
     await fixture.arrived(fixture.written.toSpliced(3, 3));
   });
 
-  test("fences a newer agent only once, until it is gone", async () => {
+  test("fences a newer agent only once while that agent is still running", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.broker.positions.set(`${IDENTITY}/file/x`, Buffer.from('{"version": 2}'));
     const agent = await fixture.start();

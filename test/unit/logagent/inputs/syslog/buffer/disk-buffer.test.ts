@@ -13,7 +13,7 @@ const SEEDS = process.env.FUZZ_SEED
   ? [Number(process.env.FUZZ_SEED)]
   : seedsFrom(1, 60 * Number(process.env.FUZZ_TIMES ?? 1));
 const { log: logger } = recordedLog();
-/** A second is twenty turns of the event loop. */
+/** One second passes in twenty turns of the event loop. */
 const clock = {
   async sleep(ms: number, options?: { readonly signal?: AbortSignal | undefined }) {
     for (let left = ms; left > 0 && !options?.signal?.aborted; left -= 50) await turn();
@@ -44,7 +44,7 @@ async function addSynced(buffer: DiskBuffer, texts: readonly string[]): Promise<
   }
 }
 
-/** All that is not acknowledged. Damage has the text "lost". */
+/** All unacknowledged messages. A damaged range has the text "lost". */
 async function contentOf(buffer: DiskBuffer) {
   const { acked, frame, synced } = buffer.state;
   const found: { text: string; pos: string; to: number; frame: number }[] = [];
@@ -68,7 +68,7 @@ const textsOf = async (buffer: DiskBuffer) => (await contentOf(buffer)).map(({ t
 const segmentsOf = async (disk: MemoryDisk) =>
   (await disk.list(FOLDER)).filter((name) => name.endsWith(".seg")).map((name) => `${FOLDER}/${name}`);
 
-test("DiskBuffer loses nothing that counted in power cuts and faults, and keeps order and pos", async () => {
+test("DiskBuffer keeps every synced message, its order and its pos across power losses and I/O errors", async () => {
   for (const seed of SEEDS)
     await live(seed).catch((cause: unknown) => assert.fail(new Error(`FUZZ_SEED=${seed}`, { cause })));
 });
@@ -164,14 +164,14 @@ const DAMAGES: readonly (readonly [string, number, (disk: MemoryDisk, path: stri
 ];
 
 for (const [name, index, damage, expected] of DAMAGES) {
-  test(`DiskBuffer.read() reports ${name}, and finds what is behind it`, async () => {
+  test(`DiskBuffer.read() reports ${name}, and recovers the messages after it`, async () => {
     const { disk, segments, numbersAfterStart } = await filled();
     await damage(disk, segments[index] as string);
     assert.equal(await numbersAfterStart(), expected);
   });
 }
 
-test("DiskBuffer.open() has all messages without its state, and later frames prove damage", async () => {
+test("DiskBuffer.open() recovers without its state file, and treats a bad frame before valid ones as damage", async () => {
   const { disk, segments, numbersAfterStart } = await filled();
   disk.overwrite(`${FOLDER}/state.json`, Buffer.from("{"));
   flip(700)(disk, segments[2] as string);
@@ -185,7 +185,7 @@ test("DiskBuffer.open() leaves the folder of a newer agent alone", async () => {
   assert.deepEqual(await segmentsOf(disk), segments);
 });
 
-test("DiskBuffer keeps no acknowledged message on disk when it rests", async () => {
+test("DiskBuffer deletes all acknowledged messages when it is idle", async () => {
   const { disk } = await filled();
   const buffer = await open(disk, seededRandom(2));
   await addSynced(buffer, ["new"]);
@@ -195,7 +195,7 @@ test("DiskBuffer keeps no acknowledged message on disk when it rests", async () 
   await buffer.close();
 });
 
-test("DiskBuffer.close() says how much the disk did not take", async () => {
+test("DiskBuffer.close() returns the number of bytes that it could not write", async () => {
   const disk = new MemoryDisk();
   const buffer = await open(disk, seededRandom(1));
   disk.powerOffAfter(0);

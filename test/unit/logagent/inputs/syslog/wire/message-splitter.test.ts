@@ -152,10 +152,10 @@ const CASES: readonly (readonly [string, string, object])[] = [
 ];
 
 for (const [name, message, expected] of CASES) {
-  test(`MessageParts.of() reads ${name}`, () => assert.deepEqual(partsOf(message), expected));
+  test(`MessageSplitter.split() parses ${name}`, () => assert.deepEqual(partsOf(message), expected));
 }
 
-test("MessageParts.of() finds the year on both sides of New Year", () => {
+test("MessageSplitter.split() infers the year on both sides of New Year", () => {
   assert.equal(
     partsOf("<13>Dec 31 23:59:59 h a: b", { at: "2027-01-01T00:00:01Z" }).time,
     "2026-12-31T23:59:59.000Z",
@@ -166,25 +166,25 @@ test("MessageParts.of() finds the year on both sides of New Year", () => {
   );
 });
 
-test("MessageParts.of() takes a missing zone from the entry", () => {
+test("MessageSplitter.split() takes a missing time zone from the entry", () => {
   assert.equal(partsOf("<13>Mar  9 18:08:07 h a: b", { timeZone: "Asia/Tokyo" }).time, AT_NINE.time);
 });
 
-test("MessageParts.of() reads Latin-1, but not into UTF-8 that is only cut", () => {
+test("MessageSplitter.split() decodes Latin-1, but does not mistake truncated UTF-8 for it", () => {
   assert.equal(partsOf(Buffer.from("<13>a: grün", "latin1")).text, "grün");
   assert.equal(partsOf(Buffer.from("<13>a: grün ä").subarray(0, -1)).text, "grün \uFFFD");
 });
 
-test("MessageParts.of() looks for no header in the rest of a message", () => {
+test("MessageSplitter.split() parses no header in a continuation", () => {
   assert.deepEqual(partsOf("<13>a: b", { isContinuation: true }), { time: ARRIVAL, text: "<13>a: b" });
 });
 
-test("MessageParts.of() takes __proto__ as a name like any other", () => {
+test("MessageSplitter.split() treats __proto__ as an ordinary name", () => {
   const { structuredData } = partsOf('<13>1 - - - - - [__proto__ __proto__="a"]');
   assert.equal(JSON.stringify(structuredData), '{"__proto__":{"__proto__":"a"}}');
 });
 
-/** After the PRI: the message, then its host, app, mnemonic and text. All were written at 09:08:07 UTC. */
+/** Name, message after the PRI, and the expected host, app, mnemonic and text. All were written at 09:08:07 UTC. */
 const DEVICES: readonly (readonly [string, string, ...(string | undefined)[]])[] = [
   [
     "NX-OS with its name",
@@ -384,13 +384,13 @@ const DEVICES: readonly (readonly [string, string, ...(string | undefined)[]])[]
 ];
 
 for (const [name, message, ...expected] of DEVICES) {
-  test(`MessageParts.of() reads ${name}`, () => {
+  test(`MessageSplitter.split() parses ${name}`, () => {
     const { time, host, app, messageId, text } = partsOf(`<13>${message}`);
     assert.deepEqual([time, host, app, messageId, text], [AT_NINE.time, ...expected]);
   });
 }
 
-test("MessageParts.of() reads Fortinet's fields in any order, and keeps them in the text", () => {
+test("MessageSplitter.split() parses Fortinet's fields in any order, and keeps them in the text", () => {
   for (const text of [
     'logver=7 timestamp=1773047287 tz="UTC+2:00" devname="fw1" vd="root" date=2026-03-09 time=11:08:07 level="notice"',
     'date=2026-03-09 time=03:38:07 devname="fw1" tz="UTC-5:30" level="notice"',
@@ -401,7 +401,7 @@ test("MessageParts.of() reads Fortinet's fields in any order, and keeps them in 
   assert.deepEqual(partsOf(`<13>${text}`), { ...UNTIMED, text });
 });
 
-test("MessageParts.of() reads NetScaler in each date format, with or without zone and host", () => {
+test("MessageSplitter.split() parses NetScaler in each date format, with or without zone and host", () => {
   const text = "0-PPE-1 : default TCP CONN_TERMINATE 7 0 : a";
   const timeZone = "Asia/Tokyo";
   for (const date of ["03/09/2026", "09/03/2026", "2026/03/09"]) {
@@ -424,14 +424,14 @@ test("MessageParts.of() reads NetScaler in each date format, with or without zon
   assert.deepEqual(partsOf(invalid), { ...UNTIMED, host: "lb1", text: invalid });
 });
 
-test("MessageParts.of() reads UniFi alike with and without a time", () => {
+test("MessageSplitter.split() parses UniFi the same with and without a time", () => {
   const message = "attic 02005e10a0b1,USW_MINI-2.1.0.7: LINK: port 3 is up";
   const expected = { host: "attic", app: "02005e10a0b1,USW_MINI-2.1.0.7", text: "LINK: port 3 is up" };
   assert.deepEqual(partsOf(`<13>Mar  9 09:08:07 ${message}`), { ...AT_NINE, ...expected });
   assert.deepEqual(partsOf(`<13>${message}`), { ...UNTIMED, ...expected });
 });
 
-test("MessageParts.of() does not take a tag for a host because its text begins with a time", () => {
+test("MessageSplitter.split() does not mistake a tag for a host if the text begins with a time", () => {
   assert.deepEqual(partsOf("<13>backup: Mar  9 09:08:07 done"), {
     ...UNTIMED,
     app: "backup",
@@ -443,7 +443,7 @@ test("MessageParts.of() does not take a tag for a host because its text begins w
   });
 });
 
-test("MessageParts.of() finds the host and mnemonic of IOS with its uptime as the time", () => {
+test("MessageSplitter.split() finds the host and mnemonic when IOS sends its uptime as the time", () => {
   for (const [text, expected] of [
     ["sw1: 1w2d: ", "sw1"],
     ["sw1: ", "sw1"],
@@ -455,7 +455,7 @@ test("MessageParts.of() finds the host and mnemonic of IOS with its uptime as th
   }
 });
 
-test("MessageParts.of() leaves text that only resembles a device prefix or a level alone", () => {
+test("MessageSplitter.split() ignores text that only resembles a device prefix or a level", () => {
   for (const text of ["3/10: 2026-03-09 09:08:07 copied file", "500: Mar  9 09:08:07: request failed"])
     assert.deepEqual(partsOf(`<13>backup: ${text}`), { ...UNTIMED, app: "backup", text });
   for (const text of ["*** ALERT ***: Mar  9 09:08:07: disk failed", "Error connecting: timeout"])

@@ -5,7 +5,7 @@ import { StreamFramer } from "../../../../../../logagent/inputs/syslog/wire/stre
 
 const WRONG_COUNT = "wrong count";
 
-/** A rest begins with `+`. */
+/** Frames the chunks. A continuation is prefixed with `+`. */
 function framed(chunks: readonly string[], bytesMax?: number): string[] {
   const messages: string[] = [];
   const framer = new StreamFramer(
@@ -67,21 +67,21 @@ const CASES: readonly (readonly [string, string, readonly string[], number?])[] 
 ];
 
 for (const [name, stream, expected, bytesMax] of CASES) {
-  test(`StreamFramer ${name}, wherever the reads end`, () => {
+  test(`StreamFramer ${name}, wherever the reads are split`, () => {
     assert.deepEqual(framed([...stream], bytesMax), expected, "byte by byte");
     for (let at = 1; at <= stream.length; at++)
       assert.deepEqual(framed([stream.slice(0, at), stream.slice(at)], bytesMax), expected, `split at ${at}`);
   });
 }
 
-test("StreamFramer keeps a stack trace whole that is the first message of a sender with NUL", () => {
+test("StreamFramer keeps a stack trace whole if it is the first message of a NUL-terminating sender", () => {
   assert.deepEqual(framed(["<11>failed\nTraceback\n  line 1\0", "<11>b\0"]), [
     "<11>failed\nTraceback\n  line 1",
     "<11>b",
   ]);
 });
 
-test("StreamFramer.flush() frees the memory, and the connection goes on in step", () => {
+test("StreamFramer.flush() frees the memory, and framing stays in sync", () => {
   const messages: string[] = [];
   const framer = new StreamFramer({
     onMessage: (bytes, isContinuation) => messages.push(`${isContinuation} ${bytes}`),
@@ -106,7 +106,7 @@ test("StreamFramer.flush() frees the memory, and the connection goes on in step"
 const counted = (message: string, error = 0) => `${message.length + error} ${message}`;
 const LATER = ["<14>later 1.", "<14>on port 22", "<14>two\nlines", "<14>later 4."];
 
-/** The stream in one read, one read for each frame, and split in two at every byte. */
+/** Ways to read the stream: frame by frame, byte by byte, and split in two at every byte. */
 function readsOf(frames: readonly string[]): string[][] {
   const stream = frames.join("");
   return [
@@ -116,7 +116,7 @@ function readsOf(frames: readonly string[]): string[][] {
   ];
 }
 
-/** Joins each rest to its message. */
+/** Joins each continuation to its message. */
 function joined(messages: readonly string[]): string[] {
   return messages
     .filter((message) => message !== WRONG_COUNT)
@@ -141,14 +141,14 @@ for (const damaged of ["<14>cafe creme sold", "<14>sold 12 of them", "<14>it end
   });
 }
 
-test("StreamFramer splits the messages that a count that is too large has swallowed", () => {
+test("StreamFramer separates the messages that an oversized count swallowed", () => {
   for (const extra of [5, 20, 1_234]) {
     const frames = [counted("<14>truncated", extra), ...LATER.map((one) => counted(one))];
     assert.deepEqual(framed(frames), [WRONG_COUNT, "<14>truncated", ...LATER], `${extra}`);
   }
 });
 
-test("StreamFramer keeps the messages of a sender apart that is always wrong", () => {
+test("StreamFramer separates the messages of a sender whose counts are always wrong", () => {
   const sent = Array.from({ length: 20 }, (_, index) => `<14>message ${index} ends here`);
   for (const error of [-7, -1, 1, 3]) {
     const messages = joined(framed(sent.map((one) => counted(one, error))));
@@ -156,7 +156,7 @@ test("StreamFramer keeps the messages of a sender apart that is always wrong", (
   }
 });
 
-test("StreamFramer trusts counts again after one fits, and does not wait for the next message", () => {
+test("StreamFramer trusts counts again after a correct one, and does not wait for the next message", () => {
   const messages: string[] = [];
   const framer = new StreamFramer({
     onMessage: (bytes) => messages.push(`${bytes}`),
@@ -195,7 +195,7 @@ test("StreamFramer loses no text and holds a bounded amount, whatever the counts
   );
 });
 
-test("StreamFramer keeps a number in the text that is no plausible count", () => {
+test("StreamFramer keeps a number in the text if it is not a plausible count", () => {
   const messages = framed([counted("<14>a"), "<14>got 3 <5> items\n", counted("<14>b"), counted("<14>c")]);
   assert.equal(joined(messages).join(""), "<14>a<14>got 3 <5> items<14>b<14>c");
 });
@@ -216,12 +216,12 @@ test("StreamFramer reads each byte a bounded number of times, however often the 
   }
 });
 
-test("StreamFramer keeps messages apart whose last digits run into the next count", () => {
+test("StreamFramer separates messages whose last digits run into the next count", () => {
   const sent = Array.from({ length: 20 }, (_, index) => `<14>message ${index} on port 22`);
   assert.deepEqual(joined(framed(sent.map((one) => counted(one, -2)))), sent);
 });
 
-test("StreamFramer keeps messages apart whose counts are all far too large", () => {
+test("StreamFramer separates messages whose counts are all far too large", () => {
   const sent = Array.from({ length: 20 }, (_, index) => `<14>message ${index} ends here`);
   const messages = framed(sent.map((one) => counted(one, 5_000)));
   assert.deepEqual(
