@@ -1,23 +1,23 @@
 import type { KeyValue } from "../../../store/proto/gen/kv.ts";
 import { Violation } from "../../support/simulation/violation.ts";
-import type { Chronicle, Span } from "./chronicle.ts";
+import type { KvHistory, Span } from "./chronicle.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** Checks that a Range response matches the history at the response's revision. */
 export function assertRange(
-  chronicle: Chronicle,
+  history: KvHistory,
   span: Span,
-  answer: { readonly revision: number; readonly kvs: readonly KeyValue[]; readonly what: string },
+  response: { readonly revision: number; readonly kvs: readonly KeyValue[]; readonly what: string },
 ): void {
-  chronicle.whenTold(answer.revision, () => assertToldRange(chronicle, span, answer));
+  history.whenApplied(response.revision, () => compareRange(history, span, response));
 }
 
-function assertToldRange(
-  chronicle: Chronicle,
+function compareRange(
+  history: KvHistory,
   span: Span,
   { revision, kvs, what }: Parameters<typeof assertRange>[2],
 ): void {
-  const expected = chronicle.range(span, revision);
+  const expected = history.range(span, revision);
   const isSame =
     expected.length === kvs.length &&
     kvs.every((kv, i) => {
@@ -33,14 +33,14 @@ function assertToldRange(
     });
   if (isSame) return;
   const found = kvs.map(({ key, modRevision }) => `${key}@${modRevision}`).join(" ");
-  const told = expected.map((state) => `${state.key}@${state.revision}`).join(" ");
-  throw new Violation("linearizable", `${what} at revision ${revision} saw [${found}], expected [${told}]`);
+  const wanted = expected.map((state) => `${state.key}@${state.revision}`).join(" ");
+  throw new Violation("linearizable", `${what} at revision ${revision} saw [${found}], expected [${wanted}]`);
 }
 
 /** Checks that a compare-and-swap was evaluated against the state immediately before it. */
 export function assertTxn(
-  chronicle: Chronicle,
-  answer: {
+  history: KvHistory,
+  response: {
     readonly key: string;
     readonly expected: number;
     readonly succeeded: boolean;
@@ -48,8 +48,8 @@ export function assertTxn(
     readonly what: string;
   },
 ): void {
-  const { key, expected, succeeded, revision, what } = answer;
-  const before = chronicle.at(key, succeeded ? revision - 1 : revision)?.revision ?? 0;
+  const { key, expected, succeeded, revision, what } = response;
+  const before = history.at(key, succeeded ? revision - 1 : revision)?.revision ?? 0;
   if ((before === expected) === succeeded) return;
   throw new Violation(
     "linearizable",
@@ -59,13 +59,13 @@ export function assertTxn(
 
 /** Checks that a DeleteRange removed every key in its range in one revision, and reported the right count. */
 export function assertCleared(
-  chronicle: Chronicle,
+  history: KvHistory,
   span: Span,
-  answer: { readonly revision: number; readonly deleted: number; readonly what: string },
+  response: { readonly revision: number; readonly deleted: number; readonly what: string },
 ): void {
-  const { revision, deleted, what } = answer;
-  const before = chronicle.range(span, deleted > 0 ? revision - 1 : revision).length;
-  const gone = deleted > 0 ? chronicle.deletedIn(span, revision) : 0;
+  const { revision, deleted, what } = response;
+  const before = history.range(span, deleted > 0 ? revision - 1 : revision).length;
+  const gone = deleted > 0 ? history.deletedIn(span, revision) : 0;
   if (before === deleted && gone === deleted) return;
   throw new Violation(
     "linearizable",

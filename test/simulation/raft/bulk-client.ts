@@ -12,9 +12,9 @@ import {
   TxnResponse,
 } from "../../../store/proto/gen/rpc.ts";
 import { assertCleared, assertRange, assertSerializable } from "./answer-invariants.ts";
-import type { Answer } from "./caller.ts";
+import type { CallResult } from "./caller.ts";
 import type { Span } from "./chronicle.ts";
-import { type ClientWorld, isRefusal, MemberChoice } from "./clients.ts";
+import { type ClientWorld, EndpointPicker, isDefiniteFailure } from "./clients.ts";
 import type { LeaseInvariants } from "./lease-invariants.ts";
 import type { WriteOperation } from "./operations.ts";
 
@@ -43,14 +43,14 @@ export class BulkClient {
   readonly #world: ClientWorld;
   readonly #invariants: LeaseInvariants;
   readonly #load: BulkLoad;
-  readonly #members: MemberChoice;
-  #isOver = false;
+  readonly #members: EndpointPicker;
+  #isStopped = false;
 
   constructor(world: ClientWorld, invariants: LeaseInvariants, load: BulkLoad) {
     this.#world = world;
     this.#invariants = invariants;
     this.#load = load;
-    this.#members = new MemberChoice(world);
+    this.#members = new EndpointPicker(world);
   }
 
   start(): void {
@@ -58,20 +58,21 @@ export class BulkClient {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
   }
 
   async #run(): Promise<void> {
-    const { caller, chance } = this.#world;
-    while (!this.#isOver) {
-      await caller.process.delay(chance.longTail(this.#load.pauseMs));
-      if (this.#isOver) return;
-      const lease = chance.hits(0.3) ? await this.#grant() : 0n;
-      for (let key = 0; key < this.#load.keys && !this.#isOver; key += PUTS_MAX) await this.#fill(key, lease);
-      if (this.#isOver) return;
-      const looking = this.#look();
-      await (lease !== 0n ? this.#revoke(lease) : chance.hits(0.5) ? this.#clear() : this.#clearAndMark());
-      await looking;
+    const { caller, rng } = this.#world;
+    while (!this.#isStopped) {
+      await caller.process.delay(rng.longTail(this.#load.pauseMs));
+      if (this.#isStopped) return;
+      const lease = rng.chance(0.3) ? await this.#grant() : 0n;
+      for (let key = 0; key < this.#load.keys && !this.#isStopped; key += PUTS_MAX)
+        await this.#fill(key, lease);
+      if (this.#isStopped) return;
+      const probing = this.#probe();
+      await (lease !== 0n ? this.#revoke(lease) : rng.chance(0.5) ? this.#clear() : this.#clearAndMark());
+      await probing;
     }
   }
 
@@ -89,22 +90,22 @@ export class BulkClient {
   }
 
   async #clear(): Promise<void> {
-    const { operations, chronicle, caller } = this.#world;
+    const { operations, history, caller } = this.#world;
     const span = this.#span();
     const operation = operations.beginDelete(textOf(span), caller.process.nowMs);
-    const answer = await this.#call("KV/DeleteRange", DeleteRangeRequest.encode(deleteRange(span)).finish());
-    if (!this.#isAnswered(answer, operation)) return;
-    const { header, deleted } = DeleteRangeResponse.decode(asBuffer(answer.bytes));
+    const result = await this.#call("KV/DeleteRange", DeleteRangeRequest.encode(deleteRange(span)).finish());
+    if (!this.#hasResponse(result, operation)) return;
+    const { header, deleted } = DeleteRangeResponse.decode(asBuffer(result.bytes));
     const revision = header?.revision ?? 0;
-    assertCleared(chronicle, span, { revision, deleted, what: operation.what });
-    if (deleted > 0) return operations.endDone(operation, revision, chronicle);
+    assertCleared(history, span, { revision, deleted, what: operation.what });
+    if (deleted > 0) return operations.endDone(operation, revision, history);
     operation.outcome = "done";
     operations.read(operation.what, operation.floor, revision);
   }
 
   /** Deletes in a transaction that also puts a marker, whose unique value identifies it in the history. */
   async #clearAndMark(): Promise<void> {
-    const { newValue, chronicle } = this.#world;
+    const { newValue, history } = this.#world;
     const value = newValue();
     const span = this.#span();
     const operation = this.#begin(value, `delete ${textOf(span)}, put ${MARKER}=${value}`);
@@ -113,16 +114,16 @@ export class BulkClient {
     const response = done?.responses[0]?.response;
     if (done === undefined || response?.$case !== "responseDeleteRange") return;
     const { deleted } = response.value;
-    assertCleared(chronicle, span, { revision: done.header?.revision ?? 0, deleted, what: operation.what });
+    assertCleared(history, span, { revision: done.header?.revision ?? 0, deleted, what: operation.what });
   }
 
   async #grant(): Promise<bigint> {
-    const askedMs = this.#world.caller.process.nowMs;
+    const requestedMs = this.#world.caller.process.nowMs;
     const request = LeaseGrantRequest.encode({ ID: 0n, TTL: LEASE_SECONDS }).finish();
-    const answer = await this.#call("Lease/LeaseGrant", request);
-    if (answer.kind === "error") return 0n;
-    const { ID, TTL } = LeaseGrantResponse.decode(asBuffer(answer.bytes));
-    this.#invariants.promised(ID, askedMs, TTL);
+    const result = await this.#call("Lease/LeaseGrant", request);
+    if (result.kind === "error") return 0n;
+    const { ID, TTL } = LeaseGrantResponse.decode(asBuffer(result.bytes));
+    this.#invariants.granted(ID, requestedMs, TTL);
     return ID;
   }
 
@@ -132,46 +133,46 @@ export class BulkClient {
   }
 
   /** Sends a few serializable reads to random members while they apply the deletion. */
-  async #look(): Promise<void> {
-    const { caller, chance, chronicle } = this.#world;
+  async #probe(): Promise<void> {
+    const { caller, rng, history } = this.#world;
     const what = `serializable range ${textOf(ALL)}`;
     const request = { ...asRange(ALL), serializable: true };
-    for (let looks = 0; looks < 3; looks += 1) {
-      const member = chance.pick(this.#world.endpoints());
+    for (let probes = 0; probes < 3; probes += 1) {
+      const member = rng.pick(this.#world.endpoints());
       const bytes = RangeRequest.encode(RangeRequest.fromPartial(request)).finish();
-      const answer = await caller.call(member, `${SERVICE}KV/Range`, bytes, { timeoutMs: TIMEOUT_MS });
-      if (answer.kind === "error" || member === undefined) continue;
-      const { header, kvs } = RangeResponse.decode(asBuffer(answer.bytes));
+      const result = await caller.call(member, `${SERVICE}KV/Range`, bytes, { timeoutMs: TIMEOUT_MS });
+      if (result.kind === "error" || member === undefined) continue;
+      const { header, kvs } = RangeResponse.decode(asBuffer(result.bytes));
       const revision = header?.revision ?? 0;
-      assertRange(chronicle, ALL, { revision, kvs, what });
+      assertRange(history, ALL, { revision, kvs, what });
       assertSerializable(this, member.process, revision);
     }
   }
 
   /** Picks the whole range or a random subrange. */
   #span(): Span {
-    const { chance } = this.#world;
-    if (chance.hits(0.6)) return ALL;
-    const from = chance.below(this.#load.keys);
-    return { start: keyOf(from), end: keyOf(from + 1 + chance.below(this.#load.keys)) };
+    const { rng } = this.#world;
+    if (rng.chance(0.6)) return ALL;
+    const from = rng.below(this.#load.keys);
+    return { start: keyOf(from), end: keyOf(from + 1 + rng.below(this.#load.keys)) };
   }
 
   async #txn(operation: WriteOperation, success: RequestOp[]): Promise<TxnResponse | undefined> {
-    const answer = await this.#call(
+    const result = await this.#call(
       "KV/Txn",
       TxnRequest.encode({ compare: [], success, failure: [] }).finish(),
     );
-    if (!this.#isAnswered(answer, operation)) return undefined;
-    const response = TxnResponse.decode(asBuffer(answer.bytes));
-    this.#world.operations.endDone(operation, response.header?.revision ?? 0, this.#world.chronicle);
+    if (!this.#hasResponse(result, operation)) return undefined;
+    const response = TxnResponse.decode(asBuffer(result.bytes));
+    this.#world.operations.endDone(operation, response.header?.revision ?? 0, this.#world.history);
     return response;
   }
 
-  async #call(method: string, request: Uint8Array): Promise<Answer> {
+  async #call(method: string, request: Uint8Array): Promise<CallResult> {
     const options = { timeoutMs: TIMEOUT_MS };
-    const answer = await this.#world.caller.call(this.#members.get(), SERVICE + method, request, options);
-    if (answer.kind === "error") this.#members.change();
-    return answer;
+    const result = await this.#world.caller.call(this.#members.get(), SERVICE + method, request, options);
+    if (result.kind === "error") this.#members.change();
+    return result;
   }
 
   #begin(value: string, what: string): WriteOperation {
@@ -179,10 +180,13 @@ export class BulkClient {
   }
 
   /** On an error, records the operation as failed or unknown and returns false. */
-  #isAnswered(answer: Answer, operation: WriteOperation): answer is Extract<Answer, { kind: "answer" }> {
-    if (answer.kind === "answer") return true;
-    if (isRefusal(answer.code)) this.#world.operations.endFailed(operation, answer.code);
-    else this.#world.operations.endUnknown(operation, answer.code);
+  #hasResponse(
+    result: CallResult,
+    operation: WriteOperation,
+  ): result is Extract<CallResult, { kind: "answer" }> {
+    if (result.kind === "answer") return true;
+    if (isDefiniteFailure(result.code)) this.#world.operations.endFailed(operation, result.code);
+    else this.#world.operations.endUnknown(operation, result.code);
     return false;
   }
 }

@@ -1,6 +1,6 @@
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { CallContext, Handler, ServiceTable } from "../../../store/server/rpc/service.ts";
-import type { Chance } from "./chance.ts";
+import type { SplittableRng } from "./chance.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** A member as seen by clients: a listening process and its service table. */
@@ -13,7 +13,7 @@ export interface Endpoint {
   readonly connections: Set<() => void>;
 }
 
-export type Answer =
+export type CallResult =
   | { readonly kind: "answer"; readonly bytes: Uint8Array }
   /** `code` is the store's error code, or "unreachable", "broken" (connection) or "deadline". */
   | { readonly kind: "error"; readonly code: string; readonly message: string };
@@ -36,12 +36,16 @@ const GONE = new Error("the client has gone");
 export class Caller {
   /** The process that runs the clients. It is never killed. */
   readonly process: SimProcess;
-  readonly #chance: Chance;
+  readonly #rng: SplittableRng;
   readonly #delayMs: number;
 
-  constructor(options: { readonly process: SimProcess; readonly chance: Chance; readonly delayMs: number }) {
+  constructor(options: {
+    readonly process: SimProcess;
+    readonly rng: SplittableRng;
+    readonly delayMs: number;
+  }) {
     this.process = options.process;
-    this.#chance = options.chance;
+    this.#rng = options.rng;
     this.#delayMs = options.delayMs;
   }
 
@@ -51,12 +55,12 @@ export class Caller {
     path: string,
     request: Uint8Array,
     options: { readonly timeoutMs: number },
-  ): Promise<Answer> {
+  ): Promise<CallResult> {
     return new Promise((resolve) => {
-      const end = (answer: Answer) => {
+      const end = (result: CallResult) => {
         stream.close();
         this.process.cancel(timer);
-        resolve(answer);
+        resolve(result);
       };
       const timer = this.process.after(options.timeoutMs, () => end(error("deadline", "the client gave up")));
       const stream = this.open(endpoint, path, request, {
@@ -99,7 +103,7 @@ export class Caller {
     const { process } = endpoint;
     const aborting = new AbortController();
     const onBroken = () => end("broken", "the connection broke");
-    const forget = process.onEnd(onBroken);
+    const unsubscribe = process.onEnd(onBroken);
     endpoint.connections.add(onBroken);
     process.after(this.#delay(), () => {
       const respond = (bytes: Uint8Array): Promise<void> => {
@@ -116,7 +120,7 @@ export class Caller {
     return {
       close: () => {
         isOver = true;
-        forget();
+        unsubscribe();
         endpoint.connections.delete(onBroken);
         process.after(this.#delay(), () => aborting.abort(GONE));
       },
@@ -124,7 +128,7 @@ export class Caller {
   }
 
   #delay(): number {
-    return this.#chance.longTail(this.#delayMs);
+    return this.#rng.longTail(this.#delayMs);
   }
 }
 
@@ -143,6 +147,6 @@ async function* once(request: Uint8Array): AsyncGenerator<Uint8Array> {
   yield request;
 }
 
-function error(code: string, message: string): Answer {
+function error(code: string, message: string): CallResult {
   return { kind: "error", code, message };
 }

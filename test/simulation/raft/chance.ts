@@ -1,7 +1,7 @@
 import { type Random, seededRandom } from "../../../base/random.ts";
 
 /** A seeded PRNG. Each component forks its own, so that an extra draw in one does not shift the others' sequences. */
-export class Chance implements Random {
+export class SplittableRng implements Random {
   readonly #random: Random;
 
   constructor(seed: number) {
@@ -16,12 +16,12 @@ export class Chance implements Random {
     return this.#random.uint64();
   }
 
-  fork(): Chance {
-    return new Chance(Math.floor(this.next() * 2 ** 32));
+  fork(): SplittableRng {
+    return new SplittableRng(Math.floor(this.next() * 2 ** 32));
   }
 
   /** Returns true with the given probability. */
-  hits(probability: number): boolean {
+  chance(probability: number): boolean {
     return this.next() < probability;
   }
 

@@ -12,7 +12,7 @@ export interface KeyState {
   readonly lease: bigint;
 }
 
-export interface Chapter {
+export interface Changeset {
   readonly revision: number;
   /** When the first member applied it. */
   readonly atMs: number;
@@ -24,29 +24,29 @@ export interface Chapter {
  * The reference history: the events of each revision, as reported by the first member to apply it. All other members
  * must report the same bytes. Client responses and watch events are checked against it.
  */
-export class Chronicle {
+export class KvHistory {
   /** Revision r is at index r - 2, because revision 1 is the empty store. */
-  readonly #chapters: Chapter[] = [];
+  readonly #changesets: Changeset[] = [];
   readonly #keys = new Map<string, KeyState[]>();
-  readonly #onChapter: (chapter: Chapter) => void;
+  readonly #onChangeset: (changeset: Changeset) => void;
   /** Deferred checks, by the revision that they wait for. */
   readonly #awaited = new Map<number, (() => void)[]>();
 
-  constructor(onChapter: (chapter: Chapter) => void) {
-    this.#onChapter = onChapter;
+  constructor(onChangeset: (changeset: Changeset) => void) {
+    this.#onChangeset = onChangeset;
   }
 
   get revision(): number {
-    return this.#chapters.length + 1;
+    return this.#changesets.length + 1;
   }
 
-  chapter(revision: number): Chapter | undefined {
-    return this.#chapters[revision - 2];
+  changeset(revision: number): Changeset | undefined {
+    return this.#changesets[revision - 2];
   }
 
   /** Adds a member's events for a revision, or compares them if the revision is already known. */
-  tell(member: string, revision: number, events: readonly Uint8Array[], atMs: number): void {
-    const known = this.chapter(revision);
+  add(member: string, revision: number, events: readonly Uint8Array[], atMs: number): void {
+    const known = this.changeset(revision);
     if (known !== undefined) {
       if (isSame(known.events, events)) return;
       throw new Violation(
@@ -58,9 +58,9 @@ export class Chronicle {
       throw new Violation("watch complete", `${member} tells of revision ${revision} after ${this.revision}`);
     }
     const changes = events.map((event) => this.#change(Event.decode(Buffer.from(event)), revision));
-    const chapter = { revision, atMs, changes, events };
-    this.#chapters.push(chapter);
-    this.#onChapter(chapter);
+    const changeset = { revision, atMs, changes, events };
+    this.#changesets.push(changeset);
+    this.#onChangeset(changeset);
     const awaiting = this.#awaited.get(revision) ?? [];
     this.#awaited.delete(revision);
     for (const run of awaiting) run();
@@ -70,7 +70,7 @@ export class Chronicle {
    * Runs `check` once the history has `revision`. A member notifies its watchers one at a time, so a client can see a
    * revision before the history does.
    */
-  whenTold(revision: number, check: () => void): void {
+  whenApplied(revision: number, check: () => void): void {
     const awaiting = this.#awaited.get(revision);
     if (revision <= this.revision) check();
     else if (awaiting === undefined) this.#awaited.set(revision, [check]);
@@ -100,21 +100,21 @@ export class Chronicle {
 
   /** Returns the encoded events of one revision that fall in the range. */
   eventsOf(range: Span, revision: number): readonly Uint8Array[] {
-    const chapter = this.chapter(revision);
-    if (chapter === undefined) return [];
-    return chapter.events.filter((_, i) => isIn(range, (chapter.changes[i] as KeyState).key));
+    const changeset = this.changeset(revision);
+    if (changeset === undefined) return [];
+    return changeset.events.filter((_, i) => isIn(range, (changeset.changes[i] as KeyState).key));
   }
 
   /** Counts the keys in the range that one revision deleted. */
   deletedIn(range: Span, revision: number): number {
-    const { changes } = this.chapter(revision) ?? { changes: [] };
+    const { changes } = this.changeset(revision) ?? { changes: [] };
     return changes.filter(({ key, value }) => value === undefined && isIn(range, key)).length;
   }
 
   /** Returns the first revision in [from, through] with an event in the range. */
   nextIn(range: Span, from: number, through: number): number | undefined {
     for (let revision = Math.max(from, 2); revision <= through; revision += 1) {
-      const { changes } = this.chapter(revision) ?? { changes: [] };
+      const { changes } = this.changeset(revision) ?? { changes: [] };
       if (changes.some(({ key }) => isIn(range, key))) return revision;
     }
     return undefined;

@@ -1,13 +1,13 @@
 import type { Caller, Endpoint } from "./caller.ts";
-import type { Chance } from "./chance.ts";
-import type { Chronicle } from "./chronicle.ts";
+import type { SplittableRng } from "./chance.ts";
+import type { KvHistory } from "./chronicle.ts";
 import type { Operations } from "./operations.ts";
 
 /** The dependencies of a simulated client. */
 export interface ClientWorld {
   readonly caller: Caller;
-  readonly chance: Chance;
-  readonly chronicle: Chronicle;
+  readonly rng: SplittableRng;
+  readonly history: KvHistory;
   readonly operations: Operations;
   /** The members that clients know of. Undefined stands for one that is down. */
   readonly endpoints: () => readonly (Endpoint | undefined)[];
@@ -20,7 +20,7 @@ export interface ClientWorld {
 }
 
 /** Error codes which guarantee that a write was not applied and never will be. */
-const REFUSALS: ReadonlySet<string> = new Set([
+const DEFINITE_FAILURES: ReadonlySet<string> = new Set([
   "unreachable",
   "NoLeader",
   "TooManyRequests",
@@ -32,12 +32,12 @@ const REFUSALS: ReadonlySet<string> = new Set([
   "NotSupportedForLearner",
 ]);
 
-export function isRefusal(code: string): boolean {
-  return REFUSALS.has(code);
+export function isDefiniteFailure(code: string): boolean {
+  return DEFINITE_FAILURES.has(code);
 }
 
 /** Sticks to one member until `change()` is called, then picks a random one. */
-export class MemberChoice {
+export class EndpointPicker {
   readonly #world: ClientWorld;
   #chosen: Endpoint | undefined;
 
@@ -47,8 +47,7 @@ export class MemberChoice {
 
   get(): Endpoint | undefined {
     const all = this.#world.endpoints();
-    if (this.#chosen === undefined || !all.includes(this.#chosen))
-      this.#chosen = this.#world.chance.pick(all);
+    if (this.#chosen === undefined || !all.includes(this.#chosen)) this.#chosen = this.#world.rng.pick(all);
     return this.#chosen;
   }
 

@@ -1,23 +1,23 @@
 import { type ConfChange, encodeConfChange } from "../../../store/raft/conf-change.ts";
 import type { ConfState, Entry, Message, RaftCore } from "../../../store/raft/types.ts";
 import { Violation } from "../../support/simulation/violation.ts";
-import { Chance } from "./chance.ts";
+import { SplittableRng } from "./chance.ts";
 import { CoreDisk, type ListSnapshot } from "./core-disk.ts";
 import { CoreMember } from "./core-member.ts";
 import type { CorePlan } from "./core-plan.ts";
 import { MessageLog } from "./message-log.ts";
-import { fairWeather, Network } from "./network.ts";
+import { healthyLink, Network } from "./network.ts";
 import { RaftInvariants } from "./raft-invariants.ts";
 import { SimProcess } from "./sim-process.ts";
 import { Timeline } from "./timeline.ts";
 
-interface Place {
+interface Slot {
   readonly disk: CoreDisk;
   member: CoreMember | undefined;
 }
 
 /** A pending linearizable read. It must observe at least `atIndex`. */
-interface Asked {
+interface PendingRead {
   readonly member: CoreMember;
   readonly atIndex: number;
 }
@@ -36,11 +36,11 @@ export class CoreCluster {
   readonly timeline = new Timeline();
   readonly invariants = new RaftInvariants();
   readonly log: MessageLog;
-  readonly chance: Chance;
+  readonly rng: SplittableRng;
   readonly network: Network;
   /** The process that runs the clients and the fault injector. It is never killed. */
-  readonly outside: SimProcess;
-  readonly places = new Map<bigint, Place>();
+  readonly external: SimProcess;
+  readonly slots = new Map<bigint, Slot>();
   acknowledged = 0;
   readsServed = 0;
   readonly #options: CoreClusterOptions;
@@ -49,32 +49,32 @@ export class CoreCluster {
   #contexts = 0n;
   readonly #proposed = new Map<string, CoreMember>();
   readonly #indexOf = new Map<string, number>();
-  readonly #reads = new Map<bigint, Asked>();
+  readonly #reads = new Map<bigint, PendingRead>();
   /** The highest index that was acknowledged to its proposer. */
   #acknowledgedIndex = 0;
   #nextId: bigint;
 
   constructor(options: CoreClusterOptions) {
     this.#options = options;
-    this.chance = new Chance(options.seed);
+    this.rng = new SplittableRng(options.seed);
     this.log = new MessageLog(this.timeline, { kept: 60 });
-    this.network = new Network(this.timeline, this.chance.fork(), fairWeather(options.plan.delayMs));
-    this.outside = this.#process("outside");
+    this.network = new Network(this.timeline, this.rng.fork(), healthyLink(options.plan.delayMs));
+    this.external = this.#process("outside");
     const ids = Array.from({ length: options.plan.members }, (_, i) => BigInt(i + 1));
     this.#nextId = BigInt(options.plan.members + 1);
     const bootstrap = ids.map((id, i) => addVoter(id, i + 1));
     for (const id of ids) {
-      this.places.set(id, { disk: new CoreDisk(bootstrap), member: undefined });
+      this.slots.set(id, { disk: new CoreDisk(bootstrap), member: undefined });
       this.start(id);
     }
   }
 
   ids(): readonly bigint[] {
-    return [...this.places.keys()];
+    return [...this.slots.keys()];
   }
 
   get members(): readonly CoreMember[] {
-    return [...this.places.values()].flatMap(({ member }) => member ?? []);
+    return [...this.slots.values()].flatMap(({ member }) => member ?? []);
   }
 
   leader(): bigint | undefined {
@@ -83,13 +83,13 @@ export class CoreCluster {
   }
 
   start(id: bigint): void {
-    const place = this.places.get(id);
-    if (place === undefined || place.member !== undefined) return;
-    place.member = new CoreMember({
+    const slot = this.slots.get(id);
+    if (slot === undefined || slot.member !== undefined) return;
+    slot.member = new CoreMember({
       id,
-      disk: place.disk,
+      disk: slot.disk,
       process: this.#process(id.toString(16)),
-      chance: this.chance.fork(),
+      rng: this.rng.fork(),
       invariants: this.invariants,
       tickMs: 100,
       limits: this.#options.plan.limits,
@@ -101,25 +101,25 @@ export class CoreCluster {
   }
 
   crash(id: bigint): void {
-    const place = this.places.get(id);
-    place?.member?.process.kill();
-    place?.member?.crash();
-    if (place !== undefined) place.member = undefined;
+    const slot = this.slots.get(id);
+    slot?.member?.process.kill();
+    slot?.member?.crash();
+    if (slot !== undefined) slot.member = undefined;
   }
 
   propose(id: bigint): void {
-    const member = this.places.get(id)?.member;
-    if (member === undefined || member.process.fate !== "alive") return;
+    const member = this.slots.get(id)?.member;
+    if (member === undefined || member.process.state !== "alive") return;
     this.#values += 1;
-    const value = `v${this.#values}`.padEnd(this.chance.hits(0.1) ? 300 : 1, ".");
+    const value = `v${this.#values}`.padEnd(this.rng.chance(0.1) ? 300 : 1, ".");
     if (member.core.propose(Buffer.from(value)) !== "accepted") return;
     this.#proposed.set(value, member);
     member.schedule();
   }
 
   read(id: bigint): void {
-    const member = this.places.get(id)?.member;
-    if (member === undefined || member.process.fate !== "alive") return;
+    const member = this.slots.get(id)?.member;
+    if (member === undefined || member.process.state !== "alive") return;
     this.#contexts += 1n;
     if (member.core.readIndex(this.#contexts) !== "accepted") return;
     this.#reads.set(this.#contexts, { member, atIndex: this.#acknowledgedIndex });
@@ -128,8 +128,8 @@ export class CoreCluster {
 
   /** Proposes a configuration change at member `at`. It is silently dropped if that member knows no leader. */
   change(at: bigint, change: ConfChange): void {
-    const member = this.places.get(at)?.member;
-    if (member === undefined || member.process.fate !== "alive") return;
+    const member = this.slots.get(at)?.member;
+    if (member === undefined || member.process.state !== "alive") return;
     member.core.proposeConfChange(change);
     member.schedule();
   }
@@ -138,7 +138,7 @@ export class CoreCluster {
   join(): bigint {
     const id = this.#nextId;
     this.#nextId += 1n;
-    this.places.set(id, { disk: new CoreDisk([]), member: undefined });
+    this.slots.set(id, { disk: new CoreDisk([]), member: undefined });
     this.start(id);
     return id;
   }
@@ -159,7 +159,7 @@ export class CoreCluster {
         this.#sendSnapshot(sender, message, snapshot);
         continue;
       }
-      const receiver = this.places.get(message.to)?.member;
+      const receiver = this.slots.get(message.to)?.member;
       if (receiver === undefined) continue;
       this.network.send(sender, receiver, () => {
         this.log.delivered(message);
@@ -170,7 +170,7 @@ export class CoreCluster {
 
   /** Like the real transport, always reports the outcome to the sender eventually. */
   #sendSnapshot(sender: CoreMember, message: Message, content: ListSnapshot): void {
-    const receiver = this.places.get(message.to)?.member;
+    const receiver = this.slots.get(message.to)?.member;
     let isOver = false;
     const report = (outcome: "delivered" | "failed") => {
       if (isOver) return;
@@ -207,14 +207,14 @@ export class CoreCluster {
   }
 
   #served(context: bigint, member: CoreMember): void {
-    const asked = this.#reads.get(context);
-    if (asked === undefined || asked.member !== member) return;
+    const pending = this.#reads.get(context);
+    if (pending === undefined || pending.member !== member) return;
     this.#reads.delete(context);
     this.readsServed += 1;
-    if (member.appliedIndex >= asked.atIndex) return;
+    if (member.appliedIndex >= pending.atIndex) return;
     throw new Violation(
       "linearizable read",
-      `${member.id.toString(16)} serves a read at ${member.appliedIndex}; ${asked.atIndex} was acknowledged before it came`,
+      `${member.id.toString(16)} serves a read at ${member.appliedIndex}; ${pending.atIndex} was acknowledged before it came`,
     );
   }
 }

@@ -28,7 +28,7 @@ export class CoreDisk {
   constructor(bootstrap: readonly Entry[]) {
     this.#entries = [...bootstrap];
     this.#hardState = { term: bootstrap.length > 0 ? 1 : 0, vote: 0n, commit: bootstrap.length };
-    this.#snapshot = { meta: { ...NOTHING, confState: NOBODY }, values: [] };
+    this.#snapshot = { meta: { ...NOTHING, confState: EMPTY_CONF_STATE }, values: [] };
   }
 
   get snapshot(): ListSnapshot {
@@ -43,9 +43,9 @@ export class CoreDisk {
       this.#entries = [];
     }
     for (const entry of entries) {
-      const place = entry.index - this.#compacted.index - 1;
-      if (place < 0) continue;
-      this.#entries.length = Math.min(this.#entries.length, place);
+      const position = entry.index - this.#compacted.index - 1;
+      if (position < 0) continue;
+      this.#entries.length = Math.min(this.#entries.length, position);
       this.#entries.push(entry);
     }
     this.#hardState = hardState ?? this.#hardState;
@@ -57,7 +57,7 @@ export class CoreDisk {
   }
 
   /** Discards the log up to and including `index`. */
-  cut(index: number): void {
+  compact(index: number): void {
     const last = this.#entries[index - this.#compacted.index - 1];
     if (last === undefined) return;
     this.#entries.splice(0, index - this.#compacted.index);
@@ -77,7 +77,7 @@ export class CoreDisk {
   }
 }
 
-export const NOBODY: ConfState = {
+export const EMPTY_CONF_STATE: ConfState = {
   voters: [],
   votersOutgoing: [],
   learners: [],

@@ -10,7 +10,7 @@ import type {
   SnapshotMeta,
   Write,
 } from "../../../store/raft/types.ts";
-import type { Chance } from "./chance.ts";
+import type { SplittableRng } from "./chance.ts";
 import type { CoreDisk, ListSnapshot } from "./core-disk.ts";
 import { ObservedCore } from "./observed-core.ts";
 import type { RaftInvariants } from "./raft-invariants.ts";
@@ -23,7 +23,7 @@ export interface CoreMemberOptions {
   readonly id: bigint;
   readonly disk: CoreDisk;
   readonly process: SimProcess;
-  readonly chance: Chance;
+  readonly rng: SplittableRng;
   readonly invariants: RaftInvariants;
   readonly tickMs: number;
   readonly limits: RaftLimits;
@@ -54,7 +54,7 @@ export class CoreMember {
   readonly #reads: { readonly index: number; readonly context: bigint }[] = [];
 
   constructor(options: CoreMemberOptions) {
-    const { id, disk, process, chance, invariants } = options;
+    const { id, disk, process, rng, invariants } = options;
     this.id = id;
     this.process = process;
     this.disk = disk;
@@ -71,7 +71,7 @@ export class CoreMember {
         validateConfChanges: true,
         batchProposals: true,
       },
-      random: chance.fork(),
+      random: rng.fork(),
       snapshot: () => this.disk.snapshot.meta,
     });
     const core = options.wrap?.(raft) ?? raft;
@@ -102,7 +102,7 @@ export class CoreMember {
   schedule(): void {
     if (this.#turnIsDue) return;
     this.#turnIsDue = true;
-    this.process.after(this.#options.chance.next() * 0.2, () => {
+    this.process.after(this.#options.rng.next() * 0.2, () => {
       this.#turnIsDue = false;
       this.#turn();
     });
@@ -110,27 +110,27 @@ export class CoreMember {
 
   /** Simulates power loss: a random prefix of the pending writes reaches the disk. */
   crash(): void {
-    const kept = this.#options.chance.below(this.#writes.length + 1);
+    const kept = this.#options.rng.below(this.#writes.length + 1);
     for (const write of this.#writes.slice(0, kept)) this.#toDisk(write);
   }
 
   #tick(): void {
-    const { process, tickMs, chance } = this.#options;
-    process.after(tickMs * (0.9 + 0.2 * chance.next()), () => {
+    const { process, tickMs, rng } = this.#options;
+    process.after(tickMs * (0.9 + 0.2 * rng.next()), () => {
       this.core.tick();
-      this.#handOver();
+      this.#transferIfRemoved();
       this.#turn();
-      if (chance.hits(0.02)) this.#flush();
+      if (rng.chance(0.02)) this.#flush();
       this.#tick();
     });
   }
 
   /** A removed leader transfers leadership. This is the caller's job, because stepDownOnRemoval is off. */
-  #handOver(): void {
+  #transferIfRemoved(): void {
     const { voters } = this.#applied.confState;
     const { role, transferee } = this.core.status;
     if (role !== "leader" || transferee !== 0n || voters.length === 0 || voters.includes(this.id)) return;
-    this.core.transferLeader(this.#options.chance.pick(voters));
+    this.core.transferLeader(this.#options.rng.pick(voters));
   }
 
   #turn(): void {
@@ -177,7 +177,7 @@ export class CoreMember {
     const [write] = this.#writes;
     if (this.#isWriting || write === undefined) return;
     this.#isWriting = true;
-    this.process.after(this.#options.chance.longTail(this.writeMs), () => {
+    this.process.after(this.#options.rng.longTail(this.writeMs), () => {
       this.#isWriting = false;
       this.#writes.shift();
       this.#toDisk(write);
@@ -208,6 +208,6 @@ export class CoreMember {
   #flush(): void {
     if (this.#applied.index <= this.disk.snapshot.meta.index) return;
     this.disk.flush({ meta: this.#applied, values: [...this.#values] });
-    this.disk.cut(this.core.compact(this.#applied.index, KEPT));
+    this.disk.compact(this.core.compact(this.#applied.index, KEPT));
   }
 }

@@ -1,12 +1,12 @@
 import type { RaftLimits } from "../../../store/raft/types.ts";
-import { Chance } from "./chance.ts";
+import { SplittableRng } from "./chance.ts";
 import type { Intensity } from "./faults.ts";
 
 /** The parameters of a bare-core run, derived from the seed. */
 export interface CorePlan extends Intensity {
-  readonly chance: Chance;
+  readonly rng: SplittableRng;
   /** "elections": short-lived leaders, a slow network and one entry per append (Raft paper, figure 8). */
-  readonly theme: "any" | "elections";
+  readonly profile: "any" | "elections";
   readonly members: number;
   readonly virtualMs: number;
   /** Client calls per second. */
@@ -17,36 +17,36 @@ export interface CorePlan extends Intensity {
 }
 
 export function corePlanOf(seed: number): CorePlan {
-  const chance = new Chance(seed ^ 0x5eed);
-  const theme = chance.pick(["any", "any", "any", "elections"] as const);
+  const rng = new SplittableRng(seed ^ 0x5eed);
+  const profile = rng.pick(["any", "any", "any", "elections"] as const);
   const common = {
-    chance,
-    theme,
-    virtualMs: 60_000 * (chance.hits(0.8) ? 1 : 1 + chance.below(5)),
-    callRate: chance.pick([2, 10, 30, 100]),
-    limits: limitsOf(chance),
+    rng,
+    profile,
+    virtualMs: 60_000 * (rng.chance(0.8) ? 1 : 1 + rng.below(5)),
+    callRate: rng.pick([2, 10, 30, 100]),
+    limits: limitsOf(rng),
   };
-  if (theme === "elections") {
+  if (profile === "elections") {
     const limits = { ...common.limits, appendBytes: 0, electionTicks: 4 };
-    return { ...common, limits, members: 3, delayMs: chance.pick([10, 30]), pauseMs: 1000, durationMs: 3000 };
+    return { ...common, limits, members: 3, delayMs: rng.pick([10, 30]), pauseMs: 1000, durationMs: 3000 };
   }
   return {
     ...common,
-    members: chance.pick([1, 2, 3, 3, 3, 3, 4, 5]),
-    delayMs: chance.pick([0.3, 0.3, 3, 30]),
-    pauseMs: chance.pick([500, 2000, 5000]),
-    durationMs: chance.pick([1000, 3000, 8000]),
+    members: rng.pick([1, 2, 3, 3, 3, 3, 4, 5]),
+    delayMs: rng.pick([0.3, 0.3, 3, 30]),
+    pauseMs: rng.pick([500, 2000, 5000]),
+    durationMs: rng.pick([1000, 3000, 8000]),
   };
 }
 
 /** The limits are small so that runs reach them. */
-function limitsOf(chance: Chance): RaftLimits {
+function limitsOf(rng: SplittableRng): RaftLimits {
   return {
     electionTicks: 10,
     heartbeatTicks: 1,
     uncommittedBytes: 2000,
-    appendBytes: chance.pick([0, 200, 5000]),
-    inflightMessages: chance.pick([1, 4, 100]),
+    appendBytes: rng.pick([0, 200, 5000]),
+    inflightMessages: rng.pick([1, 4, 100]),
     inflightBytes: 1000,
     applyingBytes: 200,
     pendingReads: 8,

@@ -18,9 +18,9 @@ export function withTime({ counts, slowest }: CpuTimes, seed: number, ms: number
 }
 
 /** Returns the quantile `part` (0 to 1), with a resolution of 10 ms. */
-export function percentileMs({ counts }: CpuTimes, part: number): number {
+export function percentileMs({ counts }: CpuTimes, quantile: number): number {
   const steps = Object.entries(counts).map(([step, count]) => ({ step: Number(step), count }));
-  let left = part * steps.reduce((sum, { count }) => sum + count, 0);
+  let left = quantile * steps.reduce((sum, { count }) => sum + count, 0);
   for (const { step, count } of steps.sort((a, b) => a.step - b.step)) {
     left -= count;
     if (left <= 0) return step * STEP_MS;

@@ -10,27 +10,27 @@ import { digestOf, type World } from "./world.ts";
 const FROM_FIRST_KEY = Buffer.from([0]);
 
 /** True once all members are up, caught up and flushed, all leases have ended, and all watches are current. */
-export function isQuiet(world: World): boolean {
-  return unquiet(world) === "";
+export function isQuiescent(world: World): boolean {
+  return whyNotQuiescent(world) === "";
 }
 
 /** Lists what keeps the cluster from being quiescent. Empty if nothing does. */
-export function unquiet(world: World): string {
-  const { cluster, invariants, chronicle, leases } = world;
+export function whyNotQuiescent(world: World): string {
+  const { cluster, invariants, history, leases } = world;
   const reasons: string[] = [];
-  const members = cluster.living();
+  const members = cluster.running();
   if (!world.operator.isSettled) reasons.push("members and machines are not the same");
   if (members.length < cluster.ids().length)
     reasons.push(`${members.length} of ${cluster.ids().length} are open`);
   if (!members.some(({ replica }) => replica.status.role === "leader")) reasons.push("nobody leads");
   for (const { replica } of members) {
     const { state, status } = replica;
-    const isEven =
+    const isCaughtUp =
       status.applied >= invariants.committedIndex &&
       status.lastIndex === status.applied &&
       state.flushedIndex === state.appliedIndex &&
-      state.revision === chronicle.revision;
-    if (!isEven) reasons.push(describe(world, { replica }));
+      state.revision === history.revision;
+    if (!isCaughtUp) reasons.push(describe(world, { replica }));
   }
   if (leases.open > 0) reasons.push(`${leases.open} leases have not ended`);
   for (const watch of world.watchClients) if (!watch.isCurrent) reasons.push(watch.describe());
@@ -39,7 +39,7 @@ export function unquiet(world: World): string {
 
 /** Checks that all members have identical state, and that a client request explains every deletion. */
 export function assertAgreement(world: World): void {
-  const [first, ...others] = world.cluster.living();
+  const [first, ...others] = world.cluster.running();
   if (first === undefined) return;
   for (const other of others) {
     const [own, their] = [hashOf(first), hashOf(other)];
@@ -47,18 +47,22 @@ export function assertAgreement(world: World): void {
     throw new Violation("equal state", `${nameOf(first)} has ${own}, ${nameOf(other)} has ${their}`);
   }
   assertContent(world, first);
-  const { firstAwaited } = world.chronicle;
+  const { firstAwaited } = world.history;
   if (firstAwaited !== undefined)
     throw new Violation("linearizable", `somebody saw revision ${firstAwaited}, which nobody has applied`);
   world.operations.assertDeletesExplained();
 }
 
 /** Checks that the member's key space equals the history at its final revision. */
-function assertContent({ chronicle }: World, { replica }: SimMember): void {
+function assertContent({ history }: World, { replica }: SimMember): void {
   const everything = RangeRequest.fromPartial({ key: FROM_FIRST_KEY, rangeEnd: FROM_FIRST_KEY });
   const { kvs, revision } = runAtOnce(replica.state.range(everything));
-  const answer = { revision, kvs: kvs.map((kv) => KeyValue.decode(Buffer.from(kv))), what: "the last read" };
-  assertRange(chronicle, { start: "", end: "\xff\xff" }, answer);
+  const response = {
+    revision,
+    kvs: kvs.map((kv) => KeyValue.decode(Buffer.from(kv))),
+    what: "the last read",
+  };
+  assertRange(history, { start: "", end: "\xff\xff" }, response);
 }
 
 /** Combines HashKV, which is independent of compaction progress, with digests of the uncompacted buckets. */
@@ -74,11 +78,11 @@ function nameOf({ replica }: SimMember): string {
   return replica.memberId.toString(16);
 }
 
-function describe({ invariants, chronicle }: World, { replica }: Pick<SimMember, "replica">): string {
+function describe({ invariants, history }: World, { replica }: Pick<SimMember, "replica">): string {
   const { id, role, term, leader, commit, applied, lastIndex } = replica.status;
   const { flushedIndex, revision } = replica.state;
   return (
     `${id.toString(16)} ${role} of ${leader.toString(16)} t${term} last ${lastIndex} commit ${commit} of ${invariants.committedIndex} ` +
-    `applied ${applied} flushed ${flushedIndex} revision ${revision} of ${chronicle.revision}`
+    `applied ${applied} flushed ${flushedIndex} revision ${revision} of ${history.revision}`
   );
 }

@@ -4,7 +4,7 @@ import { InternalRaftRequest } from "../../../store/proto/gen/internal.ts";
 import type { Entry } from "../../../store/raft/types.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 
-interface Line {
+interface LedgerRow {
   /** A checksum of the apply result, including its revision. */
   readonly outcome: number;
 }
@@ -18,7 +18,7 @@ export interface FirstApplied {
 
 /** Checks that applying a log entry gives the same result on every member, also after restarts. */
 export class EntryLedger {
-  readonly #lines: (Line | undefined)[] = [];
+  readonly #rows: (LedgerRow | undefined)[] = [];
   readonly #requestIds = new Map<bigint, number>();
   readonly #onFirst: (entry: FirstApplied) => void;
 
@@ -28,9 +28,9 @@ export class EntryLedger {
 
   applied(member: string, entry: Entry, applied: Applied): void {
     const outcome = digest(applied);
-    const known = this.#lines[entry.index];
+    const known = this.#rows[entry.index];
     if (known === undefined) {
-      this.#lines[entry.index] = { outcome };
+      this.#rows[entry.index] = { outcome };
       this.#first(entry, applied);
     } else if (known.outcome !== outcome) {
       throw new Violation(

@@ -1,4 +1,4 @@
-import type { Chance } from "./chance.ts";
+import type { SplittableRng } from "./chance.ts";
 import type { MessageLog } from "./message-log.ts";
 import type { SimProcess } from "./sim-process.ts";
 
@@ -8,14 +8,14 @@ export interface Fault {
   /** Its relative probability. */
   readonly weight: number;
   /** Returns undefined if the fault does not apply right now. */
-  strike(): Struck | undefined;
+  inject(): InjectedFault | undefined;
 }
 
-export interface Struck {
+export interface InjectedFault {
   /** The target and parameters, for the log. */
   readonly what: string;
   /** Ends the fault. A no-op for instantaneous faults. */
-  mend(): void;
+  heal(): void;
 }
 
 export interface Intensity {
@@ -26,60 +26,60 @@ export interface Intensity {
 }
 
 /** Injects random faults until `stop()`, which heals them all. Jepsen calls this the nemesis. */
-export class FaultDirector {
+export class FaultInjector {
   readonly #process: SimProcess;
-  readonly #chance: Chance;
+  readonly #rng: SplittableRng;
   readonly #faults: readonly Fault[];
   readonly #intensity: Intensity;
   readonly #log: MessageLog;
-  readonly #mends = new Set<() => void>();
-  #isOver = false;
+  readonly #active = new Set<() => void>();
+  #isStopped = false;
 
   constructor(options: {
     readonly process: SimProcess;
-    readonly chance: Chance;
+    readonly rng: SplittableRng;
     readonly faults: readonly Fault[];
     readonly intensity: Intensity;
     readonly log: MessageLog;
   }) {
     this.#process = options.process;
-    this.#chance = options.chance;
+    this.#rng = options.rng;
     this.#faults = options.faults;
     this.#intensity = options.intensity;
     this.#log = options.log;
   }
 
   start(): void {
-    this.#process.after(this.#chance.longTail(this.#intensity.pauseMs), () => {
-      if (this.#isOver) return;
-      this.#strikeOne();
+    this.#process.after(this.#rng.longTail(this.#intensity.pauseMs), () => {
+      if (this.#isStopped) return;
+      this.#injectOne();
       this.start();
     });
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#log.note("faults stop");
-    for (const mend of [...this.#mends]) mend();
+    for (const heal of [...this.#active]) heal();
   }
 
-  #strikeOne(): void {
+  #injectOne(): void {
     const fault = this.#pick();
-    const struck = fault?.strike();
-    if (fault === undefined || struck === undefined) return;
-    const label = `${fault.name} ${struck.what}`.trimEnd();
+    const injected = fault?.inject();
+    if (fault === undefined || injected === undefined) return;
+    const label = `${fault.name} ${injected.what}`.trimEnd();
     this.#log.note(`fault: ${label}`);
-    const mend = () => {
-      if (!this.#mends.delete(mend)) return;
+    const heal = () => {
+      if (!this.#active.delete(heal)) return;
       this.#log.note(`mended: ${label}`);
-      struck.mend();
+      injected.heal();
     };
-    this.#mends.add(mend);
-    this.#process.after(this.#chance.longTail(this.#intensity.durationMs), mend);
+    this.#active.add(heal);
+    this.#process.after(this.#rng.longTail(this.#intensity.durationMs), heal);
   }
 
   #pick(): Fault | undefined {
-    let rest = this.#chance.next() * this.#faults.reduce((sum, { weight }) => sum + weight, 0);
+    let rest = this.#rng.next() * this.#faults.reduce((sum, { weight }) => sum + weight, 0);
     return this.#faults.find(({ weight }) => {
       rest -= weight;
       return rest < 0;

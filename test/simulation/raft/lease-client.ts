@@ -5,8 +5,8 @@ import {
   LeaseKeepAliveResponse,
   LeaseRevokeRequest,
 } from "../../../store/proto/gen/rpc.ts";
-import type { Answer } from "./caller.ts";
-import { type ClientWorld, MemberChoice } from "./clients.ts";
+import type { CallResult } from "./caller.ts";
+import { type ClientWorld, EndpointPicker } from "./clients.ts";
 import type { KvClient } from "./kv-client.ts";
 import type { LeaseInvariants } from "./lease-invariants.ts";
 
@@ -18,15 +18,15 @@ export class LeaseClient {
   readonly #world: ClientWorld;
   readonly #invariants: LeaseInvariants;
   readonly #kv: KvClient;
-  readonly #members: MemberChoice;
-  #isOver = false;
+  readonly #members: EndpointPicker;
+  #isStopped = false;
   renewed = 0;
 
   constructor(world: ClientWorld, invariants: LeaseInvariants, kv: KvClient) {
     this.#world = world;
     this.#invariants = invariants;
     this.#kv = kv;
-    this.#members = new MemberChoice(world);
+    this.#members = new EndpointPicker(world);
   }
 
   start(): void {
@@ -34,42 +34,42 @@ export class LeaseClient {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
   }
 
   async #run(): Promise<void> {
-    const { caller, chance } = this.#world;
-    while (!this.#isOver) {
-      await caller.process.delay(chance.longTail(500));
-      const id = this.#isOver ? undefined : await this.#grant(2 + chance.below(4));
+    const { caller, rng } = this.#world;
+    while (!this.#isStopped) {
+      await caller.process.delay(rng.longTail(500));
+      const id = this.#isStopped ? undefined : await this.#grant(2 + rng.below(4));
       if (id === undefined) continue;
-      if (chance.hits(0.7)) await this.#kv.put(chance.pick(this.#world.keys), id);
-      await this.#keepAlive(id, chance.below(12));
-      if (chance.hits(0.3)) await this.#revoke(id);
+      if (rng.chance(0.7)) await this.#kv.put(rng.pick(this.#world.keys), id);
+      await this.#keepAlive(id, rng.below(12));
+      if (rng.chance(0.3)) await this.#revoke(id);
     }
   }
 
   async #grant(ttl: number): Promise<bigint | undefined> {
-    const askedMs = this.#world.caller.process.nowMs;
+    const requestedMs = this.#world.caller.process.nowMs;
     const request = LeaseGrantRequest.encode({ ID: 0n, TTL: ttl }).finish();
-    const answer = await this.#call("LeaseGrant", request);
-    if (answer.kind === "error") return undefined;
-    const { ID, TTL } = LeaseGrantResponse.decode(Buffer.from(answer.bytes));
-    this.#invariants.promised(ID, askedMs, TTL);
+    const result = await this.#call("LeaseGrant", request);
+    if (result.kind === "error") return undefined;
+    const { ID, TTL } = LeaseGrantResponse.decode(Buffer.from(result.bytes));
+    this.#invariants.granted(ID, requestedMs, TTL);
     return ID;
   }
 
   async #keepAlive(id: bigint, times: number): Promise<void> {
-    const { caller, chance } = this.#world;
-    for (let i = 0; i < times && !this.#isOver; i += 1) {
-      await caller.process.delay(chance.between(300, 1500));
-      const askedMs = caller.process.nowMs;
-      const answer = await this.#call("LeaseKeepAlive", LeaseKeepAliveRequest.encode({ ID: id }).finish());
-      if (answer.kind === "error") continue;
-      const { TTL } = LeaseKeepAliveResponse.decode(Buffer.from(answer.bytes));
+    const { caller, rng } = this.#world;
+    for (let i = 0; i < times && !this.#isStopped; i += 1) {
+      await caller.process.delay(rng.between(300, 1500));
+      const requestedMs = caller.process.nowMs;
+      const result = await this.#call("LeaseKeepAlive", LeaseKeepAliveRequest.encode({ ID: id }).finish());
+      if (result.kind === "error") continue;
+      const { TTL } = LeaseKeepAliveResponse.decode(Buffer.from(result.bytes));
       if (TTL <= 0) return;
       this.renewed += 1;
-      this.#invariants.promised(id, askedMs, TTL);
+      this.#invariants.granted(id, requestedMs, TTL);
     }
   }
 
@@ -78,10 +78,10 @@ export class LeaseClient {
     await this.#call("LeaseRevoke", LeaseRevokeRequest.encode({ ID: id }).finish());
   }
 
-  async #call(method: string, request: Uint8Array): Promise<Answer> {
+  async #call(method: string, request: Uint8Array): Promise<CallResult> {
     const options = { timeoutMs: TIMEOUT_MS };
-    const answer = await this.#world.caller.call(this.#members.get(), LEASE + method, request, options);
-    if (answer.kind === "error") this.#members.change();
-    return answer;
+    const result = await this.#world.caller.call(this.#members.get(), LEASE + method, request, options);
+    if (result.kind === "error") this.#members.change();
+    return result;
   }
 }

@@ -1,9 +1,9 @@
 import { Violation } from "../../support/simulation/violation.ts";
 
 /** Slack for clock reads, which cost simulated time and can put a process's clock ahead within one turn. */
-const READINGS_MS = 200;
+const CLOCK_READ_SLACK_MS = 200;
 
-interface LeasePromise {
+interface LeaseGuarantee {
   /** The lease must not expire before this time. */
   untilMs: number;
   /** A client has requested revocation. */
@@ -14,7 +14,7 @@ interface LeasePromise {
 
 /** Checks that no lease expires before its TTL, even across leader changes. */
 export class LeaseInvariants {
-  readonly #leases = new Map<bigint, LeasePromise>();
+  readonly #leases = new Map<bigint, LeaseGuarantee>();
   /** The highest clock rate of any machine. */
   readonly #rateMax: number;
 
@@ -23,10 +23,13 @@ export class LeaseInvariants {
   }
 
   /** Records a successful grant or renewal. The TTL counts from when the request was sent. */
-  promised(id: bigint, askedMs: number, ttlSeconds: number): void {
+  granted(id: bigint, requestedMs: number, ttlSeconds: number): void {
     const lease = this.#leases.get(id) ?? { untilMs: 0, isRevoked: false, endedMs: undefined };
     this.#leases.set(id, lease);
-    lease.untilMs = Math.max(lease.untilMs, askedMs + (ttlSeconds * 1000) / this.#rateMax - READINGS_MS);
+    lease.untilMs = Math.max(
+      lease.untilMs,
+      requestedMs + (ttlSeconds * 1000) / this.#rateMax - CLOCK_READ_SLACK_MS,
+    );
     assertKept(id, lease);
   }
 
@@ -50,7 +53,7 @@ export class LeaseInvariants {
   }
 }
 
-function assertKept(id: bigint, { untilMs, isRevoked, endedMs }: LeasePromise): void {
+function assertKept(id: bigint, { untilMs, isRevoked, endedMs }: LeaseGuarantee): void {
   if (isRevoked || endedMs === undefined || endedMs >= untilMs) return;
   throw new Violation(
     "lease",

@@ -27,10 +27,10 @@ export class LogMirror {
 
   /** Truncates the log at the entry's index and appends it. Returns the previous entry's term, if known. */
   append({ index, term }: Entry): number | undefined {
-    const place = index - this.#compacted.index - 1;
-    if (place < 0) return undefined;
-    this.#terms.length = Math.min(this.#terms.length, place);
-    this.#terms[place] = term;
+    const position = index - this.#compacted.index - 1;
+    if (position < 0) return undefined;
+    this.#terms.length = Math.min(this.#terms.length, position);
+    this.#terms[position] = term;
     return this.termAt(index - 1);
   }
 

@@ -1,10 +1,10 @@
-import type { Chance } from "./chance.ts";
+import type { SplittableRng } from "./chance.ts";
 import type { Fault } from "./faults.ts";
-import { type Inhabitants, victim } from "./network-faults.ts";
+import { type ClusterView, pickTarget } from "./network-faults.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** Controls the members' processes. */
-export interface Mortals extends Inhabitants {
+export interface ProcessControl extends ClusterView {
   /** The member's current process, or undefined while it is down. */
   processOf(id: bigint): SimProcess | undefined;
   crash(id: bigint): void;
@@ -12,7 +12,7 @@ export interface Mortals extends Inhabitants {
   /** Subscribes to leader elections. Returns a function that unsubscribes. */
   onLeader(listener: (id: bigint) => void): () => void;
   /** Subscribes to yields in the middle of applying an entry. Returns a function that unsubscribes. */
-  onHalfEntry?(listener: (id: bigint) => void): () => void;
+  onApplyYield?(listener: (id: bigint) => void): () => void;
   /** Schedules `run` in virtual time, independently of any member's process. */
   after(ms: number, run: () => void): void;
 }
@@ -21,39 +21,39 @@ export interface Mortals extends Inhabitants {
 const CRASHES_MAX = 30;
 
 /** Crashes of one or all members, and process pauses. */
-export function memberFaults(who: Mortals, chance: Chance): readonly Fault[] {
-  const up = () => who.ids().filter((id) => who.processOf(id) !== undefined);
+export function memberFaults(targets: ProcessControl, rng: SplittableRng): readonly Fault[] {
+  const up = () => targets.ids().filter((id) => targets.processOf(id) !== undefined);
   const crash = (ids: readonly bigint[]) => {
     if (ids.length === 0) return undefined;
-    for (const id of ids) who.crash(id);
+    for (const id of ids) targets.crash(id);
     return {
       what: ids.map((id) => id.toString(16)).join(","),
-      mend: () => {
-        for (const id of ids) who.start(id);
+      heal: () => {
+        for (const id of ids) targets.start(id);
       },
     };
   };
   /** Returns a function that crashes a member shortly and restarts it, at most CRASHES_MAX times. */
-  const crashes: Crashes = ({ restartMs, lifeMs }) => {
+  const crashes: Crashes = ({ restartMs, uptimeMs }) => {
     let left = CRASHES_MAX;
     return (id: bigint) => {
       left -= 1;
       if (left < 0) return;
-      const process = who.processOf(id);
-      who.after(chance.longTail(lifeMs), () => {
-        if (process === undefined || who.processOf(id) !== process) return;
-        who.crash(id);
-        who.after(chance.longTail(restartMs), () => who.start(id));
+      const process = targets.processOf(id);
+      targets.after(rng.longTail(uptimeMs), () => {
+        if (process === undefined || targets.processOf(id) !== process) return;
+        targets.crash(id);
+        targets.after(rng.longTail(restartMs), () => targets.start(id));
       });
     };
   };
-  const living = { ids: up, leader: () => who.leader() };
+  const running = { ids: up, leader: () => targets.leader() };
   return [
     {
       name: "crash",
       weight: 5,
-      strike: () => {
-        const id = victim(living, chance);
+      inject: () => {
+        const id = pickTarget(running, rng);
         return crash(id === undefined ? [] : [id]);
       },
     },
@@ -61,57 +61,57 @@ export function memberFaults(who: Mortals, chance: Chance): readonly Fault[] {
       // Elections are where most bugs hide, so crash each new leader right after it wins.
       name: "crash new leaders",
       weight: 3,
-      strike: () => {
-        const restartMs = chance.pick([100, 1000, 3000]);
-        const lifeMs = chance.pick([5, 20, 100]);
-        const crashSoon = crashes({ restartMs, lifeMs });
-        return { what: `after ${lifeMs} ms, for ${restartMs} ms`, mend: who.onLeader(crashSoon) };
+      inject: () => {
+        const restartMs = rng.pick([100, 1000, 3000]);
+        const uptimeMs = rng.pick([5, 20, 100]);
+        const crashSoon = crashes({ restartMs, uptimeMs });
+        return { what: `after ${uptimeMs} ms, for ${restartMs} ms`, heal: targets.onLeader(crashSoon) };
       },
     },
-    ...whileApplying(who, chance, crashes),
-    { name: "crash all", weight: 1, strike: () => crash(up()) },
+    ...whileApplying(targets, rng, crashes),
+    { name: "crash all", weight: 1, inject: () => crash(up()) },
     {
       name: "crash and restart at once",
       weight: 2,
-      strike: () => {
-        const id = victim(living, chance);
-        const struck = crash(id === undefined ? [] : [id]);
-        struck?.mend();
-        return struck;
+      inject: () => {
+        const id = pickTarget(running, rng);
+        const injected = crash(id === undefined ? [] : [id]);
+        injected?.heal();
+        return injected;
       },
     },
     {
       name: "pause",
       weight: 3,
-      strike: () => {
-        const id = victim(living, chance);
-        const process = id === undefined ? undefined : who.processOf(id);
+      inject: () => {
+        const id = pickTarget(running, rng);
+        const process = id === undefined ? undefined : targets.processOf(id);
         if (id === undefined || process === undefined) return undefined;
         process.pause();
-        return { what: id.toString(16), mend: () => process.resume() };
+        return { what: id.toString(16), heal: () => process.resume() };
       },
     },
   ];
 }
 
-type Crashes = (how: { readonly restartMs: number; readonly lifeMs: number }) => (id: bigint) => void;
+type Crashes = (how: { readonly restartMs: number; readonly uptimeMs: number }) => (id: bigint) => void;
 
 /** Crashes a member partway through an entry, to check that a half-applied entry never becomes durable. */
-function whileApplying(who: Mortals, chance: Chance, crashes: Crashes): readonly Fault[] {
-  if (who.onHalfEntry === undefined) return [];
-  const { onHalfEntry } = who;
+function whileApplying(targets: ProcessControl, rng: SplittableRng, crashes: Crashes): readonly Fault[] {
+  if (targets.onApplyYield === undefined) return [];
+  const { onApplyYield } = targets;
   return [
     {
       name: "crash while applying",
       weight: 3,
-      strike: () => {
-        const restartMs = chance.pick([100, 1000]);
-        const lifeMs = chance.pick([0, 1, 5]);
-        const crashSoon = crashes({ restartMs, lifeMs });
-        const end = onHalfEntry((id) => {
-          if (chance.hits(0.3)) crashSoon(id);
+      inject: () => {
+        const restartMs = rng.pick([100, 1000]);
+        const uptimeMs = rng.pick([0, 1, 5]);
+        const crashSoon = crashes({ restartMs, uptimeMs });
+        const end = onApplyYield((id) => {
+          if (rng.chance(0.3)) crashSoon(id);
         });
-        return { what: `after ${lifeMs} ms, for ${restartMs} ms`, mend: end };
+        return { what: `after ${uptimeMs} ms, for ${restartMs} ms`, heal: end };
       },
     },
   ];

@@ -13,13 +13,13 @@ const SEEDS_MAX = 1000;
 /** The search starts at the seed that last found each bug, to save time, and falls back to the other seeds. */
 const FIRST_SEEDS = new Map<Mutation, number>([
   [MUTATIONS.earlierTermCommitted, 29],
-  [MUTATIONS.walCutTooFar, 11],
+  [MUTATIONS.walTruncatedTooFar, 11],
   [MUTATIONS.flushWithinEntry, 21],
   [MUTATIONS.appliedIndexTooEarly, 21],
 ]);
 
 /** The invariants that a partially applied entry can violate. */
-const HALVES = [
+const PARTIAL_APPLY_INVARIANTS = [
   "equal state",
   "watch atomic",
   "watch complete",
@@ -37,41 +37,42 @@ suite("the simulator detects", () => {
       "equal state",
       "watch atomic",
     ];
-    await assertFound(MUTATIONS.voteNotPersisted, invariants, ({ theme }) => theme === "elections");
+    await assertFound(MUTATIONS.voteNotPersisted, invariants, ({ profile }) => profile === "elections");
   });
 
   test("a commit of an earlier term's entry by counting replicas (Raft §5.4.2)", () =>
     assertFound(
       MUTATIONS.earlierTermCommitted,
       ["leader completeness", "state machine safety"],
-      ({ theme }) => theme === "elections",
+      ({ profile }) => profile === "elections",
     ));
 
   test("a read that is served without a quorum", () =>
     assertFound(
       MUTATIONS.readWithoutQuorum,
       ["linearizable"],
-      ({ load, members, theme }) => theme === "any" && load.writeRate === 0.6 && members === 3,
+      ({ load, members, profile }) => profile === "any" && load.writeRate === 0.6 && members === 3,
     ));
 
   test("an event that is sent twice", () => assertFound(MUTATIONS.eventSentTwice, ["watch once"]));
 
   test("a WAL that is truncated beyond the flushed index", () =>
-    assertFound(MUTATIONS.walCutTooFar, ["no reason to end"]));
+    assertFound(MUTATIONS.walTruncatedTooFar, ["no reason to end"]));
 
-  test("a flush in the middle of an entry", () => assertFound(MUTATIONS.flushWithinEntry, HALVES));
+  test("a flush in the middle of an entry", () =>
+    assertFound(MUTATIONS.flushWithinEntry, PARTIAL_APPLY_INVARIANTS));
 
   test("an applied index that becomes durable with only half of its entry", () =>
-    assertFound(MUTATIONS.appliedIndexTooEarly, HALVES));
+    assertFound(MUTATIONS.appliedIndexTooEarly, PARTIAL_APPLY_INVARIANTS));
 });
 
 async function assertFound(
   mutation: Mutation,
   invariants: readonly string[],
-  isOfUse: (plan: Plan) => boolean = () => true,
+  isRelevant: (plan: Plan) => boolean = () => true,
 ): Promise<void> {
   for (const seed of seedsFrom(FIRST_SEEDS.get(mutation) ?? 1, SEEDS_MAX)) {
-    if (!isOfUse(planOf(seed))) continue;
+    if (!isRelevant(planOf(seed))) continue;
     const { violation } = await outsideOfMicrotasks(() => runSeed(seed, { mutation }));
     if (violation === undefined) continue;
     assert.ok(

@@ -25,7 +25,7 @@ export const MUTATIONS = {
   /** A resumed watch starts one revision too early. */
   eventSentTwice: { hub: (hub) => beginsTooEarly(hub) },
   /** WAL segments are deleted before the backend has flushed their entries. */
-  walCutTooFar: { core: (core) => new ForgetsAll(core) },
+  walTruncatedTooFar: { core: (core) => new ForgetsAll(core) },
   /** A leader commits an entry from an earlier term by counting replicas (Raft paper §5.4.2). */
   earlierTermCommitted: { classes: countsReplicasOfAnyTerm },
   /** A flush does not wait for the end of an entry, so after a crash its first half is applied twice. */
@@ -67,11 +67,11 @@ function replaceMethod<Part, Name extends keyof Part>(
   name: Name,
   faulty: Part[Name],
 ): Disposable {
-  const sound = prototype[name];
+  const original = prototype[name];
   prototype[name] = faulty;
   return {
     [Symbol.dispose]: () => {
-      prototype[name] = sound;
+      prototype[name] = original;
     },
   };
 }
@@ -116,21 +116,21 @@ class ForgetsAll extends DelegatingCore {
 }
 
 class ReadsAtOnce extends DelegatingCore {
-  #answers: ReadState[] = [];
+  #readStates: ReadState[] = [];
 
   override readIndex(context: bigint): ReturnType<RaftCore["readIndex"]> {
     const { role, commit } = this.status;
     if (role !== "leader") return super.readIndex(context);
-    this.#answers.push({ index: commit, context });
+    this.#readStates.push({ index: commit, context });
     return "accepted";
   }
 
   override ready(): Ready | undefined {
     const ready = super.ready();
-    const answers = this.#answers;
-    if (answers.length === 0) return ready;
-    this.#answers = [];
+    const pending = this.#readStates;
+    if (pending.length === 0) return ready;
+    this.#readStates = [];
     const nothing = { write: undefined, messages: [], committed: [], readStates: [], softState: undefined };
-    return { ...(ready ?? nothing), readStates: [...(ready?.readStates ?? []), ...answers] };
+    return { ...(ready ?? nothing), readStates: [...(ready?.readStates ?? []), ...pending] };
   }
 }

@@ -1,25 +1,25 @@
-import type { Chance } from "./chance.ts";
+import type { SplittableRng } from "./chance.ts";
 import type { Fault } from "./faults.ts";
-import type { LinkWeather, Network } from "./network.ts";
+import type { LinkConditions, Network } from "./network.ts";
 
-type Way = readonly [from: bigint, to: bigint];
+type Direction = readonly [from: bigint, to: bigint];
 
 /** The current members and their leader. */
-export interface Inhabitants {
+export interface ClusterView {
   ids(): readonly bigint[];
   leader(): bigint | undefined;
 }
 
 /** One-way and two-way link cuts, partitions, and lossy or slow links. */
-export function networkFaults(network: Network, who: Inhabitants, chance: Chance): readonly Fault[] {
-  const cut = (what: string, ways: readonly Way[]) =>
-    ways.length === 0 ? undefined : { what, mend: network.cut(ways) };
+export function networkFaults(network: Network, targets: ClusterView, rng: SplittableRng): readonly Fault[] {
+  const cut = (what: string, directions: readonly Direction[]) =>
+    directions.length === 0 ? undefined : { what, heal: network.cut(directions) };
   return [
     {
       name: "cut one way",
       weight: 2,
-      strike: () => {
-        const [from, to] = chance.shuffled(who.ids());
+      inject: () => {
+        const [from, to] = rng.shuffled(targets.ids());
         return from === undefined || to === undefined
           ? undefined
           : cut(`${hex(from)}→${hex(to)}`, [[from, to]]);
@@ -28,51 +28,53 @@ export function networkFaults(network: Network, who: Inhabitants, chance: Chance
     {
       name: "isolate",
       weight: 3,
-      strike: () => {
-        const one = victim(who, chance);
-        return one === undefined ? undefined : cut(hex(one), bothWays([one], others(who, [one])));
+      inject: () => {
+        const one = pickTarget(targets, rng);
+        return one === undefined ? undefined : cut(hex(one), bothWays([one], others(targets, [one])));
       },
     },
     {
       name: "deafen or silence",
       weight: 2,
-      strike: () => {
-        const one = victim(who, chance);
+      inject: () => {
+        const one = pickTarget(targets, rng);
         if (one === undefined) return undefined;
-        const isDeaf = chance.hits(0.5);
-        const ways = others(who, [one]).map((other): Way => (isDeaf ? [other, one] : [one, other]));
-        return cut(`${hex(one)} ${isDeaf ? "hears" : "is heard by"} nobody`, ways);
+        const isDeaf = rng.chance(0.5);
+        const directions = others(targets, [one]).map(
+          (other): Direction => (isDeaf ? [other, one] : [one, other]),
+        );
+        return cut(`${hex(one)} ${isDeaf ? "hears" : "is heard by"} nobody`, directions);
       },
     },
     {
       name: "partition",
       weight: 3,
-      strike: () => {
-        const ids = chance.shuffled(who.ids());
-        const half = ids.slice(0, 1 + chance.below(ids.length - 1));
-        return cut(half.map(hex).join(","), bothWays(half, others(who, half)));
+      inject: () => {
+        const ids = rng.shuffled(targets.ids());
+        const half = ids.slice(0, 1 + rng.below(ids.length - 1));
+        return cut(half.map(hex).join(","), bothWays(half, others(targets, half)));
       },
     },
     {
       name: "weather",
       weight: 3,
-      strike: () => {
-        const weather = badWeather(chance);
-        network.setWeather(weather);
-        return { what: JSON.stringify(weather), mend: () => network.setWeather() };
+      inject: () => {
+        const conditions = degradedLink(rng);
+        network.setConditions(conditions);
+        return { what: JSON.stringify(conditions), heal: () => network.setConditions() };
       },
     },
     {
       name: "bad link",
       weight: 2,
-      strike: () => {
-        const [from, to] = chance.shuffled(who.ids());
+      inject: () => {
+        const [from, to] = rng.shuffled(targets.ids());
         if (from === undefined || to === undefined) return undefined;
-        const weather = badWeather(chance);
-        network.setLinkWeather(from, to, weather);
+        const conditions = degradedLink(rng);
+        network.setLinkConditions(from, to, conditions);
         return {
-          what: `${hex(from)}→${hex(to)} ${JSON.stringify(weather)}`,
-          mend: () => network.setLinkWeather(from, to),
+          what: `${hex(from)}→${hex(to)} ${JSON.stringify(conditions)}`,
+          heal: () => network.setLinkConditions(from, to),
         };
       },
     },
@@ -80,30 +82,30 @@ export function networkFaults(network: Network, who: Inhabitants, chance: Chance
 }
 
 /** Picks the target of a fault, with a bias toward the leader. */
-export function victim(who: Inhabitants, chance: Chance): bigint | undefined {
-  const ids = who.ids();
+export function pickTarget(targets: ClusterView, rng: SplittableRng): bigint | undefined {
+  const ids = targets.ids();
   if (ids.length === 0) return undefined;
-  const leader = who.leader();
-  return leader !== undefined && chance.hits(0.5) ? leader : chance.pick(ids);
+  const leader = targets.leader();
+  return leader !== undefined && rng.chance(0.5) ? leader : rng.pick(ids);
 }
 
-function badWeather(chance: Chance): LinkWeather {
-  const some = (most: number) => (chance.hits(0.5) ? Number((chance.next() * most).toFixed(3)) : 0);
+function degradedLink(rng: SplittableRng): LinkConditions {
+  const some = (most: number) => (rng.chance(0.5) ? Number((rng.next() * most).toFixed(3)) : 0);
   return {
     dropRate: some(0.4),
     duplicateRate: some(0.4),
     reorderRate: some(0.4),
-    delayMs: chance.pick([0.3, 3, 20, 80]),
+    delayMs: rng.pick([0.3, 3, 20, 80]),
   };
 }
 
-function others(who: Inhabitants, group: readonly bigint[]): readonly bigint[] {
-  return who.ids().filter((id) => !group.includes(id));
+function others(targets: ClusterView, group: readonly bigint[]): readonly bigint[] {
+  return targets.ids().filter((id) => !group.includes(id));
 }
 
-function bothWays(group: readonly bigint[], rest: readonly bigint[]): readonly Way[] {
+function bothWays(group: readonly bigint[], rest: readonly bigint[]): readonly Direction[] {
   return group.flatMap((one) =>
-    rest.flatMap((other): Way[] => [
+    rest.flatMap((other): Direction[] => [
       [one, other],
       [other, one],
     ]),

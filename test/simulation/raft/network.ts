@@ -1,9 +1,9 @@
-import type { Chance } from "./chance.ts";
+import type { SplittableRng } from "./chance.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** The conditions on a one-way link between two members. */
-export interface LinkWeather {
+export interface LinkConditions {
   /** Probabilities are per message. */
   readonly dropRate: number;
   readonly duplicateRate: number;
@@ -14,12 +14,12 @@ export interface LinkWeather {
 }
 
 /** A link without loss, duplication or reordering. */
-export function fairWeather(delayMs: number): LinkWeather {
+export function healthyLink(delayMs: number): LinkConditions {
   return { dropRate: 0, duplicateRate: 0, reorderRate: 0, delayMs };
 }
 
 /** One end of a link. */
-export interface Station {
+export interface NetworkNode {
   readonly id: bigint;
   readonly process: SimProcess;
 }
@@ -27,45 +27,45 @@ export interface Station {
 interface Link {
   /** The number of active faults that cut this link. */
   cuts: number;
-  weather: LinkWeather;
+  conditions: LinkConditions;
   /** The latest scheduled arrival, which keeps delivery in FIFO order. */
   lastArrivalMs: number;
 }
 
 /** The probability that a message in flight still arrives after its sender has died. */
-const LAST_WORDS_RATE = 0.5;
+const DEAD_SENDER_DELIVERY_RATE = 0.5;
 /** The maximum extra delay of a reordered message. */
 const REORDER_MS_MAX = 3000;
 
 /** The network between members. Links are one-way and keyed by member id, so they outlive processes. */
 export class Network {
   readonly #timeline: Timeline;
-  readonly #chance: Chance;
+  readonly #rng: SplittableRng;
   readonly #links = new Map<bigint, Map<bigint, Link>>();
-  readonly #usual: LinkWeather;
-  #weather: LinkWeather;
+  readonly #baseline: LinkConditions;
+  #conditions: LinkConditions;
 
   /** `baseline` applies while no fault is active. */
-  constructor(timeline: Timeline, chance: Chance, usual: LinkWeather) {
+  constructor(timeline: Timeline, rng: SplittableRng, baseline: LinkConditions) {
     this.#timeline = timeline;
-    this.#chance = chance;
-    this.#usual = usual;
-    this.#weather = usual;
+    this.#rng = rng;
+    this.#baseline = baseline;
+    this.#conditions = baseline;
   }
 
   /** Sets the conditions of every link. Without an argument, restores the baseline. */
-  setWeather(weather: LinkWeather = this.#usual): void {
-    this.#weather = weather;
-    for (const links of this.#links.values()) for (const link of links.values()) link.weather = weather;
+  setConditions(conditions: LinkConditions = this.#baseline): void {
+    this.#conditions = conditions;
+    for (const links of this.#links.values()) for (const link of links.values()) link.conditions = conditions;
   }
 
-  setLinkWeather(from: bigint, to: bigint, weather: LinkWeather = this.#usual): void {
-    this.#link(from, to).weather = weather;
+  setLinkConditions(from: bigint, to: bigint, conditions: LinkConditions = this.#baseline): void {
+    this.#link(from, to).conditions = conditions;
   }
 
   /** Cuts one-way links and returns a function that heals them. Several faults can cut the same link. */
-  cut(ways: readonly (readonly [from: bigint, to: bigint])[]): () => void {
-    const links = ways.map(([from, to]) => this.#link(from, to));
+  cut(directions: readonly (readonly [from: bigint, to: bigint])[]): () => void {
+    const links = directions.map(([from, to]) => this.#link(from, to));
     for (const link of links) link.cuts += 1;
     return () => {
       for (const link of links) link.cuts -= 1;
@@ -81,40 +81,45 @@ export class Network {
    * receiver dies, and may be lost if the sender dies. Returns false if the send failed immediately, which the sender
    * can detect.
    */
-  send(from: Station, to: Station, deliver: () => void): boolean {
+  send(from: NetworkNode, to: NetworkNode, deliver: () => void): boolean {
     const link = this.#link(from.id, to.id);
     if (link.cuts > 0 || to.process.isDead) return false;
-    const { weather } = link;
-    const chance = this.#chance;
-    if (weather.dropRate > 0 && chance.hits(weather.dropRate)) return true;
+    const { conditions } = link;
+    const rng = this.#rng;
+    if (conditions.dropRate > 0 && rng.chance(conditions.dropRate)) return true;
     const arrive = () => {
-      const isLost = link.cuts > 0 || (from.process.isDead && !chance.hits(LAST_WORDS_RATE));
+      const isLost = link.cuts > 0 || (from.process.isDead && !rng.chance(DEAD_SENDER_DELIVERY_RATE));
       if (!isLost) deliver();
     };
-    this.#carry(link, to.process, arrive);
-    if (weather.duplicateRate > 0 && chance.hits(weather.duplicateRate))
-      this.#carry(link, to.process, arrive);
+    this.#scheduleDelivery(link, to.process, arrive);
+    if (conditions.duplicateRate > 0 && rng.chance(conditions.duplicateRate))
+      this.#scheduleDelivery(link, to.process, arrive);
     return true;
   }
 
   /** Sends part of a stream. As with TCP, it arrives in order or the connection breaks. */
-  carryInOrder(from: Station, to: Station, deliver: () => void, onBroken: (reason: string) => void): void {
+  sendInOrder(
+    from: NetworkNode,
+    to: NetworkNode,
+    deliver: () => void,
+    onBroken: (reason: string) => void,
+  ): void {
     const link = this.#link(from.id, to.id);
     const { nowMs } = this.#timeline;
-    link.lastArrivalMs = Math.max(link.lastArrivalMs, nowMs + this.#chance.longTail(link.weather.delayMs));
+    link.lastArrivalMs = Math.max(link.lastArrivalMs, nowMs + this.#rng.longTail(link.conditions.delayMs));
     to.process.after(link.lastArrivalMs - nowMs, () => {
       if (link.cuts === 0) deliver();
       else onBroken("the link is cut");
     });
   }
 
-  #carry(link: Link, receiver: SimProcess, arrive: () => void): void {
+  #scheduleDelivery(link: Link, receiver: SimProcess, arrive: () => void): void {
     const { nowMs } = this.#timeline;
-    const { weather } = link;
-    const chance = this.#chance;
-    const arrivalMs = nowMs + chance.longTail(weather.delayMs);
-    if (weather.reorderRate > 0 && chance.hits(weather.reorderRate)) {
-      receiver.after(arrivalMs - nowMs + chance.between(0, REORDER_MS_MAX) * chance.next(), arrive);
+    const { conditions } = link;
+    const rng = this.#rng;
+    const arrivalMs = nowMs + rng.longTail(conditions.delayMs);
+    if (conditions.reorderRate > 0 && rng.chance(conditions.reorderRate)) {
+      receiver.after(arrivalMs - nowMs + rng.between(0, REORDER_MS_MAX) * rng.next(), arrive);
       return;
     }
     link.lastArrivalMs = Math.max(link.lastArrivalMs, arrivalMs);
@@ -129,7 +134,7 @@ export class Network {
     }
     let link = links.get(to);
     if (link === undefined) {
-      link = { cuts: 0, weather: this.#weather, lastArrivalMs: 0 };
+      link = { cuts: 0, conditions: this.#conditions, lastArrivalMs: 0 };
       links.set(to, link);
     }
     return link;

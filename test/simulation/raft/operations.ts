@@ -1,5 +1,5 @@
 import { Violation } from "../../support/simulation/violation.ts";
-import type { Chapter, Chronicle, KeyState } from "./chronicle.ts";
+import type { Changeset, KeyState, KvHistory } from "./chronicle.ts";
 
 /** A write that a client has invoked. Its value is unique, which identifies it in the history. */
 export interface WriteOperation {
@@ -53,7 +53,7 @@ export class Operations {
   }
 
   /** Checks that each write in a new revision was requested, is applied once, and respects real-time order. */
-  inHistory({ changes, revision }: Chapter): void {
+  checkChangeset({ changes, revision }: Changeset): void {
     const operations = new Set<WriteOperation>();
     for (const { value, key } of changes) {
       if (value === undefined) continue;
@@ -62,7 +62,7 @@ export class Operations {
         throw new Violation("history", `nobody put ${value}, which ${key} is at ${revision}`);
       operations.add(operation);
     }
-    for (const operation of operations) place(operation, revision);
+    for (const operation of operations) assignRevision(operation, revision);
   }
 
   /** Records that a DeleteRange request was applied and deleted something. */
@@ -71,7 +71,7 @@ export class Operations {
   }
 
   /** Records a successful response to a write that created `revision`. */
-  endDone(operation: WriteOperation, revision: number, chronicle: Chronicle): void {
+  endDone(operation: WriteOperation, revision: number, history: KvHistory): void {
     operation.outcome = "done";
     this.done += 1;
     if (operation.revision !== undefined && operation.revision !== revision) {
@@ -87,7 +87,7 @@ export class Operations {
         `${operation.what} is at ${revision}; ${operation.floor} was known before it began`,
       );
     }
-    if (chronicle.chapter(revision) === undefined) {
+    if (history.changeset(revision) === undefined) {
       throw new Violation(
         "linearizable",
         `${operation.what} was answered with revision ${revision}, which nobody has applied`,
@@ -158,7 +158,7 @@ function begin(what: string, invokedMs: number, floor: number): WriteOperation {
   return { what, invokedMs, floor, outcome: "pending", code: "", revision: undefined };
 }
 
-function place(operation: WriteOperation, revision: number): void {
+function assignRevision(operation: WriteOperation, revision: number): void {
   if (operation.revision !== undefined) {
     throw new Violation(
       "once",

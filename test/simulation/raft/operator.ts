@@ -8,8 +8,8 @@ import {
   MemberPromoteRequest,
   MemberRemoveRequest,
 } from "../../../store/proto/gen/rpc.ts";
-import type { Answer, Caller } from "./caller.ts";
-import type { Chance } from "./chance.ts";
+import type { Caller, CallResult } from "./caller.ts";
+import type { SplittableRng } from "./chance.ts";
 import type { MessageLog } from "./message-log.ts";
 import type { SimCluster } from "./sim-cluster.ts";
 
@@ -22,12 +22,12 @@ const MEMBERS_MAX = 5;
  */
 const VOTERS_MIN = 3;
 /** How often the operator checks whether it should stop. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 export interface OperatorOptions {
   readonly cluster: SimCluster;
   readonly caller: Caller;
-  readonly chance: Chance;
+  readonly rng: SplittableRng;
   readonly log: MessageLog;
   /** Typical time between membership changes. */
   readonly pauseMs: number;
@@ -42,7 +42,7 @@ export class Operator {
   readonly #options: OperatorOptions;
   /** Members that lost their disk and must be removed. */
   readonly #lost = new Set<bigint>();
-  #isOver = false;
+  #isStopped = false;
   #isSettled = true;
   #added = 0;
   changes = 0;
@@ -58,7 +58,7 @@ export class Operator {
 
   /** Starts no new changes, but completes those in progress. */
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
   }
 
   /** True if the machines match the member list, and no member has lost its disk. */
@@ -67,11 +67,11 @@ export class Operator {
   }
 
   async #run(): Promise<void> {
-    const { caller, chance, pauseMs } = this.#options;
-    while (!this.#isOver || !this.#isSettled) {
-      const nextMs = caller.process.nowMs + chance.longTail(pauseMs);
-      do await caller.process.delay(LOOK_MS);
-      while (!this.#isOver && caller.process.nowMs < nextMs);
+    const { caller, rng, pauseMs } = this.#options;
+    while (!this.#isStopped || !this.#isSettled) {
+      const nextMs = caller.process.nowMs + rng.longTail(pauseMs);
+      do await caller.process.delay(POLL_MS);
+      while (!this.#isStopped && caller.process.nowMs < nextMs);
       const members = await this.#list({ linearizable: true });
       if (members === undefined) {
         // An add may have committed despite its error, and the cluster may need the new voter for quorum.
@@ -81,31 +81,30 @@ export class Operator {
       this.#isSettled = this.#reconcile(members);
       const [lost] = [...this.#lost].filter((id) => members.some(({ ID }) => ID === id));
       if (lost !== undefined) await this.#remove(lost);
-      else if (!this.#isOver) await this.#change(members);
+      else if (!this.#isStopped) await this.#change(members);
     }
   }
 
   async #change(members: readonly MemberMessage[]): Promise<void> {
-    const { chance } = this.#options;
+    const { rng } = this.#options;
     const learner = members.find(({ isLearner }) => isLearner);
     const voters = members.filter(({ isLearner }) => !isLearner);
-    const one = chance.pick(voters).ID;
-    if (learner !== undefined)
-      await (chance.hits(0.8) ? this.#promote(learner.ID) : this.#remove(learner.ID));
-    else if (members.length < MEMBERS_MAX && chance.hits(members.length < 3 ? 0.9 : 0.4)) await this.#add();
+    const one = rng.pick(voters).ID;
+    if (learner !== undefined) await (rng.chance(0.8) ? this.#promote(learner.ID) : this.#remove(learner.ID));
+    else if (members.length < MEMBERS_MAX && rng.chance(members.length < 3 ? 0.9 : 0.4)) await this.#add();
     else if (voters.length < VOTERS_MIN) return;
-    else if (chance.hits(0.5)) this.#loseDisk(one);
+    else if (rng.chance(0.5)) this.#loseDisk(one);
     else await this.#remove(one);
   }
 
   /** Gives each member a machine, and retires the machines of removed members. Returns true if they match. */
   #reconcile(members: readonly MemberMessage[]): boolean {
-    const { cluster, chance } = this.#options;
+    const { cluster, rng } = this.#options;
     const ids = members.map(({ ID }) => ID);
     this.#startMissing(members);
     for (const id of cluster.ids()) {
       if (ids.includes(id)) continue;
-      cluster.outside.after(this.#isOver ? 0 : chance.longTail(1000), () => cluster.retire(id));
+      cluster.external.after(this.#isStopped ? 0 : rng.longTail(1000), () => cluster.retire(id));
     }
     for (const id of [...this.#lost]) if (!ids.includes(id)) this.#lost.delete(id);
     return this.#lost.size === 0 && cluster.ids().every((id) => ids.includes(id));
@@ -121,33 +120,33 @@ export class Operator {
   }
 
   async #list(how: { readonly linearizable: boolean }): Promise<readonly MemberMessage[] | undefined> {
-    const answer = await this.#call("MemberList", MemberListRequest.encode(how).finish());
-    if (answer.kind === "error") return undefined;
-    return MemberListResponse.decode(Buffer.from(answer.bytes)).members;
+    const result = await this.#call("MemberList", MemberListRequest.encode(how).finish());
+    if (result.kind === "error") return undefined;
+    return MemberListResponse.decode(Buffer.from(result.bytes)).members;
   }
 
   async #add(): Promise<void> {
-    const { cluster, chance } = this.#options;
+    const { cluster, rng } = this.#options;
     this.#added += 1;
     this.#isSettled = false;
     const peerURLs = [`http://new${this.#added}:2380`];
-    const request = MemberAddRequest.encode({ peerURLs, isLearner: chance.hits(0.6) }).finish();
-    const answer = await this.#call("MemberAdd", request);
-    this.#note("add", peerURLs.join(), answer);
-    if (answer.kind === "error") return;
-    const { member, members } = MemberAddResponse.decode(Buffer.from(answer.bytes));
+    const request = MemberAddRequest.encode({ peerURLs, isLearner: rng.chance(0.6) }).finish();
+    const result = await this.#call("MemberAdd", request);
+    this.#note("add", peerURLs.join(), result);
+    if (result.kind === "error") return;
+    const { member, members } = MemberAddResponse.decode(Buffer.from(result.bytes));
     if (member !== undefined) cluster.join(member.ID, members.map(fromMessage));
   }
 
   async #promote(id: bigint): Promise<void> {
-    const answer = await this.#call("MemberPromote", MemberPromoteRequest.encode({ ID: id }).finish());
-    this.#note("promote", id.toString(16), answer);
+    const result = await this.#call("MemberPromote", MemberPromoteRequest.encode({ ID: id }).finish());
+    this.#note("promote", id.toString(16), result);
   }
 
   async #remove(id: bigint): Promise<void> {
     this.#isSettled = false;
-    const answer = await this.#call("MemberRemove", MemberRemoveRequest.encode({ ID: id }).finish());
-    this.#note("remove", id.toString(16), answer);
+    const result = await this.#call("MemberRemove", MemberRemoveRequest.encode({ ID: id }).finish());
+    this.#note("remove", id.toString(16), result);
   }
 
   /** Loses only one disk at a time, so that no committed entry is lost. */
@@ -160,16 +159,16 @@ export class Operator {
     cluster.retire(id);
   }
 
-  #call(method: string, request: Uint8Array): Promise<Answer> {
-    const { cluster, caller, chance } = this.#options;
-    return caller.call(chance.pick(cluster.endpoints()), CLUSTER + method, request, {
+  #call(method: string, request: Uint8Array): Promise<CallResult> {
+    const { cluster, caller, rng } = this.#options;
+    return caller.call(rng.pick(cluster.endpoints()), CLUSTER + method, request, {
       timeoutMs: TIMEOUT_MS,
     });
   }
 
-  #note(what: string, whom: string, answer: Answer): void {
-    if (answer.kind === "answer") this.changes += 1;
-    const outcome = answer.kind === "answer" ? "done" : answer.code;
+  #note(what: string, whom: string, result: CallResult): void {
+    if (result.kind === "answer") this.changes += 1;
+    const outcome = result.kind === "answer" ? "done" : result.code;
     this.#options.log.note(`operator: ${what} ${whom}: ${outcome}`);
   }
 }

@@ -1,9 +1,9 @@
 import type { RaftCore } from "../../../store/raft/types.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 import { CoreCluster } from "./core-cluster.ts";
-import { coreMembership } from "./core-membership.ts";
+import { membershipFaults } from "./core-membership.ts";
 import { type CorePlan, corePlanOf } from "./core-plan.ts";
-import { type Fault, FaultDirector } from "./faults.ts";
+import { type Fault, FaultInjector } from "./faults.ts";
 import { memberFaults } from "./member-faults.ts";
 import { networkFaults } from "./network-faults.ts";
 
@@ -32,7 +32,7 @@ export function runCoreSeed(
   const cluster = new CoreCluster({ seed, plan, wrap: options.wrap });
   let violation: Error | undefined;
   try {
-    live(cluster, plan);
+    runWithFaults(cluster, plan);
   } catch (error) {
     violation = error instanceof Error ? error : new Error(String(error));
   }
@@ -48,74 +48,74 @@ export function runCoreSeed(
   };
 }
 
-function live(cluster: CoreCluster, plan: CorePlan): void {
+function runWithFaults(cluster: CoreCluster, plan: CorePlan): void {
   const { timeline } = cluster;
-  const { chance } = plan;
-  const director = new FaultDirector({
-    process: cluster.outside,
-    chance: chance.fork(),
+  const { rng } = plan;
+  const injector = new FaultInjector({
+    process: cluster.external,
+    rng: rng.fork(),
     faults: chosenFaults(cluster, plan),
     intensity: plan,
     log: cluster.log,
   });
-  director.start();
-  const clients = chance.fork();
+  injector.start();
+  const clients = rng.fork();
   let isOver = false;
   const call = () => {
     if (isOver) return;
     const id = clients.pick(cluster.ids());
-    if (clients.hits(0.3)) cluster.read(id);
+    if (clients.chance(0.3)) cluster.read(id);
     else cluster.propose(id);
-    cluster.outside.after(clients.longTail(1000 / plan.callRate), call);
+    cluster.external.after(clients.longTail(1000 / plan.callRate), call);
   };
   call();
   timeline.run({ untilMs: plan.virtualMs, isOver: () => false });
   isOver = true;
-  director.stop();
+  injector.stop();
   const endMs = timeline.nowMs + LIVENESS_MS;
   const nudge = () => {
     cluster.propose(cluster.leader() ?? 0n);
-    cluster.outside.after(1000, nudge);
+    cluster.external.after(1000, nudge);
   };
   nudge();
   const before = cluster.acknowledged;
-  timeline.run({ untilMs: endMs, isOver: () => cluster.acknowledged > before + 3 && isEven(cluster) });
+  timeline.run({ untilMs: endMs, isOver: () => cluster.acknowledged > before + 3 && isCaughtUp(cluster) });
   if (timeline.nowMs >= endMs) throw new Violation("liveness", describe(cluster));
 }
 
 /** Enables a random subset of the faults, so that rare combinations are common under some seed (swarm testing). */
-function chosenFaults(cluster: CoreCluster, { chance, theme }: CorePlan): readonly Fault[] {
-  const mortals = {
+function chosenFaults(cluster: CoreCluster, { rng, profile }: CorePlan): readonly Fault[] {
+  const processes = {
     ids: () => cluster.ids(),
     leader: () => cluster.leader(),
-    processOf: (id: bigint) => cluster.places.get(id)?.member?.process,
+    processOf: (id: bigint) => cluster.slots.get(id)?.member?.process,
     crash: (id: bigint) => cluster.crash(id),
     start: (id: bigint) => cluster.start(id),
     onLeader: (listener: (id: bigint) => void) => cluster.invariants.onLeader(listener),
-    after: (ms: number, run: () => void) => cluster.outside.after(ms, run),
+    after: (ms: number, run: () => void) => cluster.external.after(ms, run),
   };
   const all = [
-    ...networkFaults(cluster.network, mortals, chance.fork()),
-    ...memberFaults(mortals, chance.fork()),
-    ...coreMembership(cluster, chance.fork()),
+    ...networkFaults(cluster.network, processes, rng.fork()),
+    ...memberFaults(processes, rng.fork()),
+    ...membershipFaults(cluster, rng.fork()),
   ];
-  if (theme === "elections") return all.filter(({ name }) => ELECTION_FAULTS.includes(name));
-  const chosen = all.filter(() => chance.hits(0.5));
+  if (profile === "elections") return all.filter(({ name }) => ELECTION_FAULTS.includes(name));
+  const chosen = all.filter(() => rng.chance(0.5));
   return chosen.length === 0 ? all : chosen;
 }
 
 /** True if all voters and learners have applied the whole committed log and agree on the result. */
-function isEven(cluster: CoreCluster): boolean {
+function isCaughtUp(cluster: CoreCluster): boolean {
   const confState = cluster.confState();
-  const belonging = cluster.members.filter(
+  const configured = cluster.members.filter(
     ({ id }) => confState?.voters.includes(id) || confState?.learners.includes(id),
   );
-  const [first] = belonging;
+  const [first] = configured;
   return (
     first !== undefined &&
     confState?.votersOutgoing.length === 0 &&
-    belonging.every((member) => member.appliedIndex >= cluster.invariants.committedIndex) &&
-    belonging.every(
+    configured.every((member) => member.appliedIndex >= cluster.invariants.committedIndex) &&
+    configured.every(
       ({ values }) => values.length === first.values.length && values.at(-1) === first.values.at(-1),
     )
   );
@@ -125,7 +125,7 @@ function describe(cluster: CoreCluster): string {
   const members = cluster.members.map(({ id, core, process, appliedIndex, confState }) => {
     const { role, term, commit, lastIndex, leader } = core.status;
     const conf = `voters ${confState.voters.join(",")}|${confState.votersOutgoing.join(",")} learners ${confState.learners.join(",")}`;
-    return `${id} ${process.fate} ${role} of ${leader} t${term} last ${lastIndex} commit ${commit} applied ${appliedIndex} ${conf}`;
+    return `${id} ${process.state} ${role} of ${leader} t${term} last ${lastIndex} commit ${commit} applied ${appliedIndex} ${conf}`;
   });
   return `no commit on every member ${LIVENESS_MS / 1000} s after the last fault: ${members.join("; ")}`;
 }

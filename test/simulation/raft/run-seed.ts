@@ -1,7 +1,7 @@
 import type { Logger } from "pino";
 import { Violation } from "../../support/simulation/violation.ts";
 import type { BulkClient } from "./bulk-client.ts";
-import { assertAgreement, isQuiet, unquiet } from "./end-checks.ts";
+import { assertAgreement, isQuiescent, whyNotQuiescent } from "./end-checks.ts";
 import type { KvClient } from "./kv-client.ts";
 import type { LeaseClient } from "./lease-client.ts";
 import { planOf } from "./plan.ts";
@@ -28,7 +28,7 @@ export interface Outcome {
   readonly renewals: number;
   readonly memberChanges: number;
   /** How often a member yielded in the middle of applying an entry. */
-  readonly halfEntries: number;
+  readonly applyYields: number;
   /** How often a watch requested a compacted revision. */
   readonly compactedWatches: number;
 }
@@ -44,8 +44,8 @@ export function runSeed(
   using _changed = options.mutation?.classes?.();
   const world = new World({ plan: planOf(seed), ...options });
   try {
-    live(world);
-    comeToRest(world);
+    runWithFaults(world);
+    quiesce(world);
   } catch (error) {
     world.violation ??= error;
   }
@@ -59,31 +59,31 @@ export function runSeed(
     traceHash: timeline.traceHash,
     acknowledged: operations.done,
     unknown: operations.unknown,
-    revisions: world.chronicle.revision,
+    revisions: world.history.revision,
     leaders: world.invariants.leaderCount,
-    watched: world.watchClients.reduce((sum, { told }) => sum + told, 0),
+    watched: world.watchClients.reduce((sum, { eventsReceived }) => sum + eventsReceived, 0),
     renewals: world.leaseClients.reduce((sum, { renewed }) => sum + renewed, 0),
     memberChanges: world.operator.changes,
-    halfEntries: world.watchers.halfEntries,
+    applyYields: world.observer.applyYields,
     compactedWatches: world.watchClients.reduce((sum, { compactions }) => sum + compactions, 0),
   };
 }
 
-function live(world: World): void {
-  const { timeline, plan, director } = world;
+function runWithFaults(world: World): void {
+  const { timeline, plan, injector } = world;
   for (const client of [...writersOf(world), ...world.watchClients]) client.start();
-  director.start();
+  injector.start();
   if (plan.operatorPauseMs > 0) world.operator.start();
   timeline.run({ untilMs: plan.virtualMs, isOver: () => world.violation !== undefined });
   if (world.violation !== undefined) throw world.violation;
 }
 
 /** Heals all faults and checks liveness: in bounded time, writes commit, members and watches catch up, leases end. */
-function comeToRest(world: World): void {
-  const { timeline, director, plan, cluster } = world;
-  director.stop();
+function quiesce(world: World): void {
+  const { timeline, injector, plan, cluster } = world;
+  injector.stop();
   world.operator.stop();
-  for (const client of world.watchClients) client.calm();
+  for (const client of world.watchClients) client.reconnectEagerly();
   for (const id of cluster.ids()) cluster.start(id);
   const { tickMs, electionTicks } = plan.tuning.limits;
   const limitMs = timeline.nowMs + LIVENESS_ELECTIONS * tickMs * electionTicks;
@@ -93,17 +93,17 @@ function comeToRest(world: World): void {
   timeline.run({ untilMs: limitMs, isOver: () => isOver() || world.operations.done > before + 2 });
   for (const client of writersOf(world)) client.stop();
   const restMs = timeline.nowMs + LIVENESS_ELECTIONS * tickMs * electionTicks;
-  let nextLookMs = 0;
+  let nextPollMs = 0;
   const isAtRest = () => {
-    if (timeline.nowMs < nextLookMs) return false;
-    nextLookMs = timeline.nowMs + tickMs;
-    return isQuiet(world);
+    if (timeline.nowMs < nextPollMs) return false;
+    nextPollMs = timeline.nowMs + tickMs;
+    return isQuiescent(world);
   };
   timeline.run({ untilMs: restMs, isOver: () => isOver() || isAtRest() });
   if (world.violation !== undefined) throw world.violation;
   if (world.operations.done <= before)
-    throw new Violation("liveness", `nothing is committed after the last fault: ${unquiet(world)}`);
-  if (!isQuiet(world)) throw new Violation("liveness", unquiet(world));
+    throw new Violation("liveness", `nothing is committed after the last fault: ${whyNotQuiescent(world)}`);
+  if (!isQuiescent(world)) throw new Violation("liveness", whyNotQuiescent(world));
   assertAgreement(world);
 }
 

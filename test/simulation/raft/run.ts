@@ -22,7 +22,7 @@ const { values } = parseArgs({
 });
 
 /** The totals are saved after this many seeds. */
-const NOTE_EVERY = 50;
+const SAVE_EVERY = 50;
 
 const { SIM_SEED } = process.env;
 process.exitCode = await (SIM_SEED === undefined ? runMany() : runOne(Number(SIM_SEED)));
@@ -40,9 +40,9 @@ async function runOne(seed: number): Promise<number> {
       }),
     }),
   );
-  const { violation, log, ...figures } = outcome;
+  const { violation, log, ...stats } = outcome;
   console.log(violation === undefined ? "no violation" : report(outcome));
-  console.log(JSON.stringify(figures));
+  console.log(JSON.stringify(stats));
   return violation === undefined ? 0 : 1;
 }
 
@@ -54,7 +54,7 @@ async function runMany(): Promise<number> {
   let failures = 0;
   console.log(`${tally.seeds} seeds so far, going on with seed ${tally.nextSeed}, to ${wanted}`);
   while (tally.seeds < wanted && Date.now() < endMs) {
-    for (let i = 0; i < NOTE_EVERY && tally.seeds < wanted; i += 1) {
+    for (let i = 0; i < SAVE_EVERY && tally.seeds < wanted; i += 1) {
       const before = process.cpuUsage();
       const outcome = await outsideOfMicrotasks(() => runSeed(tally.nextSeed));
       const { user, system } = process.cpuUsage(before);

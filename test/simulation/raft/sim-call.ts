@@ -3,7 +3,7 @@ import type { CallMember } from "../../../store/server/peers/call-member.ts";
 import type { PeerNetwork, SimTransport } from "./sim-transport.ts";
 
 /** The time until a broken connection is detected. */
-const NOTICE_MS = 5;
+const DETECTION_MS = 5;
 
 /** Member-to-member calls outside Raft, sent over the simulated network with a timeout. */
 export function simCalls(peers: PeerNetwork, from: SimTransport): CallMember {
@@ -16,24 +16,24 @@ export function simCalls(peers: PeerNetwork, from: SimTransport): CallMember {
       const end = (settle: () => void) => {
         from.process.cancel(timer);
         signal.removeEventListener("abort", onAbort);
-        forget();
+        unsubscribe();
         settle();
       };
       const onBroken = () => {
-        from.process.after(NOTICE_MS, () => end(() => reject(broken("the connection broke"))));
+        from.process.after(DETECTION_MS, () => end(() => reject(broken("the connection broke"))));
       };
       const onAbort = () => end(() => reject(signal.reason));
       const timer = from.process.after(timeoutMs, () => end(() => reject(broken("no answer in time"))));
-      const forget = to.process.onEnd(onBroken);
+      const unsubscribe = to.process.onEnd(onBroken);
       signal.addEventListener("abort", onAbort, { once: true });
-      const answer = (settle: () => void) => network.carryInOrder(to, from, () => end(settle), onBroken);
-      network.carryInOrder(
+      const respond = (settle: () => void) => network.sendInOrder(to, from, () => end(settle), onBroken);
+      network.sendInOrder(
         from,
         to,
         () => {
-          to.answer(call, { signal: new AbortController().signal }).then(
-            (bytes) => answer(() => resolve(bytes)),
-            (error: unknown) => answer(() => reject(error)),
+          to.handleCall(call, { signal: new AbortController().signal }).then(
+            (bytes) => respond(() => resolve(bytes)),
+            (error: unknown) => respond(() => reject(error)),
           );
         },
         onBroken,

@@ -55,7 +55,7 @@ export class SimClock {
    * yield. Each read therefore advances this view by `clockReadMs`, and {@link simLater} delays the process's next turn
    * until virtual time has caught up.
    */
-  of(process: SimProcess, { readingMs }: { readonly readingMs: number }): ProcessClock {
+  of(process: SimProcess, { clockReadMs }: { readonly clockReadMs: number }): ProcessClock {
     let lastMs = Number.NEGATIVE_INFINITY;
     const borrowedMs = () => Math.max(0, lastMs - this.monotonicMs()) / this.#rate;
     return {
@@ -63,7 +63,7 @@ export class SimClock {
         return borrowedMs();
       },
       monotonicMs: () => {
-        lastMs = Math.max(this.monotonicMs(), lastMs + readingMs);
+        lastMs = Math.max(this.monotonicMs(), lastMs + clockReadMs);
         return lastMs;
       },
       wallMs: () => this.wallMs(),

@@ -2,24 +2,24 @@ import { errorMessage } from "../../../base/errors.ts";
 import { type Member, unstartedMember } from "../../../store/membership/types.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 import { closeEndpoint, type Endpoint } from "./caller.ts";
-import type { Chance } from "./chance.ts";
+import type { SplittableRng } from "./chance.ts";
 import type { MessageLog } from "./message-log.ts";
 import { SimMachine } from "./sim-machine.ts";
 import { type MemberTuning, SimMember } from "./sim-member.ts";
 import { SimProcess } from "./sim-process.ts";
 import type { PeerNetwork } from "./sim-transport.ts";
 import type { Timeline } from "./timeline.ts";
-import type { Watchers } from "./watchers.ts";
+import type { Observer } from "./watchers.ts";
 
 /** The service manager's restart delay. */
 const RESTART_MS = 1500;
 
 export interface SimClusterOptions {
   readonly timeline: Timeline;
-  readonly chance: Chance;
+  readonly rng: SplittableRng;
   readonly log: MessageLog;
   readonly peers: PeerNetwork;
-  readonly watchers: Watchers;
+  readonly observer: Observer;
   readonly tuning: MemberTuning;
   readonly members: number;
   /** Reports an unexpected exit, which ends the run. */
@@ -29,7 +29,7 @@ export interface SimClusterOptions {
 /** The machines of a cluster and their member processes. Like a service manager, it restarts members that exit. */
 export class SimCluster {
   /** The process that runs the clients and the operator. It is never killed. */
-  readonly outside: SimProcess;
+  readonly external: SimProcess;
   readonly machines = new Map<bigint, SimMachine>();
   readonly #options: SimClusterOptions;
   readonly #firstMembers: readonly Member[];
@@ -38,7 +38,7 @@ export class SimCluster {
 
   constructor(options: SimClusterOptions) {
     this.#options = options;
-    this.outside = this.#process("outside");
+    this.external = this.#process("outside");
     const ids = Array.from({ length: options.members }, (_, i) => BigInt(0xa1 + i));
     this.#firstMembers = ids.map((id) => unstartedMember(id, [urlOf(id)]));
     for (const id of ids) {
@@ -54,12 +54,12 @@ export class SimCluster {
 
   /** The leader with the highest term. */
   leader(): bigint | undefined {
-    const leaders = this.living().filter(({ replica }) => replica.status.role === "leader");
+    const leaders = this.running().filter(({ replica }) => replica.status.role === "leader");
     return leaders.sort((a, b) => b.replica.status.term - a.replica.status.term)[0]?.replica.memberId;
   }
 
   /** The members that have finished starting, including paused ones. */
-  living(): readonly SimMember[] {
+  running(): readonly SimMember[] {
     return [...this.machines.values()].flatMap(({ member }) => member ?? []);
   }
 
@@ -73,9 +73,14 @@ export class SimCluster {
 
   start(id: bigint): void {
     const machine = this.machines.get(id);
-    if (machine === undefined || machine.process !== undefined || machine.isRetired || machine.keptDown > 0)
+    if (
+      machine === undefined ||
+      machine.process !== undefined ||
+      machine.isRetired ||
+      machine.restartBlocks > 0
+    )
       return;
-    const { chance, peers, watchers, tuning, log } = this.#options;
+    const { rng, peers, observer, tuning, log } = this.#options;
     const process = this.#process(machine.name);
     machine.process = process;
     const isFirst = this.#firstMembers.some((member) => member.id === id);
@@ -87,9 +92,9 @@ export class SimCluster {
       SimMember.open({
         machine,
         process,
-        chance: chance.fork(),
+        rng: rng.fork(),
         peers,
-        watchers,
+        observer,
         tuning,
         firstMembers: isFirst ? this.#firstMembers : [],
         onFatal,
@@ -126,7 +131,7 @@ export class SimCluster {
     const kill = () => {
       if (machine?.process !== process) return;
       this.crash(id, "kill");
-      this.outside.after(RESTART_MS, () => this.start(id));
+      this.external.after(RESTART_MS, () => this.start(id));
     };
     const member = machine?.member;
     if (member === undefined) {
@@ -137,11 +142,11 @@ export class SimCluster {
       const endpoint = this.#endpoints.get(id);
       if (endpoint !== undefined) closeEndpoint(endpoint);
       member.close().then(
-        () => this.outside.after(0, kill),
-        () => this.outside.after(0, kill),
+        () => this.external.after(0, kill),
+        () => this.external.after(0, kill),
       );
     });
-    this.outside.after(10_000, kill);
+    this.external.after(10_000, kill);
   }
 
   /** Adds and starts a machine for a joining member. */
@@ -160,8 +165,8 @@ export class SimCluster {
   }
 
   #addMachine(id: bigint, knownMembers: readonly Member[]): SimMachine {
-    const { timeline, chance } = this.#options;
-    const machine = new SimMachine({ id, timeline, chance: chance.fork(), knownMembers });
+    const { timeline, rng } = this.#options;
+    const machine = new SimMachine({ id, timeline, rng: rng.fork(), knownMembers });
     this.machines.set(id, machine);
     return machine;
   }
@@ -182,11 +187,11 @@ export class SimCluster {
       return;
     }
     log.note(`${machine.name} ended itself: ${errorMessage(error)}`);
-    this.outside.after(0, () => {
+    this.external.after(0, () => {
       if (machine.process !== process) return;
       // The disk's content is undefined after a failed write.
       this.crash(machine.id, "power");
-      this.outside.after(RESTART_MS, () => this.start(machine.id));
+      this.external.after(RESTART_MS, () => this.start(machine.id));
     });
   }
 

@@ -1,7 +1,7 @@
 import { CodedError } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { type DiskOperation, MemoryDisk } from "../../support/fakes/memory-disk.ts";
-import type { Chance } from "./chance.ts";
+import type { SplittableRng } from "./chance.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** Only these operations wait for the device. The others complete in the page cache. */
@@ -11,7 +11,7 @@ const READING: ReadonlySet<DiskOperation> = new Set(["open", "read"]);
 
 /** A machine's disk, with heavy-tailed sync latency, ENOSPC, EIO, and loss of unsynced data on power failure. */
 export class SimDisk {
-  readonly #chance: Chance;
+  readonly #rng: SplittableRng;
   #memory = new MemoryDisk();
   /** Typical sync latency. */
   syncMs = 0.3;
@@ -22,8 +22,8 @@ export class SimDisk {
   /** The operation that fails with EIO, either once or until `repair()`. */
   #failing: { readonly operation: DiskOperation; readonly once: boolean } | undefined;
 
-  constructor(chance: Chance) {
-    this.#chance = chance;
+  constructor(rng: SplittableRng) {
+    this.#rng = rng;
   }
 
   /** Returns a process's view of the disk. Operations run as its events, so none completes after its death. */
@@ -50,7 +50,7 @@ export class SimDisk {
 
   /** Each unsynced write is kept, lost or torn. */
   powerCut(): void {
-    this.#memory.crash({ random: this.#chance });
+    this.#memory.crash({ random: this.#rng });
   }
 
   /** Replaces the disk with an empty one. */
@@ -60,7 +60,7 @@ export class SimDisk {
 
   async #turn(operation: DiskOperation, process: SimProcess): Promise<void> {
     if (!READING.has(operation))
-      await process.delay(SLOW.has(operation) ? this.#chance.longTail(this.syncMs) : 0);
+      await process.delay(SLOW.has(operation) ? this.#rng.longTail(this.syncMs) : 0);
     if (this.#failing?.operation === operation) {
       if (this.#failing.once) this.#failing = undefined;
       this.failures += 1;

@@ -1,6 +1,6 @@
 import type { Member } from "../../../store/membership/types.ts";
 import { MemFile } from "../../support/fakes/mem-backend.ts";
-import type { Chance } from "./chance.ts";
+import type { SplittableRng } from "./chance.ts";
 import { SimClock } from "./sim-clock.ts";
 import { SimDisk } from "./sim-disk.ts";
 import type { SimMember } from "./sim-member.ts";
@@ -22,21 +22,21 @@ export class SimMachine {
   /** The peers to use until the member has learned the membership from its log. */
   readonly knownMembers: readonly Member[];
   /** The number of active faults that keep the member down. It is not restarted while this is positive. */
-  keptDown = 0;
+  restartBlocks = 0;
   /** Removed from the cluster, and never restarted. */
   isRetired = false;
 
   constructor(options: {
     readonly id: bigint;
     readonly timeline: Timeline;
-    readonly chance: Chance;
+    readonly rng: SplittableRng;
     readonly knownMembers: readonly Member[];
   }) {
     this.id = options.id;
     this.peerUrl = options.knownMembers.find(({ id }) => id === options.id)?.peerUrls[0] ?? "";
     this.knownMembers = options.knownMembers;
     this.name = options.id.toString(16);
-    this.clock = new SimClock(options.timeline, options.chance.between(0, 1e9));
-    this.disk = new SimDisk(options.chance);
+    this.clock = new SimClock(options.timeline, options.rng.between(0, 1e9));
+    this.disk = new SimDisk(options.rng);
   }
 }

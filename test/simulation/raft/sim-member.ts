@@ -9,13 +9,13 @@ import { openMemberReplica, openMemberState } from "../../../store/server/bootst
 import { MemberServices } from "../../../store/server/member-services.ts";
 import { MemberPeers } from "../../../store/server/peers/member-peers.ts";
 import { MemBackend } from "../../support/fakes/mem-backend.ts";
-import type { Chance } from "./chance.ts";
+import type { SplittableRng } from "./chance.ts";
 import { simCalls } from "./sim-call.ts";
 import { simLater } from "./sim-clock.ts";
 import type { SimMachine } from "./sim-machine.ts";
 import type { SimProcess } from "./sim-process.ts";
 import { type PeerNetwork, SimTransport } from "./sim-transport.ts";
-import type { Watchers } from "./watchers.ts";
+import type { Observer } from "./watchers.ts";
 
 const WAL_FOLDER = "/data/wal";
 const SNAPSHOT_FOLDER = "/data/snap";
@@ -27,7 +27,7 @@ export interface MemberTuning {
   /** The maximum delay before the next event loop turn. */
   readonly turnMs: number;
   /** The simulated cost of one clock read. */
-  readonly readingMs: number;
+  readonly clockReadMs: number;
   /** The interval of the leader's corruption check. 0 disables it. */
   readonly corruptCheckMs: number;
 }
@@ -35,10 +35,10 @@ export interface MemberTuning {
 export interface SimMemberOptions {
   readonly machine: SimMachine;
   readonly process: SimProcess;
-  readonly chance: Chance;
+  readonly rng: SplittableRng;
   readonly peers: PeerNetwork;
   readonly tuning: MemberTuning;
-  readonly watchers: Watchers;
+  readonly observer: Observer;
   /** The initial members of a new cluster. Empty for a joining member. */
   readonly firstMembers: readonly Member[];
   /** Called on an unrecoverable error. The process must exit. */
@@ -68,10 +68,10 @@ export class SimMember {
 
   /** Never settles if the process dies first. */
   static async open(options: SimMemberOptions): Promise<SimMember> {
-    const { machine, process, chance, tuning, watchers } = options;
-    const logger = watchers.logger(machine.name) ?? SILENT;
+    const { machine, process, rng, tuning, observer } = options;
+    const logger = observer.logger(machine.name) ?? SILENT;
     const clock = machine.clock.of(process, tuning);
-    const later = simLater(process, clock, () => chance.next() * tuning.turnMs);
+    const later = simLater(process, clock, () => rng.next() * tuning.turnMs);
     const disk = machine.disk.mount(process);
     const backend = new MemBackend({
       file: machine.file,
@@ -90,7 +90,7 @@ export class SimMember {
       logger,
     });
     const { opened, walStart } = memberState;
-    watchers.state(machine, opened, backend);
+    observer.state(machine, opened, backend);
     let services: MemberServices | undefined;
     const peers = new MemberPeers({
       state: opened.state,
@@ -101,8 +101,8 @@ export class SimMember {
           id: machine.id,
           url: machine.peerUrl,
           process,
-          answer: (call, asked) =>
-            services?.calls.handle(call, asked) ?? Promise.reject(new StoreError("Stopped")),
+          handleCall: (call, callOptions) =>
+            services?.calls.handle(call, callOptions) ?? Promise.reject(new StoreError("Stopped")),
           peers: options.peers,
         }),
       onRemoved: options.onRemoved,
@@ -111,11 +111,11 @@ export class SimMember {
       disk,
       clock,
       later,
-      random: chance.fork(),
+      random: rng.fork(),
       logger,
       limits,
       onFatal: options.onFatal,
-      createCore: watchers.createCore,
+      createCore: observer.createCore,
       walFolder: WAL_FOLDER,
       backend,
       memberState,
@@ -129,7 +129,7 @@ export class SimMember {
       checkOwner: () => undefined,
     });
     services = new MemberServices({
-      member: { replica, watchHub: watchers.hub(opened.watchHub), lessor: opened.lessor, backend },
+      member: { replica, watchHub: observer.hub(opened.watchHub), lessor: opened.lessor, backend },
       attributes: { name: machine.name, clientUrls: [`http://${machine.name}:2379`] },
       isStrict: true,
       learnersMax: 1,
@@ -145,7 +145,7 @@ export class SimMember {
       compactHashCheckMs: tuning.corruptCheckMs,
       clock,
       later,
-      random: chance.fork(),
+      random: rng.fork(),
       logger,
       onFatal: options.onFatal,
     });

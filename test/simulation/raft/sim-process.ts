@@ -9,7 +9,7 @@ export class SimProcess implements Owner {
   readonly number: number;
   readonly #timeline: Timeline;
   readonly #onEnd = new Set<() => void>();
-  #fate: "alive" | "paused" | "dead" = "alive";
+  #state: "alive" | "paused" | "dead" = "alive";
   #held: Timer[] = [];
   /** Runs after each event. */
   inspect: () => void = () => undefined;
@@ -20,12 +20,12 @@ export class SimProcess implements Owner {
     this.#timeline = options.timeline;
   }
 
-  get fate(): "alive" | "paused" | "dead" {
-    return this.#fate;
+  get state(): "alive" | "paused" | "dead" {
+    return this.#state;
   }
 
   get isDead(): boolean {
-    return this.#fate === "dead";
+    return this.#state === "dead";
   }
 
   /** Global virtual time, which is hidden from the code under test. */
@@ -55,20 +55,20 @@ export class SimProcess implements Owner {
   }
 
   pause(): void {
-    if (this.#fate === "alive") this.#fate = "paused";
+    if (this.#state === "alive") this.#state = "paused";
   }
 
   resume(): void {
-    if (this.#fate !== "paused") return;
-    this.#fate = "alive";
+    if (this.#state !== "paused") return;
+    this.#state = "alive";
     const held = this.#held;
     this.#held = [];
     for (const timer of held) this.#timeline.release(timer);
   }
 
   kill(): void {
-    if (this.#fate === "dead") return;
-    this.#fate = "dead";
+    if (this.#state === "dead") return;
+    this.#state = "dead";
     this.#held = [];
     const listeners = [...this.#onEnd];
     this.#onEnd.clear();
@@ -80,6 +80,6 @@ export class SimProcess implements Owner {
   }
 
   afterEvent(): void {
-    if (this.#fate !== "dead") this.inspect();
+    if (this.#state !== "dead") this.inspect();
   }
 }

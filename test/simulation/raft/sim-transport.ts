@@ -6,12 +6,12 @@ import type { Message, SnapshotMessage } from "../../../store/raft/types.ts";
 import type { MessageLog } from "./message-log.ts";
 import type { Network } from "./network.ts";
 import type { SimProcess } from "./sim-process.ts";
-import { carrySnapshot } from "./snapshot-courier.ts";
+import { transferSnapshot } from "./snapshot-courier.ts";
 
 /** A cut link is detected after this much silence. A dead process is detected immediately. */
 const SILENCE_MS = 2000;
 /** The time until a failed send is reported. */
-const NOTICE_MS = 5;
+const DETECTION_MS = 5;
 
 /** The registry of listening transports, by member id. */
 export class PeerNetwork {
@@ -28,7 +28,7 @@ export class PeerNetwork {
   }
 
   /** Encodes and decodes the message if this run exercises the wire codec. */
-  wired(message: Message): Message {
+  roundTrip(message: Message): Message {
     if (!this.#encodesMessages) return message;
     encodeMessage(message, this.#writer);
     return decodeMessage(this.#writer.take());
@@ -57,7 +57,7 @@ export class SimTransport implements PeerTransport {
   readonly process: SimProcess;
   readonly handler: PeerHandler;
   /** Handles member-to-member calls outside Raft. */
-  readonly answer: CallHandler;
+  readonly handleCall: CallHandler;
   readonly #peers: PeerNetwork;
   readonly #isRemoved: (id: bigint) => boolean;
   readonly #onRemoved: () => void;
@@ -65,14 +65,14 @@ export class SimTransport implements PeerTransport {
   /** Peers that have contacted this member but are not in its member list yet, like etcd's "remotes". */
   readonly #remotes = new Set<bigint>();
   readonly #seenMs = new Map<bigint, number>();
-  readonly #away = new Set<bigint>();
+  readonly #unreachable = new Set<bigint>();
 
   constructor(options: {
     readonly id: bigint;
     readonly url: string;
     readonly process: SimProcess;
     readonly handler: PeerHandler;
-    readonly answer: CallHandler;
+    readonly handleCall: CallHandler;
     readonly peers: PeerNetwork;
     /** Whether this member knows that `id` was removed from the cluster. */
     readonly isRemoved: (id: bigint) => boolean;
@@ -81,7 +81,7 @@ export class SimTransport implements PeerTransport {
   }) {
     this.id = options.id;
     this.url = options.url;
-    this.answer = options.answer;
+    this.handleCall = options.handleCall;
     this.process = options.process;
     this.handler = options.handler;
     this.#peers = options.peers;
@@ -96,11 +96,11 @@ export class SimTransport implements PeerTransport {
       const isSent =
         receiver !== undefined &&
         this.#peers.network.send(this, receiver, () => {
-          if (!receiver.#welcomes(this)) return;
+          if (!receiver.#accepts(this)) return;
           this.#peers.log.delivered(message);
-          receiver.handler.receive(this.#peers.wired(message));
+          receiver.handler.receive(this.#peers.roundTrip(message));
         });
-      if (isSent) this.#away.delete(message.to);
+      if (isSent) this.#unreachable.delete(message.to);
       else this.#lost(message.to);
     }
   }
@@ -112,7 +112,7 @@ export class SimTransport implements PeerTransport {
   ): Promise<void> {
     const receiver = this.#reach(message.to);
     if (receiver === undefined) return Promise.reject(new Error("the peer is away"));
-    return carrySnapshot({ sender: this, receiver, message, content, signal, peers: this.#peers });
+    return transferSnapshot({ sender: this, receiver, message, content, signal, peers: this.#peers });
   }
 
   setPeers(peers: ReadonlyMap<bigint, Peer>): void {
@@ -137,7 +137,7 @@ export class SimTransport implements PeerTransport {
   }
 
   /** Rejects messages from removed members, and notifies them of their removal. */
-  #welcomes(sender: SimTransport): boolean {
+  #accepts(sender: SimTransport): boolean {
     if (this.#isRemoved(sender.id)) {
       this.#peers.network.send(this, sender, () => sender.#onRemoved());
       return false;
@@ -147,8 +147,8 @@ export class SimTransport implements PeerTransport {
   }
 
   #lost(to: bigint): void {
-    if (this.#away.has(to)) return;
-    this.#away.add(to);
-    this.process.after(NOTICE_MS, () => this.handler.unreachable(to));
+    if (this.#unreachable.has(to)) return;
+    this.#unreachable.add(to);
+    this.process.after(DETECTION_MS, () => this.handler.unreachable(to));
   }
 }

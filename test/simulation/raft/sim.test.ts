@@ -8,33 +8,33 @@ import { type Outcome, runSeed } from "./run-seed.ts";
 /** Every bug in mutations.ts is detected within the first 30 seeds. `npm run soak -- raft` runs many more. */
 const SEEDS = 100;
 /** The seeds are split across tests so that none times out on a busy machine. */
-const SEEDS_A_TEST = 50;
+const SEEDS_PER_TEST = 50;
 const CORE_SEEDS = 100;
 
 suite("a simulated cluster", () => {
-  for (let first = 1; first <= SEEDS; first += SEEDS_A_TEST) {
-    const last = first + SEEDS_A_TEST - 1;
+  for (let first = 1; first <= SEEDS; first += SEEDS_PER_TEST) {
+    const last = first + SEEDS_PER_TEST - 1;
     test(`keeps all invariants for seeds ${first} to ${last}`, async () => {
-      const total = { acknowledged: 0, unknown: 0, leaders: 0, watched: 0, renewals: 0, halfEntries: 0 };
+      const total = { acknowledged: 0, unknown: 0, leaders: 0, watched: 0, renewals: 0, applyYields: 0 };
       for (let seed = first; seed <= last; seed += 1) {
-        const outcome = await life(seed);
+        const outcome = await simulate(seed);
         assert.ok(outcome.violation === undefined, report(outcome));
         for (const key of Object.keys(total) as (keyof typeof total)[]) total[key] += outcome[key];
       }
       // Guard against vacuous runs.
-      const least = { acknowledged: 50, unknown: 2, leaders: 4, watched: 50, renewals: 1, halfEntries: 20 };
+      const least = { acknowledged: 50, unknown: 2, leaders: 4, watched: 50, renewals: 1, applyYields: 20 };
       for (const key of Object.keys(total) as (keyof typeof total)[]) {
-        assert.ok(total[key] > least[key] * SEEDS_A_TEST, JSON.stringify(total));
+        assert.ok(total[key] > least[key] * SEEDS_PER_TEST, JSON.stringify(total));
       }
     });
   }
 
   test("replays the same run from the same seed", async () => {
     for (const seed of [3, 7, 11]) {
-      const [one, again] = [await life(seed), await life(seed)];
+      const [one, again] = [await simulate(seed), await simulate(seed)];
       assert.deepEqual(again, one, `seed ${seed}`);
     }
-    assert.notEqual((await life(3)).traceHash, (await life(7)).traceHash);
+    assert.notEqual((await simulate(3)).traceHash, (await simulate(7)).traceHash);
   });
 });
 
@@ -48,6 +48,6 @@ suite("bare Raft cores", () => {
   });
 });
 
-function life(seed: number): Promise<Outcome> {
+function simulate(seed: number): Promise<Outcome> {
   return outsideOfMicrotasks(() => runSeed(seed));
 }

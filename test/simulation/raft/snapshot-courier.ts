@@ -8,7 +8,7 @@ const CHUNK_MS = 1;
 /** The timeout for a whole snapshot transfer. */
 const TIMEOUT_MS = 20_000;
 
-interface Carriage {
+interface SnapshotTransfer {
   readonly sender: SimTransport;
   readonly receiver: SimTransport;
   readonly message: SnapshotMessage;
@@ -18,57 +18,57 @@ interface Carriage {
 }
 
 /** Streams a snapshot to another process, chunk by chunk, over a dedicated connection that can break. */
-export async function carrySnapshot(carriage: Carriage): Promise<void> {
-  const { sender, receiver, message, content, signal, peers } = carriage;
+export async function transferSnapshot(transfer: SnapshotTransfer): Promise<void> {
+  const { sender, receiver, message, content, signal, peers } = transfer;
   const { network } = peers;
-  const inlet = new Inlet();
+  const stream = new ChunkStream();
   const outcome = Promise.withResolvers<void>();
-  const breakOff = (reason: string) => {
+  const abort = (reason: string) => {
     sender.process.after(CHUNK_MS, () => outcome.reject(new Error(reason)));
-    receiver.process.after(CHUNK_MS, () => inlet.fail(new Error(reason)));
+    receiver.process.after(CHUNK_MS, () => stream.fail(new Error(reason)));
   };
-  const answer = (error: unknown) => {
+  const respond = (error: unknown) => {
     const isSent = network.send(receiver, sender, () => {
       if (error === undefined) outcome.resolve();
       else outcome.reject(error);
     });
-    if (!isSent) breakOff("the connection broke before the answer");
+    if (!isSent) abort("the connection broke before the answer");
   };
-  const carry = (deliver: () => void) => network.carryInOrder(sender, receiver, deliver, breakOff);
-  const forget = [
+  const sendInOrder = (deliver: () => void) => network.sendInOrder(sender, receiver, deliver, abort);
+  const unsubscribe = [
     sender.process.onEnd(() =>
-      receiver.process.after(CHUNK_MS, () => inlet.fail(new Error("the sender died"))),
+      receiver.process.after(CHUNK_MS, () => stream.fail(new Error("the sender died"))),
     ),
-    receiver.process.onEnd(() => breakOff("the receiver died")),
+    receiver.process.onEnd(() => abort("the receiver died")),
   ];
-  const timer = sender.process.after(TIMEOUT_MS, () => breakOff("no answer in time"));
-  const onAbort = () => breakOff("the sender stops");
+  const timer = sender.process.after(TIMEOUT_MS, () => abort("no answer in time"));
+  const onAbort = () => abort("the sender stops");
   signal.addEventListener("abort", onAbort, { once: true });
   try {
-    carry(() => {
+    sendInOrder(() => {
       peers.log.delivered(message);
-      receiver.handler.receiveSnapshot(message, inlet.body()).then(
-        () => answer(undefined),
-        (error: unknown) => answer(new Error(errorMessage(error))),
+      receiver.handler.receiveSnapshot(message, stream.body()).then(
+        () => respond(undefined),
+        (error: unknown) => respond(new Error(errorMessage(error))),
       );
     });
     outcome.promise.catch(() => undefined);
     for await (const chunk of content.body) {
       const copy = Buffer.from(chunk);
-      carry(() => inlet.push(copy));
+      sendInOrder(() => stream.push(copy));
       await sender.process.delay(CHUNK_MS);
     }
-    carry(() => inlet.end());
+    sendInOrder(() => stream.end());
     await outcome.promise;
   } finally {
     sender.process.cancel(timer);
     signal.removeEventListener("abort", onAbort);
-    for (const each of forget) each();
+    for (const each of unsubscribe) each();
   }
 }
 
 /** Buffers the chunks that have arrived until the receiver reads them. */
-class Inlet {
+class ChunkStream {
   readonly #chunks: Uint8Array[] = [];
   #isEnded = false;
   #failure: Error | undefined;

@@ -12,7 +12,7 @@ export interface Timer {
 /** The process that owns an event. A dead owner's events are dropped, and a paused owner's are deferred. */
 export interface Owner {
   readonly number: number;
-  readonly fate: "alive" | "paused" | "dead";
+  readonly state: "alive" | "paused" | "dead";
   /** Holds an event that came due while the owner was paused. */
   hold(timer: Timer): void;
   /** Called after each of the owner's events, once the microtasks are drained. */
@@ -70,7 +70,7 @@ export class Timeline {
       if (next === undefined || next.atMs > options.untilMs) break;
       this.#events.pop();
       this.#nowMs = Math.max(this.#nowMs, next.atMs);
-      this.#happen(next);
+      this.#dispatch(next);
       if (options.isOver()) return;
     }
     this.#nowMs = options.untilMs;
@@ -82,10 +82,10 @@ export class Timeline {
     this.#events.push(timer);
   }
 
-  #happen(timer: Timer): void {
+  #dispatch(timer: Timer): void {
     const { owner, run } = timer;
-    if (run === undefined || owner.fate === "dead") return;
-    if (owner.fate === "paused") {
+    if (run === undefined || owner.state === "dead") return;
+    if (owner.state === "paused") {
       owner.hold(timer);
       return;
     }

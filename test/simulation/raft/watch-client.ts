@@ -3,7 +3,7 @@ import { WatchRequest, WatchResponse } from "../../../store/proto/gen/rpc.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 import type { OpenStream } from "./caller.ts";
 import type { Span } from "./chronicle.ts";
-import { type ClientWorld, MemberChoice } from "./clients.ts";
+import { type ClientWorld, EndpointPicker } from "./clients.ts";
 import type { Timer } from "./timeline.ts";
 
 /** The reconnect delay. */
@@ -18,7 +18,7 @@ export interface WatchLoad {
   /** Typical time before it switches to another member. */
   readonly stayMs: number;
   /** The probability that it goes offline for about `stayMs` before it reconnects. */
-  readonly absenceRate: number;
+  readonly offlineRate: number;
 }
 
 /**
@@ -28,7 +28,7 @@ export interface WatchLoad {
 export class WatchClient {
   readonly #world: ClientWorld;
   readonly #load: WatchLoad;
-  readonly #members: MemberChoice;
+  readonly #members: EndpointPicker;
   /** All lower revisions were received or compacted. */
   #next: number;
   /** The highest revision received, which may not be in the history yet. */
@@ -36,22 +36,22 @@ export class WatchClient {
   #stream: OpenStream | undefined;
   #attempt = 0;
   /** Set while it waits to reconnect. */
-  #absence: { readonly timer: Timer; readonly goOn: () => void } | undefined;
-  #isCalm = false;
-  told = 0;
+  #pendingReconnect: { readonly timer: Timer; readonly reconnect: () => void } | undefined;
+  #isEager = false;
+  eventsReceived = 0;
   /** How often the revision to resume from had been compacted. */
   compactions = 0;
 
   constructor(world: ClientWorld, load: WatchLoad) {
     this.#world = world;
     this.#load = load;
-    this.#members = new MemberChoice(world);
+    this.#members = new EndpointPicker(world);
     this.#next = 2;
   }
 
   /** Opens a watch stream, and reopens it whenever it ends. */
   start(): void {
-    const { caller, chance } = this.#world;
+    const { caller, rng } = this.#world;
     const { span, slownessMs, stayMs } = this.#load;
     this.#attempt += 1;
     const attempt = this.#attempt;
@@ -61,13 +61,13 @@ export class WatchClient {
       caller.process.cancel(leaving);
       this.#attempt += 1;
       this.#members.change();
-      const isAway = !this.#isCalm && chance.hits(this.#load.absenceRate);
-      const goOn = () => {
-        this.#absence = undefined;
+      const isOffline = !this.#isEager && rng.chance(this.#load.offlineRate);
+      const reconnect = () => {
+        this.#pendingReconnect = undefined;
         this.start();
       };
-      const timer = caller.process.after(chance.longTail(isAway ? stayMs : pauseMs), goOn);
-      this.#absence = { timer, goOn };
+      const timer = caller.process.after(rng.longTail(isOffline ? stayMs : pauseMs), reconnect);
+      this.#pendingReconnect = { timer, reconnect };
     };
     const request = WatchRequest.fromPartial({
       requestUnion: {
@@ -76,13 +76,11 @@ export class WatchClient {
           key: Buffer.from(span.start, "latin1"),
           rangeEnd: Buffer.from(span.end ?? "", "latin1"),
           startRevision: Math.max(this.#next, this.#received + 1),
-          progressNotify: chance.hits(0.3),
+          progressNotify: rng.chance(0.3),
         },
       },
     });
-    const leaving = caller.process.after(chance.longTail(this.#isCalm ? 1500 : stayMs), () =>
-      again(PAUSE_MS),
-    );
+    const leaving = caller.process.after(rng.longTail(this.#isEager ? 1500 : stayMs), () => again(PAUSE_MS));
     this.#stream = caller.open(
       this.#members.get(),
       "/etcdserverpb.Watch/Watch",
@@ -99,35 +97,35 @@ export class WatchClient {
   }
 
   /** Called after the last fault. The client no longer goes offline, and switches members sooner. */
-  calm(): void {
-    this.#isCalm = true;
-    if (this.#absence === undefined) return;
-    this.#world.caller.process.cancel(this.#absence.timer);
-    this.#absence.goOn();
+  reconnectEagerly(): void {
+    this.#isEager = true;
+    if (this.#pendingReconnect === undefined) return;
+    this.#world.caller.process.cancel(this.#pendingReconnect.timer);
+    this.#pendingReconnect.reconnect();
   }
 
   /** True if it has received every event in its range. */
   get isCurrent(): boolean {
-    const { chronicle } = this.#world;
-    return chronicle.nextIn(this.#load.span, this.#next, chronicle.revision) === undefined;
+    const { history } = this.#world;
+    return history.nextIn(this.#load.span, this.#next, history.revision) === undefined;
   }
 
   describe(): string {
-    return `watch of ${this.#load.span.start} at ${this.#next} of ${this.#world.chronicle.revision}`;
+    return `watch of ${this.#load.span.start} at ${this.#next} of ${this.#world.history.revision}`;
   }
 
   #take(bytes: Uint8Array): { readonly isCanceled: boolean } {
     const response = WatchResponse.decode(Buffer.from(bytes));
     const { created, canceled: isCanceled } = response;
     if (created) return { isCanceled };
-    const told = response.events.map(({ kv }) => kv?.modRevision ?? 0);
-    this.#received = Math.max(this.#received, ...told);
-    this.#world.chronicle.whenTold(this.#received, () => this.#hold(response));
+    const eventsReceived = response.events.map(({ kv }) => kv?.modRevision ?? 0);
+    this.#received = Math.max(this.#received, ...eventsReceived);
+    this.#world.history.whenApplied(this.#received, () => this.#verify(response));
     return { isCanceled };
   }
 
   /** Checks a response against the history. */
-  #hold(response: WatchResponse): void {
+  #verify(response: WatchResponse): void {
     if (response.compactRevision > 0) this.#takeCompacted(response.compactRevision);
     if (response.canceled) return;
     const byRevision = Map.groupBy(response.events, ({ kv }) => kv?.modRevision ?? 0);
@@ -148,7 +146,7 @@ export class WatchClient {
   }
 
   #takeRevision(revision: number, events: readonly Event[]): void {
-    const { chronicle } = this.#world;
+    const { history } = this.#world;
     const { span } = this.#load;
     if (revision < this.#next) {
       throw new Violation(
@@ -156,11 +154,11 @@ export class WatchClient {
         `revision ${revision} is told again or late, after ${this.#next - 1}`,
       );
     }
-    const missed = chronicle.nextIn(span, this.#next, revision - 1);
+    const missed = history.nextIn(span, this.#next, revision - 1);
     if (missed !== undefined) {
       throw new Violation("watch complete", `revision ${missed} is left out before ${revision}`);
     }
-    const expected = chronicle.eventsOf(span, revision);
+    const expected = history.eventsOf(span, revision);
     const isWhole =
       expected.length === events.length &&
       events.every(
@@ -173,12 +171,12 @@ export class WatchClient {
       );
     }
     this.#next = revision + 1;
-    this.told += events.length;
+    this.eventsReceived += events.length;
   }
 
   #takeProgress(revision: number): void {
-    const { chronicle } = this.#world;
-    const missed = chronicle.nextIn(this.#load.span, this.#next, revision);
+    const { history } = this.#world;
+    const missed = history.nextIn(this.#load.span, this.#next, revision);
     if (missed !== undefined) {
       throw new Violation(
         "watch complete",

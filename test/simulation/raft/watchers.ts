@@ -6,7 +6,7 @@ import type { Entry, RaftCore } from "../../../store/raft/types.ts";
 import type { CreateCore } from "../../../store/replica/open-replica.ts";
 import type { WatchHub, WatchOutput } from "../../../store/watch/types.ts";
 import { Violation } from "../../support/simulation/violation.ts";
-import type { Chronicle } from "./chronicle.ts";
+import type { KvHistory } from "./chronicle.ts";
 import type { EntryLedger } from "./entry-ledger.ts";
 import { ObservedCore } from "./observed-core.ts";
 import type { RaftInvariants } from "./raft-invariants.ts";
@@ -25,24 +25,24 @@ export interface Mutation {
 }
 
 /** Instruments every member's Raft core, state machine and watch hub, and feeds the invariant checkers. */
-export class Watchers {
+export class Observer {
   readonly #parts: {
     readonly timeline: Timeline;
     readonly invariants: RaftInvariants;
-    readonly chronicle: Chronicle;
+    readonly history: KvHistory;
     readonly ledger: EntryLedger;
     readonly mutation: Mutation;
     readonly logger: ((name: string) => Logger) | undefined;
   };
 
-  readonly #onHalfEntry = new Set<(id: bigint) => void>();
+  readonly #onApplyYield = new Set<(id: bigint) => void>();
   /** How often a member yielded in the middle of applying an entry. */
-  halfEntries = 0;
+  applyYields = 0;
 
   constructor(parts: {
     readonly timeline: Timeline;
     readonly invariants: RaftInvariants;
-    readonly chronicle: Chronicle;
+    readonly history: KvHistory;
     readonly ledger: EntryLedger;
     readonly mutation: Mutation;
     readonly logger: ((name: string) => Logger) | undefined;
@@ -72,10 +72,10 @@ export class Watchers {
   ): void {
     const { ledger, mutation } = this.#parts;
     const apply = state.apply.bind(state);
-    const noticed = (steps: Generator<undefined, Applied>) => this.#noticed(id, steps);
+    const observeYields = (steps: Generator<undefined, Applied>) => this.#observeYields(id, steps);
     state.apply = function* (entry: Entry, configure): Generator<undefined, Applied> {
       const isNew = entry.index > state.appliedIndex;
-      const applied = yield* noticed(apply(entry, configure));
+      const applied = yield* observeYields(apply(entry, configure));
       if (isNew) ledger.applied(name, entry, applied);
       return applied;
     };
@@ -84,18 +84,18 @@ export class Watchers {
   }
 
   /** Subscribes to yields in the middle of applying an entry. Returns a function that unsubscribes. */
-  onHalfEntry(listener: (id: bigint) => void): () => void {
-    this.#onHalfEntry.add(listener);
-    return () => this.#onHalfEntry.delete(listener);
+  onApplyYield(listener: (id: bigint) => void): () => void {
+    this.#onApplyYield.add(listener);
+    return () => this.#onApplyYield.delete(listener);
   }
 
-  *#noticed(id: bigint, steps: Generator<undefined, Applied>): Generator<undefined, Applied> {
+  *#observeYields(id: bigint, steps: Generator<undefined, Applied>): Generator<undefined, Applied> {
     try {
       for (;;) {
         const step = steps.next();
         if (step.done === true) return step.value;
-        this.halfEntries += 1;
-        for (const listener of [...this.#onHalfEntry]) listener(id);
+        this.applyYields += 1;
+        for (const listener of [...this.#onApplyYield]) listener(id);
         yield;
       }
     } finally {
@@ -106,7 +106,7 @@ export class Watchers {
 
   /** Watches all keys, and adds this member's events to the history. Each revision must arrive once and in order. */
   #record(name: string, hub: WatchHub, from: number): void {
-    const { chronicle, timeline } = this.#parts;
+    const { history, timeline } = this.#parts;
     let next = from;
     const offer = (output: WatchOutput): boolean => {
       if (output.kind === "compacted") {
@@ -119,7 +119,7 @@ export class Watchers {
           throw new Violation("watch complete", `${name} tells of revision ${revision} after ${next - 1}`);
         }
         next += 1;
-        chronicle.tell(name, revision, events, timeline.nowMs);
+        history.add(name, revision, events, timeline.nowMs);
       }
       return true;
     };

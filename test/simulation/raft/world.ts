@@ -4,10 +4,10 @@ import { AlarmType, DeleteRangeResponse } from "../../../store/proto/gen/rpc.ts"
 import { Violation } from "../../support/simulation/violation.ts";
 import { BulkClient } from "./bulk-client.ts";
 import { Caller } from "./caller.ts";
-import { Chronicle } from "./chronicle.ts";
+import { KvHistory } from "./chronicle.ts";
 import type { ClientWorld } from "./clients.ts";
 import { EntryLedger, type FirstApplied } from "./entry-ledger.ts";
-import { FaultDirector } from "./faults.ts";
+import { FaultInjector } from "./faults.ts";
 import { KvClient } from "./kv-client.ts";
 import { LeaseClient } from "./lease-client.ts";
 import { LeaseInvariants } from "./lease-invariants.ts";
@@ -24,7 +24,7 @@ import { SimCluster } from "./sim-cluster.ts";
 import { PeerNetwork } from "./sim-transport.ts";
 import { Timeline } from "./timeline.ts";
 import { WatchClient } from "./watch-client.ts";
-import { type Mutation, Watchers } from "./watchers.ts";
+import { type Mutation, Observer } from "./watchers.ts";
 
 /** The number of messages in a failure report. */
 const MESSAGES_KEPT = 80;
@@ -41,12 +41,12 @@ export class World {
   readonly timeline = new Timeline();
   readonly invariants = new RaftInvariants();
   readonly log: MessageLog;
-  readonly chronicle: Chronicle;
+  readonly history: KvHistory;
   readonly operations = new Operations();
   readonly leases = new LeaseInvariants({ rateMax: CLOCK_RATE_MAX });
-  readonly watchers: Watchers;
+  readonly observer: Observer;
   readonly cluster: SimCluster;
-  readonly director: FaultDirector;
+  readonly injector: FaultInjector;
   readonly operator: Operator;
   readonly kvClients: readonly KvClient[];
   readonly leaseClients: readonly LeaseClient[];
@@ -56,63 +56,63 @@ export class World {
   #values = 0;
 
   constructor({ plan, mutation, logger }: WorldOptions) {
-    const { chance } = plan;
+    const { rng } = plan;
     const { timeline } = this;
     this.plan = plan;
     this.log = new MessageLog(timeline, { kept: MESSAGES_KEPT });
-    this.chronicle = new Chronicle((chapter) => this.operations.inHistory(chapter));
+    this.history = new KvHistory((changeset) => this.operations.checkChangeset(changeset));
     const ledger = new EntryLedger((entry) => this.#firstApplied(entry));
-    const network = new Network(timeline, chance.fork(), plan.weather);
-    const { invariants, chronicle, log } = this;
-    this.watchers = new Watchers({
+    const network = new Network(timeline, rng.fork(), plan.conditions);
+    const { invariants, history, log } = this;
+    this.observer = new Observer({
       timeline,
       invariants,
-      chronicle,
+      history,
       ledger,
       mutation: mutation ?? {},
       logger: logger && ((name) => logger(name, timeline)),
     });
-    const { watchers } = this;
+    const { observer } = this;
     const onViolation = (violation: unknown) => {
       this.violation ??= violation;
     };
     this.cluster = new SimCluster({
       timeline,
-      chance: chance.fork(),
+      rng: rng.fork(),
       log,
       peers: new PeerNetwork(network, log, plan),
-      watchers,
+      observer,
       tuning: plan.tuning,
       members: plan.members,
       onViolation,
     });
     const { cluster } = this;
-    const process = cluster.outside;
-    const caller = new Caller({ process, chance: chance.fork(), delayMs: plan.clientDelayMs });
-    const mortals = {
+    const process = cluster.external;
+    const caller = new Caller({ process, rng: rng.fork(), delayMs: plan.clientDelayMs });
+    const processes = {
       ids: () => cluster.ids(),
       leader: () => cluster.leader(),
       processOf: (id: bigint) => cluster.processOf(id),
-      crash: (id: bigint) => cluster.crash(id, chance.hits(0.5) ? "kill" : "power"),
+      crash: (id: bigint) => cluster.crash(id, rng.chance(0.5) ? "kill" : "power"),
       start: (id: bigint) => cluster.start(id),
       onLeader: (listener: (id: bigint) => void) => invariants.onLeader(listener),
-      onHalfEntry: (listener: (id: bigint) => void) => watchers.onHalfEntry(listener),
+      onApplyYield: (listener: (id: bigint) => void) => observer.onApplyYield(listener),
       after: (ms: number, run: () => void) => process.after(ms, run),
     };
     const all = [
-      ...networkFaults(network, mortals, chance.fork()),
-      ...memberFaults(mortals, chance.fork()),
-      ...machineFaults(cluster, caller, chance.fork()),
+      ...networkFaults(network, processes, rng.fork()),
+      ...memberFaults(processes, rng.fork()),
+      ...machineFaults(cluster, caller, rng.fork()),
     ];
     const faults = all.filter(({ name }) => plan.hasFault(name));
     const { intensity } = plan;
-    this.director = new FaultDirector({ process, chance: chance.fork(), faults, intensity, log });
+    this.injector = new FaultInjector({ process, rng: rng.fork(), faults, intensity, log });
     const { operatorPauseMs: pauseMs } = plan;
-    this.operator = new Operator({ cluster, caller, chance: chance.fork(), log, pauseMs, onViolation });
+    this.operator = new Operator({ cluster, caller, rng: rng.fork(), log, pauseMs, onViolation });
     const client = (): ClientWorld => ({
       caller,
-      chance: chance.fork(),
-      chronicle,
+      rng: rng.fork(),
+      history,
       operations: this.operations,
       endpoints: () => cluster.endpoints(),
       keys: plan.keys,
@@ -128,9 +128,9 @@ export class World {
     this.bulkClients = bulk === undefined ? [] : [new BulkClient(client(), this.leases, bulk)];
     this.watchClients = times(plan.watchClients, () => {
       const world = client();
-      const one = { start: world.chance.pick(plan.keys), end: undefined };
-      const span = world.chance.hits(0.5) ? { start: "a", end: "\xff" } : one;
-      const slownessMs = world.chance.pick([0, 0, 50]);
+      const one = { start: world.rng.pick(plan.keys), end: undefined };
+      const span = world.rng.chance(0.5) ? { start: "a", end: "\xff" } : one;
+      const slownessMs = world.rng.pick([0, 0, 50]);
       return new WatchClient(world, { span, slownessMs, ...plan.watchLoad });
     });
   }
