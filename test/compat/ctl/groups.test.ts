@@ -6,7 +6,7 @@ import type { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, STORES } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";
 import { statusOf } from "../../unit/ctl/fleet-keys.ts";
-import { listOf, playedFleet } from "../../unit/ctl/fleet-store.ts";
+import { fakeFleet, listOf } from "../../unit/ctl/fleet-store.ts";
 import { startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
@@ -34,7 +34,7 @@ for (const [name, start] of Object.entries(STORES)) {
 
     /** Host a is in web by its key and in eu by its file, and turns one entry off. Host b is in web. */
     const harness = async () => {
-      const fleet = playedFleet(client, signal);
+      const fleet = fakeFleet(client, signal);
       const revisions = {
         web: await fleet.put(WEB, listOf("one", "two", "three")),
         eu: await fleet.put("groups/eu/collect_config", [{ path: "/var/log/one.log", topic: "eu" }]),

@@ -37,16 +37,16 @@ for (const [name, start] of Object.entries(STORES)) {
     async function baking(pace = paceOf([50, 100], HOUR_MS)) {
       const fixture = new Fixture(client);
       await fixture.put(ALL, list("old"));
-      await fixture.answer("one");
+      await fixture.reportApplied("one");
       const stop = new AbortController();
       const ending = applyChanges(
-        fixture.ports({ signal: stop.signal }),
+        fixture.context({ signal: stop.signal }),
         await fixture.request({ [ALL]: list("new") }, { pace }),
       );
       ending.catch(() => undefined);
-      await fixture.says(/reaches 1 of 1 living host: one/);
-      await fixture.answer("one");
-      await fixture.says(/baking/);
+      await fixture.waitForOutput(/reaches 1 of 1 living host: one/);
+      await fixture.reportApplied("one");
+      await fixture.waitForOutput(/baking/);
       const interrupt = async () => {
         stop.abort(new Error("Ctrl-C"));
         await assert.rejects(ending, /Ctrl-C/);
@@ -61,10 +61,10 @@ for (const [name, start] of Object.entries(STORES)) {
         { [WEB]: undefined, ...ownLists(120, "new") },
         { message: "why not" },
       );
-      const { revision } = await applyChanges(fixture.ports(), request);
+      const { revision } = await applyChanges(fixture.context(), request);
       assert.equal(revision, request.fleet.revision + 1);
       assert.deepEqual(await fixture.values(), ownLists(120, "new"));
-      const [change] = (await readHistory(fixture.ports())).changes;
+      const [change] = (await readHistory(fixture.context())).changes;
       assert.partialDeepStrictEqual(change, {
         revision,
         user: "ann",
@@ -75,18 +75,18 @@ for (const [name, start] of Object.entries(STORES)) {
 
     test("10,000 keys change together", async () => {
       const fixture = new Fixture(client);
-      const ending = await applyChanges(fixture.ports(), await fixture.request(ownLists(10_000, "new")));
+      const ending = await applyChanges(fixture.context(), await fixture.request(ownLists(10_000, "new")));
       assert.equal(ending.outcome, "applied");
       assert.deepEqual(await fixture.values(), ownLists(10_000, "new"));
-      assert.equal((await readHistory(fixture.ports())).changes[0]?.edits.length, 10_000);
+      assert.equal((await readHistory(fixture.context())).changes[0]?.edits.length, 10_000);
     });
 
     test("lists that are too large for one request change together, and one that is too large for any changes nothing", async () => {
       const fixture = new Fixture(client);
       const large = ownLists(3, "x".repeat(600_000));
-      assert.equal((await applyChanges(fixture.ports(), await fixture.request(large))).outcome, "applied");
+      assert.equal((await applyChanges(fixture.context(), await fixture.request(large))).outcome, "applied");
       const ending = await applyChanges(
-        fixture.ports(),
+        fixture.context(),
         await fixture.request({ [ALL]: list("a"), [WEB]: "x".repeat(1_700_000) }),
       );
       assert.match(ending.why ?? "", /the store refused a write: .*too large/);
@@ -102,8 +102,8 @@ for (const [name, start] of Object.entries(STORES)) {
       ];
       const revision = await fixture.put("h1/collect_config", list("hand"));
       const message = new RegExp(`h1/collect_config \\(revision ${revision}\\) meanwhile`);
-      await assert.rejects(applyChanges(fixture.ports(), small), { code: "ECHANGED", message });
-      assert.match((await applyChanges(fixture.ports(), large)).why ?? "", message);
+      await assert.rejects(applyChanges(fixture.context(), small), { code: "ECHANGED", message });
+      assert.match((await applyChanges(fixture.context(), large)).why ?? "", message);
       assert.deepEqual(await fixture.values(), { "h1/collect_config": list("hand") });
       await fixture.assertOnlyHistoryIsLeft();
     });
@@ -116,16 +116,18 @@ for (const [name, start] of Object.entries(STORES)) {
           count > dying ? assert.fail("dead") : send(),
         );
         const request = await fixture.request(ownLists(130, "new"));
-        if (await applyChanges(fixture.ports({ client: dead }), request).catch(() => undefined)) break;
+        if (await applyChanges(fixture.context({ client: dead }), request).catch(() => undefined)) break;
         const running = new Set(await fixture.ownLists(hosts(130)));
         assert.equal(running.size, 1);
         assert.match(
-          statusText(await readRolloutStatus(fixture.ports())),
+          statusText(await readRolloutStatus(fixture.context())),
           /Nobody drives it\. The next logctl apply/,
         );
-        const ending = await [finishAbandonedRollout, resumeRollout, () => undoRollout(fixture.ports(), "")][
-          dying % 3
-        ]?.(fixture.ports());
+        const ending = await [
+          finishAbandonedRollout,
+          resumeRollout,
+          () => undoRollout(fixture.context(), ""),
+        ][dying % 3]?.(fixture.context());
         assert.equal(ending?.outcome, running.has(undefined) ? "taken back" : "applied");
         assert.deepEqual(await fixture.values(), running.has(undefined) ? {} : ownLists(130, "new"));
         await fixture.assertOnlyHistoryIsLeft();
@@ -143,12 +145,12 @@ for (const [name, start] of Object.entries(STORES)) {
           throw new ClientError("DeadlineExceeded", "no answer", { detail: "no answer", retryable: false });
         });
         const ending = await applyChanges(
-          fixture.ports({ client: lossy }),
+          fixture.context({ client: lossy }),
           await fixture.request(ownLists(count, "new")),
         );
         assert.equal(ending.outcome, "applied");
         assert.deepEqual(await fixture.values(), ownLists(count, "new"));
-        assert.equal((await readHistory(fixture.ports())).changes.length, 1);
+        assert.equal((await readHistory(fixture.context())).changes.length, 1);
         await fixture.assertOnlyHistoryIsLeft();
       }
     });
@@ -164,7 +166,7 @@ for (const [name, start] of Object.entries(STORES)) {
         return send();
       });
       const ending = await applyChanges(
-        fixture.ports({ client: raced }),
+        fixture.context({ client: raced }),
         await fixture.request(ownLists(130, "new")),
       );
       assert.match(ending.why ?? "", /stays: .*h7\/collect_config/);
@@ -178,14 +180,14 @@ for (const [name, start] of Object.entries(STORES)) {
       const fixture = new Fixture(client);
       let undo: Promise<unknown> | undefined;
       const slow = fixture.intercepted(async (send) => {
-        if ((await readRolloutSnapshot(fixture.ports())).state?.phase !== "settling") return send();
+        if ((await readRolloutSnapshot(fixture.context())).state?.phase !== "settling") return send();
         if (undo !== undefined) return undo.then(send);
-        undo = undoRollout(fixture.ports({ user: "bob" }), "").catch(errorCode);
-        await fixture.says(/ann holds the lock/);
+        undo = undoRollout(fixture.context({ user: "bob" }), "").catch(errorCode);
+        await fixture.waitForOutput(/ann holds the lock/);
         return send();
       });
       const ending = await applyChanges(
-        fixture.ports({ client: slow }),
+        fixture.context({ client: slow }),
         await fixture.request(ownLists(130, "new")),
       );
       assert.equal(ending.outcome, "applied");
@@ -195,7 +197,7 @@ for (const [name, start] of Object.entries(STORES)) {
     test("what was put or deleted by hand is overwritten only by who has seen it", async () => {
       const fixture = new Fixture(client);
       const apply = async (topic: string, more = {}) =>
-        applyChanges(fixture.ports(), await fixture.request({ [WEB]: list(topic) }, more));
+        applyChanges(fixture.context(), await fixture.request({ [WEB]: list(topic) }, more));
       const first = await fixture.put(WEB, list("before any history"));
       await assert.rejects(apply("a", { seenRevision: first - 1 }), /by hand/);
       const { revision } = await apply("a");
@@ -215,15 +217,15 @@ for (const [name, start] of Object.entries(STORES)) {
 
     test("the history drops its oldest changes, and outlives a compaction", async () => {
       const fixture = new Fixture(client);
-      const oldest = await applyChanges(fixture.ports(), await fixture.request({ [WEB]: list("a") }));
+      const oldest = await applyChanges(fixture.context(), await fixture.request({ [WEB]: list("a") }));
       const records = hosts(HISTORY_CHANGES_MAX - 1).map((id) =>
         putRecord(fixture.prefix, { ...oldest, id }),
       );
       for (const success of [records.slice(0, 100), records.slice(100)])
         await client.txn({ success }, { signal });
-      const { revision } = await applyChanges(fixture.ports(), await fixture.request({ [WEB]: list("b") }));
+      const { revision } = await applyChanges(fixture.context(), await fixture.request({ [WEB]: list("b") }));
       await client.compact(revision, { signal });
-      const { changes, isTrimmed } = await readHistory(fixture.ports());
+      const { changes, isTrimmed } = await readHistory(fixture.context());
       assert.deepEqual([changes.length, isTrimmed], [HISTORY_CHANGES_MAX, true]);
       assert.ok(changes.every(({ id }) => id !== oldest.id));
       assert.partialDeepStrictEqual(changes.at(-1)?.edits, [{ before: list("a"), after: list("b") }]);
@@ -234,15 +236,15 @@ for (const [name, start] of Object.entries(STORES)) {
       const fixture = new Fixture(client);
       await fixture.put("h0/status", JSON.stringify(statusOf({ ip: "h0" })));
       const ending = applyChanges(
-        fixture.ports(),
+        fixture.context(),
         await fixture.request(ownLists(2, "new"), { pace: paceOf([0.0001, 100]) }),
       );
-      await fixture.says(/waiting for a living host/);
-      await fixture.answer("h1");
-      await fixture.says(
+      await fixture.waitForOutput(/waiting for a living host/);
+      await fixture.reportApplied("h1");
+      await fixture.waitForOutput(
         /Too old for steps.*h0\n.*reaches 1 of 1 living host: h1\n.*waiting for the reached hosts/,
       );
-      await fixture.answer("h1");
+      await fixture.reportApplied("h1");
       assert.equal((await ending).outcome, "applied");
       assert.deepEqual(await fixture.values(), ownLists(2, "new"));
       await fixture.assertOnlyHistoryIsLeft();
@@ -273,9 +275,9 @@ for (const [name, start] of Object.entries(STORES)) {
         if (success.every(({ kind }) => kind !== "put")) return send();
         throw new ClientError("NoSpace", "database space exceeded", { detail: "", retryable: false });
       });
-      await assert.rejects(undoRollout(fixture.ports({ client: full }), ""), { code: "EFULL" });
+      await assert.rejects(undoRollout(fixture.context({ client: full }), ""), { code: "EFULL" });
       assert.equal((await fixture.values())["groups/all/rollout"], undefined);
-      assert.equal((await undoRollout(fixture.ports(), "")).outcome, "taken back");
+      assert.equal((await undoRollout(fixture.context(), "")).outcome, "taken back");
       await fixture.assertOnlyHistoryIsLeft();
     });
 
@@ -288,7 +290,7 @@ for (const [name, start] of Object.entries(STORES)) {
 
     test("a second operator may change other keys, pause, resume and undo", async () => {
       const { fixture, ending } = await baking();
-      const bob = fixture.ports({ user: "bob" });
+      const bob = fixture.context({ user: "bob" });
       const busy = { code: "EBUSY", message: /of ann runs since 20.*group all.*ann drives it/ };
       await assert.rejects(applyChanges(bob, await fixture.request({ [ALL]: list("bob") })), busy);
       await assert.rejects(
@@ -297,7 +299,7 @@ for (const [name, start] of Object.entries(STORES)) {
       );
       await applyChanges(bob, await fixture.request({ [WEB]: list("bob") }));
       await pauseRollout(bob);
-      await fixture.says(/paused by bob/);
+      await fixture.waitForOutput(/paused by bob/);
       assert.equal(await resumeRollout(bob), undefined);
       assert.equal((await undoRollout(bob, "not today")).outcome, "taken back");
       assert.equal((await ending).why, "undone by bob: not today");
@@ -309,11 +311,11 @@ for (const [name, start] of Object.entries(STORES)) {
       const { fixture, interrupt } = await baking();
       await interrupt();
       const seatOf = async (user: string) => {
-        const seen = await readRolloutSnapshot(fixture.ports());
-        return new RolloutLock(fixture.ports({ user }), { id: seen.state?.change.id ?? "", seen });
+        const seen = await readRolloutSnapshot(fixture.context());
+        return new RolloutLock(fixture.context({ user }), { id: seen.state?.change.id ?? "", seen });
       };
       const loseLease = async () =>
-        client.leaseRevoke((await readRolloutSnapshot(fixture.ports())).lease ?? 0n, { signal });
+        client.leaseRevoke((await readRolloutSnapshot(fixture.context())).lease ?? 0n, { signal });
       const write = { success: [{ kind: "delete" as const, key: `${fixture.prefix}/${ALL}` }] };
       await using ann = await seatOf("ann");
       assert.ok(await ann.refresh());
@@ -330,11 +332,11 @@ for (const [name, start] of Object.entries(STORES)) {
     /** The rollout's terminal ends while it waits for the host. */
     async function abandoned() {
       const fixture = new Fixture(client);
-      await fixture.answer("one");
+      await fixture.reportApplied("one");
       const stop = new AbortController();
       const request = await fixture.request({ [ALL]: list("new") }, { pace: paceOf([100]) });
-      const ending = applyChanges(fixture.ports({ signal: stop.signal }), request);
-      await fixture.says(/waiting for the reached hosts/);
+      const ending = applyChanges(fixture.context({ signal: stop.signal }), request);
+      await fixture.waitForOutput(/waiting for the reached hosts/);
       stop.abort(new Error("Ctrl-C"));
       await assert.rejects(ending, /Ctrl-C/);
       return fixture;
@@ -342,9 +344,9 @@ for (const [name, start] of Object.entries(STORES)) {
 
     test("the next terminal sees what went wrong while nobody was driving", async () => {
       const fixture = await abandoned();
-      await fixture.answer("one", { totals: { ...statusOf().totals, bytesLost: 5_000 } });
+      await fixture.reportApplied("one", { totals: { ...statusOf().totals, bytesLost: 5_000 } });
       assert.match(
-        (await resumeRollout(fixture.ports()))?.why ?? "",
+        (await resumeRollout(fixture.context()))?.why ?? "",
         /at 100%, 1 of 1 reached host lost bytes: one\. one: 5\.0 kB/,
       );
       assert.deepEqual(await fixture.values(), {});
@@ -353,10 +355,10 @@ for (const [name, start] of Object.entries(STORES)) {
 
     test("after a compaction the gates go on without the earlier statuses", async () => {
       const fixture = await abandoned();
-      await fixture.answer("one", { flags: ["topic-waiting:new"] });
+      await fixture.reportApplied("one", { flags: ["topic-waiting:new"] });
       await client.compact(await fixture.put("other", ""), { signal });
-      assert.match((await resumeRollout(fixture.ports()))?.why ?? "", /topic new takes nothing/);
-      await fixture.says(/compacted/);
+      assert.match((await resumeRollout(fixture.context()))?.why ?? "", /topic new takes nothing/);
+      await fixture.waitForOutput(/compacted/);
     });
   });
 }

@@ -7,7 +7,7 @@ import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { type HarnessStore, openClient, STORES } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";
 import { statusOf } from "../../unit/ctl/fleet-keys.ts";
-import { listOf, playedFleet } from "../../unit/ctl/fleet-store.ts";
+import { fakeFleet, listOf } from "../../unit/ctl/fleet-store.ts";
 
 const signal = AbortSignal.timeout(240_000);
 const NOBODY = { applied: [], refused: [], away: [], late: [] };
@@ -27,7 +27,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     const harness = async () => {
-      const fleet = playedFleet(client, signal);
+      const fleet = fakeFleet(client, signal);
       const live = await LiveKeys.open({ client, prefix: fleet.prefix, signal });
       const clock = new ManualClock();
       const lines: string[] = [];

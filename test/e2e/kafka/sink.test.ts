@@ -41,8 +41,8 @@ async function newKafkaFixture(options: Pick<SinkOptions, "type" | "compression"
       const records = await consumeAll({ brokers: kafka.brokers, topic });
       return records.map(({ value, headers, partition }) => ({ value, partition, pos: headers.pos ?? "" }));
     },
-    away: () => kafka.kill(),
-    back: () => kafka.restart(),
+    disrupt: () => kafka.kill(),
+    restore: () => kafka.restart(),
     roundTrips: () => requests,
     // The next sink uses the broker too.
     [Symbol.asyncDispose]: () => Promise.resolve(),

@@ -54,7 +54,7 @@ test("plan and apply both refuse to overwrite a manual put, and their advice wor
 test("plan and apply warn when an export predates another user's change", async () => {
   const { fixture, says, json } = newFleet();
   const { revision } = await json("apply -f -", file("a"));
-  await applyChanges(fixture.ports(), await fixture.request({ [WEB]: list("ann") }));
+  await applyChanges(fixture.context(), await fixture.request({ [WEB]: list("ann") }));
   for (const verb of ["plan --ask 0", "apply"])
     await says(`${verb} -f -`, [0, /Warning: .*applied later: revision \d+ of ann/], file("b", revision));
   assert.deepEqual((await json("plan -f - --ask 0", file("c", revision))).warnings, []);
@@ -82,8 +82,8 @@ test("during a rollout, plan reports the conflict, and each rollout command acce
   await json("apply -f -", file("a"));
   await fixture.put("groups/eu/collect_config", "[]");
   const request = await fixture.request({ [WEB]: list("b") }, { pace: paceOf([1, 100], HOUR_MS) });
-  const rolling = applyChanges(fixture.ports(), request).catch(() => undefined);
-  await fixture.says(/Step 1/);
+  const rolling = applyChanges(fixture.context(), request).catch(() => undefined);
+  await fixture.waitForOutput(/Step 1/);
   for (const topic of ["a", "c"])
     await says("plan -f - --ask 0", [1, /Refused: rollout \w+ of ann runs/], file(topic));
   await says("plan -f - --ask 0", [0, /1 key to add/], "groups: {db: {collect: []}}");

@@ -13,7 +13,7 @@ import { checkConfig } from "../../../ctl/fleet/lists/check-config.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
 import { keyValue, NOW_MS, statusOf } from "../../unit/ctl/fleet-keys.ts";
-import { listOf, playedFleet } from "../../unit/ctl/fleet-store.ts";
+import { fakeFleet, listOf } from "../../unit/ctl/fleet-store.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const signal = AbortSignal.timeout(240_000);
@@ -137,7 +137,7 @@ suite("logctl with an untrusted status", () => {
   };
 
   test("plan, apply and put continue despite an invalid pattern, and name the host", async () => {
-    const fleet = playedFleet(client, signal);
+    const fleet = fakeFleet(client, signal);
     await fleet.tell("web10", { groups: [], accepts: { allow: ["/var/log/["], variables: {} } });
     for (const args of [
       ["plan", "-f", "-", "--ask", "0", "--prefix", fleet.prefix],
@@ -151,7 +151,7 @@ suite("logctl with an untrusted status", () => {
   });
 
   test("no field can stop a command, control the terminal or forge a line", async () => {
-    const fleet = playedFleet(client, signal);
+    const fleet = fakeFleet(client, signal);
     const statuses = HOSTILE.flatMap((value) => mutations(FULL, value));
     await Promise.all(statuses.map((status, index) => fleet.put(`h${index}/status`, status)));
     const forging = statuses.flatMap((status, index) =>
@@ -175,7 +175,7 @@ suite("logctl with an untrusted status", () => {
 
   test("raw values and JSON output are not escaped", async () => {
     const value = "\x1b[2J\x9b\u202e\r";
-    const fleet = playedFleet(client, signal);
+    const fleet = fakeFleet(client, signal);
     await fleet.put("value", value);
     await fleet.tell("a", { version: value });
     assert.equal((await run("get", `${fleet.prefix}/value`, "--print-value-only")).text, `${value}\n`);

@@ -54,10 +54,10 @@ async function newStdoutFixture(): Promise<ContractFixture> {
         .slice(0, -1)
         .map((line) => ({ value: Buffer.from(line, "latin1") }));
     },
-    away: async () => {
+    disrupt: async () => {
       stream.isStopped = true;
     },
-    back: async () => stream.go(),
+    restore: async () => stream.go(),
     roundTrips: () => stream.writes,
     [Symbol.asyncDispose]: async () => undefined,
   };

@@ -9,9 +9,9 @@ test("sleepUnlessAborted() resolves after the delay, or immediately on abort", a
   const slept = sleepUnlessAborted(clock, 100, stopping);
   clock.advance(100);
   await slept;
-  const brokenOff = sleepUnlessAborted(clock, 100, stopping);
+  const aborted = sleepUnlessAborted(clock, 100, stopping);
   stopping.abort();
-  await brokenOff;
+  await aborted;
   await sleepUnlessAborted(clock, 100, stopping);
   assert.equal(clock.monotonicMs(), 100);
 });

@@ -50,18 +50,18 @@ suite("compilePattern()", () => {
   });
 
   const words = "(error|warning|refused)[a-z ]+".repeat(30);
-  for (const [mistake, problem] of [
+  for (const [invalid, problem] of [
     ["(?<!x)", /^invalid named capture at character 901: /],
     ["a**|b**", /^invalid nested repetition operator at character 902: /],
     [")", /^unexpected \) at character 901: /],
   ] as const) {
-    test(`locates ${mistake} in a long pattern with few compilations, and caches the result`, (context) => {
+    test(`locates ${invalid} in a long pattern with few compilations, and caches the result`, (context) => {
       const engine = context.mock.method(RE2JS, "compile");
-      const found = patternProblem(words + mistake);
+      const found = patternProblem(words + invalid);
       assert.match(found ?? "", problem);
       assert.ok(engine.mock.callCount() < 20, `${engine.mock.callCount()} patterns compiled`);
       engine.mock.resetCalls();
-      assert.equal(patternProblem(words + mistake), found);
+      assert.equal(patternProblem(words + invalid), found);
       assert.equal(engine.mock.callCount(), 0);
     });
   }

@@ -6,7 +6,7 @@ import { prettyLine } from "../../../base/log/pretty-print.ts";
 const entry = { level: 30, time: "2026-03-04T05:06:07.089Z", daemon: "logstore", msg: "stopping" };
 const plain = (fields: object) => prettyLine(JSON.stringify(fields), { hasColors: false });
 /** The line without its timestamp, which depends on the local time zone. */
-const behindTime = (fields: object) => plain(fields).slice("05:06:07.089 ".length);
+const withoutTime = (fields: object) => plain(fields).slice("05:06:07.089 ".length);
 
 suite("prettyLine()", () => {
   test("shows time, level, daemon, message and fields", () => {
@@ -19,7 +19,7 @@ suite("prettyLine()", () => {
   test("prints a stack trace on separate lines", () => {
     const stack = "Error: no\n    at a (b.ts:1:2)";
     assert.equal(
-      behindTime({ ...entry, level: 60, stack }),
+      withoutTime({ ...entry, level: 60, stack }),
       "FATAL logstore stopping\n    Error: no\n    at a (b.ts:1:2)\n",
     );
   });

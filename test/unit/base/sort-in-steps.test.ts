@@ -5,7 +5,7 @@ import { seededRandom } from "../../../base/random.ts";
 
 interface Item {
   readonly rank: number;
-  readonly place: number;
+  readonly index: number;
 }
 
 test("sortInSteps() is a stable sort like toSorted(), at any length", () => {
@@ -13,7 +13,7 @@ test("sortInSteps() is a stable sort like toSorted(), at any length", () => {
   for (const length of [0, 1, 2, 4095, 4096, 4097, 3 * 4096, 50_000]) {
     const items = Array.from(
       { length },
-      (_, place): Item => ({ rank: Math.floor(random.next() * 900), place }),
+      (_, index): Item => ({ rank: Math.floor(random.next() * 900), index }),
     );
     const before = [...items];
     const byRank = (a: Item, b: Item) => a.rank - b.rank;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { listChecks } from "../../../conf/collect/list-checks.ts";
 import { CollectConfigError, parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 
-function mistakesOf(...entries: readonly object[]) {
+function issuesOf(...entries: readonly object[]) {
   const checks = listChecks({ allow: ["/var/log/**"], variables: new Map() });
   try {
     parseCollectConfig(Buffer.from(JSON.stringify(entries)), { checks });
@@ -13,7 +13,7 @@ function mistakesOf(...entries: readonly object[]) {
   return assert.fail("the config is not refused");
 }
 
-const keysOf = (...entries: readonly object[]) => mistakesOf(...entries).map(({ key }) => key);
+const keysOf = (...entries: readonly object[]) => issuesOf(...entries).map(({ key }) => key);
 const entry = (name: string, more = {}) => ({ path: `/var/log/${name}`, topic: "t", ...more });
 
 test("the key of an issue does not depend on the entry's position", () => {
@@ -29,6 +29,6 @@ test("the key of an issue differs between entries and between issues", () => {
 });
 
 test("only a path outside allow is marked as such", () => {
-  assert.equal(mistakesOf({ path: "/etc/passwd", topic: "t" })[0]?.isOutsideAllow, true);
-  assert.equal(mistakesOf(entry("not inside allow", { from: "x" }))[0]?.isOutsideAllow, undefined);
+  assert.equal(issuesOf({ path: "/etc/passwd", topic: "t" })[0]?.isOutsideAllow, true);
+  assert.equal(issuesOf(entry("not inside allow", { from: "x" }))[0]?.isOutsideAllow, undefined);
 });

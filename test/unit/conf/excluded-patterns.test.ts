@@ -33,11 +33,11 @@ suite("excludePaths of a collect config", () => {
   });
 
   test("warns about a pattern that excludes nothing or everything", () => {
-    const said = (path: string, excluded: string) => parse(path, excluded).warnings;
-    assert.deepEqual(said("/x/*.log", "/y/debug.log"), [
+    const warningsOf = (path: string, excluded: string) => parse(path, excluded).warnings;
+    assert.deepEqual(warningsOf("/x/*.log", "/y/debug.log"), [
       'entry 1 ("/x/*.log"): excludePaths[0] is "/y/debug.log" and leaves out nothing, for the path leads elsewhere',
     ]);
-    assert.deepEqual(said("/x/a.log", "/x/*"), [
+    assert.deepEqual(warningsOf("/x/a.log", "/x/*"), [
       'entry 1 ("/x/a.log"): excludePaths[0] is "/x/*" and leaves out the path itself: nothing is shipped',
     ]);
   });

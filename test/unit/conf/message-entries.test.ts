@@ -1,7 +1,9 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the variables of a collect config
+
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { errorMessage } from "../../../base/errors.ts";
+import { isOfKind } from "../../../conf/collect/entry.ts";
 import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 import { readLists } from "../../../logagent/control/config/entry-checks.ts";
 
@@ -29,7 +31,7 @@ function run(lists: Record<string, readonly object[]>, agent: Agent = {}) {
 const pathsOf = (...args: Parameters<typeof run>) => run(...args).entries.map(({ path }) => path);
 
 /** The error with which an agent rejects a list of only this entry. */
-function mistakeIn(entry: object, agent?: Agent): string {
+function errorOf(entry: object, agent?: Agent): string {
   try {
     run({ own: [entry] }, agent);
   } catch (error) {
@@ -99,11 +101,11 @@ suite("journal and syslog entries in several lists", () => {
       /"journal:all"\): it turns nothing off/,
     );
     assert.equal(
-      mistakeIn({ journal: { unit: ["a"] }, off: true }),
+      errorOf({ journal: { unit: ["a"] }, off: true }),
       'unknown field "journal.unit", did you mean "units"?',
     );
     assert.equal(
-      mistakeIn(journal({}, { off: "yes" })),
+      errorOf(journal({}, { off: "yes" })),
       'field "off" has to be true or false, beside a "journal"',
     );
   });
@@ -148,7 +150,9 @@ suite("two entries on one port", () => {
 suite("variables in journal and syslog", () => {
   test("${ip} is an address of either family, with or without brackets", () => {
     for (const listen of ["tcp://${ip}:514", "tcp://[${ip}]:514"]) {
-      const listenOn = (ip: string) => run({ own: [syslog(listen)] }, { ip }).entries[0]?.syslog?.listen;
+      const listenOn = (ip: string) =>
+        run({ own: [syslog(listen)] }, { ip }).entries.find((entry) => isOfKind(entry, "syslog"))?.syslog
+          .listen;
       assert.deepEqual(["10.0.0.7", "fd00:0::7"].map(listenOn), [
         "tcp://10.0.0.7:514",
         "tcp://[fd00::7]:514",
@@ -160,23 +164,20 @@ suite("variables in journal and syslog", () => {
     const own = [journal({ units: ["app@${env}.service"] }, { topic: "${env}-app" })];
     const [entry] = run({ own }, { variables: { env: "prod" } }).entries;
     assert.deepEqual(
-      [entry?.path, entry?.journal?.units, entry?.topic],
+      [entry?.path, entry && isOfKind(entry, "journal") && entry.journal.units, entry?.topic],
       ["journal:app@prod.service", ["app@prod.service"], "prod-app"],
     );
   });
 
   test("a value that yields no address is rejected, even in the last good config", () => {
     assert.match(
-      mistakeIn(syslog("tcp://${ip}:514"), { ip: "web-1" }),
+      errorOf(syslog("tcp://${ip}:514"), { ip: "web-1" }),
       /^with its variables, field "syslog.listen" is "tcp:\/\/web-1:514", expected .* an IP address/,
     );
-    assert.match(
-      mistakeIn(syslog("tcp://${a}:514"), { variables: { a: "${b}" } }),
-      /is "tcp:\/\/\$\{b\}:514"/,
-    );
+    assert.match(errorOf(syslog("tcp://${a}:514"), { variables: { a: "${b}" } }), /is "tcp:\/\/\$\{b\}:514"/);
     for (const isLastGood of [false, true])
       assert.match(
-        mistakeIn(syslog("tcp://0.0.0.0:${port}"), { isLastGood }),
+        errorOf(syslog("tcp://0.0.0.0:${port}"), { isLastGood }),
         /^field "syslog" has the unknown variable \$\{port\}, known are \$\{hostname\}/,
       );
   });
@@ -188,12 +189,12 @@ suite("allow and the journal folder", () => {
       run({ own: [journal({})] }, { allow: [allow] });
     run({ own: [journal({ directory: "/srv/[j]/" })] }, { allow: ["/srv/**"] });
     assert.equal(
-      mistakeIn(journal({}), { allow: ["/var/log/*"] }),
+      errorOf(journal({}), { allow: ["/var/log/*"] }),
       `the journal's folder "/var/log/journal" is not inside allow, which is /var/log/*: add "/var/log/journal/**" to allow in the agent's file`,
     );
-    assert.match(mistakeIn(journal({ directory: "/run/log/journal" })), /is not inside allow/);
+    assert.match(errorOf(journal({ directory: "/run/log/journal" })), /is not inside allow/);
     assert.match(
-      mistakeIn(journal({ directory: "/var/log/../lib" })),
+      errorOf(journal({ directory: "/var/log/../lib" })),
       /cannot be used: it has a "\.\." segment/,
     );
   });
@@ -205,7 +206,7 @@ suite("allow and the journal folder", () => {
 
 suite("an error in a journal or syslog entry suggests the fix", () => {
   const BOTH = 'write "udp://0.0.0.0:514" or "tcp://0.0.0.0:514"';
-  const SLIPS: readonly (readonly [object, string])[] = [
+  const CASES: readonly (readonly [object, string])[] = [
     [journal(true), 'write "journal": {} for the whole journal'],
     [journal(null), 'write "journal": {} for the whole journal'],
     [journal(false), 'write "off": true'],
@@ -248,10 +249,10 @@ suite("an error in a journal or syslog entry suggests the fix", () => {
     [syslog("tcp://0.0.0.0:65536"), "with an IP address and a port"],
     [syslog("udp://0.0.0.0:514", { from: "end" }), 'field "from" is only for files and the journal'],
   ];
-  for (const [entry, told] of SLIPS) {
+  for (const [entry, hint] of CASES) {
     test(JSON.stringify(entry), () => {
-      const message = mistakeIn(entry);
-      assert.ok(message.includes(told), message);
+      const message = errorOf(entry);
+      assert.ok(message.includes(hint), message);
     });
   }
 
@@ -267,10 +268,10 @@ suite("an error in a journal or syslog entry suggests the fix", () => {
     ];
     for (const name of names) {
       assert.equal(
-        mistakeIn(journal({}, { [name]: 1 })),
+        errorOf(journal({}, { [name]: 1 })),
         `field "${name}" is only for files, expected none beside "journal"`,
       );
-      assert.match(mistakeIn(syslog("udp://0.0.0.0:514", { [name]: 1 })), /only for files.*"syslog"/);
+      assert.match(errorOf(syslog("udp://0.0.0.0:514", { [name]: 1 })), /only for files.*"syslog"/);
     }
   });
 

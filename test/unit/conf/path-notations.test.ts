@@ -39,8 +39,8 @@ suite("foreignNotation()", () => {
 
 test("needlessVariable() detects variable syntax where variables are not supported", () => {
   for (const name of ["$HOME", "$".concat("{HOME}"), "$(pwd)"]) {
-    const slip = `${JSON.stringify(name)} in the path is plain text: only a collect config has variables`;
-    assert.equal(needlessVariable(`/srv/${name}/data`), slip);
+    const warning = `${JSON.stringify(name)} in the path is plain text: only a collect config has variables`;
+    assert.equal(needlessVariable(`/srv/${name}/data`), warning);
   }
   assert.equal(needlessVariable("/srv/data"), undefined);
 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { allowWarnings, pathsAmongPatterns, pathWarnings } from "../../../conf/collect/warnings.ts";
+import { pathsAmongPatterns } from "../../../conf/collect/inputs/file.ts";
+import { allowWarnings, pathWarnings } from "../../../conf/collect/warnings.ts";
 
 test("pathsAmongPatterns() detects file paths in line filters", () => {
   const entry = {
@@ -15,7 +16,7 @@ test("pathsAmongPatterns() detects file paths in line filters", () => {
 });
 
 suite("pathWarnings()", () => {
-  for (const [path, ...slips] of [
+  for (const [path, ...notes] of [
     ["/log/a.log "],
     ["/log/a.log\t"],
     ["/log/[shop][sql server].log"],
@@ -23,7 +24,7 @@ suite("pathWarnings()", () => {
     ["/log/App [1]/*.log"],
   ] as const) {
     test(`warns about ${JSON.stringify(path)}`, () => {
-      assert.equal(pathWarnings(path).length, 1, slips.join());
+      assert.equal(pathWarnings(path).length, 1, notes.join());
     });
   }
 

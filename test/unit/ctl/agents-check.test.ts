@@ -8,7 +8,7 @@ import { freePort } from "../../support/process.ts";
 import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
 import { logctl } from "./run-logctl.ts";
 
-const WELL = [
+const HEALTHY = [
   keyValue("/logagent/well/collect_config", "[]", 7),
   keyValue("/logagent/well/status", statusOf(), 8),
 ];
@@ -21,13 +21,13 @@ suite("logctl agents --check", () => {
   test("prints a single OK line, whatever other problems the agents report", () => {
     const flags = ["checkpoints-not-written", "topic-waiting:t"];
     const complaining = keyValue("/logagent/b/status", statusOf({ flags }), 9);
-    const { failing, text } = check([...WELL, complaining]);
+    const { failing, text } = check([...HEALTHY, complaining]);
     assert.deepEqual(failing, []);
     assert.equal(text, "OK: 2 agents, none is dead or has refused its config\n");
   });
 
   test("names an agent with a config and no status, and what to do", () => {
-    const { failing, text } = check([...WELL, keyValue("/logagent/gone/collect_config", "[]", 9)]);
+    const { failing, text } = check([...HEALTHY, keyValue("/logagent/gone/collect_config", "[]", 9)]);
     assert.deepEqual(failing, ["gone"]);
     const [summary, line, ...rest] = text.split("\n");
     assert.equal(summary, "FAILED: 1 of 2 agents dead, or with a refused config");

@@ -23,7 +23,7 @@ const loss = (more: Partial<StatusLoss>): StatusLoss => ({
   ...more,
 });
 
-const said = (status: Partial<AgentStatus>) =>
+const findingsOf = (status: Partial<AgentStatus>) =>
   statusFindings(statusOf(status)).map(({ severity, problem }) => `${severity} ${problem}`);
 
 /** The last cell of the agent's row when the output is not a terminal. */
@@ -41,18 +41,18 @@ suite("statusFindings()", () => {
       reason: "up to 7 entries were vacuumed",
     });
     assert.match(
-      said({ losses: [lost] }).join(),
+      findingsOf({ losses: [lost] }).join(),
       /^error lost from journal:all: up to 7 entries were vacuumed, noticed /,
     );
   });
 
   test("reports a task once if all its topics have the same problem", () => {
     const worst = [task({ problems: ["Cannot log in", "Cannot log in"] })];
-    assert.deepEqual(said({ worst }), ["error /a.log: Cannot log in"]);
+    assert.deepEqual(findingsOf({ worst }), ["error /a.log: Cannot log in"]);
   });
 
   test("puts the worst first", () => {
-    const findings = said({
+    const findings = findingsOf({
       config: { applied: 7, failed: { revision: 9, reason: "not JSON" }, warnings: ['entry 1 ("/a"): odd'] },
       flags: ["topic-one-replica:t", "checkpoints-not-written"],
       worst: [
@@ -74,19 +74,22 @@ suite("statusFindings()", () => {
     const waiting = ["/a", "/b", "/c", "/d"].map((name) =>
       task({ path: name, state: "waiting", problems: ["Cannot connect: ECONNREFUSED"] }),
     );
-    assert.deepEqual(said({ flags: ["topic-waiting:t"], worst: waiting }), [
+    assert.deepEqual(findingsOf({ flags: ["topic-waiting:t"], worst: waiting }), [
       "error /a, /b and 2 more: Cannot connect: ECONNREFUSED",
     ]);
-    assert.deepEqual(said({ flags: ["topic-waiting:t"] }), ["error topic-waiting:t"]);
+    assert.deepEqual(findingsOf({ flags: ["topic-waiting:t"] }), ["error topic-waiting:t"]);
   });
 
   test("reports a certain loss as an error for a day, ahead of a possible copytruncate loss", () => {
     const perhaps = loss({ to: "unknown", reason: "truncated below what was read" });
     const known = loss({ path: "/b.log" });
-    const [worst = ""] = said({ losses: [perhaps, known] });
+    const [worst = ""] = findingsOf({ losses: [perhaps, known] });
     assert.match(worst, /^error lost 7 bytes of \/b\.log/);
-    assert.match(said({ losses: [perhaps] })[0] ?? "", /^note lost what/);
-    assert.match(said({ losses: [loss({ at: "2025-12-31T00:00:00.000Z" })] })[0] ?? "", /^note lost 7 bytes/);
+    assert.match(findingsOf({ losses: [perhaps] })[0] ?? "", /^note lost what/);
+    assert.match(
+      findingsOf({ losses: [loss({ at: "2025-12-31T00:00:00.000Z" })] })[0] ?? "",
+      /^note lost 7 bytes/,
+    );
   });
 });
 

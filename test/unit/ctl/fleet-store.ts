@@ -10,7 +10,7 @@ import { statusOf } from "./fleet-keys.ts";
 let fleets = 0;
 
 /** A fleet under its own prefix. The test writes the agents' statuses. */
-export function playedFleet(client: StoreClient, signal: AbortSignal) {
+export function fakeFleet(client: StoreClient, signal: AbortSignal) {
   const prefix = `/fleet-${++fleets}`;
   const put = async (key: string, value: unknown) => {
     const text = typeof value === "string" ? value : JSON.stringify(value);
@@ -24,7 +24,7 @@ export function playedFleet(client: StoreClient, signal: AbortSignal) {
       { ip, keys: hostKeys(prefix, ip), groups },
       (await readFleetKeys({ client, prefix, signal })).keys,
     );
-  const told = new Map<string, Partial<AgentStatus>>();
+  const statuses = new Map<string, Partial<AgentStatus>>();
 
   /** Writes the status of an agent that has applied the current lists. */
   const apply = async (ip: string, more: Partial<AgentStatus> = {}) => {
@@ -37,13 +37,13 @@ export function playedFleet(client: StoreClient, signal: AbortSignal) {
     });
     const config = JSON.parse(JSON.stringify({ applied: revision, digest, sources, conflicts }));
     const status = { groups, knownFields: [...LIST_FIELDS], config, ...more };
-    told.set(ip, status);
+    statuses.set(ip, status);
     return await tell(ip, status);
   };
 
   /** Writes a status in which the same agent rejects the current lists. */
   const refuse = async (ip: string, reason: string) => {
-    const { config = { applied: 0 }, groups = [], ...rest } = told.get(ip) ?? {};
+    const { config = { applied: 0 }, groups = [], ...rest } = statuses.get(ip) ?? {};
     const { revision, digest } = await listsNow(ip, groups);
     return await tell(ip, { ...rest, groups, config: { ...config, failed: { revision, reason, digest } } });
   };

@@ -13,18 +13,18 @@ const STEP_MS = 100;
 async function harness() {
   const clock = new ManualClock();
   const store = {
-    answer: "renewed" as "renewed" | "gone" | "error" | "none",
+    response: "renewed" as "renewed" | "gone" | "error" | "none",
     renewedAtMs: [] as number[],
     revoked: 0,
   };
   const client = {
     leaseGrant: async (ttlSeconds: number) => ({ header, id: 7n, ttlSeconds }),
     leaseKeepAlive: async (id: bigint, { signal }: CallOptions) => {
-      if (store.answer === "none") await clock.sleep(1e9, { signal });
-      if (store.answer === "error")
+      if (store.response === "none") await clock.sleep(1e9, { signal });
+      if (store.response === "error")
         throw new ClientError("Unreachable", "away", { detail: "away", retryable: true });
       store.renewedAtMs.push(clock.monotonicMs());
-      return { header, id, ttlSeconds: store.answer === "gone" ? 0 : 9 };
+      return { header, id, ttlSeconds: store.response === "gone" ? 0 : 9 };
     },
     leaseRevoke: async () => {
       store.revoked++;
@@ -35,22 +35,22 @@ async function harness() {
     { client, clock },
     { ttlSeconds: 9, signal: new AbortController().signal },
   );
-  const passUntil = async (atMs: number) => {
+  const advanceUntil = async (atMs: number) => {
     while (clock.monotonicMs() < atMs) {
       clock.advance(STEP_MS);
       await nextTurn();
     }
   };
-  return { store, lease, passUntil };
+  return { store, lease, advanceUntil };
 }
 
 suite("LeaseSession", () => {
   test("renews every third of the TTL until it is released", async () => {
-    const { store, lease, passUntil } = await harness();
-    await passUntil(12_000);
+    const { store, lease, advanceUntil } = await harness();
+    await advanceUntil(12_000);
     await lease.release();
     await lease.release();
-    await passUntil(30_000);
+    await advanceUntil(30_000);
     assert.deepEqual(
       [store.renewedAtMs, store.revoked, lease.lost.aborted],
       [[3000, 6000, 9000, 12_000], 1, false],
@@ -58,30 +58,30 @@ suite("LeaseSession", () => {
   });
 
   test("is lost as soon as the store reports that the lease is gone", async () => {
-    const { store, lease, passUntil } = await harness();
-    store.answer = "gone";
-    await passUntil(3000);
+    const { store, lease, advanceUntil } = await harness();
+    store.response = "gone";
+    await advanceUntil(3000);
     assert.equal(lease.lost.aborted, true);
   });
 
-  for (const answer of ["error", "none"] as const) {
-    test(`is lost one TTL after the last renewal, with the response: ${answer}`, async () => {
-      const { store, lease, passUntil } = await harness();
-      await passUntil(3000);
-      store.answer = answer;
-      await passUntil(11_900);
+  for (const response of ["error", "none"] as const) {
+    test(`is lost one TTL after the last renewal, with the response: ${response}`, async () => {
+      const { store, lease, advanceUntil } = await harness();
+      await advanceUntil(3000);
+      store.response = response;
+      await advanceUntil(11_900);
       assert.equal(lease.lost.aborted, false);
-      await passUntil(12_000);
+      await advanceUntil(12_000);
       assert.equal(lease.lost.aborted, true);
     });
   }
 
   test("survives a store outage shorter than the TTL", async () => {
-    const { store, lease, passUntil } = await harness();
-    store.answer = "error";
-    await passUntil(8000);
-    store.answer = "renewed";
-    await passUntil(20_000);
+    const { store, lease, advanceUntil } = await harness();
+    store.response = "error";
+    await advanceUntil(8000);
+    store.response = "renewed";
+    await advanceUntil(20_000);
     assert.equal(lease.lost.aborted, false);
   });
 });

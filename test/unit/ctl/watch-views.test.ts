@@ -6,10 +6,10 @@ import { readLag } from "../../../ctl/fleet/agents/selection.ts";
 import { changesView, screenView, type View } from "../../../ctl/fleet/agents/watch-views.ts";
 import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
 
-function show(view: View, statuses: readonly Partial<AgentStatus>[], storeAway?: string): void {
+function show(view: View, statuses: readonly Partial<AgentStatus>[], storeError?: string): void {
   const kvs = statuses.map((status, index) => keyValue(`/p/h${index}/status`, statusOf(status), 9));
   const agents = fleetReport("/p", kvs, NOW_MS);
-  view({ agents, nowMs: NOW_MS, storeError: storeAway }, agents);
+  view({ agents, nowMs: NOW_MS, storeError }, agents);
 }
 
 test("changesView() is silent while only stats change, and reports a store outage once", () => {

@@ -207,14 +207,14 @@ suite("audit()", () => {
     await fixture.stop(running);
   });
 
-  const change = (record: Checkpoint, account: Partial<Checkpoint["account"]>) => ({
-    ...record,
-    account: { ...record.account, ...account },
+  const change = (checkpoint: Checkpoint, account: Partial<Checkpoint["account"]>) => ({
+    ...checkpoint,
+    account: { ...checkpoint.account, ...account },
   });
   type Change = (written: StoredAccounts, last: Checkpoint, loss: JournaledLoss) => StoredAccounts;
-  const withRecords = (written: StoredAccounts, records: readonly Checkpoint[]): StoredAccounts => ({
+  const withCheckpoints = (written: StoredAccounts, files: readonly Checkpoint[]): StoredAccounts => ({
     ...written,
-    checkpoints: { ...written.checkpoints, files: records },
+    checkpoints: { ...written.checkpoints, files },
   });
   const withLoss = (written: StoredAccounts, loss: JournaledLoss): StoredAccounts => ({
     ...written,
@@ -223,12 +223,12 @@ suite("audit()", () => {
   const cases: readonly (readonly [string, Change, RegExp])[] = [
     [
       "a file whose figures do not come to what was seen",
-      (written, last) => withRecords(written, [change(last, { acked: last.account.acked + 1 })]),
+      (written, last) => withCheckpoints(written, [change(last, { acked: last.account.acked + 1 })]),
       /a\.log \(\w+\): seen \d+, but acked \d+ \+ lost \d+ \+ held \d+ = \d+/,
     ],
     [
       "more framed than read",
-      (written, last) => withRecords(written, [change(last, { framed: 99 })]),
+      (written, last) => withCheckpoints(written, [change(last, { framed: 99 })]),
       /read \d+, framed 99 and acked \d+ are not in this order/,
     ],
     [

@@ -31,7 +31,7 @@ import { ManualClock } from "../../support/fakes/manual-clock.ts";
 const FILES = 2_000;
 const SIZE = 100;
 
-function record(file: number): Checkpoint {
+function checkpointOf(file: number): Checkpoint {
   return { id: `${file}`, ...fields(file), account: newAccount(SIZE, 0) };
 }
 
@@ -67,7 +67,9 @@ const contentOf = (files: Iterable<Checkpoint>) => ({
 
 suite("encodeInSteps()", () => {
   test("encodes every checkpoint, and yields between bounded steps", () => {
-    const steps = encodeInSteps(snapshotOf(contentOf(Array.from({ length: FILES }, (_, i) => record(i)))));
+    const steps = encodeInSteps(
+      snapshotOf(contentOf(Array.from({ length: FILES }, (_, i) => checkpointOf(i)))),
+    );
     let turns = 0;
     let step = steps.next();
     for (; step.done !== true; step = steps.next()) turns += 1;
@@ -80,11 +82,11 @@ suite("encodeInSteps()", () => {
   });
 
   test("encodes a consistent snapshot, whatever changes between the steps", () => {
-    const records = Array.from({ length: FILES }, (_, i) => record(i));
-    const content = contentOf(records);
+    const checkpoints = Array.from({ length: FILES }, (_, i) => checkpointOf(i));
+    const content = contentOf(checkpoints);
     const steps = encodeInSteps(snapshotOf(content));
     steps.next();
-    for (const one of records) ackAll(one);
+    for (const one of checkpoints) ackAll(one);
     content.removed.files += 1;
     const decoded = decodeCheckpoints(Buffer.concat(runAtOnce(steps)), "test");
     assert.ok(decoded.files.every(({ offset, account }) => offset === 0 && account.acked === 0));
@@ -103,31 +105,31 @@ suite("encodeInSteps()", () => {
 suite("WriteRateLimiter", () => {
   test("allows small checkpoint files every second, and limits large ones by bytes per second", async () => {
     const clock = new ManualClock();
-    const pace = new WriteRateLimiter(clock);
-    pace.wrote(1_000);
-    assert.equal(pace.intervalMs, CHECKPOINT_INTERVAL_MS);
-    await pace.wait({ signal: new AbortController().signal });
-    pace.wrote(5 * CHECKPOINT_BYTES_PER_SECOND_MAX);
-    assert.equal(pace.intervalMs, 5_000);
-    pace.wrote(1_000 * CHECKPOINT_BYTES_PER_SECOND_MAX);
-    assert.equal(pace.intervalMs, CHECKPOINT_INTERVAL_MAX_MS);
+    const limiter = new WriteRateLimiter(clock);
+    limiter.wrote(1_000);
+    assert.equal(limiter.intervalMs, CHECKPOINT_INTERVAL_MS);
+    await limiter.wait({ signal: new AbortController().signal });
+    limiter.wrote(5 * CHECKPOINT_BYTES_PER_SECOND_MAX);
+    assert.equal(limiter.intervalMs, 5_000);
+    limiter.wrote(1_000 * CHECKPOINT_BYTES_PER_SECOND_MAX);
+    assert.equal(limiter.intervalMs, CHECKPOINT_INTERVAL_MAX_MS);
   });
 
   test("wait() spaces out the writes for new ids, and returns on abort", async () => {
     const clock = new ManualClock();
-    const pace = new WriteRateLimiter(clock);
-    pace.wrote(NEW_ID_BYTES_PER_SECOND_MAX);
-    let hasRested = false;
-    const resting = pace.wait({ signal: new AbortController().signal }).then(() => {
-      hasRested = true;
+    const limiter = new WriteRateLimiter(clock);
+    limiter.wrote(NEW_ID_BYTES_PER_SECOND_MAX);
+    let hasWaited = false;
+    const waiting = limiter.wait({ signal: new AbortController().signal }).then(() => {
+      hasWaited = true;
     });
     clock.advance(999);
     await Promise.resolve();
-    assert.ok(!hasRested);
+    assert.ok(!hasWaited);
     clock.advance(1);
-    await resting;
-    pace.wrote(NEW_ID_BYTES_PER_SECOND_MAX);
-    await pace.wait({ signal: AbortSignal.abort() });
+    await waiting;
+    limiter.wrote(NEW_ID_BYTES_PER_SECOND_MAX);
+    await limiter.wait({ signal: AbortSignal.abort() });
   });
 });
 
@@ -155,16 +157,16 @@ suite("CheckpointStore with thousands of checkpoints", () => {
       turnsUntilWritten ||= turns;
       return nodeDisk.rename(from, to);
     };
-    const store = await open({ clock: new HurriedClock(), disk: { ...nodeDisk, rename } });
-    const records = Array.from({ length: FILES }, (_, file) => store.create(fields(file)));
+    const store = await open({ clock: new FastClock(), disk: { ...nodeDisk, rename } });
+    const checkpoints = Array.from({ length: FILES }, (_, file) => store.create(fields(file)));
     // Change every checkpoint in each turn of the event loop.
     const loop = () => {
       turns += 1;
-      for (const one of records) Object.assign(one, { seenAtMs: turns });
+      for (const one of checkpoints) Object.assign(one, { seenAtMs: turns });
       if (turnsUntilWritten === 0) setImmediate(loop);
     };
     setImmediate(loop);
-    if (!store.isDurable(records[0] as Checkpoint)) await store.persisted();
+    if (!store.isDurable(checkpoints[0] as Checkpoint)) await store.persisted();
     const { content } = await readNewest({ folder, disk: nodeDisk, logger: pino({ enabled: false }) });
     assert.equal(content.files.length, FILES);
     assert.equal(new Set(content.files.map(({ seenAtMs }) => seenAtMs)).size, 1, "one moment");
@@ -217,7 +219,7 @@ suite("CheckpointStore with thousands of checkpoints", () => {
 });
 
 /** Advances on every read, far enough that any time slice has expired. */
-class HurriedClock extends ManualClock {
+class FastClock extends ManualClock {
   override monotonicMs(): number {
     this.advance(20);
     return super.monotonicMs();

@@ -81,29 +81,31 @@ suite("checkpoints on disk", () => {
   suite("CheckpointStore", () => {
     test("persisted() resolves when the ids are on disk, with one write for all that were created together", async () => {
       const store = await open();
-      const records = Array.from({ length: 100 }, (_, i) => store.create(fields(`/var/log/${i}`, BigInt(i))));
-      assert.equal(new Set(records.map((record) => record.id)).size, 100);
-      for (const { id } of records) assert.match(id, /^[0-9a-z]{14}$/);
-      assert.ok(!records.some((record) => store.isDurable(record)));
+      const checkpoints = Array.from({ length: 100 }, (_, i) =>
+        store.create(fields(`/var/log/${i}`, BigInt(i))),
+      );
+      assert.equal(new Set(checkpoints.map((checkpoint) => checkpoint.id)).size, 100);
+      for (const { id } of checkpoints) assert.match(id, /^[0-9a-z]{14}$/);
+      assert.ok(!checkpoints.some((checkpoint) => store.isDurable(checkpoint)));
       await store.persisted();
-      assert.ok(records.every((record) => store.isDurable(record)));
+      assert.ok(checkpoints.every((checkpoint) => store.isDurable(checkpoint)));
       assert.ok(!existsSync(previous()), "one write");
       const again = await open();
       assert.deepEqual(
         [...again.all()],
-        records.map((record) => ({ ...record, isUnsure: true })),
+        checkpoints.map((checkpoint) => ({ ...checkpoint, isUnsure: true })),
       );
-      assert.deepEqual(again.find(records[5] as Checkpoint), [{ ...records[5], isUnsure: true }]);
+      assert.deepEqual(again.find(checkpoints[5] as Checkpoint), [{ ...checkpoints[5], isUnsure: true }]);
     });
 
     test("touch() writes at most once per interval", async () => {
       const disk = new MortalDisk();
       const store = await open({ disk });
-      const record = store.create(fields("/var/log/a"));
-      if (!store.isDurable(record)) await store.persisted();
+      const checkpoint = store.create(fields("/var/log/a"));
+      if (!store.isDurable(checkpoint)) await store.persisted();
       const inode = statSync(current()).ino;
       for (let offset = 1; offset < 50; offset++) {
-        record.offset = offset;
+        checkpoint.offset = offset;
         store.touch();
         clock.advance(CHECKPOINT_INTERVAL_MS / 50);
         await quiet(disk);
@@ -128,9 +130,9 @@ suite("checkpoints on disk", () => {
 
     test("open() uses the previous checkpoints when the newest are damaged", async () => {
       const store = await open();
-      const record = store.create(fields("/var/log/a"));
-      if (!store.isDurable(record)) await store.persisted();
-      record.offset = 5;
+      const checkpoint = store.create(fields("/var/log/a"));
+      if (!store.isDurable(checkpoint)) await store.persisted();
+      checkpoint.offset = 5;
       store.touch();
       await store.close();
       const whole = readFileSync(current());
@@ -192,11 +194,11 @@ suite("checkpoints on disk", () => {
       for (let operations = 0; operations < 10; operations++) {
         rmSync(folder, { recursive: true });
         const first = await open();
-        const record = first.create(fields("/var/log/a"));
+        const checkpoint = first.create(fields("/var/log/a"));
         await first.close();
         const disk = new MortalDisk();
         const second = await open({ disk });
-        const [same] = second.find(record);
+        const [same] = second.find(checkpoint);
         assert.ok(same);
         same.offset = 9;
         second.touch();
@@ -223,8 +225,8 @@ suite("checkpoints on disk", () => {
         syncFolder: (path) => disk.syncFolder(path),
       };
       const store = await open({ disk: full });
-      const record = store.create(fields("/var/log/a"));
-      if (!store.isDurable(record)) await store.persisted();
+      const checkpoint = store.create(fields("/var/log/a"));
+      if (!store.isDurable(checkpoint)) await store.persisted();
       assert.notEqual(store.failure, undefined);
       assert.equal(store.failure, `Cannot write checkpoints ${current()}: ENOSPC: no space left`);
       assert.deepEqual(
@@ -266,10 +268,10 @@ suite("checkpoints on disk", () => {
       const second = await open({ seed: 2 });
       assert.deepEqual(unsure(second), ["/var/log/gone", "/var/log/held"]);
       // The file input clears this flag when it opens a file.
-      for (const record of second.all()) record.isUnsure = record.path === "/var/log/gone";
+      for (const checkpoint of second.all()) checkpoint.isUnsure = checkpoint.path === "/var/log/gone";
       second.create(fields("/var/log/new", 9n));
       await second.close();
-      for (let life = 0; life < 2; life += 1) {
+      for (let run = 0; run < 2; run += 1) {
         const { checkpoints } = await readAccounts(folder);
         assert.equal(checkpoints.isClosed, true);
         const next = await open();
@@ -300,7 +302,7 @@ suite("checkpoints on disk", () => {
       store.touch();
       await store.persisted();
       assert.deepEqual(
-        [...store.all()].map((record) => record.id),
+        [...store.all()].map((checkpoint) => checkpoint.id),
         [id],
       );
       clock.advance(PRUNE_INTERVAL_MS);
@@ -329,7 +331,7 @@ suite("checkpoints on disk", () => {
       store.touch();
       await store.persisted();
       assert.deepEqual(
-        [...store.all()].map((record) => record.path),
+        [...store.all()].map((checkpoint) => checkpoint.path),
         [stays],
       );
       await store.close();

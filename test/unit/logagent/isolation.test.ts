@@ -40,15 +40,15 @@ suite("reading is fair by bytes", () => {
       order.push(delivery.topic);
       return deliver(delivery, options);
     };
-    const calm = fixture.start({ path: fixture.path("small-*.log"), topic: "calm" });
-    await fixture.step(calm);
+    const quiet = fixture.start({ path: fixture.path("small-*.log"), topic: "calm" });
+    await fixture.step(quiet);
     const busy = fixture.start({ path: fixture.path("huge.log"), topic: "busy" });
     await busy.source.poll();
     for (let round = 0; round < 8; round++) {
       for (const path of small) appendFileSync(path, `round ${round}\n`);
       fixture.clock.advance(250);
       const before = order.length;
-      await calm.source.poll();
+      await quiet.source.poll();
       const linesOfRound = () => order.slice(before).filter((topic) => topic === "calm").length;
       await until("each small file has its line delivered", () => linesOfRound() === small.length);
       const turnsOfHuge = order
@@ -60,7 +60,7 @@ suite("reading is fair by bytes", () => {
     await busy.source.idle();
     assert.equal(fixture.sink.lines("busy").length, (48 * MIB) / 4_096);
     assert.deepEqual(fixture.sink.lines("calm").length, 8 * small.length);
-    await fixture.stop(calm);
+    await fixture.stop(quiet);
     await fixture.stop(busy);
   });
 });
@@ -71,17 +71,17 @@ suite("a sink is shared fairly", () => {
     const slow = fixture.destination.holdBack("wait");
     const slowPump = fixture.pump("wait", 1_000);
     await until("the slow topic has what it may have", () => fixture.destination.sends("wait") > 0);
-    let answeredSlow = 0;
+    let slowResponses = 0;
     fixture.destination.onSent = (topic) => {
       if (topic !== "fast" || fixture.destination.sends("fast") % 20 !== 0) return;
-      answeredSlow += 1;
-      slow.answerOne();
+      slowResponses += 1;
+      slow.respondOnce();
     };
     await fixture.pump("fast", 400);
     await until("all of the fast topic is acknowledged", () => fixture.acked("fast") === 400);
-    assert.ok(answeredSlow <= fixture.destination.sends("fast") / 20, `${answeredSlow} answers`);
+    assert.ok(slowResponses <= fixture.destination.sends("fast") / 20, `${slowResponses} answers`);
     assert.ok(fixture.acked("wait") < 1_000, "the slow topic has not been waited for");
-    slow.answerAll();
+    slow.respondToAll();
     await slowPump;
     await fixture.sink.flush({ signal });
     assert.equal(fixture.acked("wait"), 1_000);
@@ -123,10 +123,10 @@ class CountingDestination implements Destination {
     const waiting: (() => void)[] = [];
     this.#held.set(topic, waiting);
     return {
-      answerOne: () => waiting.shift()?.(),
-      answerAll: () => {
+      respondOnce: () => waiting.shift()?.(),
+      respondToAll: () => {
         this.#held.delete(topic);
-        for (const answer of waiting.splice(0)) answer();
+        for (const respond of waiting.splice(0)) respond();
       },
     };
   }

@@ -8,7 +8,7 @@ const KEY = "register/00";
 const OTHER = "register/01";
 
 test("History accepts acknowledged writes, reads of them, and either outcome of a write without a response", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   const first = history.beginWrite("put", [KEY], "a");
   const lost = history.beginWrite("put", [KEY], "b");
   const never = history.beginWrite("put", [KEY], "c");
@@ -16,13 +16,13 @@ test("History accepts acknowledged writes, reads of them, and either outcome of 
   history.wrote(first, 2);
   history.outcomeUnknown(lost, "timeout");
   history.outcomeUnknown(never, "timeout");
-  tell(put(KEY, "a", 2));
-  tell(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
+  emit(put(KEY, "a", 2));
+  emit(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
   const read = history.beginRead("read");
   history.saw(read, seen([put(KEY, "b", 3, { createRevision: 2, version: 2 })], 3));
   history.saw(stale, { ...seen([put(KEY, "a", 2)], 2), stale: true });
   const remove = history.beginWrite("delete", [KEY], undefined);
-  tell(gone(KEY, 4));
+  emit(gone(KEY, 4));
   history.wrote(remove, 4);
   history.assertDeletesExplained();
   assert.deepEqual(history.violations, []);
@@ -30,84 +30,84 @@ test("History accepts acknowledged writes, reads of them, and either outcome of 
 });
 
 test("History detects an acknowledged write that is missing", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   const kept = history.beginWrite("put", [KEY], "a");
   history.wrote(history.beginWrite("put", [OTHER], "b"), 2);
   history.outcomeUnknown(kept, "timeout");
-  tell(put(KEY, "a", 2));
+  emit(put(KEY, "a", 2));
   assert.deepEqual(invariants(history), ["acknowledged"]);
 });
 
 test("History detects an acknowledged delete that is missing", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   history.outcomeUnknown(history.beginWrite("put", [OTHER], "b"), "timeout");
   history.wrote(history.beginWrite("delete", [KEY], undefined), 2);
-  tell(put(OTHER, "b", 2));
+  emit(put(OTHER, "b", 2));
   assert.deepEqual(invariants(history), ["acknowledged"]);
 });
 
 test("History detects a write ordered before one that completed before it began", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   history.wrote(history.beginWrite("put", [KEY], "a"), 3);
   history.outcomeUnknown(history.beginWrite("put", [OTHER], "b"), "timeout");
-  tell(put(OTHER, "b", 2));
+  emit(put(OTHER, "b", 2));
   assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
 test("History detects a stale read", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   history.outcomeUnknown(history.beginWrite("put", [KEY], "a"), "timeout");
-  tell(put(KEY, "a", 2));
+  emit(put(KEY, "a", 2));
   history.outcomeUnknown(history.beginWrite("put", [KEY], "b"), "timeout");
-  tell(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
+  emit(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
   history.saw(history.beginRead("read"), seen([put(KEY, "a", 2)], 2));
   assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
 test("History detects a read that does not match the state at its revision", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   history.outcomeUnknown(history.beginWrite("put", [KEY], "a"), "timeout");
-  tell(put(KEY, "a", 2));
+  emit(put(KEY, "a", 2));
   history.saw(history.beginRead("read"), seen([], 2));
   assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
 test("History detects a compare-and-swap that should have failed", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   history.outcomeUnknown(history.beginWrite("put", [KEY], "a"), "timeout");
-  tell(put(KEY, "a", 2));
+  emit(put(KEY, "a", 2));
   const swap = history.beginWrite("swap", [KEY], "b");
   history.compared(swap, { expected: 0, revision: 3, succeeded: true });
   history.wrote(swap, 3);
-  tell(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
+  emit(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
   assert.deepEqual(invariants(history), ["linearizable"]);
 });
 
 test("History detects a rejected write that was applied, and a write applied twice", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   history.notWritten(history.beginWrite("put", [KEY], "a"), "NoLeader");
   history.outcomeUnknown(history.beginWrite("put", [OTHER], "b"), "timeout");
-  tell(put(KEY, "a", 2));
-  tell(put(OTHER, "b", 3));
-  tell(put(OTHER, "b", 4, { createRevision: 3, version: 2 }));
+  emit(put(KEY, "a", 2));
+  emit(put(OTHER, "b", 3));
+  emit(put(OTHER, "b", 4, { createRevision: 3, version: 2 }));
   assert.deepEqual(invariants(history), ["honest errors", "once"]);
 });
 
 test("History detects a partial transaction, and a put and a delete that no client issued", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   history.outcomeUnknown(history.beginWrite("put", [KEY, OTHER], "a"), "timeout");
-  tell(put(KEY, "a", 2));
-  tell(put(KEY, "z", 3, { createRevision: 2, version: 2 }));
-  tell(gone(KEY, 4));
+  emit(put(KEY, "a", 2));
+  emit(put(KEY, "z", 3, { createRevision: 2, version: 2 }));
+  emit(gone(KEY, 4));
   history.assertDeletesExplained();
   assert.deepEqual(invariants(history), ["atomic", "history", "history"]);
 });
 
 test("History lets a delete of unknown outcome explain only one deletion", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   history.outcomeUnknown(history.beginWrite("delete", [KEY], undefined), "timeout");
-  tell(gone(KEY, 2));
-  tell(gone(KEY, 3));
+  emit(gone(KEY, 2));
+  emit(gone(KEY, 3));
   history.assertDeletesExplained();
   assert.deepEqual(
     history.violations.map(({ text }) => text),
@@ -116,12 +116,12 @@ test("History lets a delete of unknown outcome explain only one deletion", () =>
 });
 
 test("RevisionReader detects a revision that is missing, repeated, or differs between watchers", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   for (const value of ["a", "b", "c"])
     history.outcomeUnknown(history.beginWrite("put", [KEY], value), "timeout");
-  tell(put(KEY, "a", 2));
-  tell(put(KEY, "b", 3));
-  tell(put(KEY, "c", 4));
+  emit(put(KEY, "a", 2));
+  emit(put(KEY, "b", 3));
+  emit(put(KEY, "c", 4));
   const missing = history.revisions.reader("missing", 1);
   missing.receive([put(KEY, "a", 2)]);
   missing.receive([put(KEY, "c", 4)]);
@@ -133,10 +133,10 @@ test("RevisionReader detects a revision that is missing, repeated, or differs be
 });
 
 test("Revisions.forgetBefore() keeps the state at that revision", () => {
-  const { history, tell } = setUp();
+  const { history, emit } = setUp();
   for (const value of ["a", "b"]) history.outcomeUnknown(history.beginWrite("put", [KEY], value), "timeout");
-  tell(put(KEY, "a", 2));
-  tell(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
+  emit(put(KEY, "a", 2));
+  emit(put(KEY, "b", 3, { createRevision: 2, version: 2 }));
   history.revisions.forgetBefore(3);
   assert.equal(history.revisions.at(KEY, 3)?.value, "b");
   assert.deepEqual(
@@ -146,10 +146,10 @@ test("Revisions.forgetBefore() keeps the state at that revision", () => {
   assert.equal(history.revisions.first, 3);
 });
 
-function setUp(): { readonly history: History; readonly tell: (change: KeyAt) => void } {
+function setUp(): { readonly history: History; readonly emit: (change: KeyAt) => void } {
   const history = new History({ start: 1, now: () => 0 });
   const reader = history.revisions.reader("watcher", 1);
-  return { history, tell: (change) => reader.receive([change]) };
+  return { history, emit: (change) => reader.receive([change]) };
 }
 
 function invariants(history: History): readonly string[] {

@@ -83,15 +83,15 @@ suite("data-driven scripts", () => {
     t.after(() => rmSync(folder, { recursive: true }));
     const file = path.join(folder, "script.txt");
     writeFileSync(file, "say\nLOG a\n----\nLOG b\na\n\nsay\nb\n----\nc\n");
-    const asked: string[] = [];
+    const inputs: string[] = [];
     const echo = ({ input }: { input: string }) => {
-      asked.push(input);
+      inputs.push(input);
       return input.replace("LOG ", "");
     };
     const view = (output: string) => output.replace(/^LOG .*\n/gm, "");
     assert.throws(() => runScript(file, echo), /script\.txt:1:.*---- expected\nLOG b\na\n---- found\na/s);
     assert.throws(() => runScript(file, echo, { view }), /script\.txt:7:.*---- expected\nc\n---- found\nb/s);
-    assert.deepEqual(asked, ["LOG a", "LOG a", "b"]);
+    assert.deepEqual(inputs, ["LOG a", "LOG a", "b"]);
     const broken = () => {
       throw new Error("broken");
     };

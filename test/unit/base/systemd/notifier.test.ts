@@ -24,64 +24,64 @@ function harness(options: Partial<NotifierOptions> = {}) {
     ...options,
   });
   /** Advances the clock and returns the messages that systemd received since the last call. */
-  const pass = async (seconds: number) => {
+  const advance = async (seconds: number) => {
     for (let second = 0; second < seconds; second += 1) {
       clock.advance(1_000);
       await nextTurn();
     }
     return systemd.got.splice(0);
   };
-  return { notifier, systemd, lines, pass };
+  return { notifier, systemd, lines, advance };
 }
 
 suite("SystemdNotifier", () => {
   test("sends READY once, STATUS on a change, and four watchdog pings per timeout", async () => {
-    const { notifier, pass } = harness();
+    const { notifier, advance } = harness();
     let status = "one";
-    assert.deepEqual(await pass(9), []);
+    assert.deepEqual(await advance(9), []);
     notifier.ready(() => status);
-    assert.deepEqual(await pass(4), ["READY=1\nSTATUS=one", ...Array(4).fill("WATCHDOG=1")]);
+    assert.deepEqual(await advance(4), ["READY=1\nSTATUS=one", ...Array(4).fill("WATCHDOG=1")]);
     status = "two";
     notifier.ready(() => status);
-    assert.deepEqual(await pass(1), ["STATUS=two", "WATCHDOG=1"]);
+    assert.deepEqual(await advance(1), ["STATUS=two", "WATCHDOG=1"]);
   });
 
   test("sends no pings without a watchdog, but still updates the status", async () => {
-    const { notifier, pass } = harness({ watchdogMs: undefined });
+    const { notifier, advance } = harness({ watchdogMs: undefined });
     let status = "one";
     notifier.ready(() => status);
-    assert.deepEqual(await pass(100), ["READY=1\nSTATUS=one"]);
+    assert.deepEqual(await advance(100), ["READY=1\nSTATUS=one"]);
     status = "two";
-    assert.deepEqual(await pass(15), ["STATUS=two"]);
+    assert.deepEqual(await advance(15), ["STATUS=two"]);
   });
 
   test("sends no pings while the liveness probe hangs", async () => {
-    const proof = Promise.withResolvers<void>();
-    const { notifier, pass } = harness({ proveAlive: () => proof.promise });
+    const probe = Promise.withResolvers<void>();
+    const { notifier, advance } = harness({ proveAlive: () => probe.promise });
     notifier.ready(() => "up");
-    assert.deepEqual(await pass(20), ["READY=1\nSTATUS=up"]);
-    proof.resolve();
-    assert.deepEqual(await pass(1), ["WATCHDOG=1"]);
+    assert.deepEqual(await advance(20), ["READY=1\nSTATUS=up"]);
+    probe.resolve();
+    assert.deepEqual(await advance(1), ["WATCHDOG=1"]);
   });
 
   test("keeps pinging while stopping, never sends READY again, and ends when disposed", async () => {
-    const { notifier, pass } = harness();
+    const { notifier, advance } = harness();
     notifier.ready(() => "up");
-    await pass(0);
+    await advance(0);
     notifier.stopping();
     notifier.ready(() => "up");
-    assert.deepEqual(await pass(1), ["STOPPING=1\nSTATUS=stopping", "WATCHDOG=1"]);
+    assert.deepEqual(await advance(1), ["STOPPING=1\nSTATUS=stopping", "WATCHDOG=1"]);
     notifier[Symbol.dispose]();
-    assert.deepEqual(await pass(9), []);
+    assert.deepEqual(await advance(9), []);
   });
 
   test("resends messages that failed, and logs the failure once", async () => {
-    const { notifier, systemd, lines, pass } = harness();
+    const { notifier, systemd, lines, advance } = harness();
     systemd.isBusy = true;
     notifier.ready(() => "up");
-    await pass(3);
+    await advance(3);
     systemd.isBusy = false;
-    assert.deepEqual(await pass(1), ["READY=1\nSTATUS=up\nWATCHDOG=1"]);
+    assert.deepEqual(await advance(1), ["READY=1\nSTATUS=up\nWATCHDOG=1"]);
     assert.deepEqual(
       lines.map(({ msg }) => msg),
       ["failed to notify systemd"],
@@ -89,9 +89,9 @@ suite("SystemdNotifier", () => {
   });
 
   test("limits a status to one short line", async () => {
-    const { notifier, pass } = harness();
+    const { notifier, advance } = harness();
     notifier.ready(() => `a\nSTOPPING=1\u001b${"€".repeat(5_000)}`);
-    const [message = ""] = await pass(0);
+    const [message = ""] = await advance(0);
     assert.match(message, /^READY=1\nSTATUS=a STOPPING=1 €+$/);
     assert.ok(Buffer.byteLength(message) < 4_096);
   });

@@ -68,10 +68,10 @@ suite("hostLists() in a rollout", () => {
   const next = { [ALL]: "old", ...staged(ALL, { from: "old", to: "new" }) };
 
   test("uses a staged value only once the switch has passed the host's percentile", () => {
-    const place = rolloutPercentile({ ip: "a" }, { id: "r" });
+    const percentile = rolloutPercentile({ ip: "a" }, { id: "r" });
     assert.deepEqual(valuesOf(listsOf(next)), ["old"]);
-    assert.deepEqual(valuesOf(listsOf({ ...next, ...switchAt(place) })), ["old"]);
-    assert.deepEqual(listsOf({ ...next, ...switchAt(place + 0.001) }).lists, [
+    assert.deepEqual(valuesOf(listsOf({ ...next, ...switchAt(percentile) })), ["old"]);
+    assert.deepEqual(listsOf({ ...next, ...switchAt(percentile + 0.001) }).lists, [
       { group: "all", key: ALL, revision: 2, value: Buffer.from("new"), isStaged: true },
     ]);
   });

@@ -28,8 +28,8 @@ suite("fleet keys", () => {
   }
 
   test("settingOfKey() returns undefined for every other key", () => {
-    const { list, queries: questions } = hostKeys("/p", "a");
-    const others = [switchKey("/p"), seenKey(list), stagedKey(stagedKey(list)), `${questions}collect_config`];
+    const { list, queries } = hostKeys("/p", "a");
+    const others = [switchKey("/p"), seenKey(list), stagedKey(stagedKey(list)), `${queries}collect_config`];
     others.push("/p/a/status", "/p2/a/groups", "/p//groups", "/p/groups", "/p/groups/a/b/collect_config");
     for (const key of others) assert.equal(settingOfKey("/p", key), undefined, key);
   });

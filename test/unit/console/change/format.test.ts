@@ -16,9 +16,12 @@ for (const [bakeMs, time] of [
     const now = { config: {}, tasks: [] };
     const hosts = [{ kind: "entries", outcome: "applied", now, waitedMs: 0 }] as unknown as RolloutHost[];
     const pace = { steps: [50, 100], bakeMs, gates: DEFAULT_GATES };
-    const move = nextAction({ state: { reaches }, pace, hosts, timers: {}, nowMs: 0 });
-    assert.equal(move.kind, "wait");
-    assert.equal(noteOf({ phase: "stepping", reaches }, move.note), `watching the reached hosts for ${time}`);
+    const action = nextAction({ state: { reaches }, pace, hosts, timers: {}, nowMs: 0 });
+    assert.equal(action.kind, "wait");
+    assert.equal(
+      noteOf({ phase: "stepping", reaches }, action.note),
+      `watching the reached hosts for ${time}`,
+    );
   });
 }
 

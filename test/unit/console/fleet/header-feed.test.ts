@@ -33,14 +33,14 @@ function twoPages(failure?: Error) {
 test("headerFeed() requests no fresh stats while half of the store's quota is in use", async () => {
   await using pages = twoPages();
   const { clock, world } = pages;
-  const asksAt = async (percentInUse: number) => {
+  const requestsAt = async (percentInUse: number) => {
     world.percentInUse = percentInUse;
     await clock.advance(MEASURE_EVERY_MS + 2 * UPDATE_INTERVAL_MS);
     world.renewals = 0;
     await clock.advance(4 * UPDATE_INTERVAL_MS);
     return world.renewals > 0;
   };
-  assert.deepEqual([await asksAt(49), await asksAt(50), await asksAt(10)], [true, false, true]);
+  assert.deepEqual([await requestsAt(49), await requestsAt(50), await requestsAt(10)], [true, false, true]);
 });
 
 test("headerFeed() rate-limits the log of a persistent error across all pages of a user", async () => {

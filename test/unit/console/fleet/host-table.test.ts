@@ -114,8 +114,8 @@ suite("HostTable", () => {
 
   test("does not show a host as down after an identity change or when a duplicate stops", () => {
     const table = new HostTable();
-    const rival = statusOf({ instance: { id: "b2", host: "clone", pid: 1 } });
-    assert.equal(after(table, { "a/status": status, "a/status/b2": rival }).length, 2);
+    const duplicate = statusOf({ instance: { id: "b2", host: "clone", pid: 1 } });
+    assert.equal(after(table, { "a/status": status, "a/status/b2": duplicate }).length, 2);
     assert.deepEqual(after(table, { "b/status": status }), ["b web-1 web false"]);
   });
 

@@ -14,66 +14,66 @@ const [wrong, right] = [async () => undefined, async () => true];
 
 test("LoginThrottle.try() doubles the delay after the free attempts, counting concurrent ones too", async () => {
   const clock = new ManualClock();
-  const brake = new LoginThrottle(clock);
-  const tries = await Promise.allSettled(Array.from({ length: 20 }, () => brake.try(ANN, wrong)));
-  assert.equal(tries.filter(({ status }) => status === "fulfilled").length, FREE_ATTEMPTS.name);
-  await assert.rejects(brake.try(ANN, right), /in 1 s/);
+  const throttle = new LoginThrottle(clock);
+  const attempts = await Promise.allSettled(Array.from({ length: 20 }, () => throttle.try(ANN, wrong)));
+  assert.equal(attempts.filter(({ status }) => status === "fulfilled").length, FREE_ATTEMPTS.name);
+  await assert.rejects(throttle.try(ANN, right), /in 1 s/);
   clock.advance(1_000);
-  await brake.try(ANN, wrong);
-  await assert.rejects(brake.try(ANN, right), /in 2 s/);
-  assert.ok(await brake.try({ ...ANN, address: "10.0.0.2" }, right));
+  await throttle.try(ANN, wrong);
+  await assert.rejects(throttle.try(ANN, right), /in 2 s/);
+  assert.ok(await throttle.try({ ...ANN, address: "10.0.0.2" }, right));
   clock.advance(FORGET_AFTER_MS);
-  await brake.try(ANN, wrong);
-  assert.ok(await brake.try(ANN, right));
+  await throttle.try(ANN, wrong);
+  assert.ok(await throttle.try(ANN, right));
 });
 
 test("LoginThrottle.try() throttles an address that tries many names, even if it knows one password", async () => {
-  const brake = new LoginThrottle(new ManualClock());
+  const throttle = new LoginThrottle(new ManualClock());
   for (let index = 0; index < FREE_ATTEMPTS.address; index++) {
-    await brake.try(ANN, right);
-    await brake.try({ ...ANN, name: `user${index}` }, wrong);
+    await throttle.try(ANN, right);
+    await throttle.try({ ...ANN, name: `user${index}` }, wrong);
   }
-  await assert.rejects(brake.try({ ...ANN, name: "next" }, wrong), { code: "busy" });
+  await assert.rejects(throttle.try({ ...ANN, name: "next" }, wrong), { code: "busy" });
 });
 
 test("LoginThrottle.try() does not count an attempt that got no response from the store", async () => {
-  const brake = new LoginThrottle(new ManualClock());
+  const throttle = new LoginThrottle(new ManualClock());
   for (let index = 0; index < 2 * FREE_ATTEMPTS.address; index++)
     await assert.rejects(
-      brake.try(ANN, () => Promise.reject(new Error("away"))),
+      throttle.try(ANN, () => Promise.reject(new Error("away"))),
       /away/,
     );
 });
 
 test("LoginThrottle.try() throttles guesses at one name from many addresses, but still admits the real user", async () => {
   const clock = new ManualClock();
-  const brake = new LoginThrottle(clock);
+  const throttle = new LoginThrottle(clock);
   let addresses = 0;
   const fromNewAddress = () => ({ ...ANN, address: `10.1.0.${addresses++}` });
-  await brake.try(ANN, right);
-  for (let count = 0; count < FREE_ATTEMPTS.anywhere; count++) await brake.try(fromNewAddress(), wrong);
+  await throttle.try(ANN, right);
+  for (let count = 0; count < FREE_ATTEMPTS.anywhere; count++) await throttle.try(fromNewAddress(), wrong);
   for (let count = 0; count < 10; count++) {
-    await assert.rejects(brake.try(fromNewAddress(), wrong), { code: "busy" });
-    assert.ok(await brake.try(ANN, right));
+    await assert.rejects(throttle.try(fromNewAddress(), wrong), { code: "busy" });
+    assert.ok(await throttle.try(ANN, right));
     clock.advance(WAIT_ANYWHERE.maxMs);
-    await brake.try(fromNewAddress(), wrong);
+    await throttle.try(fromNewAddress(), wrong);
   }
   clock.advance(WAIT_ANYWHERE.maxMs);
-  assert.ok(await brake.try(fromNewAddress(), right));
+  assert.ok(await throttle.try(fromNewAddress(), right));
 });
 
 test("LoginThrottle.try() does not let rejected attempts evict existing counts", async () => {
-  const brake = new LoginThrottle(new ManualClock());
-  for (let count = 0; count < FREE_ATTEMPTS.name; count++) await brake.try(ANN, wrong);
+  const throttle = new LoginThrottle(new ManualClock());
+  for (let count = 0; count < FREE_ATTEMPTS.name; count++) await throttle.try(ANN, wrong);
   for (let count = 0; count < FREE_ATTEMPTS.address + REMEMBERED_MAX; count++)
-    await brake.try({ address: "10.0.0.2", name: `user${count}` }, wrong).catch(() => undefined);
-  await assert.rejects(brake.try(ANN, right), { code: "busy" });
+    await throttle.try({ address: "10.0.0.2", name: `user${count}` }, wrong).catch(() => undefined);
+  await assert.rejects(throttle.try(ANN, right), { code: "busy" });
 });
 
 test("LoginThrottle.try() counts an aborted attempt as a failure", async () => {
-  const brake = new LoginThrottle(new ManualClock());
+  const throttle = new LoginThrottle(new ManualClock());
   const gone = () => Promise.reject(new Error("gone"));
   for (let count = 0; count < FREE_ATTEMPTS.name; count++)
-    await assert.rejects(brake.try({ ...ANN, signal: AbortSignal.abort() }, gone), /gone/);
-  await assert.rejects(brake.try(ANN, right), { code: "busy" });
+    await assert.rejects(throttle.try({ ...ANN, signal: AbortSignal.abort() }, gone), /gone/);
+  await assert.rejects(throttle.try(ANN, right), { code: "busy" });
 });

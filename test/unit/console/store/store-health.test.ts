@@ -9,12 +9,12 @@ import type { StatusResult } from "../../../../store/client/types.ts";
 
 const DAY_MS = 86_400_000;
 
-function member(id: bigint, told: Partial<StatusResult> | "silent" = {}): MemberFacts {
+function member(id: bigint, overrides: Partial<StatusResult> | "silent" = {}): MemberFacts {
   const header = { clusterId: 1n, memberId: id, revision: 9, raftTerm: 2 };
   const sizes = { dbSize: 100, dbSizeInUse: 50, dbSizeQuota: 1_000 };
   const raft = { leader: 1n, raftIndex: 5_000, raftAppliedIndex: 5_000, raftTerm: 2, isLearner: false };
   const rest = { version: "3.6.0", errors: [], storageVersion: "", downgrade: undefined };
-  const status = told === "silent" ? told : { header, ...sizes, ...raft, ...rest, ...told };
+  const status = overrides === "silent" ? overrides : { header, ...sizes, ...raft, ...rest, ...overrides };
   return { id, name: `m${id}`, peerUrls: [], clientUrls: [`http://m${id}:2379`], isLearner: false, status };
 }
 

@@ -6,13 +6,13 @@ import { storeModule } from "../../../../console/server/store/store-module.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
 
 const ENDPOINT = "http://127.0.0.1:2379";
-const AWAY = new ClientError("Unreachable", "away", { detail: "", retryable: true });
+const UNREACHABLE = new ClientError("Unreachable", "away", { detail: "", retryable: true });
 
 /** Opens the store feed with a client that can call `memberList` but reaches no member's status. */
 function open(memberList: () => Promise<unknown>): () => Promise<StoreMessage> {
-  const away = () => Promise.reject(AWAY);
+  const unreachable = () => Promise.reject(UNREACHABLE);
   const context = {
-    client: { memberList, status: away, alarms: away },
+    client: { memberList, status: unreachable, alarms: unreachable },
     clock: { monotonicMs: () => 0, wallMs: () => 0, sleep: async () => undefined },
     endpoints: [ENDPOINT],
     signal: new AbortController().signal,
@@ -25,10 +25,10 @@ function open(memberList: () => Promise<unknown>): () => Promise<StoreMessage> {
 
 test("the Store view opens during an outage, and shows the members once the store lists them", async () => {
   let members: object[] | undefined;
-  const next = open(async () => (members ? { members } : Promise.reject(AWAY)));
-  const [trouble] = (await next()).troubles;
-  assert.equal(trouble?.problem, "No member of the store answers");
-  assert.ok(trouble.next.includes(ENDPOINT));
+  const next = open(async () => (members ? { members } : Promise.reject(UNREACHABLE)));
+  const [first] = (await next()).troubles;
+  assert.equal(first?.problem, "No member of the store answers");
+  assert.ok(first.next.includes(ENDPOINT));
   members = [{ id: 1n, name: "m1", clientUrls: [ENDPOINT], peerUrls: [], isLearner: false }];
   assert.equal((await next()).members[0]?.name, "m1");
   members = undefined;

@@ -64,7 +64,7 @@ suite("parseFleetFile()", () => {
     ]);
   });
 
-  const mistakes: [what: string, text: string, message: RegExp][] = [
+  const cases: [what: string, text: string, message: RegExp][] = [
     ["nothing", "# later\n", /names no group and no host: it may be empty, or cut short/],
     ["a head alone", "revision: 4\ngroups:\n", /names no group and no host/],
     ["a list", "- {path: /a}\n", /it holds a list, expected the fields "groups:" and "hosts:"/],
@@ -98,7 +98,7 @@ suite("parseFleetFile()", () => {
     ],
     ["an escape sequence", 'groups:\n  a: {"\\e[2J": 1}\n', /unknown field "groups.a.\\u001b\[2J"/],
   ];
-  for (const [what, text, message] of mistakes)
+  for (const [what, text, message] of cases)
     test(`reports ${what}`, () => assert.throws(() => parse(text), { name: "CommandFailed", message }));
 });
 

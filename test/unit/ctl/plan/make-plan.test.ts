@@ -244,9 +244,9 @@ suite("chooseQueries()", () => {
     plan({ groups: { all: { collect: [entry("same"), ...added] } } }, keys).affected;
 
   test("queries a few live hosts about the entries that are new to them", () => {
-    const { entries: subjects, byHost } = chooseQueries(affectedBy(entry("a"), entry("b")), DEFAULT_SAMPLE);
+    const { entries, byHost } = chooseQueries(affectedBy(entry("a"), entry("b")), DEFAULT_SAMPLE);
     assert.deepEqual(
-      subjects.map(({ entry, hosts, asked }) => [entry.path, hosts, asked.length]),
+      entries.map(({ entry, hosts, asked }) => [entry.path, hosts, asked.length]),
       [
         ["/var/log/a.log", 20, 3],
         ["/var/log/b.log", 20, 3],

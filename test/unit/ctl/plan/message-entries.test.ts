@@ -30,9 +30,9 @@ suite("a plan with journal and syslog entries", () => {
 
   test("does not query hosts for files that match them", () => {
     const { affected } = forAll([NGINX, entry("a"), syslog("udp://0.0.0.0:514")], alive("10.0.0.1"));
-    const { entries: subjects } = chooseQueries(affected, DEFAULT_SAMPLE);
+    const { entries } = chooseQueries(affected, DEFAULT_SAMPLE);
     assert.deepEqual(
-      subjects.map((subject) => subject.entry),
+      entries.map((subject) => subject.entry),
       [{ path: "/var/log/a.log" }],
     );
   });

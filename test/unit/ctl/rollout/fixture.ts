@@ -39,7 +39,7 @@ export class Fixture {
     this.client = client;
   }
 
-  ports(more: Partial<RolloutContext> = {}): RolloutContext {
+  context(more: Partial<RolloutContext> = {}): RolloutContext {
     const { client, prefix } = this;
     const report = (line: string) => void this.lines.push(line);
     return { client, prefix, user: "ann", clock: systemClock, random: systemRandom, report, signal, ...more };
@@ -68,7 +68,7 @@ export class Fixture {
     values: Readonly<Record<string, string | undefined>>,
     more: Partial<ChangeRequest> = {},
   ): Promise<ChangeRequest> {
-    const fleet = await readFleetKeys(this.ports());
+    const fleet = await readFleetKeys(this.context());
     const changes = Object.entries(values).map(([name, after]) => {
       const key = `${this.prefix}/${name}`;
       return { key, before: fleet.keys.get(key), after };
@@ -86,35 +86,38 @@ export class Fixture {
 
   /** All keys but the statuses. */
   async values(): Promise<Record<string, string>> {
-    const { keys } = await readFleetKeys(this.ports());
+    const { keys } = await readFleetKeys(this.context());
     const named = [...keys].map(([key, { value }]) => [key.slice(this.prefix.length + 1), String(value)]);
     return Object.fromEntries(named.filter(([name]) => !name?.endsWith("/status")));
   }
 
   /** The own list that each of these hosts would run now. */
   async ownLists(ips: readonly string[]): Promise<readonly (string | undefined)[]> {
-    const fleet = await readFleetKeys(this.ports());
+    const fleet = await readFleetKeys(this.context());
     return ips.map((ip) => assignedLists(fleetHost(fleet, ip), fleet).lists[0]?.value.toString());
   }
 
   /** Writes a status in which the host has applied the current lists. */
-  async answer(ip: string, more: Partial<AgentStatus> = {}): Promise<void> {
-    const { revision, digest } = assignedLists({ ip, status: undefined }, await readFleetKeys(this.ports()));
+  async reportApplied(ip: string, more: Partial<AgentStatus> = {}): Promise<void> {
+    const { revision, digest } = assignedLists(
+      { ip, status: undefined },
+      await readFleetKeys(this.context()),
+    );
     const status = statusOf({ ip, groups: [], config: { applied: revision, digest }, ...more });
     await this.put(`${ip}/status`, JSON.stringify(status));
   }
 
-  says(pattern: RegExp): Promise<void> {
+  waitForOutput(pattern: RegExp): Promise<void> {
     return eventually(() => assert.match(this.lines.join("\n"), pattern), PATIENT);
   }
 
   async assertOnlyHistoryIsLeft(): Promise<void> {
     const keys = rolloutKeys(this.prefix);
-    const { state, driver } = await readRolloutSnapshot(this.ports());
+    const { state, driver } = await readRolloutSnapshot(this.context());
     const staged = Object.keys(await this.values()).filter((name) => /\.next$|\/rollout$/.test(name));
     const idsIn = async (folder: string) =>
       new Set(
-        (await readFolder(this.ports(), folder)).kvs.map(
+        (await readFolder(this.context(), folder)).kvs.map(
           ({ key }) => String(key).slice(folder.length).split("/")[0],
         ),
       );

@@ -30,7 +30,7 @@ function earlier(totals: Partial<AgentStatus["totals"]>): AgentStatus {
 
 /** A healthy host that the rollout has reached. */
 function host(more: Partial<RolloutHost> = {}): RolloutHost {
-  const figures = { before: statusOf(), isBeforeKnown: true, now: later(), trend: undefined };
+  const stats = { before: statusOf(), isBeforeKnown: true, now: later(), trend: undefined };
   return {
     ip: "a",
     kind: "entries",
@@ -38,7 +38,7 @@ function host(more: Partial<RolloutHost> = {}): RolloutHost {
     isReached: true,
     outcome: "applied",
     waitedMs: 0,
-    ...figures,
+    ...stats,
     ...more,
   };
 }
@@ -208,18 +208,18 @@ const BAKE_MS = 120_000;
 const atStep = (step: number, percent: number) => ({ reaches: [{ step, percent, revision: 1, at: "" }] });
 
 /** Calls nextAction() for each sample in order, in the first of three steps. Returns the last action. */
-function moveAfter(
-  looks: readonly (readonly [number, readonly RolloutHost[]])[],
+function actionAfter(
+  samples: readonly (readonly [number, readonly RolloutHost[]])[],
   more: Partial<StepInput> = {},
 ): Action | undefined {
   const pace = { steps: [1, 50, 100], bakeMs: BAKE_MS, gates: DEFAULT_GATES };
-  let move: Action | undefined;
-  for (const [nowMs, hosts] of looks) {
-    assert.equal(move?.kind ?? "wait", "wait");
-    const timers = move?.kind === "wait" ? move.timers : (more.timers ?? {});
-    move = nextAction({ state: atStep(0, 1), pace, hosts, nowMs, ...more, timers });
+  let action: Action | undefined;
+  for (const [nowMs, hosts] of samples) {
+    assert.equal(action?.kind ?? "wait", "wait");
+    const timers = action?.kind === "wait" ? action.timers : (more.timers ?? {});
+    action = nextAction({ state: atStep(0, 1), pace, hosts, nowMs, ...more, timers });
   }
-  return move;
+  return action;
 }
 
 test("nextAction() widens a step to include the first live host whose entries change", () => {
@@ -229,50 +229,50 @@ test("nextAction() widens a step to include the first live host whose entries ch
     other({ place: 4, kind: "at the end" }),
   ];
   const state = { reaches: [] };
-  const move = moveAfter([[0, [...unfit, other({ place: 30 }), other({ place: 30.000001 })]]], { state });
-  assert.ok(move?.kind === "step" && move.percent > 30 && move.percent < 30.000001);
-  assert.deepEqual(moveAfter([[0, [other({ place: 0.2 })]]], { state }), {
+  const action = actionAfter([[0, [...unfit, other({ place: 30 }), other({ place: 30.000001 })]]], { state });
+  assert.ok(action?.kind === "step" && action.percent > 30 && action.percent < 30.000001);
+  assert.deepEqual(actionAfter([[0, [other({ place: 0.2 })]]], { state }), {
     kind: "step",
     step: 0,
     percent: 1,
   });
-  assert.equal(moveAfter([[0, unfit]], { state })?.kind, "wait");
+  assert.equal(actionAfter([[0, unfit]], { state })?.kind, "wait");
 });
 
 test("nextAction() never lowers the percentage", () => {
-  const looks = [
+  const samples = [
     [0, [host()]],
     [BAKE_MS, [host()]],
   ] as const;
-  assert.deepEqual(moveAfter(looks, { state: atStep(0, 80) }), { kind: "step", step: 1, percent: 80 });
+  assert.deepEqual(actionAfter(samples, { state: atStep(0, 80) }), { kind: "step", step: 1, percent: 80 });
 });
 
 test("nextAction() starts the bake time once the reached hosts have applied, and bakes the last step too", () => {
-  const looks = [
+  const samples = [
     [0, [host(), host({ outcome: "waiting" })]],
     [50_000, [host(), host()]],
     [BAKE_MS + 49_000, [host(), host()]],
   ] as const;
-  const whole = [...looks, [BAKE_MS + 50_000, [host(), host()]]] as const;
-  assert.deepEqual(moveAfter(whole), { kind: "step", step: 1, percent: 50 });
-  assert.deepEqual(moveAfter(whole, { state: atStep(2, 100) }), { kind: "finish" });
+  const whole = [...samples, [BAKE_MS + 50_000, [host(), host()]]] as const;
+  assert.deepEqual(actionAfter(whole), { kind: "step", step: 1, percent: 50 });
+  assert.deepEqual(actionAfter(whole, { state: atStep(2, 100) }), { kind: "finish" });
 });
 
 test("nextAction() adds another host if the only canary was already rejecting its config", () => {
   const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
-  assert.partialDeepStrictEqual(moveAfter([[0, [stuck, other()]]]), { kind: "step", step: 0 });
+  assert.partialDeepStrictEqual(actionAfter([[0, [stuck, other()]]]), { kind: "step", step: 0 });
 });
 
 test("nextAction() rolls back if no host can be a canary, because all reject their config already", () => {
   const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
   const why = "no host can try the change, because each refuses its config already. a: x";
-  assert.deepEqual(moveAfter([[0, [stuck]]]), { kind: "roll back", why });
+  assert.deepEqual(actionAfter([[0, [stuck]]]), { kind: "roll back", why });
 });
 
 test("nextAction() rolls back immediately on a rejection, even while paused", () => {
   const state = { ...atStep(0, 1), paused: { user: "bob", at: "" } };
   assert.equal(
-    moveAfter(
+    actionAfter(
       [
         [0, [host()]],
         [BAKE_MS, [host()]],
@@ -282,37 +282,37 @@ test("nextAction() rolls back immediately on a rejection, even while paused", ()
     "wait",
   );
   assert.equal(
-    moveAfter([[0, [host({ outcome: "refused", now: refusing("x") })]]], { state })?.kind,
+    actionAfter([[0, [host({ outcome: "refused", now: refusing("x") })]]], { state })?.kind,
     "roll back",
   );
 });
 
 test("nextAction() holds the step while other hosts have time to report the same problem", () => {
   const alone = [host({ now: WAITING }), other()];
-  const looks = [
+  const samples = [
     [0, [host(), other()]],
     [BAKE_MS - 1, alone],
     [BAKE_MS + 10_000, alone],
   ] as const;
-  assert.equal(moveAfter([...looks, [BAKE_MS + 20_000, alone]])?.kind, "roll back");
+  assert.equal(actionAfter([...samples, [BAKE_MS + 20_000, alone]])?.kind, "roll back");
   assert.equal(
-    moveAfter([...looks, [BAKE_MS + 20_000, [host({ now: WAITING }), other({ now: WAITING })]]])?.kind,
+    actionAfter([...samples, [BAKE_MS + 20_000, [host({ now: WAITING }), other({ now: WAITING })]]])?.kind,
     "step",
   );
 });
 
 test("nextAction() gives hosts time to reconnect after a store outage", () => {
   const more = { timers: { outageAtMs: 0 } };
-  const looks = [
+  const samples = [
     [0, [host(GONE)]],
     [RECONNECT_GRACE_MS - 1, [host(GONE)]],
   ] as const;
-  assert.partialDeepStrictEqual(moveAfter([...looks, [RECONNECT_GRACE_MS, [host()]]], more), {
+  assert.partialDeepStrictEqual(actionAfter([...samples, [RECONNECT_GRACE_MS, [host()]]], more), {
     leftMs: BAKE_MS,
   });
   assert.equal(
-    moveAfter(
-      [...looks, [RECONNECT_GRACE_MS, [host(GONE)]], [RECONNECT_GRACE_MS + 20_000, [host(GONE)]]],
+    actionAfter(
+      [...samples, [RECONNECT_GRACE_MS, [host(GONE)]], [RECONNECT_GRACE_MS + 20_000, [host(GONE)]]],
       more,
     )?.kind,
     "roll back",

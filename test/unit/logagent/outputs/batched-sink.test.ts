@@ -14,7 +14,10 @@ import { RecordedFile, spansOf, testDeps } from "./recorded-file.ts";
 const LINE_BYTES = 10;
 
 /** Lines of LINE_BYTES each that rules have expanded into records with longer values and with keys. */
-function ruledSpans(file: RecordedFile, record: { readonly value: string; readonly key: string }): LineSpans {
+function expandedSpans(
+  file: RecordedFile,
+  record: { readonly value: string; readonly key: string },
+): LineSpans {
   const count = 10;
   const from = file.length;
   file.length += count * LINE_BYTES;
@@ -53,7 +56,7 @@ describe("BatchedSink", () => {
         const bytesEach = record.value.length + record.key.length;
         let taken = 0;
         for (;;) {
-          const spans = ruledSpans(file, record);
+          const spans = expandedSpans(file, record);
           const signal = AbortSignal.timeout(100);
           const delivery = { topic: "t", file, spans, readAtMs: 0, headers: false };
           const isTaken = await sink.deliver(delivery, { signal }).then(

@@ -28,8 +28,8 @@ export interface ContractFixture extends AsyncDisposable {
   /** All lines of a topic, in order within each partition. */
   arrived(topic: string): Promise<readonly ArrivedLine[]>;
   /** Makes the destination unavailable, so that nothing becomes durable until `restore()`. */
-  away(): Promise<void>;
-  back(): Promise<void>;
+  disrupt(): Promise<void>;
+  restore(): Promise<void>;
   /** The number of round trips so far (requests or syncs), if they can be counted. */
   roundTrips?(): number;
 }
@@ -234,7 +234,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
       await sink.deliver(first.delivery, { signal: within(30_000) });
       await sink.flush({ signal: within(30_000) });
       const ackedBefore = file.settledBytes;
-      await fixture.away();
+      await fixture.disrupt();
       let refused = 0;
       for (let i = 0; i < 100 && refused === 0; i++) {
         const { lines, delivery } = next();
@@ -251,7 +251,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
       assert.equal(refused, 1, "it did not take everything");
       assert.equal(file.settledBytes, ackedBefore, "nothing is acknowledged before it is durable");
       await assert.rejects(sink.flush({ signal: within(50) }), { name: "TimeoutError" });
-      await fixture.back();
+      await fixture.restore();
       for (let i = 0; i < 5; i++) {
         const { lines, delivery } = next();
         await sink.deliver(delivery, { signal: within(60_000) });
@@ -270,7 +270,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
       const file = new RecordedFile(`close-${topic}`);
       await sink.deliver(file.next(topic, ["acknowledged"]), { signal: within(30_000) });
       await sink.flush({ signal: within(30_000) });
-      await fixture.away();
+      await fixture.disrupt();
       try {
         await sink.deliver(file.next(topic, ["not acknowledged"]), { signal: within(30_000) });
         await sleep(50);
@@ -281,7 +281,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
         });
         assert.deepEqual(file.settled, [{ from: 0, to: 13, lines: 1 }]);
       } finally {
-        await fixture.back();
+        await fixture.restore();
       }
     });
   });

@@ -10,25 +10,27 @@ import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
 import { RecordedFile } from "./recorded-file.ts";
 
-const AWAY = new DeliveryError("ECONNREFUSED", "Cannot reach Kafka at k:9092: refused", { remedy: "again" });
+const UNREACHABLE = new DeliveryError("ECONNREFUSED", "Cannot reach Kafka at k:9092: refused", {
+  remedy: "again",
+});
 const MISSING = new DeliveryError("UNKNOWN_TOPIC", "Cannot deliver: no such topic", { remedy: "wait" });
 
 function newLog() {
   const { log, lines } = recordedLog();
   const clock = new ManualClock();
   const messages = () => lines.map((line) => `${line.level} ${line.msg}`);
-  return { clock, lines, messages, troubleLog: new FailureLog({ logger: log, clock }) };
+  return { clock, lines, messages, failureLog: new FailureLog({ logger: log, clock }) };
 }
 
 suite("FailureLog", () => {
   test("logs a blocked topic once per reason, then every minute with counts, then its recovery", () => {
-    const { troubleLog, clock, lines, messages } = newLog();
+    const { failureLog, clock, lines, messages } = newLog();
     for (let second = 0; second < 150; second += 1) {
-      troubleLog.failed("web", second === 100 ? MISSING : AWAY);
+      failureLog.failed("web", second === 100 ? MISSING : UNREACHABLE);
       clock.advance(1_000);
     }
-    troubleLog.recovered("web");
-    troubleLog.recovered("web");
+    failureLog.recovered("web");
+    failureLog.recovered("web");
     assert.deepEqual(messages(), [
       "warn Delivery to a topic is held up, trying again",
       "warn Delivery is still held up, trying again",
@@ -44,12 +46,12 @@ suite("FailureLog", () => {
   });
 
   test("logs the first permanently rejected line immediately, and later ones once a minute with a count", () => {
-    const { troubleLog, clock, lines } = newLog();
+    const { failureLog, clock, lines } = newLog();
     const error = new DeliveryError("MESSAGE_TOO_LARGE", "Cannot deliver: too large", {
       remedy: "too-large",
     });
     for (let second = 0; second < 100; second += 1) {
-      troubleLog.rejected("web", { error, lineBytes: 7 });
+      failureLog.rejected("web", { error, lineBytes: 7 });
       clock.advance(1_000);
     }
     assert.deepEqual(
@@ -62,9 +64,9 @@ suite("FailureLog", () => {
   });
 
   test("logs few lines for a thousand blocked topics, with their count", () => {
-    const { troubleLog, clock, lines } = newLog();
+    const { failureLog, clock, lines } = newLog();
     for (let round = 0; round < 61; round += 1) {
-      for (let topic = 0; topic < 1_000; topic += 1) troubleLog.failed(`t${topic}`, AWAY);
+      for (let topic = 0; topic < 1_000; topic += 1) failureLog.failed(`t${topic}`, UNREACHABLE);
       clock.advance(1_000);
     }
     const reminders = lines.filter((line) => line.topics !== undefined);
@@ -78,10 +80,10 @@ suite("BatchedSink", () => {
     const { log, lines } = recordedLog();
     const clock = new SettlingClock();
     const destination: Destination = {
-      describe: () => Promise.reject(AWAY),
+      describe: () => Promise.reject(UNREACHABLE),
       newBatch: () => new LineBatch(1_024),
       lineOverheadBytes: () => 1,
-      send: () => Promise.reject(AWAY),
+      send: () => Promise.reject(UNREACHABLE),
       close: async () => undefined,
     };
     const deps = { clock, random: systemRandom, logger: log };

@@ -90,10 +90,10 @@ async function newFileFixture(): Promise<
         maxInFlightBytes: options.maxInFlightBytes,
       }),
     arrived: async (topic) => linesOf(await readFile(join(folder, `${topic}.log`))),
-    away: async () => {
+    disrupt: async () => {
       disk.isFull = true;
     },
-    back: async () => {
+    restore: async () => {
       disk.isFull = false;
     },
     roundTrips: () => disk.syncs,
@@ -144,13 +144,13 @@ describe("FileDestination", () => {
     const file = new RecordedFile("full");
     await sink.deliver(file.next("full", ["one"]), { signal: AbortSignal.timeout(10_000) });
     await sink.flush({ signal: AbortSignal.timeout(10_000) });
-    await fixture.away();
+    await fixture.disrupt();
     await sink.deliver(file.next("full", ["two", "three"]), { signal: AbortSignal.timeout(10_000) });
     await assert.rejects(sink.flush({ signal: AbortSignal.timeout(300) }));
     const status = sink.topic("full");
     assert.ok(status.kind === "waiting");
     assert.equal(status.problem.message, `Cannot write ${fixture.folder}/full.log: no space left on device`);
-    await fixture.back();
+    await fixture.restore();
     await sink.flush({ signal: AbortSignal.timeout(10_000) });
     assert.equal(await readFile(join(fixture.folder, "full.log"), "utf8"), "one\ntwo\nthree\n");
     file.assertComplete();

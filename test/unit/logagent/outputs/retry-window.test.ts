@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
 import { DeliveryError, type DeliveryRemedy } from "../../../../logagent/outputs/batching/destination.ts";
 import { IN_FLIGHT_MAX, RetryWindow, type Step } from "../../../../logagent/outputs/batching/retry-window.ts";
-import { WindowWorld } from "./kafka/window-world.ts";
+import { WindowSimulation } from "./kafka/window-world.ts";
 
 const SEEDS = Number(process.env.SEND_WINDOW_SEEDS ?? 1_000);
 const FIRST_SEED = Number(process.env.SEND_WINDOW_SEED ?? 1);
@@ -15,16 +15,19 @@ describe("RetryWindow simulation", () => {
     let strict = 0;
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       const random = seededRandom(seed);
-      const world = new WindowWorld(random, { isIdempotent: seed % 5 !== 0, isOld: seed % 3 === 0 });
+      const simulation = new WindowSimulation(random, {
+        isIdempotent: seed % 5 !== 0,
+        isOld: seed % 3 === 0,
+      });
       try {
-        for (let step = 0; step < STEPS; step++) world.step();
-        world.finish();
-        world.assertTrue();
+        for (let step = 0; step < STEPS; step++) simulation.step();
+        simulation.finish();
+        simulation.verify();
       } catch (error) {
         throw new Error(`Seed ${seed} (SEND_WINDOW_SEED=${seed} SEND_WINDOW_SEEDS=1)`, { cause: error });
       }
-      faults += world.faults;
-      if (!world.excuses.mayRepeat && !world.excuses.mayLoseSettled) strict += 1;
+      faults += simulation.faults;
+      if (!simulation.allowed.mayRepeat && !simulation.allowed.mayLoseSettled) strict += 1;
     }
     if (SEEDS < 100) return;
     assert.ok(faults > SEEDS * 10, `${faults} faults in ${SEEDS} lives`);
@@ -46,13 +49,13 @@ describe("RetryWindow", () => {
       assert.equal(step.kind, "send");
       return step as Extract<Step<string>, { kind: "send" }>;
     };
-    const answer = (attempt: number, error?: DeliveryError) =>
+    const complete = (attempt: number, error?: DeliveryError) =>
       window.completed(attempt, error, { nowMs, random });
-    const pass = () => {
+    const advance = () => {
       nowMs += 60_000;
     };
     if (options.isIdempotent) window.setProducer({ producerId: 4n, epoch: 0 });
-    return { window, next, send, answer, pass };
+    return { window, next, send, complete, advance };
   }
 
   it("next() requests a producer id first", () => {
@@ -62,60 +65,60 @@ describe("RetryWindow", () => {
   });
 
   it("next() sends the first batch alone, and up to five once it is acknowledged", () => {
-    const { next, send, answer } = newWindow(10);
+    const { next, send, complete } = newWindow(10);
     const first = send();
     assert.deepEqual(first.producer, { producerId: 4n, epoch: 0, baseSequence: 0 });
     assert.equal(next().kind, "wait");
-    assert.deepEqual(answer(first.attempt).settled, ["b0"]);
+    assert.deepEqual(complete(first.attempt).settled, ["b0"]);
     const sent = Array.from({ length: IN_FLIGHT_MAX }, () => send());
     assert.deepEqual(
       sent.map(({ batch, producer: stamp }) => [batch, stamp?.baseSequence]),
       [1, 2, 3, 4, 5].map((i) => [`b${i}`, i * 10]),
     );
     assert.equal(next().kind, "wait");
-    answer(sent[0]?.attempt ?? -1);
+    complete(sent[0]?.attempt ?? -1);
     assert.equal(send().batch, "b6");
   });
 
   it("next() sends one batch at a time, without a producer id, if idempotence is off", () => {
-    const { next, send, answer } = newWindow(3, { isIdempotent: false });
+    const { next, send, complete } = newWindow(3, { isIdempotent: false });
     for (const batch of ["b0", "b1", "b2"]) {
       const sent = send();
       assert.deepEqual([sent.batch, sent.producer], [batch, undefined]);
       assert.equal(next().kind, "wait");
-      answer(sent.attempt);
+      complete(sent.attempt);
     }
   });
 
   it("completed() retries with the same sequence numbers once all responses have arrived", () => {
-    const { next, send, answer, pass } = newWindow(5);
-    answer(send().attempt);
+    const { next, send, complete, advance } = newWindow(5);
+    complete(send().attempt);
     const [a, b, c] = [send(), send(), send()];
-    assert.deepEqual(answer(b.attempt, fail("again")), { settled: [], failure: undefined });
+    assert.deepEqual(complete(b.attempt, fail("again")), { settled: [], failure: undefined });
     assert.equal(next().kind, "wait", "nothing new while others are on their way");
-    assert.deepEqual(answer(a.attempt).settled, ["b1"]);
-    const { settled, failure } = answer(c.attempt);
+    assert.deepEqual(complete(a.attempt).settled, ["b1"]);
+    const { settled, failure } = complete(c.attempt);
     assert.deepEqual([settled, failure?.code], [[], "CODE"]);
     const wait = next();
     assert.ok(wait.kind === "wait" && wait.untilMs !== undefined, "after a back-off");
-    pass();
+    advance();
     const again = send();
     assert.deepEqual([again.batch, again.producer], ["b2", b.producer]);
     assert.equal(next().kind, "wait", "alone until it is taken");
-    answer(again.attempt);
+    complete(again.attempt);
     const after = send();
     assert.deepEqual([after.batch, after.producer], ["b3", c.producer]);
   });
 
   it("completed() bumps the epoch after a sequence error, and gets a new producer id when fenced", () => {
-    const { window, next, send, answer, pass } = newWindow(4);
-    answer(send().attempt);
-    answer(send().attempt, fail("next-epoch"));
-    pass();
+    const { window, next, send, complete, advance } = newWindow(4);
+    complete(send().attempt);
+    complete(send().attempt, fail("next-epoch"));
+    advance();
     const second = send();
     assert.deepEqual([second.batch, second.producer], ["b1", { producerId: 4n, epoch: 1, baseSequence: 0 }]);
-    answer(second.attempt, fail("new-producer"));
-    pass();
+    complete(second.attempt, fail("new-producer"));
+    advance();
     assert.deepEqual(next(), { kind: "init-producer", isFresh: true });
     window.setProducer({ producerId: 9n, epoch: 0 });
     assert.deepEqual(send().producer, { producerId: 9n, epoch: 0, baseSequence: 0 });
@@ -132,11 +135,11 @@ describe("RetryWindow", () => {
   });
 
   it("replace() keeps the sequence numbers, and bumps the epoch if lines were dropped", () => {
-    const { window, next, send, answer, pass } = newWindow(3);
-    answer(send().attempt);
+    const { window, next, send, complete, advance } = newWindow(3);
+    complete(send().attempt);
     const [large, behind] = [send(), send()];
-    answer(large.attempt, fail("too-large"));
-    answer(behind.attempt, fail("next-epoch"));
+    complete(large.attempt, fail("too-large"));
+    complete(behind.attempt, fail("next-epoch"));
     assert.deepEqual([next().kind, window.size], ["fix", 2]);
     window.replace("b1", [
       { batch: "left", lines: 4 },
@@ -144,22 +147,22 @@ describe("RetryWindow", () => {
     ]);
     const left = send();
     assert.deepEqual([left.batch, left.producer?.epoch, left.producer?.baseSequence], ["left", 0, 10]);
-    answer(left.attempt);
+    complete(left.attempt);
     const [right, again] = [send(), send()];
     assert.deepEqual([right.batch, right.producer?.baseSequence], ["right", 14]);
     assert.deepEqual(again.producer, behind.producer);
-    answer(right.attempt, fail("too-large"));
-    answer(again.attempt, fail("next-epoch"));
+    complete(right.attempt, fail("too-large"));
+    complete(again.attempt, fail("next-epoch"));
     assert.equal(next().kind, "fix");
     window.replace("right", []);
-    pass();
+    advance();
     const next1 = send();
     assert.deepEqual([next1.batch, next1.producer], ["b2", { producerId: 4n, epoch: 1, baseSequence: 0 }]);
   });
 
   it("next() gets a new producer id when the partition changes", () => {
-    const { next, send, answer } = newWindow(2);
-    answer(send(5).attempt);
+    const { next, send, complete } = newWindow(2);
+    complete(send(5).attempt);
     assert.deepEqual(next(1), { kind: "init-producer", isFresh: true });
   });
 

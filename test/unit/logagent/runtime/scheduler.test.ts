@@ -20,8 +20,8 @@ function setUp() {
 }
 
 /** A task that ticks every `everyMs` and records the times. */
-class Member implements ScheduledTask {
-  readonly beatsMs: number[] = [];
+class PeriodicTask implements ScheduledTask {
+  readonly ticksMs: number[] = [];
   readonly #clock: CountingClock;
   readonly #everyMs: number;
 
@@ -31,7 +31,7 @@ class Member implements ScheduledTask {
   }
 
   async tick(): Promise<number> {
-    this.beatsMs.push(this.#clock.monotonicMs());
+    this.ticksMs.push(this.#clock.monotonicMs());
     return this.#clock.monotonicMs() + this.#everyMs;
   }
 }
@@ -39,12 +39,12 @@ class Member implements ScheduledTask {
 suite("Scheduler", () => {
   test("a thousand tasks that are due together wake the agent as often as one", async () => {
     const { clock, scheduler } = setUp();
-    const members = Array.from({ length: 1_000 }, () => new Member(clock, 250));
-    for (const member of members) scheduler.add(member);
+    const tasks = Array.from({ length: 1_000 }, () => new PeriodicTask(clock, 250));
+    for (const task of tasks) scheduler.add(task);
     await clock.advance(1_000);
-    for (const { beatsMs } of members) assert.deepEqual(beatsMs, [0, 250, 500, 750, 1_000]);
+    for (const { ticksMs } of tasks) assert.deepEqual(ticksMs, [0, 250, 500, 750, 1_000]);
     assert.ok(clock.sleeps <= 15, `${clock.sleeps} sleeps in a second`);
-    for (const member of members) scheduler.remove(member);
+    for (const task of tasks) scheduler.remove(task);
     await clock.advance(1_000);
     const { sleeps } = clock;
     await clock.advance(10_000);
@@ -55,15 +55,15 @@ suite("Scheduler", () => {
     const { clock, scheduler } = setUp();
     let turn = 0;
     const turns: number[] = [];
-    const members = Array.from({ length: 10 }, () => ({
+    const tasks = Array.from({ length: 10 }, () => ({
       tick: async () => {
         turns.push(turn);
         clock.jump(6);
         return Number.POSITIVE_INFINITY;
       },
     }));
-    for (const member of members) scheduler.add(member);
-    while (turns.length < members.length) {
+    for (const task of tasks) scheduler.add(task);
+    while (turns.length < tasks.length) {
       await new Promise((resolve) => setImmediate(resolve));
       turn += 1;
     }
@@ -71,46 +71,46 @@ suite("Scheduler", () => {
       turns.map((one) => one - (turns[0] ?? 0)),
       [0, 0, 1, 1, 2, 2, 3, 3, 4, 4],
     );
-    for (const member of members) scheduler.remove(member);
+    for (const task of tasks) scheduler.remove(task);
     await clock.advance(2_000);
   });
 
   test("requestTick() schedules the next tick as early as the minimum interval allows", async () => {
     const { clock, scheduler } = setUp();
-    const member = new Member(clock, 1_000);
-    scheduler.add(member);
+    const task = new PeriodicTask(clock, 1_000);
+    scheduler.add(task);
     await clock.advance(5);
-    scheduler.requestTick(member);
+    scheduler.requestTick(task);
     await clock.advance(500);
-    assert.deepEqual(member.beatsMs, [0, TICK_MIN_MS]);
-    scheduler.requestTick(member);
+    assert.deepEqual(task.ticksMs, [0, TICK_MIN_MS]);
+    scheduler.requestTick(task);
     await clock.advance(0);
-    assert.deepEqual(member.beatsMs, [0, TICK_MIN_MS, 505]);
-    scheduler.remove(member);
+    assert.deepEqual(task.ticksMs, [0, TICK_MIN_MS, 505]);
+    scheduler.remove(task);
     await clock.advance(1_000);
   });
 
   test("a slow tick is not re-entered, and does not delay other tasks", async () => {
     const { clock, scheduler } = setUp();
     const slow = { begun: 0, end: Promise.withResolvers<number>() };
-    const slowMember = {
+    const slowTask = {
       tick: () => {
         slow.begun += 1;
         return slow.end.promise;
       },
     };
-    const other = new Member(clock, 250);
-    scheduler.add(slowMember);
+    const other = new PeriodicTask(clock, 250);
+    scheduler.add(slowTask);
     scheduler.add(other);
     await clock.advance(0);
-    scheduler.requestTick(slowMember);
+    scheduler.requestTick(slowTask);
     await clock.advance(1_000);
     assert.equal(slow.begun, 1);
-    assert.equal(other.beatsMs.length, 5);
+    assert.equal(other.ticksMs.length, 5);
     slow.end.resolve(100_000);
     await clock.advance(TICK_MIN_MS);
     assert.equal(slow.begun, 2);
-    scheduler.remove(slowMember);
+    scheduler.remove(slowTask);
     scheduler.remove(other);
     await clock.advance(1_000);
   });

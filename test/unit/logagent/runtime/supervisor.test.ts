@@ -19,7 +19,7 @@ class FakeTask implements InputTask {
   readonly entry: Entry;
   readonly status: TaskStatus;
   isStopping = false;
-  wasCut = false;
+  wasAborted = false;
   readonly drained = Promise.withResolvers<void>();
   readonly #onStopped: () => void;
 
@@ -31,14 +31,14 @@ class FakeTask implements InputTask {
 
   async stop({ signal }: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     this.isStopping = true;
-    const cut = Promise.withResolvers<void>();
+    const aborted = Promise.withResolvers<void>();
     const onAbort = () => {
-      this.wasCut = true;
-      cut.resolve();
+      this.wasAborted = true;
+      aborted.resolve();
     };
     if (signal.aborted) onAbort();
     signal.addEventListener("abort", onAbort, { once: true });
-    await Promise.race([this.drained.promise, cut.promise]);
+    await Promise.race([this.drained.promise, aborted.promise]);
     signal.removeEventListener("abort", onAbort);
     this.#onStopped();
   }
@@ -121,7 +121,7 @@ suite("Supervisor", () => {
     at(tasks, 0).drained.resolve();
     await supervisor.settled();
     assert.deepEqual(started(), ["/a old", "/a new"]);
-    assert.equal(at(tasks, 0).wasCut, false);
+    assert.equal(at(tasks, 0).wasAborted, false);
   });
 
   test("the last config to arrive during a drain wins", async () => {
@@ -149,9 +149,9 @@ suite("Supervisor", () => {
     supervisor.apply([entry("/a", "old")], SENDER);
     supervisor.apply([entry("/a", "new")], SENDER);
     await clock.advance(DRAIN_MS - 1);
-    assert.equal(at(tasks, 0).wasCut, false);
+    assert.equal(at(tasks, 0).wasAborted, false);
     await clock.advance(1);
-    assert.equal(at(tasks, 0).wasCut, true);
+    assert.equal(at(tasks, 0).wasAborted, true);
     assert.deepEqual(started(), ["/a old", "/a new"]);
     assert.ok(lines.some((line) => line.level === "warn" && line.path === "/a"));
   });
@@ -172,7 +172,7 @@ suite("Supervisor", () => {
     limit.abort(new Error("time is over"));
     await closing;
     assert.deepEqual(
-      tasks.map((task) => task.wasCut),
+      tasks.map((task) => task.wasAborted),
       [false, true],
     );
     assert.equal(supervisor.tasks.length, 0);

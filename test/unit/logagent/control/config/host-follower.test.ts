@@ -25,8 +25,8 @@ import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 const HOST = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [], hasFleet: true };
 const LIST = groupListKey("/logagent", "all");
 const SWITCH = switchKey("/logagent");
-const PLACE = rolloutPercentile(HOST, { id: "r1" });
-const SHORT_OF_HOST = JSON.stringify({ id: "r1", percent: PLACE / 2 });
+const PERCENTILE = rolloutPercentile(HOST, { id: "r1" });
+const SHORT_OF_HOST = JSON.stringify({ id: "r1", percent: PERCENTILE / 2 });
 const ALL_HOSTS = JSON.stringify({ id: "r1", percent: 100 });
 
 /** A store that applies a change immediately, but delivers its watch event only when the test emits it. */
@@ -48,7 +48,7 @@ class LateStore {
     return { type: value === undefined ? "delete" : "put", kv, prevKv: undefined };
   }
 
-  async tell(event: WatchEvent, mark: { readonly isComplete?: true } = {}): Promise<void> {
+  async emit(event: WatchEvent, mark: { readonly isComplete?: true } = {}): Promise<void> {
     this.#stream.emit("event", event, mark);
     await this.clock.advance(0);
   }
@@ -73,16 +73,16 @@ class LateStore {
 
 /** `reads` omits the initial read. */
 async function withFollower(
-  act: (store: LateStore, reads: readonly HostRead[], wishes: readonly unknown[]) => Promise<void>,
+  act: (store: LateStore, reads: readonly HostRead[], statsRequests: readonly unknown[]) => Promise<void>,
 ) {
-  const wishes: unknown[] = [];
+  const statsRequests: unknown[] = [];
   const store = new LateStore();
   const reads: HostRead[] = [];
   const follower = new HostFollower({
     store,
     host: HOST,
     onRead: async (read) => void (read.isFirst || reads.push(read)),
-    onStatusRequest: (everyMs) => void wishes.push(everyMs),
+    onStatusRequest: (everyMs) => void statsRequests.push(everyMs),
     onFailure: assert.ifError,
     clock: store.clock,
     random: seededRandom(1),
@@ -91,7 +91,7 @@ async function withFollower(
   const running = follower.run(stop.signal);
   try {
     await store.clock.advance(0);
-    await act(store, reads, wishes);
+    await act(store, reads, statsRequests);
   } finally {
     stop.abort(new Error("the test is over"));
     await running;
@@ -100,24 +100,27 @@ async function withFollower(
 
 suite("HostFollower", () => {
   test("reports a stats request without a read, and ignores an event older than the last read", () =>
-    withFollower(async (store, reads, wishes) => {
+    withFollower(async (store, reads, statsRequests) => {
       const key = statsRequestKey("/logagent");
-      await store.tell(store.change(key, '{"everyMs":1}'));
-      await store.tell(store.change(key));
-      assert.deepEqual([wishes, reads.length, store.transactions], [[undefined, 10_000, undefined], 0, 1]);
+      await store.emit(store.change(key, '{"everyMs":1}'));
+      await store.emit(store.change(key));
+      assert.deepEqual(
+        [statsRequests, reads.length, store.transactions],
+        [[undefined, 10_000, undefined], 0, 1],
+      );
 
       const late = store.change(key);
       store.change(key, '{"everyMs":30000}');
-      await store.tell(store.change(LIST, "[]"));
-      await store.tell(late);
-      assert.deepEqual(wishes.slice(3), [30_000]);
+      await store.emit(store.change(LIST, "[]"));
+      await store.emit(late);
+      assert.deepEqual(statsRequests.slice(3), [30_000]);
     }));
 
   test("sends no request if the watch stream is complete, and includes the events that it had skipped", () =>
     withFollower(async (store, reads) => {
-      await store.tell(store.change(stagedKey(LIST), "{}"));
-      await store.tell(store.change(SWITCH, ALL_HOSTS), { isComplete: true });
-      await store.tell(store.change(SWITCH), { isComplete: true });
+      await store.emit(store.change(stagedKey(LIST), "{}"));
+      await store.emit(store.change(SWITCH, ALL_HOSTS), { isComplete: true });
+      await store.emit(store.change(SWITCH), { isComplete: true });
       assert.deepEqual(
         reads.map(({ keys }) => [...keys.keys()]),
         [[stagedKey(LIST), SWITCH], [stagedKey(LIST)]],
@@ -127,29 +130,29 @@ suite("HostFollower", () => {
 
   test("does not read during a rollout until the switch reaches its host, and reads again when it is deleted", () =>
     withFollower(async (store, reads) => {
-      await store.tell(store.change(stagedKey(LIST), "{}"));
-      await store.tell(store.change(SWITCH, SHORT_OF_HOST));
+      await store.emit(store.change(stagedKey(LIST), "{}"));
+      await store.emit(store.change(SWITCH, SHORT_OF_HOST));
       assert.equal(reads.length, 0);
-      await store.tell(store.change(SWITCH, ALL_HOSTS));
+      await store.emit(store.change(SWITCH, ALL_HOSTS));
       assert.equal(reads.length, 1);
-      await store.tell(store.change(SWITCH));
+      await store.emit(store.change(SWITCH));
       assert.deepEqual([...(reads[1]?.keys.keys() ?? [])], [stagedKey(LIST)]);
     }));
 
   test("reads when a switch no longer reaches its host", () =>
     withFollower(async (store, reads) => {
-      await store.tell(store.change(stagedKey(LIST), "{}"));
-      await store.tell(store.change(SWITCH, ALL_HOSTS));
-      await store.tell(store.change(SWITCH, SHORT_OF_HOST));
+      await store.emit(store.change(stagedKey(LIST), "{}"));
+      await store.emit(store.change(SWITCH, ALL_HOSTS));
+      await store.emit(store.change(SWITCH, SHORT_OF_HOST));
       assert.equal(reads.length, 2);
     }));
 
   test("reads when the event of a staged key comes after that of the switch", () =>
     withFollower(async (store, reads) => {
       const staged = store.change(stagedKey(HOST.keys.list), "{}");
-      await store.tell(store.change(SWITCH, ALL_HOSTS));
+      await store.emit(store.change(SWITCH, ALL_HOSTS));
       assert.equal(reads.length, 0);
-      await store.tell(staged);
+      await store.emit(staged);
       assert.equal(reads[0]?.keys.size, 2);
     }));
 
@@ -157,7 +160,7 @@ suite("HostFollower", () => {
     withFollower(async (store, reads) => {
       const deferMs = async (key: string, readMs: number) => {
         store.readMs = readMs;
-        await store.tell(store.change(key, "[]"));
+        await store.emit(store.change(key, "[]"));
         return reads.at(-1)?.deferMs ?? Number.NaN;
       };
       assert.equal(await deferMs(HOST.keys.list, 100), 0);

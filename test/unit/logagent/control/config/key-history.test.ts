@@ -6,7 +6,7 @@ import type { RangeOptions } from "../../../../../store/client/types.ts";
 import { History } from "../../../../simulation/fleet/store/history.ts";
 
 const host = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [] };
-const KEPT = { key: host.keys.list, revision: 70, value: '[{"path":"/a","topic":"t"}]', isStaged: false };
+const SAVED = { key: host.keys.list, revision: 70, value: '[{"path":"/a","topic":"t"}]', isStaged: false };
 
 /** Calls lostKeys() on this store, for an agent that found no keys at `revision`. */
 function lostIn(history: History, revision: number): ReturnType<typeof lostKeys> {
@@ -19,16 +19,16 @@ function lostIn(history: History, revision: number): ReturnType<typeof lostKeys>
   };
   const read = { revision, keys: new Map(), deleted: new Set<string>(), isFirst: true, deferMs: 0 };
   const { signal } = new AbortController();
-  return lostKeys(store, { host, saved: [KEPT], read: { ...read, covers: () => true } }, { signal });
+  return lostKeys(store, { host, saved: [SAVED], read: { ...read, covers: () => true } }, { signal });
 }
 
 suite("lostKeys()", () => {
   test("does not report a key as deleted if it was put, and marked as seen by another host, after the read", async () => {
     const history = new History();
-    history.put(KEPT.key, KEPT.value);
-    history.put(seenKey(KEPT.key), "");
-    assert.deepEqual(await lostIn(history, 1), [KEPT]);
-    history.delete(KEPT.key);
+    history.put(SAVED.key, SAVED.value);
+    history.put(seenKey(SAVED.key), "");
+    assert.deepEqual(await lostIn(history, 1), [SAVED]);
+    history.delete(SAVED.key);
     assert.deepEqual(await lostIn(history, history.header.revision), []);
   });
 
@@ -38,8 +38,8 @@ suite("lostKeys()", () => {
 
   test("does not report a key as deleted if a restore brought it back after the read", async () => {
     const restored = new History();
-    restored.put(KEPT.key, KEPT.value);
-    restored.put(seenKey(KEPT.key), "");
+    restored.put(SAVED.key, SAVED.value);
+    restored.put(seenKey(SAVED.key), "");
     await assert.rejects(lostIn(restored, restored.header.revision), { code: "ECHANGED" });
   });
 });

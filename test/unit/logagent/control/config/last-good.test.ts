@@ -42,7 +42,7 @@ suite("lastGoodFile()", () => {
 
 suite("lastGoodOf()", () => {
   const keys = hostKeys("/p", "a");
-  const keptOf = (value: string) => {
+  const savedOf = (value: string) => {
     const stored = new Map([[keys.list, { value: Buffer.from(value), modRevision: 3 }]]);
     const lists = hostLists({ ip: "a", keys, groups: [] }, stored);
     return lastGoodOf({ key: keys.list, revision: 3 }, lists, parseLists(lists.lists).merged);
@@ -50,15 +50,15 @@ suite("lastGoodOf()", () => {
 
   test("stores a host's only list verbatim", () => {
     const value = '[ {"path": "/a", "topic": "t"} ]';
-    assert.deepEqual(keptOf(value), { key: keys.list, revision: 3, value });
+    assert.deepEqual(savedOf(value), { key: keys.list, revision: 3, value });
   });
 
   test("stores journal and syslog entries only in fields that an older agent ignores", () => {
     const files = '[{"path":"/a","topic":"t"}]';
     const value = `[{"journal":{},"topic":"j"},${files.slice(1, -1)},{"syslog":{"listen":"udp://[::]:514"},"off":true}]`;
-    const kept = keptOf(value);
-    assert.deepEqual([kept.value, kept.sources?.[0]?.value], [files, files]);
-    assert.deepEqual(savedSources(kept), [{ key: keys.list, revision: 3, value, isStaged: false }]);
+    const saved = savedOf(value);
+    assert.deepEqual([saved.value, saved.sources?.[0]?.value], [files, files]);
+    assert.deepEqual(savedSources(saved), [{ key: keys.list, revision: 3, value, isStaged: false }]);
   });
 
   test("has no `off` in the list that an older agent reads", () => {
@@ -66,8 +66,8 @@ suite("lastGoodOf()", () => {
       '[{"path":"/a","topic":"t","off":false}]',
       '[{"path":"/a","topic":"t"},{"path":"/b","off":true}]',
     ]) {
-      assert.equal(keptOf(value).value, '[{"path":"/a","topic":"t"}]');
-      assert.deepEqual(keptOf(value).sources, [{ key: keys.list, revision: 3, value, isStaged: false }]);
+      assert.equal(savedOf(value).value, '[{"path":"/a","topic":"t"}]');
+      assert.deepEqual(savedOf(value).sources, [{ key: keys.list, revision: 3, value, isStaged: false }]);
     }
   });
 });

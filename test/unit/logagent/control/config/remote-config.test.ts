@@ -95,8 +95,8 @@ class ScriptedStore {
     this.#changed = undefined;
     if (next instanceof Error) throw next;
     const kvs = [next.kv ?? []].flat();
-    const answer = { kind: "range" as const, header: next.header, kvs, more: false, count: kvs.length };
-    return { header: next.header, succeeded: true, responses: [answer] };
+    const response = { kind: "range" as const, header: next.header, kvs, more: false, count: kvs.length };
+    return { header: next.header, succeeded: true, responses: [response] };
   }
 
   async get(key: string, { revision }: CallOptions & RangeOptions): Promise<GetResult> {
@@ -354,8 +354,8 @@ suite("RemoteConfig", () => {
       assert.equal(remote.state.saveFailure, undefined);
       await clock.advance(10 * LAST_GOOD_RETRY_MS);
       assert.equal(file.writes, written + 5);
-      const said = messages().filter((line) => line.includes("last good config"));
-      assert.deepEqual(said, [
+      const logged = messages().filter((line) => line.includes("last good config"));
+      assert.deepEqual(logged, [
         "error last good config not written; a restart while the store is away would run an older one",
         "info last good config is written again",
       ]);

@@ -16,12 +16,12 @@ const list = (topic: string) => JSON.stringify([{ path: "/a", topic }]);
 
 for (const restarts of [false, true]) {
   test(`a host that rejects the plain keys reverts when the rollout is rolled back${restarts ? ", even after a restart" : ""}`, async () => {
-    const ports = { clock: new SettlingClock(), random: seededRandom(1) };
+    const deps = { clock: new SettlingClock(), random: seededRandom(1) };
     const history = new History();
     let onDisk: LastGood | undefined;
     let topics: readonly string[] = [];
     const start = () => {
-      const source = new StoreLink({ name: "a", reach: () => history, delayMs: () => 0, ...ports });
+      const source = new StoreLink({ name: "a", reach: () => history, delayMs: () => 0, ...deps });
       source.check();
       const stop = new AbortController();
       const running = new RemoteConfig({
@@ -39,13 +39,13 @@ for (const restarts of [false, true]) {
         },
         onChange: () => undefined,
         log: recordedLog().log,
-        ...ports,
+        ...deps,
       }).run(stop.signal);
       return () => Promise.all([stop.abort(), running]);
     };
     const after = async (change: () => void) => {
       change();
-      await ports.clock.advance(100);
+      await deps.clock.advance(100);
       return topics;
     };
     let stop = start();
@@ -59,7 +59,7 @@ for (const restarts of [false, true]) {
     if (restarts) {
       await stop();
       stop = start();
-      await ports.clock.advance(100);
+      await deps.clock.advance(100);
     }
     assert.deepEqual(await after(() => history.delete(switchKey("/logagent"))), ["before"]);
     await stop();

@@ -26,7 +26,7 @@ const clock: Clock = {
 const rules = { allow: [`${logs}/**`], variables: new Map([["app", "b"]]) };
 const deps: MatchDeps = { rules, clock, signal: new AbortController().signal };
 
-async function ask(match: readonly QueryEntry[], more: Partial<MatchDeps> = {}) {
+async function query(match: readonly QueryEntry[], more: Partial<MatchDeps> = {}) {
   const text = await matchFiles(Buffer.from(JSON.stringify({ match })), { ...deps, ...more });
   return readMatchResponse(Buffer.from(text ?? ""))?.matches;
 }
@@ -41,7 +41,7 @@ suite("matchFiles()", () => {
       { path: `${logs}/[bc].log`, excludePaths: [`${logs}/\${app}.log`] },
       { path: `${logs}/none.log` },
     ];
-    assert.deepEqual(await ask(match), [
+    assert.deepEqual(await query(match), [
       { files: 4, bytes: 20, names: inLogs("a.log", "b.log", "c.log"), notes: [] },
       { files: 1, bytes: 5, names: inLogs("c.log"), notes: [] },
       nothing(),
@@ -51,7 +51,7 @@ suite("matchFiles()", () => {
   test("reveals nothing about files outside allow", async () => {
     const paths = [`${secrets}/*`, `${logs}/../${path.basename(secrets)}/*`, "a.log", `${logs}/out/*`];
     const refused = nothing("the agent would refuse this entry");
-    assert.deepEqual(await ask(paths.map((one) => ({ path: one }))), [
+    assert.deepEqual(await query(paths.map((one) => ({ path: one }))), [
       refused,
       refused,
       refused,
@@ -60,21 +60,21 @@ suite("matchFiles()", () => {
   });
 
   test("does not reveal whether a file outside allow exists", async () => {
-    const [there, absent] = (await ask([{ path: `${logs}/out/key` }, { path: `${logs}/out/none` }])) ?? [];
+    const [there, absent] = (await query([{ path: `${logs}/out/key` }, { path: `${logs}/out/none` }])) ?? [];
     assert.deepEqual(there, absent);
-    const [some, none] = (await ask([{ path: `${logs}/out/k*` }, { path: `${logs}/out/n*` }])) ?? [];
+    const [some, none] = (await query([{ path: `${logs}/out/k*` }, { path: `${logs}/out/n*` }])) ?? [];
     assert.deepEqual(some, none);
   });
 
   test("leaves out the agent's own files", async () => {
     const own = { version: 0, whatIs: () => "this agent's own log" };
-    assert.deepEqual(await ask([{ path: `${logs}/a.log` }], { own }), [
+    assert.deepEqual(await query([{ path: `${logs}/a.log` }], { own }), [
       nothing("the agent's own files are left out"),
     ]);
   });
 
   test("responds with a note on a timeout", async () => {
-    const late = await ask([{ path: `${logs}/*.log` }], {
+    const late = await query([{ path: `${logs}/*.log` }], {
       clock: { ...clock, sleep: async () => undefined },
     });
     assert.deepEqual(late, [nothing("the agent has stopped looking, because time was up")]);
@@ -84,7 +84,7 @@ suite("matchFiles()", () => {
     const deep = path.join(logs, "deep", "d".repeat(250), "e".repeat(250));
     mkdirSync(deep, { recursive: true });
     for (const name of ["1", "2", "3"]) writeFileSync(path.join(deep, name), "");
-    const matches = await ask(Array(50).fill({ path: `${logs}/deep/**` }));
+    const matches = await query(Array(50).fill({ path: `${logs}/deep/**` }));
     assert.deepEqual(matches, Array(50).fill({ ...nothing(), files: 3 }));
   });
 

@@ -6,37 +6,37 @@ import type { KeyValue, Transaction } from "../../../../../store/client/types.ts
 import { keyValue } from "../../../ctl/fleet-keys.ts";
 
 const folder = "/logagent/a/questions/";
-const question = (revision: number) => keyValue(folder + revision, String(revision), revision);
+const query = (revision: number) => keyValue(folder + revision, String(revision), revision);
 const read = (...kvs: KeyValue[]) => new Map(kvs.map((kv) => [kv.key.toString(), kv]));
 
 /** A responder whose store rejects every response. */
 function harness() {
-  const asked: number[] = [];
+  const handled: number[] = [];
   const sent: Transaction[] = [];
   const closing = new AbortController();
   const txn = (transaction: Transaction) => {
     sent.push(transaction);
     return Promise.reject(new Error("no space"));
   };
-  const answerOf = async (value: Uint8Array) => `answer ${asked.push(Number(value.toString()))}`;
+  const handler = async (value: Uint8Array) => `answer ${handled.push(Number(value.toString()))}`;
   const log = pino({ level: "silent" });
   return {
-    asked,
+    handled,
     sent,
     closing,
-    answerer: new QueryResponder({ store: { txn }, folder, handler: answerOf, signal: closing.signal, log }),
+    responder: new QueryResponder({ store: { txn }, folder, handler, signal: closing.signal, log }),
   };
 }
 
 suite("QueryResponder", () => {
   test("overwrites a query with its response, keeping the lease, and does not retry after a failure", async () => {
-    const { answerer, sent } = harness();
-    const keys = read(question(5), { ...question(6), version: 2 }, keyValue("/logagent/a/groups", "", 7));
+    const { responder, sent } = harness();
+    const keys = read(query(5), { ...query(6), version: 2 }, keyValue("/logagent/a/groups", "", 7));
     for (let round = 0; round < 2; round++) {
-      answerer.update(keys);
-      await answerer.settled();
+      responder.update(keys);
+      await responder.settled();
     }
-    const { key } = question(5);
+    const { key } = query(5);
     assert.deepEqual(sent, [
       {
         compare: [{ key, target: "mod", result: "=", operand: 5 }],
@@ -46,19 +46,19 @@ suite("QueryResponder", () => {
   });
 
   test("handles one query at a time, and skips deleted ones", async () => {
-    const { answerer, asked } = harness();
-    answerer.update(read(question(1), question(2), question(3)));
-    answerer.update(read(question(1), question(3)));
-    assert.deepEqual(asked, [1]);
-    await answerer.settled();
-    assert.deepEqual(asked, [1, 3]);
+    const { responder, handled } = harness();
+    responder.update(read(query(1), query(2), query(3)));
+    responder.update(read(query(1), query(3)));
+    assert.deepEqual(handled, [1]);
+    await responder.settled();
+    assert.deepEqual(handled, [1, 3]);
   });
 
   test("keeps only the newest queries of a flood, and stops with its session", async () => {
-    const { answerer, asked, closing } = harness();
-    answerer.update(read(...Array.from({ length: 100 }, (_, index) => question(index + 1))));
+    const { responder, handled, closing } = harness();
+    responder.update(read(...Array.from({ length: 100 }, (_, index) => query(index + 1))));
     closing.abort();
-    await answerer.settled();
-    assert.deepEqual(asked, [101 - WAITING_MAX]);
+    await responder.settled();
+    assert.deepEqual(handled, [101 - WAITING_MAX]);
   });
 });

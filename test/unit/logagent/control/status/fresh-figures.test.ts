@@ -12,7 +12,7 @@ test("LineRate.sample() reports the recent rate, forgets a burst, and ignores th
   const rate = new LineRate();
   const counts = [0, 500, 1_000, 1_000, 1_000, 200, 200, 700];
   assert.deepEqual(
-    counts.map((count, look) => rate.sample(count, look * 5_000)),
+    counts.map((count, index) => rate.sample(count, index * 5_000)),
     [undefined, 100, 100, 66.7, 0, 0, 0, 33.3],
   );
 });
@@ -21,10 +21,10 @@ test("RequestedSchedule spreads 10,000 agents evenly, at 20 statuses a second", 
   const [random, everyMs] = [seededRandom(1), statsIntervalMs(10_000)];
   const writes = Array.from({ length: (2 * everyMs) / 1000 }, () => 0);
   for (let agent = 0; agent < 10_000; agent += 1) {
-    const turns = new RequestedSchedule(random);
-    turns.setInterval(everyMs, 0);
-    for (let atMs = turns.dueAtMs; atMs < 2 * everyMs; atMs = turns.dueAtMs) {
-      assert.ok(turns.take(atMs) && !turns.take(atMs));
+    const schedule = new RequestedSchedule(random);
+    schedule.setInterval(everyMs, 0);
+    for (let atMs = schedule.dueAtMs; atMs < 2 * everyMs; atMs = schedule.dueAtMs) {
+      assert.ok(schedule.take(atMs) && !schedule.take(atMs));
       writes[Math.floor(atMs / 1000)]! += 1;
     }
   }

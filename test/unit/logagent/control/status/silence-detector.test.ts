@@ -3,26 +3,26 @@ import { test } from "node:test";
 import { SilenceDetector } from "../../../../../logagent/control/status/silence-detector.ts";
 
 /** Times are in seconds from the start. */
-interface Life {
+interface Scenario {
   readonly ships: (second: number) => boolean;
   readonly changes: readonly number[];
 }
 
 /** Samples every 5 s for three hours. Returns the seconds at which the flag is raised or cleared. */
-function turnsOf({ ships, changes }: Life): number[] {
-  const silence = new SilenceDetector();
-  const turns: number[] = [];
+function transitionsOf({ ships, changes }: Scenario): number[] {
+  const detector = new SilenceDetector();
+  const transitions: number[] = [];
   let linesAcked = 0;
   for (let second = 0; second <= 10_800; second += 5) {
     if (ships(second)) linesAcked += 1;
     const digest = String(changes.filter((at) => at <= second).length);
-    if (silence.sample({ linesAcked, digest, atMs: second * 1_000 }).length !== turns.length % 2)
-      turns.push(second);
+    if (detector.sample({ linesAcked, digest, atMs: second * 1_000 }).length !== transitions.length % 2)
+      transitions.push(second);
   }
-  return turns;
+  return transitions;
 }
 
-const CASES: readonly (readonly [string, Life, readonly number[]])[] = [
+const CASES: readonly (readonly [string, Scenario, readonly number[]])[] = [
   ["a change that ends all lines", { ships: (at) => at < 600, changes: [600] }, [630, 4_205]],
   ["old tasks that drain", { ships: (at) => at <= 610, changes: [600] }, [640, 4_215]],
   ["a change that is taken back", { ships: (at) => at < 600 || at > 700, changes: [600, 700] }, [630, 700]],
@@ -43,5 +43,5 @@ const CASES: readonly (readonly [string, Life, readonly number[]])[] = [
   ["a host that never shipped", { ships: () => false, changes: [10, 600] }, []],
 ];
 
-for (const [name, life, expected] of CASES)
-  test(`SilenceDetector.sample() with ${name}`, () => assert.deepEqual(turnsOf(life), expected));
+for (const [name, scenario, expected] of CASES)
+  test(`SilenceDetector.sample() with ${name}`, () => assert.deepEqual(transitionsOf(scenario), expected));

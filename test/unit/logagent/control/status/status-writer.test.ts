@@ -111,7 +111,7 @@ async function withWriter(
     readonly clock: SettlingClock;
     readonly writer: StatusWriter;
     readonly view: { config: typeof APPLIED; flags: boolean; bytes: number; behind: number };
-    readonly lease: { id: bigint; lost: bigint[]; noted: bigint[] };
+    readonly lease: { id: bigint; lost: bigint[]; saved: bigint[] };
     readonly messages: () => string[];
   }) => Promise<void>,
   options: { readonly kv?: { readonly lease: bigint }; readonly previous?: bigint } = {},
@@ -122,7 +122,7 @@ async function withWriter(
   const clock = new SettlingClock();
   const { log, lines } = recordedLog();
   const view = { config: APPLIED, flags: false, bytes: 0, behind: 0 };
-  const lease = { id: 0xan, lost: [] as bigint[], noted: [] as bigint[] };
+  const lease = { id: 0xan, lost: [] as bigint[], saved: [] as bigint[] };
   const writer = new StatusWriter({
     client: store,
     lease: {
@@ -134,8 +134,8 @@ async function withWriter(
     },
     previousLease: {
       read: async () => options.previous,
-      write: async (id) => void lease.noted.push(id),
-      wasOurs: (id) => id === options.previous || lease.noted.includes(id),
+      write: async (id) => void lease.saved.push(id),
+      wasOurs: (id) => id === options.previous || lease.saved.includes(id),
     },
     key: KEY,
     build: () =>
@@ -194,10 +194,10 @@ suite("StatusWriter", () => {
       async ({ clock, lease, messages }) => {
         await clock.advance(MINUTE_MS);
         assert.deepEqual(messages(), [STILL_HELD, SAME_IDENTITY]);
-        assert.deepEqual(lease.noted, [0xan]);
+        assert.deepEqual(lease.saved, [0xan]);
         lease.id = 0xbn;
         await clock.advance(MINUTE_MS);
-        assert.deepEqual(lease.noted, [0xan, 0xbn]);
+        assert.deepEqual(lease.saved, [0xan, 0xbn]);
       },
       { kv: { lease: 0xcn } },
     ));
@@ -322,17 +322,17 @@ suite("StatusWriter", () => {
 
   test("writes a backlog promptly even after a busy hour, and once a minute in the long run", () =>
     withWriter(async ({ store, clock, view }) => {
-      const pass = async (seconds: number, figure: "bytes" | "behind") => {
+      const advance = async (seconds: number, stat: "bytes" | "behind") => {
         for (let second = 0; second < seconds; second += 5) {
-          view[figure] += 1_000_000;
+          view[stat] += 1_000_000;
           await clock.advance(5_000);
         }
       };
-      await pass(3_600, "bytes");
+      await advance(3_600, "bytes");
       const before = store.puts;
-      await pass(20, "behind");
+      await advance(20, "behind");
       assert.ok(store.status().totals.bytesBehind > 0);
-      await pass(1_180, "behind");
+      await advance(1_180, "behind");
       const puts = store.puts - before;
       assert.ok(puts >= 20 && puts <= 20 + 6, `${puts} writes in twenty minutes`);
     }));
@@ -451,11 +451,11 @@ suite("StatusWriter", () => {
   test("writes a subkey under its own lease while another agent holds the key", () =>
     withWriter(
       async ({ store, clock }) => {
-        const rival = `${KEY}/00000000000000a1`;
-        assert.deepEqual([...store.below.keys()], [rival]);
-        assert.equal(store.below.get(rival)?.lease, 0xan);
+        const duplicate = `${KEY}/00000000000000a1`;
+        assert.deepEqual([...store.below.keys()], [duplicate]);
+        assert.equal(store.below.get(duplicate)?.lease, 0xan);
         await clock.advance(10_000);
-        const status = JSON.parse(store.below.get(rival)?.value ?? "") as AgentStatus;
+        const status = JSON.parse(store.below.get(duplicate)?.value ?? "") as AgentStatus;
         assert.deepEqual(status.instance, { id: "00000000000000a1", host: "web-1", pid: 77 });
         assert.deepEqual(status.flags, ["identity-conflict"]);
         store.remove();

@@ -28,12 +28,12 @@ function gapsOf(
   files: readonly JournalFile[],
   shown: readonly (readonly [string, number])[],
 ): string[] {
-  let place = initialPosition(before, "end");
+  let position = initialPosition(before, "end");
   return shown.flatMap(([seqnumId, seqnum]) => {
     const cursor = cursorAt({ seqnumId, seqnum, timeUs: seqnum }, { bootId: BOOT, monotonicUs: seqnum });
-    const missing = missingBefore(place, cursor);
-    const kind = missing === 0 ? "harmless" : classifyGap(place, { cursor, missing }, files);
-    place = advancedTo(place, cursor);
+    const missing = missingBefore(position, cursor);
+    const kind = missing === 0 ? "harmless" : classifyGap(position, { cursor, missing }, files);
+    position = advancedTo(position, cursor);
     return kind === "harmless" ? [] : [`${missing} ${kind}`];
   });
 }

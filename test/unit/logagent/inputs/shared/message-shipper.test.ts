@@ -13,7 +13,7 @@ import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { eventually } from "../../../../support/process.ts";
 
 const DRAIN = { drain: true, signal: new AbortController().signal };
-const FIGURES = { isStarting: false, unreadBytes: 0 };
+const STATS = { isStarting: false, unreadBytes: 0 };
 const RICH: Partial<Message<number>> = {
   time: { seconds: 1_700_000_000, fraction: "000123" },
   attributes: { host: "db1", app: "pg", pid: "42", priority: 3, facility: 16, unit: "pg.service" },
@@ -32,7 +32,7 @@ function fixture(fields: object = {}, { autoAck = true, clock = systemClock as C
     sink,
     chunks,
     marks,
-    places: () => sink.arrived.map((one) => `${one.fileId}:${one.offset}`),
+    positions: () => sink.arrived.map((one) => `${one.fileId}:${one.offset}`),
   };
 }
 
@@ -47,12 +47,12 @@ async function recordOf(fields: object, more = RICH) {
 }
 
 test("MessageShipper.ship() makes one record of each message, whatever its offset", async () => {
-  const { shipper, sink, marks, places } = fixture();
+  const { shipper, sink, marks, positions } = fixture();
   await shipper.ship([message(5, "a\nb"), message(6, ""), message(2 ** 40, "far"), message(3, "back")]);
   assert.deepEqual(sink.lines(), ["a\nb", "", "far", "back"]);
-  assert.deepEqual(places(), ["a:5", "a:6", `a:${2 ** 40}`, "a:3"]);
+  assert.deepEqual(positions(), ["a:5", "a:6", `a:${2 ** 40}`, "a:3"]);
   assert.equal(marks.at(-1), 3);
-  assert.partialDeepStrictEqual(shipper.status(FIGURES), { linesAcked: 4, bytesAcked: 10, bytesBehind: 0 });
+  assert.partialDeepStrictEqual(shipper.status(STATS), { linesAcked: 4, bytesAcked: 10, bytesBehind: 0 });
 });
 
 test("MessageShipper reports a mark only when everything before it is acknowledged", async () => {
@@ -64,19 +64,19 @@ test("MessageShipper reports a mark only when everything before it is acknowledg
   sink.ack(1);
   sink.ack(0, 1);
   assert.deepEqual(marks, []);
-  assert.equal(shipper.status(FIGURES).bytesBehind, 8);
+  assert.equal(shipper.status(STATS).bytesBehind, 8);
   sink.ackAll();
   assert.deepEqual(marks, [2, 9]);
-  assert.equal(shipper.status(FIGURES).linesDropped, 1);
+  assert.equal(shipper.status(STATS).linesDropped, 1);
 });
 
 test("MessageShipper redacts a long message before splitting it, and each part has its own pos", async () => {
-  const { shipper, sink, marks, places } = fixture(
+  const { shipper, sink, marks, positions } = fixture(
     { maxLineBytes: 1024, redact: [{ pattern: "secret" }] },
     { autoAck: false },
   );
   await shipper.ship([message(1, `${"x".repeat(1021)}secret${"y".repeat(1030)}`), message(2, "next")]);
-  assert.deepEqual(places(), ["a:1", "a-2:1", "a-3:1", "a:2"]);
+  assert.deepEqual(positions(), ["a:1", "a-2:1", "a-3:1", "a:2"]);
   assert.equal(sink.lines().join(""), `${"x".repeat(1021)}***${"y".repeat(1030)}next`);
   assert.deepEqual(
     sink.arrived.map(({ part }) => part?.isLast),
@@ -93,7 +93,7 @@ test("MessageShipper marks what it or the source has truncated", async () => {
   const { shipper, sink } = fixture({ maxLineBytes: 1024, longLines: "truncate" });
   await shipper.ship([message(1, "x".repeat(2000)), message(2, "begin", { skippedBytes: 13 })]);
   assert.deepEqual(sink.lines(), [`${"x".repeat(1013)}[truncated]`, "begin[truncated]"]);
-  assert.partialDeepStrictEqual(shipper.status(FIGURES), { linesTruncated: 2, bytesTruncated: 1000 });
+  assert.partialDeepStrictEqual(shipper.status(STATS), { linesTruncated: 2, bytesTruncated: 1000 });
 });
 
 test("MessageShipper.ship() waits while the agent is short of memory", async () => {
@@ -101,7 +101,7 @@ test("MessageShipper.ship() waits while the agent is short of memory", async () 
   chunks.resize(0);
   const shipped = shipper.ship([message(1, "x")]);
   await new Promise(setImmediate);
-  assert.deepEqual([sink.lines(), shipper.status(FIGURES).bytesBehind], [[], 1]);
+  assert.deepEqual([sink.lines(), shipper.status(STATS).bytesBehind], [[], 1]);
   chunks.resize(1024 * 1024);
   await shipped;
   assert.deepEqual([sink.lines(), chunks.heldBytes], [["x"], 0]);
@@ -127,7 +127,7 @@ test("MessageShipper.stop() drains what the sink accepted, and never advances pa
   sink.closeTopic("t");
   const waiting = assert.rejects(shipper.ship([message(2, "not taken")]), /stops/);
   await new Promise(setImmediate);
-  assert.equal(shipper.status(FIGURES).state, "waiting");
+  assert.equal(shipper.status(STATS).state, "waiting");
   const stopped = shipper.stop(DRAIN);
   await waiting;
   sink.ackAll();
@@ -148,7 +148,7 @@ async function stuck() {
   };
   const shipped = parts.shipper.ship([message(1, "x"), message(2, "y", { attributes }), message(3, "noise")]);
   await eventually(() =>
-    assert.match(messagesOf(parts.shipper.status(FIGURES).problems).join(), /a bug; it is tried again/),
+    assert.match(messagesOf(parts.shipper.status(STATS).problems).join(), /a bug; it is tried again/),
   );
   return { ...parts, clock, bug, shipped };
 }
@@ -160,7 +160,7 @@ test("MessageShipper retries a message on which its rules failed, and skips noth
   clock.advance(1_000);
   await shipped;
   assert.deepEqual([sink.lines(), marks.at(-1)], [["x", "y"], 3]);
-  const { state, problems, linesDropped, bytesBehind } = shipper.status(FIGURES);
+  const { state, problems, linesDropped, bytesBehind } = shipper.status(STATS);
   assert.deepEqual([state, problems, linesDropped, bytesBehind], ["running", [], 1, 0]);
 });
 
@@ -183,7 +183,7 @@ test("MessageShipper retries a delivery on which the sink failed, and counts it 
   assert.deepEqual([sink.lines(), marks], [["x", "y"], []]);
   sink.ackAll();
   assert.deepEqual(marks, [2, 4]);
-  assert.partialDeepStrictEqual(shipper.status(FIGURES), { linesDropped: 2, bytesBehind: 0 });
+  assert.partialDeepStrictEqual(shipper.status(STATS), { linesDropped: 2, bytesBehind: 0 });
 });
 
 test("MessageShipper continues after a rejected record, and reports it", async () => {
@@ -192,7 +192,7 @@ test("MessageShipper continues after a rejected record, and reports it", async (
     file.rejected(spans.from, spans.to, spans.count, { code: "MESSAGE_TOO_LARGE", message: "too large" });
   await shipper.ship([message(1, "x")]);
   assert.deepEqual(marks, [1]);
-  assert.partialDeepStrictEqual(shipper.status(FIGURES), {
+  assert.partialDeepStrictEqual(shipper.status(STATS), {
     linesRejected: 1,
     problems: [problem("lines-too-large", { topic: "t", error: "MESSAGE_TOO_LARGE", reason: "too large" })],
   });

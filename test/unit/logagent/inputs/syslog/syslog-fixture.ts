@@ -90,7 +90,7 @@ export class SyslogFixture implements AsyncDisposable {
       disk: this.#disk(),
       folder: this.buffers,
     };
-    const remains = new LazySyslog({
+    const detachedWork = new LazySyslog({
       ...shared,
       ...parts,
       tls: {},
@@ -100,9 +100,9 @@ export class SyslogFixture implements AsyncDisposable {
     const nothing = () => undefined;
     const supervisor = new Supervisor({
       startTask: (entry, sender) =>
-        startLazyTask(entry as SyslogEntry, { ...shared, ...sender }, () => remains.load()),
+        startLazyTask(entry as SyslogEntry, { ...shared, ...sender }, () => detachedWork.load()),
       ...{ onConfig: nothing, onClose: nothing, onClosed: nothing },
-      detachedWork: remains,
+      detachedWork,
       drainMs: 500,
       clock: systemClock,
       log: shared.logger,

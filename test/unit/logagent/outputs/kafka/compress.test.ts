@@ -45,9 +45,9 @@ for (const name of ["gzip", "zstd"] as const) {
         Buffer.from(Array.from({ length: 8 * round + at + 1 }, (_, n) => n * n).join()),
       );
       const all = await Promise.all(
-        batches.map((bytes) => contexts.compress(bytes, (packed) => Buffer.from(packed))),
+        batches.map((bytes) => contexts.compress(bytes, (compressed) => Buffer.from(compressed))),
       );
-      assert.deepEqual(await Promise.all(all.map((packed) => decompress(packed, name))), batches);
+      assert.deepEqual(await Promise.all(all.map((compressed) => decompress(compressed, name))), batches);
       if (name === "zstd")
         assert.deepEqual(
           all,

@@ -10,11 +10,11 @@ import { fileFor, SinkFixture, until, within } from "./sink-fixture.ts";
 
 /** The expected handling of each code while a broker keeps returning it. All other codes wait and report the cause. */
 const DONE = [0, 46];
-const SET_ASIDE = [10, 18, 87];
+const DEAD_LETTERED = [10, 18, 87];
 const NEXT_EPOCH = [45, 59];
 const NEW_PRODUCER = [47, 48, 49, 90, 120];
 /** These are logged as warnings, not errors. */
-const PASSING = [
+const RETRIABLE = [
   -1,
   2,
   3,
@@ -67,7 +67,7 @@ suite("a broker that responds to every batch containing one bad line with", { co
       );
       await sink.deliver(file.next("t", fixture.sent), { signal: within(20_000) });
 
-      const waits = !DONE.includes(code) && !SET_ASIDE.includes(code);
+      const waits = !DONE.includes(code) && !DEAD_LETTERED.includes(code);
       await (waits ? fixture.reason(new RegExp(name)) : fixture.flush());
       for (const topic of ["t", "other"]) {
         const neighbour = fileFor((one) => partitionFor(one, undefined, 2) !== partition);
@@ -77,7 +77,7 @@ suite("a broker that responds to every batch containing one bad line with", { co
       if (waits)
         assert.deepEqual(
           logged.filter((line) => line.code === name && "reason" in line).map(({ level }) => level),
-          [PASSING.includes(code) ? "warn" : "error"],
+          [RETRIABLE.includes(code) ? "warn" : "error"],
         );
 
       cluster.script = () => undefined;
@@ -85,10 +85,10 @@ suite("a broker that responds to every batch containing one bad line with", { co
       file.assertComplete();
       assert.deepEqual(
         cluster.log("t", partition).lines,
-        SET_ASIDE.includes(code) ? fixture.sent.toSpliced(5, 1) : fixture.sent,
+        DEAD_LETTERED.includes(code) ? fixture.sent.toSpliced(5, 1) : fixture.sent,
       );
       const letters = join(folder, "t.jsonl");
-      if (SET_ASIDE.includes(code))
+      if (DEAD_LETTERED.includes(code))
         assert.partialDeepStrictEqual(JSON.parse(readFileSync(letters, "utf8")), {
           code: name,
           bytes: btoa("5 BAD"),
@@ -96,7 +96,11 @@ suite("a broker that responds to every batch containing one bad line with", { co
       else assert.equal(existsSync(letters), false);
       const last = cluster.log("t", partition).stamps.at(-1);
       assert.equal(last?.producerId !== 1001n, NEW_PRODUCER.includes(code), "a new producer id");
-      assert.equal(last?.epoch !== 0, NEXT_EPOCH.includes(code) || SET_ASIDE.includes(code), "a new epoch");
+      assert.equal(
+        last?.epoch !== 0,
+        NEXT_EPOCH.includes(code) || DEAD_LETTERED.includes(code),
+        "a new epoch",
+      );
     });
   }
 });

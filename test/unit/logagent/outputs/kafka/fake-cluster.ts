@@ -32,7 +32,7 @@ export interface ProduceCall {
  * The scripted outcome of a batch: an error code, with or without appending, or a lost request or response. "silently"
  * drops the response but keeps the connection open. Undefined means normal broker behaviour.
  */
-export type Fate =
+export type Outcome =
   | undefined
   | { readonly code: number; readonly appended?: boolean }
   | { readonly lost: "request" | "answer" | "silently" };
@@ -67,7 +67,7 @@ const SASL_AUTHENTICATION_FAILED = 58;
  */
 export class FakeCluster implements AsyncDisposable {
   /** Called for each batch that arrives at its partition's leader. */
-  script: (call: ProduceCall) => Fate | Promise<Fate> = () => undefined;
+  script: (call: ProduceCall) => Outcome | Promise<Outcome> = () => undefined;
   clusterId = "fake";
   /** A larger request closes the connection. */
   requestBytesMax = Number.POSITIVE_INFINITY;
@@ -193,21 +193,21 @@ export class FakeCluster implements AsyncDisposable {
         if (frame.readInt16BE(0) === API.produce) this.requests.push({ atMs: performance.now(), pending });
         // Like a real broker, handle the requests of one connection sequentially.
         last = last.then(async () => {
-          await this.#answer(frame, node, socket);
+          await this.#respond(frame, node, socket);
           pending -= 1;
         });
       }
     });
   }
 
-  async #answer(frame: Buffer, node: number, socket: Socket): Promise<void> {
+  async #respond(frame: Buffer, node: number, socket: Socket): Promise<void> {
     const key = frame.readInt16BE(0);
     const id = frame.subarray(4, 8);
     const body = frame.subarray(10 + Math.max(0, frame.readInt16BE(8)));
     this.clientIds.add(frame.toString("utf8", 10, frame.length - body.length));
-    const answer = await this.#dispatch(key, body, { node, socket });
-    if (answer === undefined || socket.destroyed) return;
-    const payload = Buffer.concat([id, answer.buffer]);
+    const response = await this.#dispatch(key, body, { node, socket });
+    if (response === undefined || socket.destroyed) return;
+    const payload = Buffer.concat([id, response.buffer]);
     const size = Buffer.alloc(4);
     size.writeInt32BE(payload.length);
     socket.write(Buffer.concat([size, payload]));
@@ -308,7 +308,7 @@ export class FakeCluster implements AsyncDisposable {
   }
 
   #metadata(body: Buffer): Writer {
-    const asked = Reader.from(body).readArray((r) => r.readString(false), false, false);
+    const requested = Reader.from(body).readArray((r) => r.readString(false), false, false);
     const nodes = this.#nodes.map(({ server }, id) => ({ id, port: (server.address() as AddressInfo).port }));
     return Writer.create()
       .appendInt32(0)
@@ -322,7 +322,7 @@ export class FakeCluster implements AsyncDisposable {
       .appendString(this.clusterId, false)
       .appendInt32(0)
       .appendArray(
-        asked,
+        requested,
         (w, topic) => {
           const partitions = this.#topics.get(topic);
           w.appendInt16(partitions === undefined ? UNKNOWN_TOPIC_OR_PARTITION : NONE)
@@ -352,7 +352,7 @@ export class FakeCluster implements AsyncDisposable {
     const results: { topic: string; partition: number; code: number }[] = [];
     for (const { topic, partitions } of topics) {
       for (const { partition, records } of partitions) {
-        const code = await this.#take({ topic, partition, node: at.node, ...(await decode(records)) });
+        const code = await this.#append({ topic, partition, node: at.node, ...(await decode(records)) });
         if (code === "silently") return undefined;
         if (code === "cut") return void at.socket.destroy();
         results.push({ topic, partition, code });
@@ -361,18 +361,18 @@ export class FakeCluster implements AsyncDisposable {
     return produceResponse(results, this.throttleMs);
   }
 
-  async #take(call: ProduceCall): Promise<number | "cut" | "silently"> {
+  async #append(call: ProduceCall): Promise<number | "cut" | "silently"> {
     this.calls.push(call);
     const partition = this.#topics.get(call.topic)?.[call.partition];
     if (partition === undefined) return UNKNOWN_TOPIC_OR_PARTITION;
     if (partition.leader !== call.node) return NOT_LEADER_OR_FOLLOWER;
-    const fate = await this.script(call);
-    if (fate !== undefined && "lost" in fate && fate.lost === "request") return "cut";
-    if (fate !== undefined && "code" in fate && fate.appended !== true) return fate.code;
+    const outcome = await this.script(call);
+    if (outcome !== undefined && "lost" in outcome && outcome.lost === "request") return "cut";
+    if (outcome !== undefined && "code" in outcome && outcome.appended !== true) return outcome.code;
     const code = partition.log.append(call.stamp, call.lines);
-    if (code !== NONE || fate === undefined) return code;
-    if ("code" in fate) return fate.code;
-    return fate.lost === "silently" ? "silently" : "cut";
+    if (code !== NONE || outcome === undefined) return code;
+    if ("code" in outcome) return outcome.code;
+    return outcome.lost === "silently" ? "silently" : "cut";
   }
 }
 

@@ -7,19 +7,19 @@ import { partitionFor } from "../../../../../logagent/outputs/batching/partition
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 import { RecordedFile } from "../recorded-file.ts";
-import type { Fate, ProduceCall } from "./fake-cluster.ts";
+import type { Outcome, ProduceCall } from "./fake-cluster.ts";
 import { SinkFixture, until, within } from "./sink-fixture.ts";
 
 const COORDINATOR_NOT_AVAILABLE = 15;
 const CLUSTER_AUTHORIZATION_FAILED = 31;
 
 /** A script that applies this outcome to the first batch that contains line `number`. */
-function once(number: number, fate: Fate): (call: ProduceCall) => Fate {
+function once(number: number, outcome: Outcome): (call: ProduceCall) => Outcome {
   let isOver = false;
   return ({ lines }) => {
     if (isOver || !lines.some((line) => line.startsWith(`${number} `))) return undefined;
     isOver = true;
-    return fate;
+    return outcome;
   };
 }
 
@@ -215,14 +215,14 @@ describe("Kafka sink, topics that change", () => {
     let aheadMs = 0;
     return {
       clock: { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + aheadMs },
-      pass: (ms: number) => {
+      advance: (ms: number) => {
         aheadMs += ms;
       },
     };
   }
 
   it("drains a path's old partition before its lines go to a new one", async () => {
-    const { clock, pass } = aheadClock();
+    const { clock, advance } = aheadClock();
     await using fixture = await SinkFixture.start({ requestTimeoutMs: 10 ** 9 }, { deps: { clock } });
     const { cluster } = fixture;
     const partition = partitionFor(fixture.file, undefined, 8);
@@ -234,7 +234,7 @@ describe("Kafka sink, topics that change", () => {
     };
     await fixture.deliver(10);
     cluster.addPartitions("t", 7);
-    pass(10 * 60_000);
+    advance(10 * 60_000);
     // The next delivery refreshes the metadata, and a later one has to wait.
     let waiting: Promise<void> | undefined;
     for (let i = 0; i < 500 && waiting === undefined; i++) {

@@ -31,7 +31,7 @@ const Decoder: new (bytes: Buffer) => object = require("kafkajs/src/protocol/dec
 const shared = { compression: "none", templates: new HeaderTemplates() } as const;
 const BASE = 95;
 
-interface Ruled {
+interface RuleRecord {
   readonly value: string;
   readonly key?: string | undefined;
   readonly part?: Omit<PartMark, "record"> | undefined;
@@ -40,7 +40,7 @@ interface Ruled {
 }
 
 /** Spans whose values are in a separate buffer, as rules produce them. */
-function spansOf(records: readonly Ruled[], keyOfAll?: string): LineSpans {
+function spansOf(records: readonly RuleRecord[], keyOfAll?: string): LineSpans {
   const starts = new Uint32Array(records.length);
   const ends = new Uint32Array(records.length);
   const positions = new Uint32Array(records.length);
@@ -77,7 +77,7 @@ async function decode(batch: KafkaBatch): Promise<readonly Decoded[]> {
 }
 
 const text = fc.string({ maxLength: 20 });
-const ruled: fc.Arbitrary<Ruled> = fc.record({
+const ruleRecord: fc.Arbitrary<RuleRecord> = fc.record({
   value: text,
   key: fc.option(text, { nil: undefined }),
   part: fc.option(
@@ -91,13 +91,13 @@ const ruled: fc.Arbitrary<Ruled> = fc.record({
   bytes: fc.integer({ min: 1, max: 1000 }),
 });
 
-const partText = (part: Ruled["part"]): string | undefined =>
+const partText = (part: RuleRecord["part"]): string | undefined =>
   part === undefined ? undefined : part.isLast ? `${part.part}/${part.part}` : `${part.part}`;
 
 suite("records produced by rules", () => {
   test("KafkaBatch.append() writes their key, part and position, for any batch size", async () => {
     const property = fc.asyncProperty(
-      fc.array(ruled, { minLength: 1, maxLength: 30 }),
+      fc.array(ruleRecord, { minLength: 1, maxLength: 30 }),
       fc.boolean(),
       fc.option(text, { nil: undefined }),
       fc.integer({ min: 100, max: 3000 }),
@@ -170,7 +170,7 @@ suite("records produced by rules", () => {
 
   test("MessageBatch.append() sets their key, part and position", () => {
     const file = new RecordedFile("s");
-    const records: Ruled[] = [
+    const records: RuleRecord[] = [
       { value: "a", key: "k", bytes: 5 },
       { value: "b", part: { part: 2, isLast: true, of: "group" }, bytes: 7 },
     ];

@@ -33,7 +33,7 @@ const NOT_ENOUGH_REPLICAS_AFTER_APPEND = 20;
 const HUGE_EVERY = 17;
 
 /** The anomalies that the faults so far permit. See docs/operations/each-line-once.md. */
-export interface Excuses {
+export interface AllowedAnomalies {
   /** Lines may be duplicated. */
   mayRepeat: boolean;
   /** The brokers lost acknowledged lines. */
@@ -46,8 +46,8 @@ export interface Excuses {
  * A seeded simulation of one partition: a RetryWindow, a source that fills it, a lossy network and failing brokers.
  * A connection preserves order. A request on a broken connection may still reach its broker at any later time.
  */
-export class WindowWorld {
-  readonly excuses: Excuses = { mayRepeat: false, mayLoseSettled: false, mayReorder: false };
+export class WindowSimulation {
+  readonly allowed: AllowedAnomalies = { mayRepeat: false, mayLoseSettled: false, mayReorder: false };
   readonly window: RetryWindow<Lines>;
   readonly #random: Random;
   readonly #isOld: boolean;
@@ -60,14 +60,14 @@ export class WindowWorld {
   /** Requests in flight, in order. */
   #wire: Request[] = [];
   /** Requests stranded on broken connections, in order within each connection. */
-  #ghosts: Request[][] = [];
+  #stranded: Request[][] = [];
   #nextLine = 0;
   #nextProducer = 1n;
   #linesMax = Number.POSITIVE_INFINITY;
   #partition = 0;
   #isDeleted = false;
   #heardOfDeletion = false;
-  readonly #wasCut = new Set<Lines>();
+  readonly #wasSplit = new Set<Lines>();
   readonly settled = new Set<number>();
   readonly dropped = new Set<number>();
   /** The lines of deleted topics. */
@@ -79,7 +79,7 @@ export class WindowWorld {
     this.#isOld = options.isOld;
     this.#log = new SequenceLog({ isOld: options.isOld });
     this.window = new RetryWindow({ isIdempotent: options.isIdempotent });
-    if (!options.isIdempotent) this.excuses.mayRepeat = true;
+    if (!options.isIdempotent) this.allowed.mayRepeat = true;
   }
 
   /** Performs one random action. */
@@ -88,7 +88,7 @@ export class WindowWorld {
     if (dice < 0.2) this.#add();
     else if (dice < 0.55) this.#client();
     else if (dice < 0.72) this.#broker();
-    else if (dice < 0.86) this.#answer();
+    else if (dice < 0.86) this.#respond();
     else if (dice < 0.9) this.#nowMs += this.#random.next() * 2_000;
     else this.#fault();
   }
@@ -100,23 +100,23 @@ export class WindowWorld {
       assert.ok(i < 10_000, `${this.window.size} batches are settled in the end`);
       while (this.#client()) this.#check();
       while (this.#wire.some(({ code }) => code === undefined)) this.#broker(true);
-      while (this.#wire.length > 0) this.#answer();
+      while (this.#wire.length > 0) this.#respond();
       this.#createTopic();
       this.#nowMs += 60_000;
     }
-    while (this.#ghosts.length > 0) this.#haunt();
+    while (this.#stranded.length > 0) this.#deliverStranded();
   }
 
   /** Compares what arrived with what was sent. */
-  assertTrue(): void {
+  verify(): void {
     const arrived = [...this.#deleted, ...this.#log.lines];
     const seen = new Set<number>();
     let highest = -1;
     for (const line of arrived) {
       // A dropped line can still arrive through an earlier attempt on a broken connection.
       if (this.dropped.has(line)) continue;
-      if (seen.has(line)) assert.ok(this.excuses.mayRepeat, `line ${line} arrives once`);
-      else if (!this.excuses.mayReorder)
+      if (seen.has(line)) assert.ok(this.allowed.mayRepeat, `line ${line} arrives once`);
+      else if (!this.allowed.mayReorder)
         assert.ok(line > highest, `line ${line} arrives before line ${highest}`);
       seen.add(line);
       highest = Math.max(highest, line);
@@ -124,7 +124,7 @@ export class WindowWorld {
     for (let line = 0; line < this.#nextLine; line++) {
       if (this.dropped.has(line)) continue;
       assert.ok(this.settled.has(line), `line ${line} is settled`);
-      if (!seen.has(line)) assert.ok(this.excuses.mayLoseSettled, `line ${line} arrives`);
+      if (!seen.has(line)) assert.ok(this.allowed.mayLoseSettled, `line ${line} arrives`);
     }
   }
 
@@ -153,7 +153,7 @@ export class WindowWorld {
         else this.window.setProducer({ producerId: this.#newId(step.isFresh), epoch: 0 });
         return true;
       case "fix":
-        this.#cut(step.batch);
+        this.#split(step.batch);
         return true;
       case "wait":
         return false;
@@ -176,10 +176,10 @@ export class WindowWorld {
     assert.ok(this.#wire.length <= IN_FLIGHT_MAX, `${this.#wire.length} batches are on their way`);
   }
 
-  #cut(batch: Lines): void {
+  #split(batch: Lines): void {
     const half = batch.length >>> 1;
-    this.#wasCut.add(batch);
-    if (this.#log.lines.includes(batch[0] ?? -1)) this.excuses.mayRepeat = true;
+    this.#wasSplit.add(batch);
+    if (this.#log.lines.includes(batch[0] ?? -1)) this.allowed.mayRepeat = true;
     if (half === 0) {
       for (const line of batch) this.dropped.add(line);
       this.window.replace(batch, []);
@@ -193,26 +193,26 @@ export class WindowWorld {
   }
 
   /** A broker handles the next request on the connection. */
-  #broker(isCalm = false): void {
+  #broker(isFaultFree = false): void {
     const request = this.#wire.find(({ code }) => code === undefined);
     if (request === undefined) return;
-    request.code = this.#handle(request, isCalm);
+    request.code = this.#handle(request, isFaultFree);
   }
 
-  #handle(request: Request, isCalm: boolean): number {
+  #handle(request: Request, isFaultFree: boolean): number {
     if (this.#isDeleted || request.partition !== this.#partition) return UNKNOWN_TOPIC_OR_PARTITION;
     if (request.node !== this.#leader) return NOT_LEADER;
     const isHuge = request.lines.some((line) => line % HUGE_EVERY === 0);
     if (request.lines.length > this.#linesMax || (isHuge && this.#linesMax === 1)) {
       // Appended earlier, with the response lost, and now rejected as too large: the broker cannot deduplicate its
       // halves.
-      if (this.#log.lines.includes(request.lines[0] ?? -1)) this.excuses.mayRepeat = true;
+      if (this.#log.lines.includes(request.lines[0] ?? -1)) this.allowed.mayRepeat = true;
       return MESSAGE_TOO_LARGE;
     }
-    const dice = isCalm ? 1 : this.#random.next();
+    const dice = isFaultFree ? 1 : this.#random.next();
     if (dice < 0.03) return NOT_ENOUGH_REPLICAS;
     // An old attempt of a batch that has since been split is appended whole: the broker cannot deduplicate its halves.
-    if (this.#wasCut.has(request.lines)) this.excuses.mayRepeat = true;
+    if (this.#wasSplit.has(request.lines)) this.allowed.mayRepeat = true;
     const code = this.#log.append(request.stamp, request.lines);
     if (code !== NONE) return code;
     if (dice < 0.06) return REQUEST_TIMED_OUT;
@@ -222,16 +222,16 @@ export class WindowWorld {
   }
 
   /** Delivers the next response on the connection. */
-  #answer(): void {
+  #respond(): void {
     const [request] = this.#wire;
     if (request?.code === undefined) return;
     this.#wire.shift();
-    this.#tell(request, request.code === NONE ? undefined : protocolError(request.code, "refused"));
+    this.#complete(request, request.code === NONE ? undefined : protocolError(request.code, "refused"));
     if (request.code === UNKNOWN_TOPIC_OR_PARTITION) this.#heardOfDeletion = true;
     if (request.code === NOT_LEADER) this.#believedLeader = this.#leader;
   }
 
-  #tell(request: Request, error: DeliveryError | undefined): void {
+  #complete(request: Request, error: DeliveryError | undefined): void {
     const { settled } = this.window.completed(request.attempt, error, this.#now);
     for (const line of settled.flat()) {
       assert.ok(!this.settled.has(line), `line ${line} is settled once`);
@@ -244,7 +244,7 @@ export class WindowWorld {
   #check(): void {
     const there = new Set([...this.#deleted, ...this.#log.prefix(this.#replicated).lines]);
     for (const line of this.settled) {
-      if (!there.has(line)) assert.ok(this.excuses.mayLoseSettled, `line ${line} is settled and durable`);
+      if (!there.has(line)) assert.ok(this.allowed.mayLoseSettled, `line ${line} is settled and durable`);
     }
   }
 
@@ -252,16 +252,16 @@ export class WindowWorld {
     this.faults += 1;
     const dice = this.#random.next();
     if (dice < 0.3) this.#cutConnection();
-    else if (dice < 0.5) this.#haunt();
+    else if (dice < 0.5) this.#deliverStranded();
     else if (dice < 0.7) this.#moveLeader(this.#replicated);
     else if (dice < 0.75) this.#linesMax = [1, 2, Number.POSITIVE_INFINITY][this.#pick(3)] as number;
     else if (dice < 0.8) this.#believedLeader = this.#leader;
-    else if (dice < 0.84) this.#rare();
+    else if (dice < 0.84) this.#rareFault();
     else this.#createTopic();
   }
 
   /** Injects a fault that is documented to cause duplicates or loss. */
-  #rare(): void {
+  #rareFault(): void {
     const kind = this.#pick(4);
     if (kind === 0) this.#forgetProducers();
     else if (kind === 1) this.#fenceProducers();
@@ -271,37 +271,37 @@ export class WindowWorld {
 
   /** A producer id expires only after a day of idleness, so nothing is in flight. */
   #forgetProducers(): void {
-    if (this.window.size > 0 || this.#ghosts.length > 0) return;
+    if (this.window.size > 0 || this.#stranded.length > 0) return;
     this.#log.forgetProducers();
-    this.excuses.mayRepeat = true;
+    this.allowed.mayRepeat = true;
   }
 
   #fenceProducers(): void {
     this.#log.fenceProducers();
-    this.excuses.mayRepeat = true;
+    this.allowed.mayRepeat = true;
   }
 
   /** Acknowledged batches are lost, and may even reappear later from a broken connection. */
   #electUncleanly(): void {
-    this.excuses.mayLoseSettled = true;
-    this.excuses.mayRepeat = true;
-    this.excuses.mayReorder = true;
+    this.allowed.mayLoseSettled = true;
+    this.allowed.mayRepeat = true;
+    this.allowed.mayReorder = true;
     this.#moveLeader(this.#pick(this.#replicated + 1));
   }
 
   #cutConnection(): void {
     const broken = this.#wire;
     this.#wire = [];
-    this.#ghosts.push(broken.filter(({ code }) => code === undefined));
-    for (const request of broken) this.#tell(request, connectionError("cut", new Error("ECONNRESET")));
+    this.#stranded.push(broken.filter(({ code }) => code === undefined));
+    for (const request of broken) this.#complete(request, connectionError("cut", new Error("ECONNRESET")));
   }
 
   /** A request from a broken connection reaches its broker late. */
-  #haunt(): void {
-    const ghosts = this.#ghosts[this.#pick(this.#ghosts.length)];
-    const request = ghosts?.shift();
+  #deliverStranded(): void {
+    const stranded = this.#stranded[this.#pick(this.#stranded.length)];
+    const request = stranded?.shift();
     if (request !== undefined) this.#handle(request, true);
-    this.#ghosts = this.#ghosts.filter((left) => left.length > 0);
+    this.#stranded = this.#stranded.filter((left) => left.length > 0);
   }
 
   /** A follower with at least `kept` batches becomes the leader. */
@@ -320,7 +320,7 @@ export class WindowWorld {
     this.#log = new SequenceLog({ isOld: this.#isOld });
     this.#replicated = 0;
     // Lines that were appended but not acknowledged are also sent to the recreated topic.
-    this.excuses.mayRepeat = true;
+    this.allowed.mayRepeat = true;
   }
 
   /** Recreation takes longer than a round trip, so no request for the old topic reaches the new one. */
@@ -328,7 +328,7 @@ export class WindowWorld {
     const isNoticed = this.#heardOfDeletion || this.window.size === 0;
     if (!this.#isDeleted || !isNoticed || this.#wire.length > 0) return;
     this.#isDeleted = false;
-    this.#ghosts = [];
+    this.#stranded = [];
     if (this.#random.next() < 0.5) this.#partition += 1;
   }
 }

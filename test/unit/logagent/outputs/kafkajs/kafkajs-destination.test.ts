@@ -27,7 +27,7 @@ class FakeBrokers implements Disposable {
   /** The error that the next connect fails with. */
   connectFailure: Error | undefined;
   /** Runs on each metadata request, to make it hang or fail. */
-  question: (() => Promise<never>) | undefined;
+  onMetadata: (() => Promise<never>) | undefined;
   configFailure: Error | undefined;
   sent = 0;
   readonly #mocks = [
@@ -65,7 +65,7 @@ class FakeBrokers implements Disposable {
     return {
       ...client,
       fetchTopicMetadata: async ({ topics: [topic = ""] }: { readonly topics: readonly string[] }) => {
-        await this.question?.();
+        await this.onMetadata?.();
         await new Promise((resolve) => setImmediate(resolve));
         client.assertConnected();
         if (!this.topics.has(topic)) throw refusal(UNKNOWN_TOPIC_OR_PARTITION);
@@ -124,16 +124,16 @@ suite("KafkajsDestination", () => {
     const destination = brokers.destination();
     brokers.topics.add("there");
     const late = Promise.withResolvers<never>();
-    const asked = Promise.withResolvers<void>();
-    brokers.question = () => {
-      asked.resolve();
+    const requested = Promise.withResolvers<void>();
+    brokers.onMetadata = () => {
+      requested.resolve();
       return late.promise;
     };
     const first = destination.describe("there");
-    await asked.promise;
-    brokers.question = () => Promise.reject(new Error("broken"));
+    await requested.promise;
+    brokers.onMetadata = () => Promise.reject(new Error("broken"));
     await assert.rejects(destination.describe("there"), { message: /broken/ });
-    brokers.question = undefined;
+    brokers.onMetadata = undefined;
     await destination.describe("there");
     late.reject(new Error("broken as well"));
     await assert.rejects(first, { message: /broken as well/ });

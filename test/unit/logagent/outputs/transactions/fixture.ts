@@ -17,7 +17,7 @@ export const LINGER_MS = 40;
 export const NEVER = { signal: new AbortController().signal };
 
 /** A file whose stored position is its offset as a string. */
-export class PlacedFile extends RecordedFile implements PositionedFile {
+export class FakePositionedFile extends RecordedFile implements PositionedFile {
   get key(): string {
     return `host/${this.id}`;
   }
@@ -57,7 +57,7 @@ export class Fixture {
     return { sink, losses, positions: positions.map(({ key, value }) => `${key}=${value}`) };
   }
 
-  positionOf({ key }: PlacedFile): number | undefined {
+  positionOf({ key }: FakePositionedFile): number | undefined {
     const value = this.broker.positions.get(key);
     return value === undefined ? undefined : Number(value);
   }

@@ -4,9 +4,9 @@ import type { TopicStatus } from "../../../../../logagent/outputs/output.ts";
 import { CONSECUTIVE_FAILURES_MAX } from "../../../../../logagent/outputs/transactions/failure-history.ts";
 import { LAST_ABORT_MS } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { ProducerLost } from "../../../../../logagent/outputs/transactions/transactional-destination.ts";
-import { Fixture, failing, LINGER_MS, NEVER, once, PlacedFile, refusal } from "./fixture.ts";
+import { FakePositionedFile, Fixture, failing, LINGER_MS, NEVER, once, refusal } from "./fixture.ts";
 
-const NO_ANSWER = new ProducerLost("ETIMEDOUT", "The coordinator does not answer");
+const NO_RESPONSE = new ProducerLost("ETIMEDOUT", "The coordinator does not answer");
 
 describe("TransactionSink.open()", () => {
   it("returns only its own identity's positions, without the run mark", async () => {
@@ -34,7 +34,7 @@ describe("TransactionSink.open()", () => {
   it("accepts no lines from a file of the previous session", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
-    const file = new PlacedFile("a");
+    const file = new FakePositionedFile("a");
     await sink.deliver(file.next("t", ["dropped with its session"]), NEVER);
     await sink.open(NEVER);
     const stop = new AbortController();
@@ -50,14 +50,14 @@ describe("A TransactionSink that loses its producer", () => {
   const cases: Readonly<Record<string, (fixture: Fixture) => Fixture["broker"]["hooks"]>> = {
     "to a timeout": ({ broker }) => ({ beforeCommit: once(() => broker.timeOut()) }),
     "while it is idle": ({ broker }) => ({ describe: () => broker.timeOut() }),
-    "with a commit that did not arrive": () => ({ beforeCommit: once(failing(NO_ANSWER)) }),
-    "with a commit that was not answered": () => ({ afterCommit: once(failing(NO_ANSWER)) }),
+    "with a commit that did not arrive": () => ({ beforeCommit: once(failing(NO_RESPONSE)) }),
+    "with a commit that was not answered": () => ({ afterCommit: once(failing(NO_RESPONSE)) }),
   };
   for (const [name, hooksOf] of Object.entries(cases))
     it(`${name} continues, with each line once`, async () => {
       const fixture = new Fixture();
       const { sink, losses } = await fixture.opened();
-      const file = new PlacedFile("a");
+      const file = new FakePositionedFile("a");
       fixture.broker.hooks = hooksOf(fixture);
       await sink.deliver(file.next("t", ["1"]), NEVER);
       await fixture.clock.advance(LINGER_MS);
@@ -74,7 +74,7 @@ describe("A TransactionSink that loses its producer", () => {
   it("to a successor gives up without fencing it", async () => {
     const fixture = new Fixture();
     const { sink, losses } = await fixture.opened();
-    const file = new PlacedFile("a");
+    const file = new FakePositionedFile("a");
     await sink.deliver(file.next("t", ["1"]), NEVER);
     await fixture.opened();
     await fixture.clock.advance(60_000);
@@ -90,12 +90,12 @@ describe("A TransactionSink that loses its producer", () => {
     const { sink, losses } = await fixture.opened();
     const successor = async () => {
       const { sink: next } = await fixture.opened();
-      await next.deliver(new PlacedFile("a").next("t", ["1"]), NEVER);
+      await next.deliver(new FakePositionedFile("a").next("t", ["1"]), NEVER);
       await next.flush(NEVER);
     };
     fixture.broker.timeOut();
     fixture.broker.hooks.fence = once(successor);
-    await sink.deliver(new PlacedFile("a").next("t", ["1"]), NEVER);
+    await sink.deliver(new FakePositionedFile("a").next("t", ["1"]), NEVER);
     await fixture.clock.advance(60_000);
     assert.deepEqual([losses, fixture.broker.lines("t")], [["superseded"], ["1"]]);
   });
@@ -105,7 +105,7 @@ describe("A TransactionSink that loses its producer", () => {
     const { sink, losses } = await fixture.opened();
     fixture.broker.timeOut();
     fixture.broker.positions.clear();
-    await sink.deliver(new PlacedFile("a").next("t", ["1"]), NEVER);
+    await sink.deliver(new FakePositionedFile("a").next("t", ["1"]), NEVER);
     await fixture.clock.advance(10_000);
     assert.deepEqual([losses, fixture.broker.lines("t")], [["in-doubt"], []]);
   });
@@ -119,7 +119,7 @@ describe("A TransactionSink with repeated failures", () => {
     const fixture = new Fixture();
     const { sink, losses } = await fixture.opened({ limits });
     const lines = Array.from({ length: 40 }, (_, index) => `${index}`.padEnd(500));
-    const ship = async (file: PlacedFile) => {
+    const ship = async (file: FakePositionedFile) => {
       for (const line of lines) await sink.deliver(file.next("t", [line]), NEVER);
       await fixture.clock.advance(60_000);
     };
@@ -128,10 +128,10 @@ describe("A TransactionSink with repeated failures", () => {
       await fixture.clock.sleep(limits.timeoutMs);
       fixture.broker.timeOut();
     };
-    await ship(new PlacedFile("a"));
+    await ship(new FakePositionedFile("a"));
     assert.deepEqual([losses, fixture.broker.lines("t")], [["in-doubt"], []]);
     await sink.open(NEVER);
-    await ship(new PlacedFile("a"));
+    await ship(new FakePositionedFile("a"));
     assert.deepEqual(fixture.broker.lines("t"), lines);
   });
 
@@ -144,7 +144,7 @@ describe("A TransactionSink with repeated failures", () => {
     };
     for (const state of ["closed", "open"]) {
       await sink.open(NEVER);
-      await sink.deliver(new PlacedFile("a").next("t", ["1"]), NEVER);
+      await sink.deliver(new FakePositionedFile("a").next("t", ["1"]), NEVER);
       await fixture.clock.advance(60_000);
       assert.equal(sink.state.kind, state);
     }
@@ -154,7 +154,7 @@ describe("A TransactionSink with repeated failures", () => {
   it("names the transactional id if another identity keeps fencing it, even with commits in between", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened({ limits });
-    const file = new PlacedFile("a");
+    const file = new FakePositionedFile("a");
     for (let fences = 1; fences <= CONSECUTIVE_FAILURES_MAX; fences++) {
       await fixture.opened({ identity: "other" });
       await sink.deliver(file.next("t", ["1"]), NEVER);
@@ -189,7 +189,7 @@ describe("TransactionSink.letGo()", () => {
   async function twoFiles() {
     const fixture = new Fixture();
     const { sink, losses } = await fixture.opened();
-    const [gone, kept] = [new PlacedFile("gone"), new PlacedFile("kept")];
+    const [gone, kept] = [new FakePositionedFile("gone"), new FakePositionedFile("kept")];
     for (const file of [gone, kept, gone, kept]) await sink.deliver(file.next("t", [file.id]), NEVER);
     return { fixture, sink, losses, gone, kept, letGo: () => sink.letGo({ topics: ["t"], files: [gone] }) };
   }

@@ -6,13 +6,13 @@ import { MemoryBudget } from "../../../../../logagent/outputs/batching/memory-bu
 import { KafkaDestination } from "../../../../../logagent/outputs/kafka/kafka-destination.ts";
 import { MemoryDisk } from "../../../../support/fakes/memory-disk.ts";
 import { sinkOptions } from "../sink-options.ts";
-import { Fixture, failing, LINGER_MS, NEVER, once, PlacedFile, refusal } from "./fixture.ts";
+import { FakePositionedFile, Fixture, failing, LINGER_MS, NEVER, once, refusal } from "./fixture.ts";
 
 describe("TransactionSink", () => {
   it("commits the lines of several topics with their positions, and acknowledges them only then", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
-    const [a, b] = [new PlacedFile("a"), new PlacedFile("b")];
+    const [a, b] = [new FakePositionedFile("a"), new FakePositionedFile("b")];
     const commit = Promise.withResolvers<void>();
     fixture.broker.hooks.beforeCommit = () => commit.promise;
     for (const delivery of [a.next("t", ["a1"]), b.next("u", ["b1"]), a.next("t", ["a2"])])
@@ -32,7 +32,7 @@ describe("TransactionSink", () => {
   it("begins a transaction after the linger or when full, and writes nothing while idle", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened({ limits: { lingerMs: LINGER_MS, bytes: 100 } });
-    const file = new PlacedFile("a");
+    const file = new FakePositionedFile("a");
     await sink.deliver(file.next("t", ["short"]), NEVER);
     await fixture.clock.advance(LINGER_MS - 1);
     assert.equal(sink.counts.committed, 0);
@@ -50,7 +50,7 @@ describe("TransactionSink", () => {
   it("advances the position over a delivery whose lines are all filtered", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
-    const file = new PlacedFile("a");
+    const file = new FakePositionedFile("a");
     const delivery = file.next("t", ["dropped"]);
     await sink.deliver({ ...delivery, spans: { ...delivery.spans, count: 0 } }, NEVER);
     assert.equal(file.settledBytes, 0);
@@ -62,7 +62,7 @@ describe("TransactionSink", () => {
   it("writes staged changes before the positions of lines, and again after an abort", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
-    const [a, b] = [new PlacedFile("a"), new PlacedFile("b")];
+    const [a, b] = [new FakePositionedFile("a"), new FakePositionedFile("b")];
     const calls: string[] = [];
     const writes = () => {
       calls.push("writes");
@@ -82,7 +82,7 @@ describe("TransactionSink", () => {
   it("excludes a failing topic and its positions, and ships it once when it recovers", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
-    const [a, b] = [new PlacedFile("a"), new PlacedFile("b")];
+    const [a, b] = [new FakePositionedFile("a"), new FakePositionedFile("b")];
     fixture.broker.hooks.send = ({ topic }) =>
       topic === "bad" && failing(refusal("TOPIC_AUTHORIZATION_FAILED", "wait"))();
     await sink.deliver(a.next("good", ["a1"]), NEVER);
@@ -111,7 +111,7 @@ describe("TransactionSink", () => {
       spentMs += 2_000;
       throw refusal("LEADER_NOT_AVAILABLE", "again");
     };
-    await sink.deliver(new PlacedFile("a").next("bad", ["a1"]), NEVER);
+    await sink.deliver(new FakePositionedFile("a").next("bad", ["a1"]), NEVER);
     await fixture.clock.advance(100_000);
     assert.ok(spentMs >= 10_000 && spentMs <= 24_000, `${spentMs}`);
   });
@@ -126,7 +126,7 @@ describe("TransactionSink", () => {
       return write(some);
     };
     const { sink } = await fixture.opened({ deps: { ...fixture.deps, deadLetters } });
-    const file = new PlacedFile("a");
+    const file = new FakePositionedFile("a");
     fixture.broker.hooks = {
       send: (_, lines) => lines.includes("huge") && failing(refusal("MESSAGE_TOO_LARGE", "too-large"))(),
       beforeCommit: () => assert.equal(file.settledBytes, 0),
@@ -142,7 +142,7 @@ describe("TransactionSink", () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
     fixture.broker.hooks.describe = failing(refusal("UNKNOWN_TOPIC_OR_PARTITION", "wait"));
-    const waiting = sink.deliver(new PlacedFile("a").next("t", ["a1"]), NEVER);
+    const waiting = sink.deliver(new FakePositionedFile("a").next("t", ["a1"]), NEVER);
     await fixture.clock.advance(1_000);
     assert.equal(sink.topic("t").kind, "waiting");
     fixture.broker.hooks = {};
@@ -155,7 +155,7 @@ describe("TransactionSink", () => {
     const fixture = new Fixture();
     const budget = new MemoryBudget(10_000);
     const { sink } = await fixture.opened({ budget });
-    const file = new PlacedFile("a");
+    const file = new FakePositionedFile("a");
     const commit = Promise.withResolvers<void>();
     fixture.broker.hooks.beforeCommit = () => commit.promise;
     const shipping = (async () => {
@@ -181,7 +181,7 @@ describe("A TransactionSink with compression", () => {
     fixture.broker.hooks.beforeCommit = () => {
       heldBytes = budget.heldBytes;
     };
-    await sink.deliver(new PlacedFile("a").next("t", Array(100).fill("x".repeat(500))), NEVER);
+    await sink.deliver(new FakePositionedFile("a").next("t", Array(100).fill("x".repeat(500))), NEVER);
     assert.ok(budget.heldBytes > 50_000);
     await sink.flush(NEVER);
     assert.ok(heldBytes > 1_024 && heldBytes < 5_000, `${heldBytes}`);
@@ -208,7 +208,7 @@ describe("BatchedSink.shareMemory()", () => {
       limitSpares: limit("sibling"),
     });
     const { sink } = await fixture.opened({ budget, onClose: leave });
-    await sink.deliver(new PlacedFile("a").next("t", ["a1"]), NEVER);
+    await sink.deliver(new FakePositionedFile("a").next("t", ["a1"]), NEVER);
     assert.deepEqual([host.inFlightBytes, host.heldBytes, spares], [3, 8, { host: 1_000, sibling: 1_000 }]);
     await sink.close();
     assert.deepEqual([host.heldBytes, spares.host], [0, 2_000]);

@@ -10,8 +10,8 @@ import {
 
 const text = readFileSync(import.meta.filename);
 
-for (const trouble of ["slow", "short", "failed"]) {
-  test(`LargeReads leaves the thread pool after fast reads, and returns to it after a ${trouble} one`, async () => {
+for (const outcome of ["slow", "short", "failed"]) {
+  test(`LargeReads leaves the thread pool after fast reads, and returns to it after a ${outcome} one`, async () => {
     await using file = await open(import.meta.filename);
     let [nowMs, stepMs] = [0, FAST_READ_MS];
     const reads = new LargeReads({ monotonicMs: () => (nowMs += stepMs) });
@@ -25,9 +25,9 @@ for (const trouble of ["slow", "short", "failed"]) {
     setImmediate(() => {
       hadTurn = true;
     });
-    if (trouble === "slow") stepMs += 1;
-    if (trouble === "failed") await assert.rejects(reads.read(-1, bytes, 0));
-    else await reads.read(file.fd, bytes, trouble === "short" ? text.length - 1 : 0);
+    if (outcome === "slow") stepMs += 1;
+    if (outcome === "failed") await assert.rejects(reads.read(-1, bytes, 0));
+    else await reads.read(file.fd, bytes, outcome === "short" ? text.length - 1 : 0);
     assert.deepEqual({ usesPool: reads.usesPool, hadTurn }, { usesPool: true, hadTurn: true });
   });
 }

@@ -27,7 +27,7 @@ const OTHERS = [
 ];
 
 /** Presets whose bare traces start a new record. Other presets would join a bare trace to the preceding log line. */
-const SAYS_THAT_IT_BEGINS = ["go"];
+const SELF_STARTING_PRESETS = ["go"];
 
 /** Checks that each trace and each surrounding line becomes one record, wherever the reads are split. */
 export function assertTracesAreJoined(preset: string, all: readonly LoggedTrace[]): void {
@@ -38,7 +38,7 @@ export function assertTracesAreJoined(preset: string, all: readonly LoggedTrace[
   const rules = entryOf({ multiline: { preset, maxLines: 1000 } });
   const holds = (chosen: readonly { before: string[]; trace: LoggedTrace }[], cuts: readonly number[]) => {
     const records = chosen.flatMap(({ before, trace }) =>
-      trace.isLogged || SAYS_THAT_IT_BEGINS.includes(preset)
+      trace.isLogged || SELF_STARTING_PRESETS.includes(preset)
         ? [...before, trace.record]
         : [...before, OBJECT, trace.record],
     );

@@ -11,17 +11,17 @@ import {
 } from "../../../../../logagent/runtime/memory/heap-tuner.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 
-const CALM_MS = QUIET_SAMPLES * HEAP_SAMPLE_MS;
+const QUIET_MS = QUIET_SAMPLES * HEAP_SAMPLE_MS;
 
 test("tuneHeap() shrinks the heap once after each burst, and never during one", async () => {
   const { heap, after } = start();
   assert.equal((await after(SHRINK_EVERY_MS, { coreShare: 0.5 })).shrinks, 0);
   assert.equal((await after(3 * SHRINK_EVERY_MS)).shrinks, 1);
   heap.bytes = LARGE_HEAP_BYTES;
-  assert.equal((await after(CALM_MS)).shrinks, 2);
+  assert.equal((await after(QUIET_MS)).shrinks, 2);
   heap.bytes = LARGE_HEAP_BYTES;
-  assert.equal((await after(SHRINK_EVERY_MS - CALM_MS)).shrinks, 2);
-  assert.equal((await after(CALM_MS)).shrinks, 3);
+  assert.equal((await after(SHRINK_EVERY_MS - QUIET_MS)).shrinks, 2);
+  assert.equal((await after(QUIET_MS)).shrinks, 3);
 });
 
 test("tuneHeap() enables burst mode only for a large heap, and only while the agent is busy", async () => {

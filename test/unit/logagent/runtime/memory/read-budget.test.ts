@@ -20,49 +20,49 @@ import {
 
 const MIB = 1024 * 1024;
 const LIMIT = 1_000;
-const next = (reading: BudgetState, share: number, nowMs = 0) =>
-  nextBudgetState(reading, { rssBytes: share * LIMIT, limitBytes: LIMIT, nowMs });
+const next = (state: BudgetState, share: number, nowMs = 0) =>
+  nextBudgetState(state, { rssBytes: share * LIMIT, limitBytes: LIMIT, nowMs });
 
 suite("nextBudgetState()", () => {
   test("starts small, and reaches the full budget after HALVINGS_MAX samples", () => {
-    let reading = INITIAL_BUDGET_STATE;
-    assert.equal(budgetBytes(reading, 1024 * MIB), 16 * MIB);
-    for (let i = 0; i < HALVINGS_MAX; i++) reading = next(reading, GROW_BELOW - 0.01);
-    assert.deepEqual(reading, { kind: "growing", halvings: 0 });
-    assert.equal(budgetBytes(reading, 1024 * MIB), 1024 * MIB);
+    let state = INITIAL_BUDGET_STATE;
+    assert.equal(budgetBytes(state, 1024 * MIB), 16 * MIB);
+    for (let i = 0; i < HALVINGS_MAX; i++) state = next(state, GROW_BELOW - 0.01);
+    assert.deepEqual(state, { kind: "growing", halvings: 0 });
+    assert.equal(budgetBytes(state, 1024 * MIB), 1024 * MIB);
   });
 
   test("halves the budget step by step near the limit, and holds it between the two thresholds", () => {
-    let reading: BudgetState = { kind: "growing", halvings: 0 };
-    reading = next(reading, REDUCE_ABOVE + 0.01);
-    assert.deepEqual(reading, { kind: "reduced", halvings: 1 });
-    assert.equal(next(reading, (REDUCE_ABOVE + GROW_BELOW) / 2), reading);
-    for (let i = 0; i < 20; i++) reading = next(reading, REDUCE_ABOVE + 0.01);
-    assert.deepEqual(reading, { kind: "reduced", halvings: HALVINGS_MAX });
-    assert.equal(budgetBytes(reading, 10 * MIB), BUDGET_BYTES_MIN);
-    for (let i = 1; i < HALVINGS_MAX; i++) reading = next(reading, GROW_BELOW - 0.01);
-    assert.deepEqual(reading, { kind: "reduced", halvings: 1 });
-    assert.deepEqual(next(reading, GROW_BELOW - 0.01), { kind: "growing", halvings: 0 });
+    let state: BudgetState = { kind: "growing", halvings: 0 };
+    state = next(state, REDUCE_ABOVE + 0.01);
+    assert.deepEqual(state, { kind: "reduced", halvings: 1 });
+    assert.equal(next(state, (REDUCE_ABOVE + GROW_BELOW) / 2), state);
+    for (let i = 0; i < 20; i++) state = next(state, REDUCE_ABOVE + 0.01);
+    assert.deepEqual(state, { kind: "reduced", halvings: HALVINGS_MAX });
+    assert.equal(budgetBytes(state, 10 * MIB), BUDGET_BYTES_MIN);
+    for (let i = 1; i < HALVINGS_MAX; i++) state = next(state, GROW_BELOW - 0.01);
+    assert.deepEqual(state, { kind: "reduced", halvings: 1 });
+    assert.deepEqual(next(state, GROW_BELOW - 0.01), { kind: "growing", halvings: 0 });
   });
 
   test("stops above the limit, and resumes at the minimum when memory falls", () => {
-    let reading = next({ kind: "growing", halvings: 0 }, 1.01, 7);
-    assert.deepEqual(reading, { kind: "stopped", sinceMs: 7 });
-    assert.equal(budgetBytes(reading, 64 * MIB), 0);
-    reading = next(reading, (1 + RESUME_BELOW) / 2, 8);
-    assert.equal(reading.kind, "stopped");
-    assert.deepEqual(next(reading, RESUME_BELOW - 0.01, 9), { kind: "reduced", halvings: HALVINGS_MAX });
+    let state = next({ kind: "growing", halvings: 0 }, 1.01, 7);
+    assert.deepEqual(state, { kind: "stopped", sinceMs: 7 });
+    assert.equal(budgetBytes(state, 64 * MIB), 0);
+    state = next(state, (1 + RESUME_BELOW) / 2, 8);
+    assert.equal(state.kind, "stopped");
+    assert.deepEqual(next(state, RESUME_BELOW - 0.01, 9), { kind: "reduced", halvings: HALVINGS_MAX });
   });
 
   test("resumes at the minimum after a timeout if stopping does not help", () => {
-    let reading = next({ kind: "reduced", halvings: 3 }, 1.5, 0);
-    reading = next(reading, 1.5, STOPPED_MAX_MS - 1);
-    assert.equal(reading.kind, "stopped");
-    reading = next(reading, 1.5, STOPPED_MAX_MS);
-    assert.deepEqual(reading, { kind: "least" });
-    assert.equal(budgetBytes(reading, 64 * MIB), BUDGET_BYTES_MIN);
-    assert.equal(next(reading, 1.5, STOPPED_MAX_MS * 9), reading);
-    assert.deepEqual(next(reading, 0.9), { kind: "reduced", halvings: HALVINGS_MAX });
+    let state = next({ kind: "reduced", halvings: 3 }, 1.5, 0);
+    state = next(state, 1.5, STOPPED_MAX_MS - 1);
+    assert.equal(state.kind, "stopped");
+    state = next(state, 1.5, STOPPED_MAX_MS);
+    assert.deepEqual(state, { kind: "least" });
+    assert.equal(budgetBytes(state, 64 * MIB), BUDGET_BYTES_MIN);
+    assert.equal(next(state, 1.5, STOPPED_MAX_MS * 9), state);
+    assert.deepEqual(next(state, 0.9), { kind: "reduced", halvings: HALVINGS_MAX });
   });
 });
 

@@ -28,7 +28,7 @@ const problemsOf = ({ supervisor }: Agent) =>
   supervisor.statuses.flatMap(({ problems }) => messagesOf(problems)).join();
 
 /** Starts an agent that cannot reach the brokers. Resolves once its entry is waiting for them. */
-async function startCutOff(
+async function startOffline(
   fixture: ExactlyOnceFixture,
   fields: Partial<FileEntry> = {},
   disk: Disk = nodeDisk,
@@ -74,11 +74,11 @@ suite("A new exactly-once entry that restarts before the brokers respond", { con
       test(`ships the files that were rotated meanwhile, with from: ${from} and a ${name}`, async () => {
         await using fixture = new ExactlyOnceFixture();
         fixture.write();
-        const first = await startCutOff(fixture, { from });
+        const first = await startOffline(fixture, { from });
         rotate(fixture, "app.log-20300101");
         await end(fixture, first);
         rotate(fixture, "app.log-20300102");
-        await end(fixture, await startCutOff(fixture, { from }));
+        await end(fixture, await startOffline(fixture, { from }));
         fixture.broker.hooks = {};
         await fixture.start({ from });
         await fixture.arrived(fixture.written.slice(from === "end" ? 3 : 0));
@@ -90,7 +90,7 @@ suite("A new exactly-once entry that restarts before the brokers respond", { con
   test("ships the copy of a copytruncate", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
-    await kill(fixture, await startCutOff(fixture));
+    await kill(fixture, await startOffline(fixture));
     copyFileSync(fixture.path(), fixture.path("app.log.1"));
     truncateSync(fixture.path());
     fixture.write();
@@ -103,7 +103,7 @@ suite("A new exactly-once entry that restarts before the brokers respond", { con
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
     const { length } = readFileSync(fixture.path());
-    await kill(fixture, await startCutOff(fixture));
+    await kill(fixture, await startOffline(fixture));
     rmSync(fixture.path());
     fixture.broker.hooks = {};
     const { checkpoints } = await fixture.start();
@@ -119,7 +119,7 @@ suite("A new exactly-once entry that restarts before the brokers respond", { con
     await fixture.arrived();
     await first.stop();
     fixture.setFolder("data");
-    await kill(fixture, await startCutOff(fixture));
+    await kill(fixture, await startOffline(fixture));
     rotate(fixture, "app.log.1");
     fixture.broker.hooks = {};
     await fixture.start();
@@ -131,12 +131,12 @@ suite("The beginnings file", { concurrency: true }, () => {
   test("is removed with its entry, even if the entry changed while the agent was offline", async () => {
     await using fixture = new ExactlyOnceFixture();
     const isGone = () => eventually(() => assert.ok(!existsSync(fileOf(fixture))));
-    const agent = await startCutOff(fixture);
+    const agent = await startOffline(fixture);
     assert.ok(existsSync(fileOf(fixture)));
     agent.apply();
     await isGone();
     await agent.stop();
-    await (await startCutOff(fixture)).stop();
+    await (await startOffline(fixture)).stop();
     assert.ok(existsSync(fileOf(fixture)));
     await fixture.start({ delivery: "at-least-once" });
     await isGone();
@@ -156,7 +156,7 @@ suite("The beginnings file", { concurrency: true }, () => {
   test("is written once a full disk has space again", async () => {
     await using fixture = new ExactlyOnceFixture();
     let isFull = true;
-    await startCutOff(
+    await startOffline(
       fixture,
       {},
       fillingDisk(() => isFull),
@@ -169,7 +169,7 @@ suite("The beginnings file", { concurrency: true }, () => {
   test("is reported and replaced if it is damaged", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
-    await (await startCutOff(fixture)).stop();
+    await (await startOffline(fixture)).stop();
     truncateSync(fileOf(fixture), 40);
     fixture.broker.hooks = {};
     await fixture.start();

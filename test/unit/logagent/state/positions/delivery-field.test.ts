@@ -67,7 +67,7 @@ test("transactionError() names the timeout as a cause of fencing before it names
 
 suite("checkTransactions()", () => {
   const context = { sink: agentConfigSchema.parse({}).sink, principal: "User:web1" };
-  const fit: TopicFacts = {
+  const healthy: TopicFacts = {
     name: "p",
     hasLinesWithoutKey: false,
     error: undefined,
@@ -76,25 +76,22 @@ suite("checkTransactions()", () => {
     mayRead: true,
     settings: { "cleanup.policy": "compact" },
   };
-  const mendsOf = (topic: Partial<TopicFacts>, code?: string) => {
-    const coordinatorTrouble = code === undefined ? undefined : { code, message: code };
-    return checkTransactions(
-      { id: "a", coordinatorFailure: coordinatorTrouble, topics: [{ ...fit, ...topic }] },
-      context,
-    )
+  const fixesOf = (topic: Partial<TopicFacts>, code?: string) => {
+    const coordinatorFailure = code === undefined ? undefined : { code, message: code };
+    return checkTransactions({ id: "a", coordinatorFailure, topics: [{ ...healthy, ...topic }] }, context)
       .filter(({ status }) => status === "failed")
       .map(({ commands, text }) => commands?.join() ?? text)
       .join("\n");
   };
 
   test("passes a healthy cluster, or one that lacks only the topic", () => {
-    assert.equal(mendsOf({}), "");
-    assert.equal(mendsOf({ error: "UNKNOWN_TOPIC_OR_PARTITION" }), "");
+    assert.equal(fixesOf({}), "");
+    assert.equal(fixesOf({ error: "UNKNOWN_TOPIC_OR_PARTITION" }), "");
   });
 
   test("gives the command that fixes a missing permission, or a topic that deletes by age", () => {
-    assert.match(mendsOf({}, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"), /--transactional-id=a$/);
-    assert.match(mendsOf({ mayRead: false }), /--operation=Read .*--topic=p$/);
-    assert.match(mendsOf({ settings: { "cleanup.policy": "compact,delete" } }), /cleanup\.policy=compact$/);
+    assert.match(fixesOf({}, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"), /--transactional-id=a$/);
+    assert.match(fixesOf({ mayRead: false }), /--operation=Read .*--topic=p$/);
+    assert.match(fixesOf({ settings: { "cleanup.policy": "compact,delete" } }), /cleanup\.policy=compact$/);
   });
 });

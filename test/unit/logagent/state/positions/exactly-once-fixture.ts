@@ -38,7 +38,7 @@ interface StartOptions {
 }
 
 /** Shortens the waits between sessions by a factor of 100. */
-const hurriedClock: Clock = {
+const fastClock: Clock = {
   wallMs: () => systemClock.wallMs(),
   monotonicMs: () => systemClock.monotonicMs(),
   sleep: (ms, options) => systemClock.sleep(ms / 100, options),
@@ -86,8 +86,8 @@ export class ExactlyOnceFixture implements AsyncDisposable {
   /** The result of `logagent audit` for a data folder. */
   async audit(name = "data") {
     const written = await readAccounts(join(this.folder, name, "checkpoints"));
-    const places = await locateFiles(written.checkpoints.files, new ScanQueue().folders);
-    return audit(written, { locations: places, hasAgent: false });
+    const locations = await locateFiles(written.checkpoints.files, new ScanQueue().folders);
+    return audit(written, { locations, hasAgent: false });
   }
 
   /** Starts an agent with one entry. It ships app.log exactly once, unless `fields` says otherwise. */
@@ -106,7 +106,7 @@ export class ExactlyOnceFixture implements AsyncDisposable {
     const world = { isAlone: false, sender: { ip: IDENTITY, partitionBy: IDENTITY } };
     const exactlyOnce = new LazyExactlyOnce({
       ...deps,
-      clock: hurriedClock,
+      clock: fastClock,
       disk,
       checkpoints,
       claims,

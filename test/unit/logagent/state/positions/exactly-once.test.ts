@@ -227,7 +227,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     assert.notDeepEqual(fileKeys(fixture), before);
     agent.apply();
     await agent.supervisor.settled();
-    for (const record of agent.checkpoints.all()) agent.checkpoints.remove(record);
+    for (const checkpoint of agent.checkpoints.all()) agent.checkpoints.remove(checkpoint);
     await eventually(() => assert.deepEqual(fileKeys(fixture), []));
   });
 
@@ -241,9 +241,9 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     await eventually(() => assert.ok(fixture.broker.positions.has(`${IDENTITY}/entry/${fixture.path()}`)));
     await flush();
     const { commits } = fixture.broker;
-    for (const record of checkpoints.all()) {
-      checkpoints.apply(record, { kind: "seen", atMs: Date.now() + 1 });
-      checkpoints.touch(record);
+    for (const checkpoint of checkpoints.all()) {
+      checkpoints.apply(checkpoint, { kind: "seen", atMs: Date.now() + 1 });
+      checkpoints.touch(checkpoint);
     }
     await flush();
     assert.equal(fixture.broker.commits, commits);
@@ -283,14 +283,14 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     fixture.write();
     const agent = await fixture.start({}, { drainMs: 1 });
     await fixture.arrived();
-    const answer = Promise.withResolvers<void>();
+    const response = Promise.withResolvers<void>();
     fixture.broker.hooks.afterCommit = () =>
-      fixture.broker.lines("t").length > 3 ? answer.promise : undefined;
+      fixture.broker.lines("t").length > 3 ? response.promise : undefined;
     fixture.write();
     await fixture.arrived();
     agent.apply({ headers: false });
     await agent.supervisor.settled();
-    answer.resolve();
+    response.resolve();
     await finish(fixture, agent);
     assert.equal(fixture.broker.fences, 2);
   });

@@ -9,18 +9,18 @@ import { type Agent, ExactlyOnceFixture, IDENTITY } from "./exactly-once-fixture
 
 const PLAIN = { delivery: "at-least-once" } as const;
 
-function saying({ supervisor }: Agent, problem: RegExp): Promise<void> {
+function waitForProblem({ supervisor }: Agent, problem: RegExp): Promise<void> {
   return eventually(() =>
     assert.match(supervisor.statuses.flatMap(({ problems }) => messagesOf(problems)).join(), problem),
   );
 }
 
-async function startCutOff(fixture: ExactlyOnceFixture, fields = {}): Promise<Agent> {
+async function startOffline(fixture: ExactlyOnceFixture, fields = {}): Promise<Agent> {
   fixture.broker.hooks.fence = () => {
     throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
   };
   const agent = await fixture.start(fields);
-  await saying(agent, /Cannot reach the broker/);
+  await waitForProblem(agent, /Cannot reach the broker/);
   return agent;
 }
 
@@ -42,7 +42,7 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
       test(`starts from when it was applied, with from: ${from} and a ${rotate.name}`, async () => {
         await using fixture = new ExactlyOnceFixture();
         fixture.write();
-        await startCutOff(fixture, { from });
+        await startOffline(fixture, { from });
         fixture.write();
         rotate(fixture);
         fixture.write();
@@ -59,7 +59,7 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
         fixture.write();
         const writtenAtSeconds = Math.floor(Date.now() / 1000) - 60;
         utimesSync(fixture.path(), writtenAtSeconds, writtenAtSeconds);
-        await startCutOff(fixture, { path: fixture.path(pattern) });
+        await startOffline(fixture, { path: fixture.path(pattern) });
         copytruncate(fixture);
         if (isCompressed) {
           compress(fixture.path("app.log.1"), "gz");
@@ -75,7 +75,7 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
   test("reports the lines of a file that was truncated meanwhile", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
-    const { checkpoints } = await startCutOff(fixture);
+    const { checkpoints } = await startOffline(fixture);
     truncateSync(fixture.path());
     fixture.broker.hooks = {};
     await eventually(() =>
@@ -86,7 +86,7 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
   test("reports a file that was deleted meanwhile", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
-    const { checkpoints } = await startCutOff(fixture);
+    const { checkpoints } = await startOffline(fixture);
     rmSync(fixture.path());
     fixture.broker.hooks = {};
     await eventually(() => assert.equal(checkpoints.newestLosses[0]?.reason, "gone while nobody held it"));
@@ -194,9 +194,9 @@ suite("Merging positions", { concurrency: true }, () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.broker.positions.set(`${IDENTITY}/file/x`, Buffer.from('{"version": 2}'));
     const agent = await fixture.start();
-    let looks = 0;
-    Object.defineProperty(agent.world, "isAlone", { get: () => ++looks < 0 });
-    await eventually(() => assert.ok(looks > 40 || fixture.broker.fences > 1));
+    let polls = 0;
+    Object.defineProperty(agent.world, "isAlone", { get: () => ++polls < 0 });
+    await eventually(() => assert.ok(polls > 40 || fixture.broker.fences > 1));
     assert.equal(fixture.broker.fences, 1);
   });
 });

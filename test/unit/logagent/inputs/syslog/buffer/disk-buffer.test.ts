@@ -70,10 +70,10 @@ const segmentsOf = async (disk: MemoryDisk) =>
 
 test("DiskBuffer keeps every synced message, its order and its pos across power losses and I/O errors", async () => {
   for (const seed of SEEDS)
-    await live(seed).catch((cause: unknown) => assert.fail(new Error(`FUZZ_SEED=${seed}`, { cause })));
+    await simulate(seed).catch((cause: unknown) => assert.fail(new Error(`FUZZ_SEED=${seed}`, { cause })));
 });
 
-async function live(seed: number): Promise<void> {
+async function simulate(seed: number): Promise<void> {
   const random = seededRandom(seed);
   const pick = (count: number) => Math.floor(random.next() * count);
   const disk = new MemoryDisk();
@@ -81,7 +81,7 @@ async function live(seed: number): Promise<void> {
   const textAt = new Map<string, string>();
   const posOf = new Map<string, string>();
   let next = 0;
-  const look = async (buffer: DiskBuffer) => {
+  const verify = async (buffer: DiskBuffer) => {
     const content = await contentOf(buffer);
     const numbers = content.map(({ text }) => Number.parseInt(text, 10));
     assert.ok(
@@ -95,12 +95,12 @@ async function live(seed: number): Promise<void> {
     }
     return content;
   };
-  for (let life = 0; life < 6; life++) {
+  for (let run = 0; run < 6; run++) {
     disk.powerOffAfter(pick(120));
     let buffer: DiskBuffer | undefined;
     try {
       buffer = await open(disk, random);
-      const there = new Set((await look(buffer)).map(({ text }) => text));
+      const there = new Set((await verify(buffer)).map(({ text }) => text));
       assert.deepEqual([...owed.difference(there)], []);
       for (let step = 0; step < 60 && !disk.isPowerOff; step++) {
         for (let count = pick(4); count > 0 && buffer.freeBytes > 0; count--)
@@ -109,7 +109,7 @@ async function live(seed: number): Promise<void> {
           disk.failNth(pick(2) === 0 ? "write" : "sync", 1, pick(2) === 0 ? "ENOSPC" : "EIO");
         await turn();
         if (pick(3) > 0) continue;
-        const content = await look(buffer);
+        const content = await verify(buffer);
         for (const { text } of content) owed.add(text);
         for (const { text, to, frame } of content.slice(0, pick(content.length + 2))) {
           buffer.acknowledge({ acked: to, frame });
