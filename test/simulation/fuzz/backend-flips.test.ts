@@ -9,19 +9,19 @@ const { bytes, hashes } = await writtenFile(1, 30);
 const pageAt = (random: Random) => below(random, bytes.length / PAGE_BYTES) * PAGE_BYTES;
 
 /** Few bits of a file are LMDB metadata, so most positions target the meta pages and the ends of other pages. */
-const PLACES: Readonly<Record<string, (random: Random) => number>> = {
+const POSITIONS: Readonly<Record<string, (random: Random) => number>> = {
   anywhere: (random) => below(random, bytes.length),
   "in a meta page": (random) => below(random, 2) * PAGE_BYTES + below(random, 168),
   "at the beginning of a page": (random) => pageAt(random) + below(random, 40),
   "at the end of a page": (random) => pageAt(random) + PAGE_BYTES - 1 - below(random, 200),
 };
 
-for (const [where, place] of Object.entries(PLACES)) {
+for (const [where, position] of Object.entries(POSITIONS)) {
   test(`LmdbBackend.open() reports a flipped bit ${where}, unless it is harmless`, async (report) => {
     const folder = temporaryFolder("flips");
     await forSeeds({ count: 50, expected: ["named", "harmless"], report }, async (random) => {
       const flipped = Buffer.from(bytes);
-      const at = place(random);
+      const at = position(random);
       flipped.writeUInt8(bytes.readUInt8(at) ^ (1 << below(random, 8)), at);
       const hash = await openBytes(flipped, folder);
       if (hash === undefined) return "named";

@@ -11,11 +11,11 @@ const EDGES = [0, 1, 0x7f, 0x80, 0xff, 0x7fff, 0xffff, 0x7fffffff, 0x80000000, 0
 /** Like {@link forSeeds}, with memory and CPU limits for each case. */
 export function fuzz<Outcome extends string>(
   seeds: Seeds<NoInfer<Outcome>>,
-  play: (random: Random, seed: number) => Outcome | Promise<Outcome>,
+  runCase: (random: Random, seed: number) => Outcome | Promise<Outcome>,
 ): Promise<void> {
   return forSeeds<Outcome>(seeds, async (random, seed) => {
     const [bytes, cpu] = [heldBytes(), process.cpuUsage()];
-    const outcome = await play(random, seed);
+    const outcome = await runCase(random, seed);
     assert.ok(heldBytes() - bytes < CASE_BYTES_MAX, "the case takes bounded memory");
     assert.ok(process.cpuUsage(cpu).user / 1_000 < CASE_CPU_MS_MAX, "the case takes bounded work");
     return outcome;
@@ -37,11 +37,11 @@ export async function readOrRefused(codes: RegExp, parse: () => unknown): Promis
 export function overwritten(
   input: Buffer,
   random: Random,
-  place = () => below(random, input.length),
+  position = () => below(random, input.length),
 ): Buffer {
   const bytes = Buffer.from(input);
   for (let left = 1 + below(random, 4); left > 0 && bytes.length > 0; left -= 1) {
-    const at = place();
+    const at = position();
     const edge = Buffer.alloc(4);
     edge.writeUInt32LE(pick(random, EDGES));
     const from = below(random, bytes.length);

@@ -50,13 +50,13 @@ test("HpackDecoder decodes arbitrary blocks within its size limit and input boun
     }));
     for (const block of [...BLOCKS, ECHO]) {
       const changed = random.next() < 0.1 ? randomBytes(random, below(random, 30)) : mutated(block, random);
-      const packed = random.next() < 0.7 ? block : changed;
+      const input = random.next() < 0.7 ? block : changed;
       const [first, second] = decoders.map(({ decoder, around }) => {
         try {
           return decoder.decode({
-            bytes: Buffer.concat([around, packed, around]),
+            bytes: Buffer.concat([around, input, around]),
             start: 8,
-            end: 8 + packed.length,
+            end: 8 + input.length,
           });
         } catch (error) {
           if (error instanceof ConnectionError) return error.message;

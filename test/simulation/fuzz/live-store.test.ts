@@ -20,7 +20,7 @@ import { randomMessage } from "./random-message.ts";
 import { below, forSeeds, pick } from "./seeds.ts";
 
 const MIB = 1024 * 1024;
-const PATIENCE = { timeoutMs: 60_000 };
+const TIMEOUT = { timeoutMs: 60_000 };
 /** Methods that are safe to fuzz: none can add a member, enable authentication or raise an alarm. */
 const METHODS = [
   ...["Range", "Put", "DeleteRange", "Txn", "Txn", "Txn", "Compact"].map((name) => `KV/${name}`),
@@ -44,7 +44,7 @@ let reports = 0;
 async function heldBytes(): Promise<number> {
   reports += 1;
   process.kill(store.pid, "SIGUSR2");
-  return Number((await store.waitForLine(`report ${reports} holds`, PATIENCE)).split(" ").at(-1));
+  return Number((await store.waitForLine(`report ${reports} holds`, TIMEOUT)).split(" ").at(-1));
 }
 
 /** Opens streams with large responses, and never reads them. */
@@ -97,8 +97,8 @@ test("logstore rejects oversized headers and malformed requests in HTTP/1 and HT
   assert.match(String(await exchange(url, "GET /health HTTP/1.1\r\nno colon\r\n\r\n")), /^HTTP\/1.1 400 /);
   const piece = encodeHeaders({ huge: "x".repeat(16_000) });
   const pieces = Array.from({ length: 5 }, () => frame(FRAME.continuation, 0, 1, piece));
-  const answer = await exchange(url, Buffer.concat([HELLO, frame(FRAME.headers, 0, 1), ...pieces]));
-  assert.match(String(framesOf(answer).at(-1)?.payload), /A header block is too long/);
+  const response = await exchange(url, Buffer.concat([HELLO, frame(FRAME.headers, 0, 1), ...pieces]));
+  assert.match(String(framesOf(response).at(-1)?.payload), /A header block is too long/);
 });
 
 test("logstore keeps at most two copies for unread snapshots, rejects excess requests, and cleans up", async () => {
@@ -109,23 +109,23 @@ test("logstore keeps at most two copies for unread snapshots, rejects excess req
     const { code, text } = await Promise.race(streams.map(statusOf));
     assert.equal(code, GRPC_CODE.resourceExhausted);
     assert.match(text, /too many snapshots at once/);
-    await eventually(() => assert.equal(copies().length, SNAPSHOT_LIMITS.copies), PATIENCE);
+    await eventually(() => assert.equal(copies().length, SNAPSHOT_LIMITS.copies), TIMEOUT);
     await fixture.put([10]);
   }
   using next = new BadClient(url);
   const save = () => next.call("Maintenance/Snapshot", Buffer.alloc(0));
-  await eventually(async () => assert.equal((await save()).code, 0), PATIENCE);
-  await eventually(() => assert.deepEqual(copies(), []), PATIENCE);
+  await eventually(async () => assert.equal((await save()).code, 0), TIMEOUT);
+  await eventually(() => assert.deepEqual(copies(), []), TIMEOUT);
 });
 
 test("logstore frees the memory of unread streams and broken connections", async () => {
   const random = seededRandom(1);
   const limit = (await heldBytes()) + 8 * MIB;
-  const patience = { ...PATIENCE, intervalMs: 200 };
+  const polling = { ...TIMEOUT, intervalMs: 200 };
   const round = async () => {
     using client = new BadClient(url);
     await openAndNeverRead(client);
-    await eventually(async () => assert.ok((await heldBytes()) > limit, "the unread answers show"), patience);
+    await eventually(async () => assert.ok((await heldBytes()) > limit, "the unread answers show"), polling);
     await fixture.put([10]);
     const blocks = ["Maintenance/Status", "Watch/Watch"].map((method) => block(`/etcdserverpb.${method}`));
     for (let count = 0; count < 40; count += 1) {
@@ -136,7 +136,7 @@ test("logstore frees the memory of unread streams and broken connections", async
     }
   };
   for (let count = 0; count < 2; count += 1) await round();
-  await eventually(async () => assert.ok((await heldBytes()) < limit), patience);
+  await eventually(async () => assert.ok((await heldBytes()) < limit), polling);
 });
 
 test("logstore responds to any request with a result or a descriptive status", async (report) => {
@@ -158,7 +158,7 @@ test("logstore responds to any request with a result or a descriptive status", a
 });
 
 test("logstore has leaked no file descriptor, has logged no error, and restarts from its WAL", async () => {
-  await eventually(() => assert.ok(descriptors() <= descriptorsAtStart + 1, `${descriptors()}`), PATIENCE);
+  await eventually(() => assert.ok(descriptors() <= descriptorsAtStart + 1, `${descriptors()}`), TIMEOUT);
   assert.doesNotMatch(store.output(), /"level":[56]0/);
   fixture.acknowledged.clear();
   await fixture.put([100]);

@@ -15,12 +15,12 @@ export interface Seeds<Outcome extends string> {
 /** Runs one case per seed, starting at 1, and reports the count of each outcome. A failure includes its seed. */
 export async function forSeeds<Outcome extends string>(
   { count, expected, report }: Seeds<NoInfer<Outcome>>,
-  play: (random: Random, seed: number) => Outcome | Promise<Outcome>,
+  runCase: (random: Random, seed: number) => Outcome | Promise<Outcome>,
 ): Promise<void> {
   const outcomes = new Map<Outcome, number>();
   for (let seed = ONLY ?? 1; seed <= (ONLY ?? count * TIMES); seed += 1) {
     try {
-      const outcome = await play(seededRandom(seed), seed);
+      const outcome = await runCase(seededRandom(seed), seed);
       outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
     } catch (cause) {
       throw new Error(`FUZZ_SEED=${seed} fails: ${cause}`, { cause });

@@ -6,7 +6,7 @@ import { BATCH_BYTES, TOPICS, type World } from "./world.ts";
 
 /** More processes with one identity would do nothing but fence each other. */
 const RIVALS_MAX = 3;
-const SPELLS_MS = [50, 500, 3_000, 12_000];
+const FAULT_DURATIONS_MS = [50, 500, 3_000, 12_000];
 
 interface Event {
   readonly weight: number;
@@ -36,7 +36,7 @@ export const EVENTS = {
     act: (world, { awake }) =>
       withOne(world, awake, (agent) => {
         agent.time.freeze();
-        afterSpell(world, () => agent.isAlive && agent.time.thaw());
+        healLater(world, () => agent.isAlive && agent.time.thaw());
       }),
   },
   "a zombie gets a successor": {
@@ -44,8 +44,8 @@ export const EVENTS = {
     act: (world, agents) =>
       withOne(world, agents.awake, (zombie) => {
         if (agents.of(zombie.identity).length >= RIVALS_MAX) return;
-        if (world.dice.chance(0.6)) zombie.time.freeze();
-        afterSpell(world, () => zombie.isAlive && zombie.time.thaw());
+        if (world.rng.chance(0.6)) zombie.time.freeze();
+        healLater(world, () => zombie.isAlive && zombie.time.thaw());
         agents.start(zombie.identity);
       }),
   },
@@ -74,14 +74,15 @@ export const EVENTS = {
   },
   "a broker is away": {
     weight: 1,
-    act: (world) => world.takeAway(world.dice.pick(NODES), world.dice.below(world.dice.pick(SPELLS_MS))),
+    act: (world) =>
+      world.takeOffline(world.rng.pick(NODES), world.rng.below(world.rng.pick(FAULT_DURATIONS_MS))),
   },
   "a partition lacks replicas": {
     weight: 1,
     act: (world) =>
       withOne(world, world.cluster.partitions, (partition) => {
         partition.lacksReplicas = true;
-        afterSpell(world, () => Object.assign(partition, { lacksReplicas: false }));
+        healLater(world, () => Object.assign(partition, { lacksReplicas: false }));
       }),
   },
   "a topic is forbidden": {
@@ -90,14 +91,14 @@ export const EVENTS = {
       withOne(world, [...world.cluster.topics], ([name, topic]) => {
         topic.isForbidden = true;
         // Nothing progresses without the positions topic, so it always recovers. Others may stay forbidden.
-        if (name === POSITIONS_TOPIC || world.dice.chance(0.6))
-          afterSpell(world, () => Object.assign(topic, { isForbidden: false }));
+        if (name === POSITIONS_TOPIC || world.rng.chance(0.6))
+          healLater(world, () => Object.assign(topic, { isForbidden: false }));
       }),
   },
   "a topic gets another limit": {
     weight: 1,
-    act: ({ cluster, dice }) =>
-      Object.assign(cluster.topics.get(dice.pick(TOPICS)) ?? {}, { batchBytesMax: dice.pick(BATCH_BYTES) }),
+    act: ({ cluster, rng }) =>
+      Object.assign(cluster.topics.get(rng.pick(TOPICS)) ?? {}, { batchBytesMax: rng.pick(BATCH_BYTES) }),
   },
   "positions are compacted": { weight: 3, act: (world) => compact(world, { isOverdue: false }) },
   "the transactional ids expire": { weight: 0.5, act: ({ cluster }) => cluster.coordinator.expire() },
@@ -105,32 +106,32 @@ export const EVENTS = {
 
 export type EventName = keyof typeof EVENTS;
 
-function write({ dice, files }: World, kind: LineKind): void {
-  const file = dice.pick(files);
-  for (let left = kind === "plain" ? 1 + dice.below(12) : 1; left > 0; left -= 1)
-    file.append(kind, dice.below(40));
+function write({ rng, files }: World, kind: LineKind): void {
+  const file = rng.pick(files);
+  for (let left = kind === "plain" ? 1 + rng.below(12) : 1; left > 0; left -= 1)
+    file.append(kind, rng.below(40));
 }
 
 function restart(world: World, agents: Agents, how: "kill" | "stop"): void {
   withOne(world, agents.awake, (agent) => {
     agent[how]();
     // Tombstones are retained for a day, longer than any read. So expire them only while no agent is running.
-    if (agents.living.length === 0 && world.dice.chance(0.3)) compact(world, { isOverdue: true });
+    if (agents.living.length === 0 && world.rng.chance(0.3)) compact(world, { isOverdue: true });
     if (agents.of(agent.identity).length === 0) agents.start(agent.identity);
   });
 }
 
-function compact({ cluster, dice }: World, how: { readonly isOverdue: boolean }): void {
-  cluster.topics.get(POSITIONS_TOPIC)?.partitions[0]?.compact(dice.pick([1, dice.random.next()]), how);
+function compact({ cluster, rng }: World, how: { readonly isOverdue: boolean }): void {
+  cluster.topics.get(POSITIONS_TOPIC)?.partitions[0]?.compact(rng.pick([1, rng.random.next()]), how);
 }
 
-function withOne<Item>({ dice }: World, among: readonly Item[], act: (item: Item) => void): void {
-  if (among.length > 0) act(dice.pick(among));
+function withOne<Item>({ rng }: World, among: readonly Item[], act: (item: Item) => void): void {
+  if (among.length > 0) act(rng.pick(among));
 }
 
 /** The maximum duration of a transient fault. */
-export const SPELL_MAX_MS = Math.max(...SPELLS_MS);
+export const FAULT_DURATION_MAX_MS = Math.max(...FAULT_DURATIONS_MS);
 
-function afterSpell({ timeline, dice }: World, end: () => void): void {
-  timeline.after(dice.below(dice.pick(SPELLS_MS)), end);
+function healLater({ timeline, rng }: World, end: () => void): void {
+  timeline.after(rng.below(rng.pick(FAULT_DURATIONS_MS)), end);
 }

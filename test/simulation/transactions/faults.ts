@@ -10,25 +10,25 @@ import { Transaction } from "../../../logagent/outputs/transactions/transaction.
 
 type Mock = TestContext["mock"];
 
-export interface Fault {
+export interface Mutation {
   /** The seed that last detected this bug. The search starts there to save time, then tries the other seeds. */
   readonly seed: number;
-  switchOn(mock: Mock): void;
+  install(mock: Mock): void;
 }
 
 /** Deliberate bugs for mutation testing. Each mocks methods of the agent for the duration of one test. */
-export const FAULTS: Readonly<Record<string, Fault>> = {
+export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   "lines that are committed without their position": {
     seed: 1,
-    switchOn: (mock) => mock.method(Transaction.prototype, "positions", () => []),
+    install: (mock) => mock.method(Transaction.prototype, "positions", () => []),
   },
   "an abort that commits": {
     seed: 2,
-    switchOn: (mock) => mock.method(ProducerEpoch.prototype, "abort", ProducerEpoch.prototype.commit),
+    install: (mock) => mock.method(ProducerEpoch.prototype, "abort", ProducerEpoch.prototype.commit),
   },
   "lines that are acknowledged while their commit is on its way": {
     seed: 1,
-    switchOn(mock) {
+    install(mock) {
       const { commit } = KafkaProducer.prototype;
       mock.method(
         KafkaProducer.prototype,
@@ -41,15 +41,15 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "an unanswered commit that counts as aborted": {
     seed: 463,
-    switchOn: (mock) => misjudge(mock, "committed", "aborted"),
+    install: (mock) => misreportOutcome(mock, "committed", "aborted"),
   },
   "an aborted transaction that counts as committed": {
     seed: 7,
-    switchOn: (mock) => misjudge(mock, "aborted", "committed"),
+    install: (mock) => misreportOutcome(mock, "aborted", "committed"),
   },
   "a zombie that takes its successor for a timeout": {
     seed: 13,
-    switchOn(mock) {
+    install(mock) {
       const { recover } = SessionProducers.prototype;
       const { read } = KafkaTransactionalDestination.prototype;
       let reader: KafkaTransactionalDestination | undefined;
@@ -66,12 +66,12 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
         SessionProducers.prototype,
         "recover",
         async function (this: SessionProducers, ...args: Parameters<typeof recover>) {
-          const verdict = await recover.apply(this, args);
-          if (verdict.kind !== "superseded") return verdict;
+          const outcome = await recover.apply(this, args);
+          if (outcome.kind !== "superseded") return outcome;
           const producer = await reader
             ?.fence({ signal: new AbortController().signal })
             .catch(() => undefined);
-          if (producer === undefined) return verdict;
+          if (producer === undefined) return outcome;
           Object.defineProperty(this, "producer", { value: producer, configurable: true });
           return { kind: "aborted" };
         },
@@ -80,7 +80,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "an epoch that goes on while an EndTxn is astray": {
     seed: 99,
-    switchOn(mock) {
+    install(mock) {
       const { commit } = ProducerEpoch.prototype;
       mock.method(
         ProducerEpoch.prototype,
@@ -94,7 +94,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "a plain abort while a batch is astray": {
     seed: 84,
-    switchOn: (mock) =>
+    install: (mock) =>
       mock.method(
         ProducerEpoch.prototype,
         "abortByFencing",
@@ -105,14 +105,14 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "a reader that takes aborted positions": {
     seed: 7,
-    switchOn(mock) {
+    install(mock) {
       const { read } = FETCH;
       mock.method(FETCH, "read", (...args: Parameters<typeof read>) => ({ ...read(...args), aborted: [] }));
     },
   },
   "a reader that ends at the last stable offset": {
     seed: 2,
-    switchOn(mock) {
+    install(mock) {
       const { write } = LIST_OFFSETS;
       mock.method(LIST_OFFSETS, "write", (...[writer, ...rest]: Parameters<typeof write>) => {
         const int8 = writer.int8.bind(writer);
@@ -123,11 +123,11 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "a task whose lines are committed after its end": {
     seed: 14,
-    switchOn: (mock) => mock.method(Committer.prototype, "letGo", () => undefined),
+    install: (mock) => mock.method(Committer.prototype, "letGo", () => undefined),
   },
   "a stuck topic that stays in every transaction": {
     seed: 4,
-    switchOn(mock) {
+    install(mock) {
       mock.getter(TopicBacklog.prototype, "trialAtMs", () => undefined);
       mock.getter(TopicBacklog.prototype, "isCandidate", function (this: TopicBacklog) {
         return this.txnBatches.length > 0;
@@ -136,14 +136,18 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
 };
 
-function misjudge(mock: Mock, truth: "committed" | "aborted", verdict: "committed" | "aborted"): void {
+function misreportOutcome(
+  mock: Mock,
+  truth: "committed" | "aborted",
+  outcome: "committed" | "aborted",
+): void {
   const { recover } = SessionProducers.prototype;
   mock.method(
     SessionProducers.prototype,
     "recover",
     async function (this: SessionProducers, ...args: Parameters<typeof recover>) {
       const found = await recover.apply(this, args);
-      return found.kind === truth ? { kind: verdict } : found;
+      return found.kind === truth ? { kind: outcome } : found;
     },
   );
 }

@@ -40,8 +40,8 @@ export class Commits {
     const before = this.#files.map((file) => this.positionOf(file));
     for (const { partition, records } of parts) {
       for (const record of records) {
-        if (partition.topic === POSITIONS_TOPIC) this.#enterPosition(record);
-        else this.#enterLine(partition, record);
+        if (partition.topic === POSITIONS_TOPIC) this.#addPosition(record);
+        else this.#addLine(partition, record);
       }
     }
     for (const [index, file] of this.#files.entries()) {
@@ -68,23 +68,23 @@ export class Commits {
     for (const partition of partitions) {
       hold(
         "no transaction hangs",
-        partition.stableEnd === partition.end,
-        () => `${partition} from ${partition.stableEnd}`,
+        partition.lastStableOffset === partition.end,
+        () => `${partition} from ${partition.lastStableOffset}`,
       );
       if (partition.topic !== POSITIONS_TOPIC)
         seen.push(...readCommitted(partition).map((one) => this.#lineOf(one)));
     }
-    const owed = this.#files.flatMap(({ lines }) => lines.filter(({ kind }) => kind === "plain"));
-    const isExact = seen.length === owed.length && new Set(seen).isSupersetOf(new Set(owed));
-    hold("a reader sees each line once", isExact, () => `${seen.length} of ${owed.length}`);
+    const expected = this.#files.flatMap(({ lines }) => lines.filter(({ kind }) => kind === "plain"));
+    const isExact = seen.length === expected.length && new Set(seen).isSupersetOf(new Set(expected));
+    hold("a reader sees each line once", isExact, () => `${seen.length} of ${expected.length}`);
   }
 
-  #enterPosition({ key, value }: LogRecord): void {
+  #addPosition({ key, value }: LogRecord): void {
     if (value === undefined) this.positions.delete(`${key}`);
     else this.positions.set(`${key}`, `${value}`);
   }
 
-  #enterLine(partition: Partition, record: LogRecord): void {
+  #addLine(partition: Partition, record: LogRecord): void {
     const line = this.#lineOf(record);
     const { file, number } = line;
     hold("a line goes to its topic", partition.topic === file.topic, () => `${line.text} in ${partition}`);

@@ -11,7 +11,7 @@ import type { ProcessTime } from "./timeline.ts";
 import type { World } from "./world.ts";
 
 /** Faults that can hit a request. "cut off" models a proxy that resets the client but still forwards the request. */
-const MISHAPS = [
+const NETWORK_FAULTS = [
   "request lost",
   "request swallowed",
   "request late",
@@ -25,9 +25,9 @@ const MISHAPS = [
 ] as const;
 const LATE_MS = [20, 100, 400, 1_500, 5_000];
 /** Broker outage durations. The longer one exceeds the agent's commit timeout. */
-const AWAY_MS = [500, 20_000];
+const OUTAGES_MS = [500, 20_000];
 /** The probability that a held request arrives right after a Produce, where it does the most harm. */
-const RELEASE = 0.25;
+const RELEASE_RATE = 0.25;
 /** A normal sequence has a few hundred. */
 const REQUESTS_MAX = 10_000;
 
@@ -72,7 +72,7 @@ class Link extends EventEmitter {
   #isBroken = false;
   #isMute = false;
   #lastRequestAtMs = 0;
-  #lastAnswerAtMs = 0;
+  #lastResponseAtMs = 0;
 
   constructor(world: World, client: Client, node: number) {
     super();
@@ -80,8 +80,8 @@ class Link extends EventEmitter {
     this.#client = client;
     this.#node = node;
     world.timeline.after(world.latencyMs(), () => {
-      if (world.nodesAway.has(node)) this.#fail("ECONNREFUSED");
-      else this.#tell(() => this.emit("connect"));
+      if (world.offlineNodes.has(node)) this.#fail("ECONNREFUSED");
+      else this.#deliver(() => this.emit("connect"));
     });
   }
 
@@ -114,27 +114,27 @@ class Link extends EventEmitter {
 
   #send(frame: Buffer): void {
     const world = this.#world;
-    const { timeline, dice } = world;
+    const { timeline, rng } = world;
     if (this.#isSevered) return;
-    const mishap = this.#mishapOf(frame);
-    const lateMs = mishap === undefined ? 0 : dice.below(dice.pick(LATE_MS));
-    if (mishap !== undefined) world.note(mishap, () => `${this.#client.host} ${nameOf(frame)}, ${lateMs} ms`);
-    if (mishap === "request lost" || mishap?.endsWith("cut off")) this.#fail("ECONNRESET");
-    this.#isSevered ||= mishap === "request swallowed";
-    if (mishap === "request lost" || mishap === "request swallowed") return;
-    if (mishap === "request repeated") timeline.after(lateMs, () => this.#serve(frame));
-    const delayMs = world.latencyMs() + (mishap?.startsWith("request late") ? lateMs : 0);
+    const fault = this.#pickFault(frame);
+    const lateMs = fault === undefined ? 0 : rng.below(rng.pick(LATE_MS));
+    if (fault !== undefined) world.note(fault, () => `${this.#client.host} ${nameOf(frame)}, ${lateMs} ms`);
+    if (fault === "request lost" || fault?.endsWith("cut off")) this.#fail("ECONNRESET");
+    this.#isSevered ||= fault === "request swallowed";
+    if (fault === "request lost" || fault === "request swallowed") return;
+    if (fault === "request repeated") timeline.after(lateMs, () => this.#serve(frame));
+    const delayMs = world.latencyMs() + (fault?.startsWith("request late") ? lateMs : 0);
     this.#lastRequestAtMs = Math.max(this.#lastRequestAtMs, timeline.nowMs + delayMs);
     timeline.after(this.#lastRequestAtMs - timeline.nowMs, () => {
-      if (mishap === "request held, and cut off")
+      if (fault === "request held, and cut off")
         return void world.heldRequests.push(() => this.#serve(frame));
       const served = this.#serve(frame);
-      if (nameOf(frame) === "Produce" && dice.chance(RELEASE)) world.heldRequests.shift()?.();
-      if (mishap === "answer lost with its broker") world.takeAway(this.#node, dice.pick(AWAY_MS));
-      this.#isMute ||= mishap === "answer swallowed";
-      if (served === undefined || mishap?.startsWith("answer lost")) this.#fail("ECONNRESET");
+      if (nameOf(frame) === "Produce" && rng.chance(RELEASE_RATE)) world.heldRequests.shift()?.();
+      if (fault === "answer lost with its broker") world.takeOffline(this.#node, rng.pick(OUTAGES_MS));
+      this.#isMute ||= fault === "answer swallowed";
+      if (served === undefined || fault?.startsWith("answer lost")) this.#fail("ECONNRESET");
       else if (!this.#isMute)
-        this.#answer(served.frame, served.waitMs + (mishap === "answer late" ? lateMs : 0));
+        this.#respond(served.frame, served.waitMs + (fault === "answer late" ? lateMs : 0));
     });
   }
 
@@ -142,42 +142,47 @@ class Link extends EventEmitter {
    * TCP does not duplicate requests, so duplicates that the client is unaware of are injected only with transaction
    * version 2. Before that, a broker applies a duplicate EndTxn to the next transaction, and no client can prevent it.
    */
-  #mishapOf(frame: Buffer): (typeof MISHAPS)[number] | undefined {
-    const { dice, weather, cluster } = this.#world;
-    if (!dice.chance(weather.mishaps * (nameOf(frame) === "EndTxn" ? 3 : 1))) return undefined;
-    const mishap = dice.pick(MISHAPS);
-    return mishap === "request repeated" && cluster.release.transactionVersion < 2
+  #pickFault(frame: Buffer): (typeof NETWORK_FAULTS)[number] | undefined {
+    const { rng, faultRates, cluster } = this.#world;
+    if (!rng.chance(faultRates.network * (nameOf(frame) === "EndTxn" ? 3 : 1))) return undefined;
+    const fault = rng.pick(NETWORK_FAULTS);
+    return fault === "request repeated" && cluster.release.transactionVersion < 2
       ? "request late, and cut off"
-      : mishap;
+      : fault;
   }
 
   #serve(frame: Buffer) {
     const world = this.#world;
     const { host } = this.#client;
     // Once a connection has lost a request, it must lose all later ones.
-    if (world.nodesAway.has(this.#node)) this.#isBroken = true;
+    if (world.offlineNodes.has(this.#node)) this.#isBroken = true;
     if (this.#isBroken) return undefined;
     const served = serve(world.cluster, frame, { node: this.#node, host });
-    world.note("request", () => `${host} to ${this.#node}: ${served.tell()}`);
+    world.note("request", () => `${host} to ${this.#node}: ${served.format()}`);
     const requests = world.counts.get("request") ?? 0;
     hold("no agent floods the brokers", requests <= REQUESTS_MAX, () => `${requests} requests`);
     return served;
   }
 
-  #answer(frame: Buffer, extraMs: number): void {
+  #respond(frame: Buffer, extraMs: number): void {
     const { timeline } = this.#world;
-    this.#lastAnswerAtMs = Math.max(this.#lastAnswerAtMs, timeline.nowMs + this.#world.latencyMs() + extraMs);
-    timeline.after(this.#lastAnswerAtMs - timeline.nowMs, () => this.#tell(() => this.emit("data", frame)));
+    this.#lastResponseAtMs = Math.max(
+      this.#lastResponseAtMs,
+      timeline.nowMs + this.#world.latencyMs() + extraMs,
+    );
+    timeline.after(this.#lastResponseAtMs - timeline.nowMs, () =>
+      this.#deliver(() => this.emit("data", frame)),
+    );
   }
 
   #fail(code: string): void {
     this.#isSevered = true;
     this.#isMute = true;
     const fail = () => this.destroy(new CodedError(code, `the model says ${code}`));
-    this.#world.timeline.after(this.#world.latencyMs(), () => this.#tell(fail));
+    this.#world.timeline.after(this.#world.latencyMs(), () => this.#deliver(fail));
   }
 
-  #tell(act: () => void): void {
+  #deliver(act: () => void): void {
     this.#client.time.whenAwake(() => {
       if (!this.#isClosed) act();
     });

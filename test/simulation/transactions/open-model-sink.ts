@@ -20,29 +20,29 @@ export function openModelSink(
   world: World,
   { host, time, identity }: Client & { readonly identity: string },
 ): TransactionalSink {
-  const { dice, scenario } = world;
+  const { rng, scenario } = world;
   const write = (line: string) => scenario?.push(`    ${host} ${line.trim()}`);
   const logger = scenario === undefined ? SILENT : pino({ base: null, timestamp: false }, { write });
-  const deps = { clock: time, random: seededRandom(dice.below(2 ** 32)), logger };
+  const deps = { clock: time, random: seededRandom(rng.below(2 ** 32)), logger };
   const kafka: KafkaOptions = {
     ...DEFAULTS,
     brokers: [`${host}:${FIRST_PORT}`],
-    requestTimeoutMs: dice.pick([1_000, 4_000]),
+    requestTimeoutMs: rng.pick([1_000, 4_000]),
   };
   const options = {
     id: `logagent-${identity}`,
     positionsTopic: POSITIONS_TOPIC,
-    timeoutMs: dice.pick([2_000, 15_000]),
+    timeoutMs: rng.pick([2_000, 15_000]),
   };
   return new TransactionSink({
     identity,
     destination: new KafkaTransactionalDestination(kafka, options, deps),
     limits: {
-      lingerMs: dice.pick([0, 40, 200]),
-      bytes: dice.pick([2_000, 8_000, 1_000_000]),
+      lingerMs: rng.pick([0, 40, 200]),
+      bytes: rng.pick([2_000, 8_000, 1_000_000]),
       timeoutMs: options.timeoutMs,
     },
     deps,
-    budget: new MemoryBudget(dice.pick([64 * 1024, 64 * 1024 * 1024])),
+    budget: new MemoryBudget(rng.pick([64 * 1024, 64 * 1024 * 1024])),
   });
 }

@@ -1,18 +1,18 @@
 import { hold } from "../../support/simulation/violation.ts";
 import { Agents } from "./agents.ts";
-import { EVENTS, type EventName, SPELL_MAX_MS } from "./events.ts";
+import { EVENTS, type EventName, FAULT_DURATION_MAX_MS } from "./events.ts";
 import type { LogFile } from "./log-file.ts";
 import { replaceSockets } from "./network.ts";
-import { addStranger } from "./stranger.ts";
-import { atRest } from "./timeline.ts";
-import { CALM, TOPICS, World } from "./world.ts";
+import { addAbandonedTransaction } from "./stranger.ts";
+import { drainEventLoop } from "./timeline.ts";
+import { NO_FAULTS, TOPICS, World } from "./world.ts";
 
 const EVENTS_MIN = 10;
 const EVENTS_MAX = 60;
 const GAPS_MS = [2, 20, 60, 200, 1_000];
 /** An upper bound on all backoffs and timeouts after the faults end. */
 const RECOVERY_MAX_MS = 180_000;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** Longer than any transaction timeout. */
 const IDLE_MS = 30_000;
 
@@ -28,10 +28,10 @@ export interface Outcome {
 export async function runSequence(seed: number, { keepsScenario = false } = {}): Promise<Outcome> {
   const world = new World(seed, { keepsScenario });
   const agents = new Agents(world);
-  addStranger(world, seed);
+  addAbandonedTransaction(world, seed);
   const restoreSockets = replaceSockets(world, (host) => agents.all.find((agent) => agent.host === host));
   try {
-    await liveThroughFaults(world, agents);
+    await runWithFaults(world, agents);
     await recover(world, agents);
   } catch (error) {
     world.violation ??= error;
@@ -45,7 +45,7 @@ export async function runSequence(seed: number, { keepsScenario = false } = {}):
   };
   for (const agent of agents.living) agent.kill();
   // Let pending callbacks run before the real sockets are restored.
-  await atRest();
+  await drainEventLoop();
   restoreSockets();
   return outcome;
 }
@@ -56,33 +56,33 @@ export function report({ seed, violation, scenario }: Outcome): string {
   return [...scenario, what, `again: npm run soak -- transactions --seed ${seed}`].join("\n");
 }
 
-async function liveThroughFaults(world: World, agents: Agents): Promise<void> {
-  const { dice } = world;
+async function runWithFaults(world: World, agents: Agents): Promise<void> {
+  const { rng } = world;
   const names = Object.keys(EVENTS) as EventName[];
-  const chosen = names.filter((name) => name === "lines are written" || dice.chance(0.6));
+  const chosen = names.filter((name) => name === "lines are written" || rng.chance(0.6));
   const tickets = chosen.flatMap((name) => Array.from({ length: 10 * EVENTS[name].weight }, () => name));
-  world.weather = { mishaps: dice.pick([0, 0.01, 0.04, 0.1]), hiccups: dice.pick([0, 0.01, 0.05]) };
+  world.faultRates = { network: rng.pick([0, 0.01, 0.04, 0.1]), broker: rng.pick([0, 0.01, 0.05]) };
   // A missing topic stays stuck until recovery.
-  for (const topic of TOPICS) if (dice.chance(0.93)) world.createTopic(topic);
+  for (const topic of TOPICS) if (rng.chance(0.93)) world.createTopic(topic);
   for (const identity of identitiesOf(world)) agents.start(identity);
-  for (let left = EVENTS_MIN + dice.below(EVENTS_MAX - EVENTS_MIN); left > 0; left -= 1) {
-    const name = dice.pick(tickets);
+  for (let left = EVENTS_MIN + rng.below(EVENTS_MAX - EVENTS_MIN); left > 0; left -= 1) {
+    const name = rng.pick(tickets);
     world.note(name);
     EVENTS[name].act(world, agents);
     agents.ship();
-    await pass(world, dice.below(dice.pick(GAPS_MS)));
+    await pass(world, rng.below(rng.pick(GAPS_MS)));
   }
 }
 
 /** Ends the faults, stuck topics last. One process per identity survives, which may be the zombie. */
 async function recover(world: World, agents: Agents): Promise<void> {
-  const { dice, cluster, files } = world;
+  const { rng, cluster, files } = world;
   world.note("faults end");
-  world.weather = CALM;
+  world.faultRates = NO_FAULTS;
   for (const arrive of world.heldRequests.splice(0)) arrive();
-  await pass(world, SPELL_MAX_MS);
+  await pass(world, FAULT_DURATION_MAX_MS);
   for (const identity of identitiesOf(world)) {
-    const survivor = dice.pick(agents.of(identity));
+    const survivor = rng.pick(agents.of(identity));
     for (const agent of agents.of(identity)) if (agent !== survivor) agent.kill();
   }
   for (const file of files) file.append("plain", 0);
@@ -109,9 +109,9 @@ async function requireShipped(
       shippers.some((one) => one.file === file && one.offset === file.size),
     );
   agents.ship();
-  for (let waitedMs = 0; waitedMs < RECOVERY_MAX_MS && !files.every(isShipped); waitedMs += LOOK_MS) {
+  for (let waitedMs = 0; waitedMs < RECOVERY_MAX_MS && !files.every(isShipped); waitedMs += POLL_MS) {
     for (const agent of agents.living) if (agent.isSuperseded) agent.open();
-    await pass(world, LOOK_MS);
+    await pass(world, POLL_MS);
   }
   const behind = files.filter((file) => !isShipped(file)).map(({ name, topic }) => `${name} of ${topic}`);
   hold(

@@ -21,7 +21,7 @@ const { values } = parseArgs({
 });
 
 /** The totals are saved after this many sequences. */
-const NOTE_EVERY = 500;
+const SAVE_EVERY = 500;
 
 process.exitCode = await (values.seed === undefined ? runMany() : runOne(Number(values.seed)));
 
@@ -45,16 +45,16 @@ async function runMany(): Promise<number> {
   };
   const total = readTotal(values.total, nothing);
   const failedBefore = total.failed.length;
-  const goesOn = () =>
+  const shouldContinue = () =>
     total.sequences < Number(values.sequences) &&
     Date.now() < endMs &&
     total.failed.length - failedBefore < Number(values.failures);
   console.log(
     `${total.sequences} sequences so far, going on with seed ${total.nextSeed}, to ${values.sequences}`,
   );
-  while (goesOn()) {
+  while (shouldContinue()) {
     const before = process.cpuUsage();
-    for (let done = 0; done < NOTE_EVERY && goesOn(); done += 1) {
+    for (let done = 0; done < SAVE_EVERY && shouldContinue(); done += 1) {
       const outcome = await runSequence(total.nextSeed++);
       total.sequences += 1;
       for (const [what, count] of outcome.counts) total.counts[what] = (total.counts[what] ?? 0) + count;

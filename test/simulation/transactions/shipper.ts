@@ -9,7 +9,7 @@ import { positionKey } from "./invariants.ts";
 import type { LogFile } from "./log-file.ts";
 import type { World } from "./world.ts";
 
-const LINES_OF_A_DELIVERY_MAX = 8;
+const LINES_PER_DELIVERY_MAX = 8;
 
 /** The task for one file within one session: a minimal input for the transactional sink. */
 export class Shipper implements PositionedFile, StagedChanges {
@@ -56,7 +56,7 @@ export class Shipper implements PositionedFile, StagedChanges {
     this.#isShipping = true;
     try {
       while (this.#sentTo < file.size && !signal.aborted) {
-        const spans = file.spans(this.#sentTo, 1 + this.#world.dice.below(LINES_OF_A_DELIVERY_MAX));
+        const spans = file.spans(this.#sentTo, 1 + this.#world.rng.below(LINES_PER_DELIVERY_MAX));
         this.#sentTo = spans.to;
         this.#world.note("delivery", () => `${file.name} ${spans.from} to ${spans.to}`);
         const readAtMs = Date.UTC(2030, 0, 1);
@@ -98,7 +98,7 @@ export class Shipper implements PositionedFile, StagedChanges {
   committed(): void {
     if (this.#ending.signal.aborted) return;
     const found = Number(this.#world.commits.positions.get(this.#noteKey) ?? -1);
-    this.#world.watch(() =>
+    this.#world.captureViolation(() =>
       hold(
         "a staged change is confirmed after its commit",
         found >= this.#staged,
@@ -125,15 +125,15 @@ export class Shipper implements PositionedFile, StagedChanges {
     kinds: readonly string[],
   ): void {
     const world = this.#world;
-    const told = () => `${this.id} ${from} to ${to}, ${lines} lines`;
-    world.note("settled", told);
-    world.watch(() => {
-      hold("a lost session settles nothing", !this.#isCutOff, told);
-      hold("a line is settled after its commit", to <= world.commits.positionOf(this.file), told);
-      hold("a line is settled once", from >= this.offset && !this.#settled.has(from), told);
+    const describe = () => `${this.id} ${from} to ${to}, ${lines} lines`;
+    world.note("settled", describe);
+    world.captureViolation(() => {
+      hold("a lost session settles nothing", !this.#isCutOff, describe);
+      hold("a line is settled after its commit", to <= world.commits.positionOf(this.file), describe);
+      hold("a line is settled once", from >= this.offset && !this.#settled.has(from), describe);
       const records = this.file.linesIn(from, to).filter(({ kind }) => kind !== "filtered");
       const isTrue = records.length === lines && records.every(({ kind }) => kinds.includes(kind));
-      hold("a line is settled as what became of it", isTrue, told);
+      hold("a line is settled as what became of it", isTrue, describe);
     });
     if (to > from) this.#settled.set(from, to);
     for (let next = this.#settled.get(this.offset); next !== undefined; next = this.#settled.get(this.offset))

@@ -41,7 +41,7 @@ export class SimAgent {
   open(): void {
     const { signal } = this.#ending;
     this.isSuperseded = false;
-    this.#live(signal).catch((error) => {
+    this.#run(signal).catch((error) => {
       if (!signal.aborted) this.#world.violation ??= error;
     });
   }
@@ -77,7 +77,7 @@ export class SimAgent {
     });
   }
 
-  async #live(signal: AbortSignal): Promise<void> {
+  async #run(signal: AbortSignal): Promise<void> {
     let loss: SessionLoss;
     do {
       const session = await this.sink.open({ signal });
@@ -94,12 +94,12 @@ export class SimAgent {
   #begin({ positions }: Session): void {
     const { files, commits } = this.#world;
     const found = new Map(positions.map(({ key, value }) => [`${key}`, Number(`${value}`)]));
-    const told = () => `${this.host} ${JSON.stringify([...found])}`;
-    this.#world.note("session", told);
+    const describe = () => `${this.host} ${JSON.stringify([...found])}`;
+    this.#world.note("session", describe);
     hold(
       "a session has only the keys of its identity",
       found.keys().every((key) => key.startsWith(`${this.identity}/`)),
-      told,
+      describe,
     );
     this.shippers = files
       .filter(({ identity }) => identity === this.identity)
@@ -110,7 +110,7 @@ export class SimAgent {
         const isCurrent = this.hasHadRival
           ? offset <= commits.positionOf(file)
           : offset === commits.positionOf(file);
-        hold("a session begins at the committed positions", isCurrent && offsets.length <= 1, told);
+        hold("a session begins at the committed positions", isCurrent && offsets.length <= 1, describe);
         return this.#shipperOf(file, offset);
       });
     this.ship();

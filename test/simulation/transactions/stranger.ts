@@ -1,8 +1,8 @@
-import { Dice } from "../fleet/rollouts/dice.ts";
+import { Rng } from "../fleet/rollouts/dice.ts";
 import { POSITIONS_TOPIC } from "./invariants.ts";
 import type { World } from "./world.ts";
 
-const SEED_OF_STRANGER = 1_000_000_007;
+const SEED_OFFSET = 1_000_000_007;
 const SHARE = 0.2;
 const BEGINS_WITHIN_MS = 3_000;
 const TIMEOUT_MS = 8_000;
@@ -11,11 +11,11 @@ const TIMEOUT_MS = 8_000;
  * In some sequences, another producer abandons a transaction in the positions topic. That holds back the last stable
  * offset until the transaction times out.
  */
-export function addStranger(world: World, seed: number): void {
+export function addAbandonedTransaction(world: World, seed: number): void {
   const { cluster, timeline } = world;
-  const dice = new Dice(seed + SEED_OF_STRANGER);
-  if (!dice.chance(SHARE)) return;
-  timeline.after(dice.below(BEGINS_WITHIN_MS), () => {
+  const rng = new Rng(seed + SEED_OFFSET);
+  if (!rng.chance(SHARE)) return;
+  timeline.after(rng.below(BEGINS_WITHIN_MS), () => {
     const [partition] = cluster.topics.get(POSITIONS_TOPIC)?.partitions ?? [];
     if (partition === undefined) return;
     const { producerId, epoch } = cluster.coordinator.init("stranger", TIMEOUT_MS, undefined);

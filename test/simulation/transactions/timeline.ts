@@ -27,7 +27,7 @@ export class Timeline {
   /** Advances by `ms`, or until `isDone()`. Rejects if an event throws. */
   async advance(ms: number, isDone: () => boolean = () => false): Promise<void> {
     const endMs = this.nowMs + ms;
-    await atRest();
+    await drainEventLoop();
     for (
       let next = this.#events.peek();
       next !== undefined && next.atMs <= endMs;
@@ -38,7 +38,7 @@ export class Timeline {
       if (next.act === undefined) continue;
       this.nowMs = next.atMs;
       next.act();
-      await atRest();
+      await drainEventLoop();
     }
     if (!isDone()) this.nowMs = endMs;
   }
@@ -69,12 +69,12 @@ export class ProcessTime implements Clock {
     const signal = options?.signal;
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(signal.reason);
-      const callOff = this.#timeline.after(Math.max(1, ms), () => {
+      const cancel = this.#timeline.after(Math.max(1, ms), () => {
         signal?.removeEventListener("abort", onAbort);
         this.whenAwake(resolve);
       });
       const onAbort = () => {
-        callOff();
+        cancel();
         reject(signal?.reason);
       };
       signal?.addEventListener("abort", onAbort, { once: true });
@@ -98,7 +98,7 @@ export class ProcessTime implements Clock {
 }
 
 /** Resolves once no `setImmediate` callback is pending. */
-export async function atRest(): Promise<void> {
+export async function drainEventLoop(): Promise<void> {
   let turns = 0;
   do {
     hold("the agent comes to rest", turns++ < TURNS_MAX, () => `${turns} turns in one moment`);

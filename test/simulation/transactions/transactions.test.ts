@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { seedsFrom } from "../../support/simulation/seeds-from.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 import { RELEASES } from "./broker/releases.ts";
-import { FAULTS } from "./faults.ts";
+import { MUTATIONS } from "./faults.ts";
 import { type Outcome, report, runSequence } from "./run-sequence.ts";
 
 const SEQUENCES = 60;
@@ -27,7 +27,7 @@ suite("the transactional sink against a model of the brokers", () => {
   test(`keeps its invariants in ${SEQUENCES} sequences`, async () => {
     const seen = new Set<string>();
     for (const seed of seedsFrom(1, SEQUENCES))
-      for (const what of (await lawful(seed)).counts.keys()) seen.add(what);
+      for (const what of (await assertNoViolation(seed)).counts.keys()) seen.add(what);
     assert.deepEqual(
       NEEDED.filter((what) => !seen.has(what)),
       [],
@@ -45,19 +45,19 @@ suite("the transactional sink against a model of the brokers", () => {
 });
 
 suite("the transaction simulation detects", () => {
-  for (const [name, fault] of Object.entries(FAULTS)) {
+  for (const [name, mutation] of Object.entries(MUTATIONS)) {
     test(name, async (t) => {
-      fault.switchOn(t.mock);
-      const found = await firstViolation(fault.seed);
+      mutation.install(t.mock);
+      const found = await firstViolation(mutation.seed);
       t.mock.reset();
       assert.ok(found?.violation instanceof Violation, `seed ${found?.seed}: ${found?.violation}`);
-      await lawful(found.seed);
+      await assertNoViolation(found.seed);
       t.diagnostic(`seed ${found.seed}: ${found.violation.invariant}`);
     });
   }
 });
 
-async function lawful(seed: number): Promise<Outcome> {
+async function assertNoViolation(seed: number): Promise<Outcome> {
   const outcome = await runSequence(seed);
   if (outcome.violation !== undefined) assert.fail(report(await runSequence(seed, { keepsScenario: true })));
   return outcome;

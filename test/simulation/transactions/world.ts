@@ -1,4 +1,4 @@
-import { Dice } from "../fleet/rollouts/dice.ts";
+import { Rng } from "../fleet/rollouts/dice.ts";
 import { Cluster } from "./broker/cluster.ts";
 import { EPOCH_MAX } from "./broker/coordinator.ts";
 import { RELEASES } from "./broker/releases.ts";
@@ -13,26 +13,26 @@ export const BATCH_BYTES = [300, 600, 2_000];
 export const IDENTITIES = ["a", "ab"] as const;
 
 /** Fault probabilities per request. */
-export interface Weather {
-  readonly mishaps: number;
-  readonly hiccups: number;
+export interface FaultRates {
+  readonly network: number;
+  readonly broker: number;
 }
 
-export const CALM: Weather = { mishaps: 0, hiccups: 0 };
+export const NO_FAULTS: FaultRates = { network: 0, broker: 0 };
 
 /** Everything in a sequence except the agents. */
 export class World {
   readonly timeline = new Timeline();
-  readonly dice: Dice;
+  readonly rng: Rng;
   readonly cluster: Cluster;
   readonly files: readonly LogFile[];
   readonly commits: Commits;
-  readonly nodesAway = new Set<number>();
+  readonly offlineNodes = new Set<number>();
   /** Callbacks that deliver the requests which a proxy has held back. */
   readonly heldRequests: (() => void)[] = [];
   /** How often each kind of event occurred. */
   readonly counts = new Map<string, number>();
-  weather = CALM;
+  faultRates = NO_FAULTS;
   /** The first violation. It is stored because the agent may catch what an invariant throws. */
   violation: unknown;
   /** The event log. It is expensive, so it is kept only on request. */
@@ -40,20 +40,20 @@ export class World {
   readonly #latencyMaxMs: number;
 
   constructor(seed: number, { keepsScenario }: { readonly keepsScenario: boolean }) {
-    const dice = new Dice(seed);
-    this.dice = dice;
+    const rng = new Rng(seed);
+    this.rng = rng;
     this.scenario = keepsScenario ? [] : undefined;
-    this.#latencyMaxMs = dice.pick([1, 5, 30]);
-    this.files = filesOf(dice);
+    this.#latencyMaxMs = rng.pick([1, 5, 30]);
+    this.files = filesOf(rng);
     this.commits = new Commits(this.files);
-    const markerMaxMs = dice.pick([1, 10, 150]);
+    const markerMaxMs = rng.pick([1, 10, 150]);
     this.cluster = new Cluster({
-      release: dice.pick(RELEASES),
-      firstEpoch: dice.chance(0.15) ? EPOCH_MAX - dice.below(8) : 0,
+      release: rng.pick(RELEASES),
+      firstEpoch: rng.chance(0.15) ? EPOCH_MAX - rng.below(8) : 0,
       after: (ms, act) => this.timeline.after(ms, act),
-      markerDelayMs: () => dice.below(markerMaxMs),
-      hiccup: (among) => (dice.chance(this.weather.hiccups) ? dice.pick(among) : undefined),
-      fetchBatchesMax: () => dice.pick([1, 3, 20, 1_000, 1_000]),
+      markerDelayMs: () => rng.below(markerMaxMs),
+      transientError: (among) => (rng.chance(this.faultRates.broker) ? rng.pick(among) : undefined),
+      fetchBatchesMax: () => rng.pick([1, 3, 20, 1_000, 1_000]),
       committed: (parts) => this.commits.committed(parts),
       note: (what) => this.note(what),
     });
@@ -61,12 +61,12 @@ export class World {
   }
 
   latencyMs(): number {
-    return 1 + this.dice.below(this.#latencyMaxMs);
+    return 1 + this.rng.below(this.#latencyMaxMs);
   }
 
-  takeAway(node: number, forMs: number): void {
-    this.nodesAway.add(node);
-    this.timeline.after(forMs, () => this.nodesAway.delete(node));
+  takeOffline(node: number, forMs: number): void {
+    this.offlineNodes.add(node);
+    this.timeline.after(forMs, () => this.offlineNodes.delete(node));
   }
 
   note(what: string, detail?: () => string): void {
@@ -75,7 +75,7 @@ export class World {
   }
 
   /** Runs a check inside a callback from the agent, and stores any violation instead of throwing it. */
-  watch(check: () => void): void {
+  captureViolation(check: () => void): void {
     try {
       check();
     } catch (error) {
@@ -84,21 +84,21 @@ export class World {
   }
 
   createTopic(name: string): void {
-    const { cluster, dice } = this;
+    const { cluster, rng } = this;
     if (!cluster.topics.has(name))
-      cluster.create(name, { partitions: 1 + dice.below(3), batchBytesMax: dice.pick(BATCH_BYTES) });
+      cluster.create(name, { partitions: 1 + rng.below(3), batchBytesMax: rng.pick(BATCH_BYTES) });
   }
 }
 
 /** In some sequences a second identity shares the positions topic, and its open transactions block readers. */
-function filesOf(dice: Dice): readonly LogFile[] {
+function filesOf(rng: Rng): readonly LogFile[] {
   const [own, neighbour] = IDENTITIES;
   const owners = [
-    ...Array.from({ length: 1 + dice.below(4) }, () => own),
-    ...(dice.chance(0.3) ? [neighbour] : []),
+    ...Array.from({ length: 1 + rng.below(4) }, () => own),
+    ...(rng.chance(0.3) ? [neighbour] : []),
   ];
   return owners.map(
     (identity, index) =>
-      new LogFile({ identity, name: `f${index}`, topic: dice.pick(TOPICS), isKeyed: dice.chance(0.25) }),
+      new LogFile({ identity, name: `f${index}`, topic: rng.pick(TOPICS), isKeyed: rng.chance(0.25) }),
   );
 }

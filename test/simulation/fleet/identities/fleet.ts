@@ -6,11 +6,11 @@ import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { hold } from "../../../support/simulation/violation.ts";
 import { History } from "../store/history.ts";
 import type { Server } from "./server.ts";
-import type { Surroundings } from "./sim-agent.ts";
+import type { Environment } from "./sim-agent.ts";
 import { SimAgent } from "./sim-agent.ts";
 
 /** A few machines, their agents and a store, on one simulated clock. */
-export class Fleet implements Surroundings {
+export class Fleet implements Environment {
   readonly clock = new ManualClock();
   readonly random: Random;
   readonly servers: Server[] = [];
@@ -74,7 +74,7 @@ export class Fleet implements Surroundings {
     }
   }
 
-  shipped({ pos, server, sender }: Parameters<Surroundings["shipped"]>[0]): void {
+  shipped({ pos, server, sender }: Parameters<Environment["shipped"]>[0]): void {
     const owner = this.#owners.get(pos) ?? server;
     hold("a pos has one owner", owner === server, () => `${pos}: ${owner.name} and ${server.name}`);
     this.#owners.set(pos, server);

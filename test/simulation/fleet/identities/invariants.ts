@@ -28,25 +28,25 @@ export function checkSettled(fleet: Fleet): void {
   for (const agent of fleet.agents) {
     checkIdentity(agent, fleet);
     checkList(agent, fleet);
-    checkTold(agent, fleet, rows);
+    checkStatus(agent, fleet, rows);
   }
 }
 
 function checkIdentity(agent: SimAgent, fleet: Fleet): void {
   const { server, member } = agent;
   const { ip = "" } = runningOf(agent);
-  const say = () => `${server.name} at ${server.address} goes by ${ip}`;
+  const describe = () => `${server.name} at ${server.address} goes by ${ip}`;
   if (server.ip !== "auto") {
-    hold("a written identity stays", ip === server.ip, say);
+    hold("a written identity stays", ip === server.ip, describe);
     return;
   }
   const hasConfig = topicIn(fleet, ip) !== undefined || member.session?.config.state.storeIsOlder === true;
-  hold("only a config keeps a machine from its address", ip === server.address || hasConfig, say);
+  hold("only a config keeps a machine from its address", ip === server.address || hasConfig, describe);
   const hasOwnList = ![undefined, "refused"].includes(topicIn(fleet, server.address ?? ""));
   hold(
     "a machine follows the config of its address",
     ip === server.address || (ip === LOOPBACK && topicIn(fleet, ip) !== undefined) || !hasOwnList,
-    say,
+    describe,
   );
   hold(
     "a config under the loopback address is run",
@@ -55,7 +55,7 @@ function checkIdentity(agent: SimAgent, fleet: Fleet): void {
       server.hadOwnConfig ||
       server.hadTwoAgents ||
       topicIn(fleet, LOOPBACK) === undefined,
-    say,
+    describe,
   );
 }
 
@@ -63,43 +63,43 @@ function checkList(agent: SimAgent, fleet: Fleet): void {
   const { ip = "", topic } = runningOf(agent);
   const { storeIsOlder, failed } = agent.member.session?.config.state ?? NO_CONFIG;
   const named = topicIn(fleet, ip);
-  const say = () => `${agent.server.name} as ${ip} runs ${topic}, the store has ${named}`;
-  hold("a refusal is told", (named === "refused") === (failed !== undefined), say);
+  const describe = () => `${agent.server.name} as ${ip} runs ${topic}, the store has ${named}`;
+  hold("a refusal is told", (named === "refused") === (failed !== undefined), describe);
   const mayKeep =
     named === "refused" ||
     (named === undefined &&
       storeIsOlder &&
       topic !== undefined &&
       fleet.store.get(`/.logagent/seen${configKey(ip)}`) === undefined);
-  hold("a machine runs the list that the store names", topic === named || mayKeep, say);
+  hold("a machine runs the list that the store names", topic === named || mayKeep, describe);
   hold(
     "a list runs under its own identity",
     agent.tasks.every(({ entry, sender }) => sender.ip === ip && entry.topic.startsWith(`${ip}_`)),
-    say,
+    describe,
   );
 }
 
-function checkTold(agent: SimAgent, fleet: Fleet, rows: readonly AgentReport[]): void {
+function checkStatus(agent: SimAgent, fleet: Fleet, rows: readonly AgentReport[]): void {
   const { server } = agent;
   const { ip } = runningOf(agent);
   const row = rows.find(({ id, status }) => id === ip && status?.instance?.host === server.name);
   const flags = row?.status?.flags ?? [];
-  const say = () =>
+  const describe = () =>
     `${server.name} at ${server.address} as ${ip}: ${row?.state} ${row?.configState} ${flags}`;
-  hold("its status is up to date", row !== undefined && row.configState !== "waiting", say);
+  hold("its status is up to date", row !== undefined && row.configState !== "waiting", describe);
   const isShared = [...fleet.agents].some((other) => other !== agent && runningOf(other).ip === ip);
   hold(
     "all who share an identity are told, and nobody else",
     isShared === flags.some((flag) => /^identity-(contested|conflict)$/.test(flag)),
-    say,
+    describe,
   );
   if (server.ip !== "auto" || ip === server.address || ip === LOOPBACK) return;
-  const tells = ({ findings }: AgentReport) =>
+  const reportsChange = ({ findings }: AgentReport) =>
     findings.some(({ problem }) => problem.includes(`is now ${server.address}. It goes on as ${ip}`));
   hold(
     "both addresses show the change",
-    [ip, server.address].every((id) => rows.some((one) => one.id === id && tells(one))),
-    say,
+    [ip, server.address].every((id) => rows.some((one) => one.id === id && reportsChange(one))),
+    describe,
   );
 }
 

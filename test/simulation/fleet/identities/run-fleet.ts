@@ -23,9 +23,10 @@ export async function runFleet(seed: number): Promise<FleetOutcome> {
   let failure: string | undefined;
   try {
     await setUp(fleet);
-    for (let left = Math.ceil(fleet.random.next() * EVENTS_MAX); left > 0; left -= 1) await happen(fleet);
+    for (let left = Math.ceil(fleet.random.next() * EVENTS_MAX); left > 0; left -= 1)
+      await injectEvent(fleet);
     await settle(fleet);
-    await loseAllKeys(fleet);
+    await checkLossOfAllKeys(fleet);
   } catch (error) {
     failure = errorMessage(error);
   }
@@ -46,7 +47,7 @@ async function setUp(fleet: Fleet): Promise<void> {
   }
 }
 
-async function happen(fleet: Fleet): Promise<void> {
+async function injectEvent(fleet: Fleet): Promise<void> {
   await fleet.pass(fleet.pick([0, 0, 1, 2, 6, 12]));
   const [name, event] = fleet.pick(Object.entries(EVENTS));
   const server = fleet.pick(fleet.servers);
@@ -67,7 +68,7 @@ async function settle(fleet: Fleet): Promise<void> {
 }
 
 /** Kills the agents, removes all configs by deletion or by wiping the store, and compacts away the evidence. */
-async function loseAllKeys(fleet: Fleet): Promise<void> {
+async function checkLossOfAllKeys(fleet: Fleet): Promise<void> {
   const isDeletion = fleet.random.next() < 0.5;
   fleet.scenario.push(isDeletion ? "in the end all keys are deleted" : "in the end the store is wiped");
   const agents = [...fleet.agents].filter(

@@ -20,7 +20,7 @@ const log = pino({ level: "silent" });
 const SLOW_SHARE = 0.1;
 
 /** The agent's view of the simulation. */
-export interface Surroundings {
+export interface Environment {
   readonly clock: Clock;
   readonly random: Random;
   readonly store: History;
@@ -43,7 +43,7 @@ export class SimAgent {
     this.#running = parts.member.run(this.#stop.signal).catch((error) => parts.fleet.failed(error));
   }
 
-  static async start(server: Server, fleet: Surroundings): Promise<SimAgent> {
+  static async start(server: Server, fleet: Environment): Promise<SimAgent> {
     const { random } = fleet;
     const process = { isDead: false };
     // A dead process never wakes up.
@@ -165,7 +165,7 @@ interface Task {
 
 interface Parts {
   readonly server: Server;
-  readonly fleet: Surroundings;
+  readonly fleet: Environment;
   readonly member: FleetMember;
   readonly link: StoreLink;
   readonly supervisor: Supervisor;
@@ -176,7 +176,7 @@ interface Parts {
 
 function newSupervisor(
   tasks: Set<Task>,
-  { clock, random }: Pick<Surroundings, "clock" | "random">,
+  { clock, random }: Pick<Environment, "clock" | "random">,
 ): Supervisor {
   const nothing = () => undefined;
   const startTask = (entry: Entry, sender: Sender) => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type Random, seededRandom } from "../../../../base/random.ts";
 
 /** A seeded PRNG with sampling helpers. */
-export class Dice {
+export class Rng {
   readonly random: Random;
 
   constructor(seed: number) {

@@ -12,11 +12,11 @@ export type WorldEvent = (world: World) => string;
 /** Some are shorter than a lease, and some longer than a rollout. */
 const OUTAGES_MS = [50, 3_000, 20_000, 45_000, 300_000];
 
-export const HAND_EVENTS: Readonly<Record<string, WorldEvent>> = {
+export const MANUAL_EVENTS: Readonly<Record<string, WorldEvent>> = {
   put: (world) => write(world, [anySetting(world)]),
   transaction: (world) => write(world, [anySetting(world), anySetting(world), anySetting(world)]),
   "lists change places": (world) => {
-    const [one = "", other = ""] = world.dice.some([...GROUPS, "all"], 1).map(groupKey);
+    const [one = "", other = ""] = world.rng.some([...GROUPS, "all"], 1).map(groupKey);
     const valueAt = (key: string) => world.store.get(key)?.value.toString();
     return write(world, [
       [one, valueAt(other)],
@@ -25,22 +25,22 @@ export const HAND_EVENTS: Readonly<Record<string, WorldEvent>> = {
   },
   "put nonsense": (world) => {
     const [key] = anySetting(world);
-    const nonsense = key.endsWith("/groups") ? ["[", "no/name"] : ["{", badList(world.dice, "refused")];
-    return write(world, [[key, world.dice.pick(nonsense)]]);
+    const invalid = key.endsWith("/groups") ? ["[", "no/name"] : ["{", badList(world.rng, "refused")];
+    return write(world, [[key, world.rng.pick(invalid)]]);
   },
 };
 
 export const HOST_EVENTS: Readonly<Record<string, WorldEvent>> = {
   restart: (world) =>
-    strike(world, (host) => {
-      if (world.dice.chance(0.3)) host.shutDown();
+    injectOutage(world, (host) => {
+      if (world.rng.chance(0.3)) host.shutDown();
       else host.kill();
       // Some come back as a newer version.
-      host.isOld &&= world.dice.chance(0.7);
+      host.isOld &&= world.rng.chance(0.7);
       return () => host.start();
     }),
   "cut off": (world) =>
-    strike(world, (host) => {
+    injectOutage(world, (host) => {
       host.cutOff(true);
       return () => host.cutOff(false);
     }),
@@ -48,10 +48,10 @@ export const HOST_EVENTS: Readonly<Record<string, WorldEvent>> = {
 
 export const STORE_EVENTS: Readonly<Record<string, WorldEvent>> = {
   "store away": (world) => {
-    const ms = world.dice.pick(OUTAGES_MS.slice(0, -1));
-    world.takeStoreAway(true);
-    world.storeTroubleAtMs = Math.max(world.storeTroubleAtMs, world.now.atMs + ms);
-    world.after(ms, () => world.takeStoreAway(false));
+    const ms = world.rng.pick(OUTAGES_MS.slice(0, -1));
+    world.setStoreOffline(true);
+    world.storeOutageEndMs = Math.max(world.storeOutageEndMs, world.now.atMs + ms);
+    world.after(ms, () => world.setStoreOffline(false));
     return `for ${ms} ms`;
   },
   compact: (world) => {
@@ -78,15 +78,15 @@ export const STORE_LOSSES: Readonly<Record<string, WorldEvent>> = {
 /** A key and its new value. Undefined deletes the key. */
 export type Setting = readonly [key: string, value: string | undefined];
 
-export function anySetting({ dice, hosts }: World): Setting {
-  const { ip, isOld } = dice.pick(hosts);
-  const [key, value] = dice.pick<Setting>([
-    [groupKey(dice.pick(GROUPS)), goodList(dice, { mayTurnOff: true })],
-    [groupKey(dice.pick([...GROUPS, "all"])), goodList(dice, { mayTurnOff: true })],
-    [ownKey(ip), goodList(dice, { mayTurnOff: !isOld })],
-    [memberKey(ip), memberList(dice)],
+export function anySetting({ rng, hosts }: World): Setting {
+  const { ip, isOld } = rng.pick(hosts);
+  const [key, value] = rng.pick<Setting>([
+    [groupKey(rng.pick(GROUPS)), goodList(rng, { mayTurnOff: true })],
+    [groupKey(rng.pick([...GROUPS, "all"])), goodList(rng, { mayTurnOff: true })],
+    [ownKey(ip), goodList(rng, { mayTurnOff: !isOld })],
+    [memberKey(ip), memberList(rng)],
   ]);
-  return [key, dice.chance(0.2) ? undefined : value];
+  return [key, rng.chance(0.2) ? undefined : value];
 }
 
 function write({ store }: World, settings: readonly Setting[]): string {
@@ -100,13 +100,13 @@ function write({ store }: World, settings: readonly Setting[]): string {
 }
 
 /** Starts an outage on one host or on about 30% of them. `begin` returns the function that ends it. */
-function strike(world: World, begin: (host: Host) => () => void): string {
-  const { dice, hosts } = world;
-  const struck = dice.chance(0.7) ? [dice.pick(hosts)] : dice.some(hosts, 0.3);
-  const ms = dice.pick(OUTAGES_MS);
-  for (const host of struck) {
-    host.troubleAtMs = Math.max(host.troubleAtMs, world.now.atMs + ms);
+function injectOutage(world: World, begin: (host: Host) => () => void): string {
+  const { rng, hosts } = world;
+  const affected = rng.chance(0.7) ? [rng.pick(hosts)] : rng.some(hosts, 0.3);
+  const ms = rng.pick(OUTAGES_MS);
+  for (const host of affected) {
+    host.outageEndMs = Math.max(host.outageEndMs, world.now.atMs + ms);
     world.after(ms, begin(host));
   }
-  return `${struck.length > 5 ? `${struck.length} hosts` : struck.map(({ ip }) => ip).join()} for ${ms} ms`;
+  return `${affected.length > 5 ? `${affected.length} hosts` : affected.map(({ ip }) => ip).join()} for ${ms} ms`;
 }

@@ -10,7 +10,7 @@ import type { World } from "./world.ts";
 /** How long a host's outage can remain visible in the store: its lease, a backoff and a status write. */
 const AFTERMATH_MS = 50_000;
 /** The maximum age of the fleet state behind a terminal's write: a few calls, or a freeze shorter than its lock. */
-const LOOK_AGE_MS_MAX = 15_000;
+const READ_AGE_MS_MAX = 15_000;
 
 /** Checks the decisions to advance or roll back. Unlike the gates, it knows what the hosts really run. */
 export class GateInvariants {
@@ -22,7 +22,7 @@ export class GateInvariants {
   #harmedEarlier: ReadonlySet<Host> = new Set();
   #stepAtMs = 0;
   /** When a setting was last written directly, bypassing the active rollout. */
-  #besideAtMs = Number.NEGATIVE_INFINITY;
+  #directWriteAtMs = Number.NEGATIVE_INFINITY;
   #badStepAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(world: World) {
@@ -33,7 +33,7 @@ export class GateInvariants {
     const { atMs } = this.#world.now;
     for (const { type, kv } of commit.events) if (type === "delete") this.#goneAtMs.set(keyOf(kv), atMs);
     const isPlain = (key: string) => key !== SWITCH_KEY && !key.endsWith(".next");
-    if (settingsIn(commit).some(isPlain)) this.#besideAtMs = atMs;
+    if (settingsIn(commit).some(isPlain)) this.#directWriteAtMs = atMs;
   }
 
   /** `to` is undefined after the last step. */
@@ -42,24 +42,24 @@ export class GateInvariants {
     if (from !== undefined && intent.fault !== undefined) this.#checkUnseen(intent, from);
     if (from === undefined) this.#harmedEarlier = new Set(hosts.filter(({ wasHarmed }) => wasHarmed));
     if (to === undefined) return;
-    const lives = (key: string) =>
-      store.get(key) !== undefined || (this.#goneAtMs.get(key) ?? Number.NaN) > now.atMs - LOOK_AGE_MS_MAX;
-    const isTried = hosts.some((host) => isReached(host, to) && lives(`${PREFIX}/${host.ip}/status`));
-    const isStale = this.#world.storeTroubleAtMs > now.atMs - LOOK_AGE_MS_MAX;
+    const isAlive = (key: string) =>
+      store.get(key) !== undefined || (this.#goneAtMs.get(key) ?? Number.NaN) > now.atMs - READ_AGE_MS_MAX;
+    const isTried = hosts.some((host) => isReached(host, to) && isAlive(`${PREFIX}/${host.ip}/status`));
+    const isStale = this.#world.storeOutageEndMs > now.atMs - READ_AGE_MS_MAX;
     hold("a step reaches a living host", isTried || isStale, () => `${to.percent}%`);
     this.#stepAtMs = now.atMs;
     this.#world.count("step");
   }
 
   /** Checks a rollback that was triggered by a gate or by a conflicting write. */
-  takenBack({ fault }: Intent): void {
+  rolledBack({ fault }: Intent): void {
     const { hosts, now } = this.#world;
     const isExplained =
       fault !== undefined ||
       this.isHarmed ||
       // A host that keeps a list which the store has lost never matches the keys exactly.
       this.#world.hasLostStore ||
-      Math.max(this.#besideAtMs, this.#badStepAtMs) > this.#stepAtMs - AFTERMATH_MS ||
+      Math.max(this.#directWriteAtMs, this.#badStepAtMs) > this.#stepAtMs - AFTERMATH_MS ||
       hosts.some((host) => this.#isDisturbed(host) || listOf(host, keysAt(now)) === REFUSED);
     this.#world.count(fault === undefined ? "good change stopped" : `gate stopped a change that is ${fault}`);
     if (fault !== undefined) this.#badStepAtMs = now.atMs;
@@ -73,7 +73,7 @@ export class GateInvariants {
   /** The gates tolerate problems on 1% of the hosts, and treat crashes as an outage if other hosts crash too. */
   #checkUnseen({ fault }: Intent, step: Switch): void {
     const { hosts, now } = this.#world;
-    if (this.isHarmed || this.#besideAtMs > this.#stepAtMs) return;
+    if (this.isHarmed || this.#directWriteAtMs > this.#stepAtMs) return;
     if (fault === "deadly" && hosts.some((host) => this.#isDisturbed(host))) return;
     const after = keysAt({ ...now, revision: now.revision - 1 });
     const before: Keys = (key) => (key === SWITCH_KEY ? undefined : after(key));
@@ -93,6 +93,6 @@ export class GateInvariants {
 
   /** Whether the host or the store had an outage during this step or shortly before it. */
   #isDisturbed(host: Host): boolean {
-    return Math.max(host.troubleAtMs, this.#world.storeTroubleAtMs) > this.#stepAtMs - AFTERMATH_MS;
+    return Math.max(host.outageEndMs, this.#world.storeOutageEndMs) > this.#stepAtMs - AFTERMATH_MS;
   }
 }

@@ -14,7 +14,7 @@ import { Server } from "../identities/server.ts";
 import type { History } from "../store/history.ts";
 import { StoreLink } from "../store/store-link.ts";
 import { harmOf } from "./lists.ts";
-import { ownKey, PREFIX, type Reader } from "./oracle.ts";
+import { type HostSpec, ownKey, PREFIX } from "./oracle.ts";
 import { TaskInvariants } from "./task-invariants.ts";
 import type { Moment } from "./timeline.ts";
 import { ProcessClock } from "./world-clock.ts";
@@ -28,7 +28,7 @@ const DEATH_MS = 4_000;
 const MACHINE = new Server("any");
 
 /** The host's view of the simulation. */
-export interface Surroundings {
+export interface Environment {
   readonly clock: Clock;
   readonly random: Random;
   readonly store: History;
@@ -37,9 +37,9 @@ export interface Surroundings {
   /** Every revision at which a setting changed, oldest first. */
   readonly moments: readonly Moment[];
   readonly now: Moment;
-  readonly isMended: boolean;
+  readonly isHealed: boolean;
   delayMs(): number;
-  losesAnswer(): boolean;
+  losesResponse(): boolean;
   failed(error: unknown): void;
 }
 
@@ -52,22 +52,22 @@ interface Agent {
 }
 
 /** A machine of the fleet, with its disk and its agent. */
-export class Host implements Reader {
+export class Host implements HostSpec {
   readonly ip: string;
   readonly groups: readonly string[];
   readonly invariants: TaskInvariants;
   /** Whether it runs the released version. Takes effect at the next start. */
   isOld: boolean;
   /** When its latest injected outage ends. */
-  troubleAtMs = Number.NEGATIVE_INFINITY;
+  outageEndMs = Number.NEGATIVE_INFINITY;
   /** It has run a harmful entry at least once. */
   wasHarmed = false;
-  readonly #world: Surroundings;
+  readonly #world: Environment;
   readonly #disk = new MemoryDisk();
   #agent: Agent | undefined;
   #isCutOff = false;
 
-  constructor({ ip, groups, isOld }: Reader, world: Surroundings) {
+  constructor({ ip, groups, isOld }: HostSpec, world: Environment) {
     this.ip = ip;
     this.groups = groups;
     this.isOld = isOld;
@@ -118,14 +118,14 @@ export class Host implements Reader {
       name: ip,
       reach: () => (this.#isCutOff ? undefined : world.reachable),
       delayMs: () => world.delayMs(),
-      losesAnswer: () => world.losesAnswer(),
+      losesResponse: () => world.losesResponse(),
       onConnected: () => session.connectionChanged({ kind: "connected", endpoint: "store" }),
       clock,
       random,
     });
-    const figures = { sinkErrors: 0 };
+    const stats = { sinkErrors: 0 };
     const supervisor = new Supervisor({
-      startTask: (entry) => this.#startTask(entry, { clock, figures }),
+      startTask: (entry) => this.#startTask(entry, { clock, stats }),
       onConfig: (entries) => invariants.applied(entries),
       onClose: () => undefined,
       onClosed: () => undefined,
@@ -140,7 +140,7 @@ export class Host implements Reader {
       nowMs: () => clock.wallMs(),
       config: () => session.config.state,
       tasks: () => supervisor.tasks.map(({ status }) => status),
-      sinkErrors: () => figures.sinkErrors,
+      sinkErrors: () => stats.sinkErrors,
       hasIdentityConflict: () => session.status.hasConflict,
     });
     // Without `%s` in the key, the agent ignores groups and follows only that key, like the released version.
@@ -152,7 +152,7 @@ export class Host implements Reader {
       machine: MACHINE,
       supervisor,
       checkpoints: { renewIds: () => undefined, persisted: async () => undefined, failure: undefined },
-      buildStatus: () => (this.isOld ? asOfRelease(buildStatus(view)) : buildStatus(view)),
+      buildStatus: () => (this.isOld ? toReleasedFormat(buildStatus(view)) : buildStatus(view)),
       disk: this.#disk,
       clock,
       random,
@@ -165,9 +165,9 @@ export class Host implements Reader {
 
   #startTask(
     entry: Entry,
-    agent: { readonly clock: Clock; readonly figures: { sinkErrors: number } },
+    agent: { readonly clock: Clock; readonly stats: { sinkErrors: number } },
   ): InputTask {
-    const { clock, figures } = agent;
+    const { clock, stats } = agent;
     const { path, topic } = entry;
     const stopping = new AbortController();
     const task = {
@@ -184,11 +184,11 @@ export class Host implements Reader {
     const doHarm = async () => {
       for (let ms = 1_000; ; ms += 1_000) {
         await clock.sleep(1_000, stopping);
-        if (harm === "failing") figures.sinkErrors += 1;
+        if (harm === "failing") stats.sinkErrors += 1;
         if (harm === "losing") task.status = { ...task.status, bytesLost: ms };
         if (harm === "lagging")
           task.status = { ...task.status, bytesBehind: ms * 1e4, oldestUnackedAgeMs: ms };
-        if (harm === "deadly" && ms >= DEATH_MS && !this.#world.isMended) return this.#crash();
+        if (harm === "deadly" && ms >= DEATH_MS && !this.#world.isHealed) return this.#crash();
       }
     };
     this.invariants.starting(entry);
@@ -204,7 +204,7 @@ export class Host implements Reader {
   }
 }
 
-function asOfRelease(status: AgentStatus): AgentStatus {
+function toReleasedFormat(status: AgentStatus): AgentStatus {
   const { applied, failed } = status.config;
   const { sinkErrors: _, ...totals } = status.totals;
   const config = { applied, ...(failed && { failed: { revision: failed.revision, reason: failed.reason } }) };

@@ -6,7 +6,7 @@ import { STATE_KEY } from "./rollout-invariants.ts";
 import { isSetting } from "./timeline.ts";
 import type { World } from "./world.ts";
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const ROLLOUT_MS_MAX = 120_000;
 
 /**
@@ -14,15 +14,15 @@ const ROLLOUT_MS_MAX = 120_000;
  * the lists and the delays are random. The first host is offline throughout.
  */
 export async function goodAndBadRollout(world: World): Promise<void> {
-  const { dice, hosts } = world;
+  const { rng, hosts } = world;
   await world.pass(2_000);
-  world.isCalm = true;
+  world.isNetworkReliable = true;
   await world.pass(6_000);
   hosts[0]?.shutDown();
 
   const settings = stateOf(world);
   apply(world, {
-    settings: [[groupKey("all"), badList(dice, "refused")]],
+    settings: [[groupKey("all"), badList(rng, "refused")]],
     pace: paceOf([1, 100], 0),
     fault: "refused",
   });
@@ -34,7 +34,7 @@ export async function goodAndBadRollout(world: World): Promise<void> {
   );
 
   const joining = hosts.slice(0, 300).map(({ ip }) => [memberKey(ip), "new"] as const);
-  const list = [groupKey("new"), goodList(dice, { mayTurnOff: true })] as const;
+  const list = [groupKey("new"), goodList(rng, { mayTurnOff: true })] as const;
   const terminal = apply(world, { settings: [list, ...joining], pace: paceOf([10, 100], 0) });
   await world.pass(1_000);
   terminal.interrupt();
@@ -46,9 +46,9 @@ export async function goodAndBadRollout(world: World): Promise<void> {
 }
 
 async function untilEnded(world: World): Promise<void> {
-  for (let ms = 0; world.terminals.size > 0 || world.store.get(STATE_KEY) !== undefined; ms += LOOK_MS) {
+  for (let ms = 0; world.terminals.size > 0 || world.store.get(STATE_KEY) !== undefined; ms += POLL_MS) {
     hold("a rollout can be brought to an end", ms < ROLLOUT_MS_MAX, () => `${ms} ms`);
-    await world.pass(LOOK_MS);
+    await world.pass(POLL_MS);
   }
 }
 

@@ -1,5 +1,5 @@
 /** Generates the values that operators write. */
-import type { Dice } from "./dice.ts";
+import type { Rng } from "./dice.ts";
 import type { WrittenEntry } from "./oracle.ts";
 
 export const GROUPS = ["web", "db", "eu", "canary"];
@@ -19,25 +19,25 @@ export function harmOf(topic: string): Harm | undefined {
 }
 
 /** The released agent does not support `off`, so its lists need `mayTurnOff: false`. */
-export function goodList(dice: Dice, { mayTurnOff }: { readonly mayTurnOff: boolean }): string {
-  const entries = dice
+export function goodList(rng: Rng, { mayTurnOff }: { readonly mayTurnOff: boolean }): string {
+  const entries = rng
     .some(PATHS, 0.4)
     .map((path) =>
-      mayTurnOff && dice.chance(0.15) ? { path, off: true } : { path, topic: dice.pick(TOPICS) },
+      mayTurnOff && rng.chance(0.15) ? { path, off: true } : { path, topic: rng.pick(TOPICS) },
     );
   return JSON.stringify(entries);
 }
 
 /** A good list plus one bad entry that no other list overrides. */
-export function badList(dice: Dice, fault: Fault): string {
+export function badList(rng: Rng, fault: Fault): string {
   const entry: WrittenEntry =
     fault === "refused"
       ? { path: "/not/allowed.log", topic: "t1" }
       : { path: "/var/log/bad.log", topic: fault };
-  return JSON.stringify([...JSON.parse(goodList(dice, { mayTurnOff: false })), entry]);
+  return JSON.stringify([...JSON.parse(goodList(rng, { mayTurnOff: false })), entry]);
 }
 
-export function memberList(dice: Dice): string {
-  const names = dice.some(GROUPS, 0.4);
-  return dice.chance(0.5) ? JSON.stringify(names) : names.join();
+export function memberList(rng: Rng): string {
+  const names = rng.some(GROUPS, 0.4);
+  return rng.chance(0.5) ? JSON.stringify(names) : names.join();
 }

@@ -17,7 +17,7 @@ import { anySetting, type Setting, type WorldEvent } from "./fleet-events.ts";
 import { badList, FAULTS, type Fault, GROUPS, goodList, memberList } from "./lists.ts";
 import { groupKey, memberKey } from "./oracle.ts";
 import type { Intent } from "./rollout-invariants.ts";
-import { FATES, Terminal, type Verb } from "./terminal.ts";
+import { TERMINAL_FAULTS, Terminal, type Verb } from "./terminal.ts";
 import type { World } from "./world.ts";
 
 const STEPS = [[100], [1, 100], [10, 50, 100]];
@@ -27,66 +27,70 @@ const GATES = { ...DEFAULT_GATES, lagMs: 5_000 };
 /** Enough keys to need three transactions. These hosts have no agents. */
 const SPARE_HOSTS = 270;
 /** A change without steps takes about 20 calls. */
-const DOOM_MESSAGES_MAX = 50;
+const FAULT_AFTER_MESSAGES_MAX = 50;
 
-export interface Wish {
+export interface ApplyRequest {
   readonly settings: readonly Setting[];
   readonly pace?: Pace;
   readonly fault?: Fault;
 }
 
 export const OPERATOR_EVENTS: Readonly<Record<string, WorldEvent>> = {
-  apply: (world) => perhapsDoomed(world, apply(world, { settings: someSettings(world) })),
-  "apply many keys": (world) => perhapsDoomed(world, apply(world, { settings: manySettings(world) })),
+  apply: (world) => maybeScheduleFault(world, apply(world, { settings: someSettings(world) })),
+  "apply many keys": (world) => maybeScheduleFault(world, apply(world, { settings: manySettings(world) })),
   "apply in steps": (world) => {
-    const { dice } = world;
-    const settings = dice.chance(0.2) ? manySettings(world) : someSettings(world);
-    const pace = paceOf(dice.pick(STEPS), dice.pick([0, 3_000, 10_000]));
-    return perhapsDoomed(world, apply(world, { settings, pace }));
+    const { rng } = world;
+    const settings = rng.chance(0.2) ? manySettings(world) : someSettings(world);
+    const pace = paceOf(rng.pick(STEPS), rng.pick([0, 3_000, 10_000]));
+    return maybeScheduleFault(world, apply(world, { settings, pace }));
   },
   "apply a bad change in steps": (world) => {
-    const { dice } = world;
-    const fault = dice.pick(FAULTS);
-    const settings = [[groupKey(dice.pick([dice.pick(GROUPS), "all"])), badList(dice, fault)]] as const;
-    const terminal = apply(world, { settings, pace: paceOf(dice.pick(STEPS), BAKE_MS), fault });
-    return `(${fault}) ${perhapsDoomed(world, terminal)}`;
+    const { rng } = world;
+    const fault = rng.pick(FAULTS);
+    const settings = [[groupKey(rng.pick([rng.pick(GROUPS), "all"])), badList(rng, fault)]] as const;
+    const terminal = apply(world, { settings, pace: paceOf(rng.pick(STEPS), BAKE_MS), fault });
+    return `(${fault}) ${maybeScheduleFault(world, terminal)}`;
   },
 };
 
 /** Commands and faults that act on a rollout in progress. */
-export const STEERING_EVENTS: Readonly<Record<string, WorldEvent>> = {
+export const CONTROL_EVENTS: Readonly<Record<string, WorldEvent>> = {
   pause: (world) =>
-    perhapsDoomed(
+    maybeScheduleFault(
       world,
-      command(world, "pause", (ports) => pauseRollout(ports).then(() => undefined)),
+      command(world, "pause", (context) => pauseRollout(context).then(() => undefined)),
     ),
-  resume: (world) => perhapsDoomed(world, resume(world)),
-  undo: (world) => perhapsDoomed(world, undo(world)),
+  resume: (world) => maybeScheduleFault(world, resume(world)),
+  undo: (world) => maybeScheduleFault(world, undo(world)),
   "doom the terminals": (world) =>
-    [...world.terminals].map((one) => doom(world, one, world.dice.below(10))).join(),
+    [...world.terminals].map((one) => scheduleFault(world, one, world.rng.below(10))).join(),
 };
 
 export function paceOf(steps: readonly number[], bakeMs: number): Pace {
   return { steps: [...steps], bakeMs, gates: GATES };
 }
 
-export function apply(world: World, { settings, pace, fault }: Wish): Terminal {
-  return command(world, "apply", async (ports) => {
-    await finishAbandonedRollout(ports);
-    const fleet = await readFleetKeys(ports);
+export function apply(world: World, { settings, pace, fault }: ApplyRequest): Terminal {
+  return command(world, "apply", async (context) => {
+    await finishAbandonedRollout(context);
+    const fleet = await readFleetKeys(context);
     const changes = [...new Map(settings)]
       .map(([key, after]) => ({ key, after, before: fleet.keys.get(key) }))
       .filter(({ before, after }) => before?.value.toString() !== after);
     if (changes.length === 0) return undefined;
     const edits = changes.map(({ key, before, after }) => ({ key, before: before?.value.toString(), after }));
     const intent: Intent = { edits, isStepped: pace !== undefined, fault, outcomes: new Set() };
-    world.intents.set(ports.user, intent);
+    world.intents.set(context.user, intent);
     try {
-      return await applyChanges(ports, { fleet, changes, pace, message: ports.user, overwrite: true });
+      return await applyChanges(context, { fleet, changes, pace, message: context.user, overwrite: true });
     } catch (error) {
       const isUntrue =
         errorCode(error) === "ECHANGED" && intent.outcomes.has("applied") && !world.hasLostStore;
-      hold("logctl tells how a change has ended", !isUntrue, () => `${ports.user} was applied, and refused`);
+      hold(
+        "logctl tells how a change has ended",
+        !isUntrue,
+        () => `${context.user} was applied, and refused`,
+      );
       throw error;
     }
   });
@@ -97,17 +101,17 @@ export function resume(world: World): Terminal {
 }
 
 export function undo(world: World): Terminal {
-  return command(world, "undo", (ports) => undoRollout(ports, ""));
+  return command(world, "undo", (context) => undoRollout(context, ""));
 }
 
 function command(
   world: World,
   verb: Verb,
-  act: (ports: RolloutContext) => Promise<FinishedChange | undefined>,
+  act: (context: RolloutContext) => Promise<FinishedChange | undefined>,
 ): Terminal {
   const terminal = new Terminal(verb, world);
-  void terminal.run(async (ports) => {
-    const ending = await act(ports);
+  void terminal.run(async (context) => {
+    const ending = await act(context);
     if (ending === undefined) return "done";
     const { message, outcome, why = "" } = ending;
     const isTrue = world.intents.get(message)?.outcomes.has(outcome) === true;
@@ -117,27 +121,32 @@ function command(
   return terminal;
 }
 
-function perhapsDoomed(world: World, terminal: Terminal): string {
-  const { dice } = world;
-  return dice.chance(0.3) ? doom(world, terminal, dice.below(DOOM_MESSAGES_MAX)) : `as ${terminal.name}`;
+function maybeScheduleFault(world: World, terminal: Terminal): string {
+  const { rng } = world;
+  return rng.chance(0.3)
+    ? scheduleFault(world, terminal, rng.below(FAULT_AFTER_MESSAGES_MAX))
+    : `as ${terminal.name}`;
 }
 
-function doom({ dice }: World, terminal: Terminal, messages: number): string {
-  terminal.doom(dice.pick(Object.keys(FATES) as (keyof typeof FATES)[]), messages);
+function scheduleFault({ rng }: World, terminal: Terminal, messages: number): string {
+  terminal.scheduleFault(
+    rng.pick(Object.keys(TERMINAL_FAULTS) as (keyof typeof TERMINAL_FAULTS)[]),
+    messages,
+  );
   return `as ${terminal.name}, which is doomed`;
 }
 
 function someSettings(world: World): readonly Setting[] {
-  const { dice } = world;
-  const ofAll: Setting = [groupKey("all"), goodList(dice, { mayTurnOff: true })];
-  return [...Array.from({ length: 1 + dice.below(5) }, () => anySetting(world)), ...dice.some([ofAll], 0.5)];
+  const { rng } = world;
+  const ofAll: Setting = [groupKey("all"), goodList(rng, { mayTurnOff: true })];
+  return [...Array.from({ length: 1 + rng.below(5) }, () => anySetting(world)), ...rng.some([ofAll], 0.5)];
 }
 
 /** Puts spare keys in between, so that the keys of live hosts fall into different transactions. */
 function manySettings(world: World): readonly Setting[] {
   const spare = Array.from(
     { length: SPARE_HOSTS },
-    (_, number): Setting => [memberKey(`10.0.0.${number}x`), memberList(world.dice)],
+    (_, number): Setting => [memberKey(`10.0.0.${number}x`), memberList(world.rng)],
   );
   return [...someSettings(world), ...spare, ...someSettings(world)];
 }

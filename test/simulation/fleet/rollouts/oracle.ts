@@ -21,7 +21,7 @@ export interface WrittenEntry {
   readonly off?: true;
 }
 
-export interface Reader {
+export interface HostSpec {
   readonly ip: string;
   /** The groups in its local config file. */
   readonly groups: readonly string[];
@@ -32,13 +32,13 @@ export interface Reader {
 export const REFUSED = "refused";
 
 /** Returns the host's list serialized on one line, or REFUSED. */
-export function listOf(host: Reader, keys: Keys): string {
-  const counting = countingFor(host, keys);
-  return mergedList(host, (key) => counting(key)?.value ?? undefined);
+export function listOf(host: HostSpec, keys: Keys): string {
+  const effective = effectiveFor(host, keys);
+  return mergedList(host, (key) => effective(key)?.value ?? undefined);
 }
 
 /** Like {@link listOf}, but `valueAt` already returns the effective values. */
-export function mergedList(host: Reader, valueAt: Keys): string {
+export function mergedList(host: HostSpec, valueAt: Keys): string {
   const members = host.isOld ? [] : namesIn(valueAt(memberKey(host.ip)) ?? "");
   if (members === undefined) return REFUSED;
   const groups = host.isOld ? [] : [...[...host.groups, ...members].filter((name) => name !== "all"), "all"];
@@ -60,20 +60,20 @@ export function lineOf(entries: readonly WrittenEntry[]): string {
     .join(" ");
 }
 
-export interface Counting {
+export interface EffectiveValue {
   /** Null if a staged value deletes the key. */
   readonly value: string | null;
   readonly isStaged: boolean;
 }
 
 /** Returns a lookup of each key's effective value for this host. */
-export function countingFor(host: Reader, keys: Keys): (key: string) => Counting | undefined {
+export function effectiveFor(host: HostSpec, keys: Keys): (key: string) => EffectiveValue | undefined {
   const rollout = switchIn(keys);
-  return countingIn(keys, !host.isOld && rollout && isReached(host, rollout) ? rollout.id : undefined);
+  return effectiveIn(keys, !host.isOld && rollout && isReached(host, rollout) ? rollout.id : undefined);
 }
 
 /** Like {@link effectiveFor}, for any host that rollout `id` has reached. */
-export function countingIn(keys: Keys, id: string | undefined): (key: string) => Counting | undefined {
+export function effectiveIn(keys: Keys, id: string | undefined): (key: string) => EffectiveValue | undefined {
   return (key) => {
     const plain = keys(key);
     const staged = id === undefined ? undefined : keys(`${key}.next`);
@@ -94,7 +94,7 @@ export function switchIn(keys: Keys): Switch | undefined {
   return parsed(keys(SWITCH_KEY) ?? "") as Switch | undefined;
 }
 
-export function isReached({ ip }: Pick<Reader, "ip">, { id, percent }: Switch): boolean {
+export function isReached({ ip }: Pick<HostSpec, "ip">, { id, percent }: Switch): boolean {
   return Number.parseInt(sha256(`${id}\n${ip}`).slice(0, 12), 16) / 16 ** 12 < percent / 100;
 }
 

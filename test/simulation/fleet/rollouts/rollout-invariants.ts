@@ -4,7 +4,7 @@ import type { Commit } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
 import { GateInvariants } from "./gate-invariants.ts";
 import type { Fault } from "./lists.ts";
-import { countingIn, type Keys, PREFIX, SWITCH_KEY, type Switch, switchIn } from "./oracle.ts";
+import { effectiveIn, type Keys, PREFIX, SWITCH_KEY, type Switch, switchIn } from "./oracle.ts";
 import { keysAt, settingsIn } from "./timeline.ts";
 import type { World } from "./world.ts";
 
@@ -34,7 +34,7 @@ interface Write {
   readonly commit: Commit;
   readonly before: Keys;
   readonly after: Keys;
-  readonly say: () => string;
+  readonly describe: () => string;
 }
 
 interface State {
@@ -52,22 +52,22 @@ export class RolloutInvariants {
     this.#gates = new GateInvariants(world);
   }
 
-  judge(commit: Commit): void {
+  check(commit: Commit): void {
     const { writer = "", revision, events } = commit;
     this.#gates.note(commit);
     if (!/^[a-z]/.test(writer)) return;
     const history = this.#world.store;
     const [before, after] = [keysAt({ history, revision: revision - 1 }), keysAt({ history, revision })];
-    const say = () =>
+    const describe = () =>
       `${writer} writes ${events.slice(0, 8).map(({ kv }) => kv.key)} at revision ${revision}`;
-    const write = { writer, commit, before, after, say };
+    const write = { writer, commit, before, after, describe };
     const put = events.find(({ type, kv }) => type === "put" && keyOf(kv).startsWith(RECORDS));
     const record: { message: string; outcome: string } | undefined = put && JSON.parse(`${put.kv.value}`);
     const [was, is] = [stateIn(before), stateIn(after)];
     const message = record?.message ?? (is ?? was)?.change.message;
     const intent = this.#world.intents.get(message ?? "");
     if (intent === undefined) {
-      hold("each write belongs to a change", settingsIn(commit).length === 0, say);
+      hold("each write belongs to a change", settingsIn(commit).length === 0, describe);
       return;
     }
     const isDirect = record !== undefined && was?.change.message !== message;
@@ -84,21 +84,21 @@ export class RolloutInvariants {
 
   #checkStaged(write: Write, intent: Intent): void {
     const { before, after, commit } = write;
-    checkSteerer(write);
+    checkDriver(write);
     const isStep = switchIn(after) !== undefined && settingsIn(commit).includes(SWITCH_KEY);
     if (isStep) checkStep(write, intent);
-    else checkNothingShows(write, intent);
+    else checkInvisible(write, intent);
     const [was, is] = [stateIn(before), stateIn(after)];
     const isLast = was?.phase === "stepping" && is?.phase === "settling";
     if (intent.isStepped && (isStep || isLast)) {
-      hold("a paused rollout takes no step", was?.paused === undefined, write.say);
+      hold("a paused rollout takes no step", was?.paused === undefined, write.describe);
       this.#gates.stepped(intent, { from: switchIn(before), to: isStep ? switchIn(after) : undefined });
     }
     if (was?.phase === "stepping" && is?.phase === "sweeping" && !write.writer.startsWith("undo"))
-      this.#gates.takenBack(intent);
+      this.#gates.rolledBack(intent);
   }
 
-  #checkEnd({ before, say }: Write, { intent, outcome }: { intent: Intent; outcome: string }): void {
+  #checkEnd({ before, describe }: Write, { intent, outcome }: { intent: Intent; outcome: string }): void {
     const { store } = this.#world;
     const left = store
       .below(`${PREFIX}/`)
@@ -106,73 +106,73 @@ export class RolloutInvariants {
       .filter((key) => key === SWITCH_KEY || key.endsWith(".next"));
     hold(`a rollout that is ${outcome} leaves no trace`, left.length === 0, () => `${left.slice(0, 5)}`);
     const percent = switchIn(before)?.percent;
-    hold("the history says what hosts run", (outcome === "applied") === (percent === 100), say);
+    hold("the history says what hosts run", (outcome === "applied") === (percent === 100), describe);
     if (outcome === "applied" && intent.fault !== undefined) this.#gates.isHarmed = true;
   }
 }
 
-function checkDirect({ commit, before, after, say }: Write, { edits, isStepped }: Intent): void {
+function checkDirect({ commit, before, after, describe }: Write, { edits, isStepped }: Intent): void {
   const isWhole = edits.every((edit) => after(edit.key) === edit.after);
   hold(
     "a change is all or nothing",
     !isStepped && isWhole && settingsIn(commit).length === edits.length,
-    say,
+    describe,
   );
   const isInformed = edits.every((edit) => before(edit.key) === edit.before);
-  hold("a change overwrites only what its plan has seen", isInformed, say);
+  hold("a change overwrites only what its plan has seen", isInformed, describe);
 }
 
 /** Only `undo` may take the lock from its holder, and only `resume` may end a pause. */
-function checkSteerer({ writer, commit, before, after, say }: Write): void {
+function checkDriver({ writer, commit, before, after, describe }: Write): void {
   const holderIn = (keys: Keys) => JSON.parse(keys(LOCK_KEY) ?? "{}").user ?? writer;
   const [was, is] = [stateIn(before), stateIn(after)];
-  const steers =
+  const drives =
     settingsIn(commit).length > 0 || was?.phase !== is?.phase || before(LOCK_KEY) !== after(LOCK_KEY);
   const mayTake = holderIn(before) === writer || writer.startsWith("undo");
-  hold("one terminal steers at a time", !steers || (mayTake && holderIn(after) === writer), say);
-  hold("a rollout is not replaced", !was || !is || was.change.message === is.change.message, say);
+  hold("one terminal steers at a time", !drives || (mayTake && holderIn(after) === writer), describe);
+  hold("a rollout is not replaced", !was || !is || was.change.message === is.change.message, describe);
   const endsPause = was?.paused !== undefined && is?.paused === undefined && is?.phase !== "sweeping";
-  hold("a pause lasts until it is ended", !endsPause || writer.startsWith("resume"), say);
+  hold("a pause lasts until it is ended", !endsPause || writer.startsWith("resume"), describe);
 }
 
 /** A step makes all edits effective together, except for keys that someone else has overwritten meanwhile. */
-function checkStep({ commit, before, after, say }: Write, { edits }: Intent): void {
+function checkStep({ commit, before, after, describe }: Write, { edits }: Intent): void {
   hold(
     "a step is one small write",
     settingsIn(commit).length === 1 && commit.events.length <= STEP_KEYS_MAX,
-    say,
+    describe,
   );
   const rollout = switchIn(after) as Switch;
-  hold("a step takes the change from no host", rollout.percent >= (switchIn(before)?.percent ?? 0), say);
-  const counting = countingIn(after, rollout.id);
+  hold("a step takes the change from no host", rollout.percent >= (switchIn(before)?.percent ?? 0), describe);
+  const effective = effectiveIn(after, rollout.id);
   const missing = edits.find(
-    (edit) => after(edit.key) === edit.before && (counting(edit.key)?.value ?? undefined) !== edit.after,
+    (edit) => after(edit.key) === edit.before && (effective(edit.key)?.value ?? undefined) !== edit.after,
   );
   hold(
     "a host never runs a part of a change",
     missing === undefined,
-    () => `${say()}, without ${missing?.key}`,
+    () => `${describe()}, without ${missing?.key}`,
   );
 }
 
 /** Staging, settling and sweeping must be invisible to hosts. A rollback only deletes the switch. */
-function checkNothingShows({ commit, before, after, say }: Write, { edits }: Intent): void {
+function checkInvisible({ commit, before, after, describe }: Write, { edits }: Intent): void {
   const touched = settingsIn(commit).filter((key) => key !== SWITCH_KEY);
   const isFinal = stateIn(before)?.phase === "settling";
   const [was, is] = [switchIn(before), switchIn(after)];
   hold(
     "a rollout that may be taken back writes no plain key",
     isFinal || touched.every((key) => key.endsWith(".next")),
-    say,
+    describe,
   );
   if (!isFinal && is === undefined) return;
-  hold("a rollout settles only when it counts for all", !isFinal || was?.percent === 100, say);
-  const [old, next] = [countingIn(before, was?.id), countingIn(after, is?.id)];
+  hold("a rollout settles only when it counts for all", !isFinal || was?.percent === 100, describe);
+  const [old, next] = [effectiveIn(before, was?.id), effectiveIn(after, is?.id)];
   const keys = is === undefined ? [...touched, ...edits.map(({ key }) => key)] : touched;
   const shown = keys
     .map((key) => key.replace(/\.next$/, ""))
     .find((key) => (old(key)?.value ?? null) !== (next(key)?.value ?? null));
-  hold("only a step changes what hosts run", shown === undefined, () => `${say()}: ${shown}`);
+  hold("only a step changes what hosts run", shown === undefined, () => `${describe()}: ${shown}`);
 }
 
 function stateIn(keys: Keys): State | undefined {

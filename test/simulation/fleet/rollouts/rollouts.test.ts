@@ -18,8 +18,8 @@ suite("simulated fleets with groups and rollouts", () => {
       for (const what of outcome.counts.keys()) happened.add(what);
     }
     const ends = ["good change in one transaction", "good change applied", "bad change taken back"];
-    const troubles = ["terminal killed", "terminal frozen", "refused with EBUSY", "restore", "wipe"];
-    assert.deepEqual(new Set([...ends, ...troubles]).difference(happened), new Set());
+    const faults = ["terminal killed", "terminal frozen", "refused with EBUSY", "restore", "wipe"];
+    assert.deepEqual(new Set([...ends, ...faults]).difference(happened), new Set());
   });
 
   test("replay the same scenario from the same seed", async () => {

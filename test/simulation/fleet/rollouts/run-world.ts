@@ -1,9 +1,9 @@
 import { hold, Violation } from "../../../support/simulation/violation.ts";
 import { History } from "../store/history.ts";
-import { HAND_EVENTS, HOST_EVENTS, STORE_EVENTS, STORE_LOSSES, type WorldEvent } from "./fleet-events.ts";
+import { HOST_EVENTS, MANUAL_EVENTS, STORE_EVENTS, STORE_LOSSES, type WorldEvent } from "./fleet-events.ts";
 import { Host } from "./host.ts";
 import { GROUPS, goodList, memberList } from "./lists.ts";
-import { OPERATOR_EVENTS, resume, STEERING_EVENTS, undo } from "./operator-events.ts";
+import { CONTROL_EVENTS, OPERATOR_EVENTS, resume, undo } from "./operator-events.ts";
 import { groupKey, memberKey, ownKey } from "./oracle.ts";
 import { RolloutInvariants, STATE_KEY } from "./rollout-invariants.ts";
 import { checkSettled } from "./settled-invariants.ts";
@@ -15,8 +15,8 @@ const GAPS_MS = [0, 3, 15, 100, 300, 1_000, 5_000, 20_000];
 /** Covers an agent's longest backoff (10 s) and the interval between writes of its flags (10 s). */
 const SETTLE_MS = 25_000;
 /** A rollout that reaches no live host waits forever, so the operator rolls it back after this time. */
-const PATIENCE_MS = 200_000;
-const LOOK_MS = 5_000;
+const ROLLOUT_TIMEOUT_MS = 200_000;
+const POLL_MS = 5_000;
 
 export interface WorldOutcome {
   readonly scenario: readonly string[];
@@ -35,14 +35,14 @@ export interface WorldOptions {
 /** Runs the events of one seed and checks the invariants. */
 export async function runWorld(
   seed: number,
-  { agents, script = live }: WorldOptions = {},
+  { agents, script = runRandomEvents }: WorldOptions = {},
 ): Promise<WorldOutcome> {
   const world = new World(seed);
-  const { dice, scenario, counts } = world;
+  const { rng, scenario, counts } = world;
   const invariants = new RolloutInvariants(world);
-  world.judges.push((commit) => invariants.judge(commit));
+  world.checkers.push((commit) => invariants.check(commit));
   try {
-    setUp(world, agents ?? 1 + dice.below(AGENTS_MAX));
+    setUp(world, agents ?? 1 + rng.below(AGENTS_MAX));
     await script(world);
     checkSettled(world);
     return { scenario, counts, failure: undefined };
@@ -53,67 +53,71 @@ export async function runWorld(
 }
 
 function setUp(world: World, agents: number): void {
-  const { dice, hosts } = world;
+  const { rng, hosts } = world;
   const store = new History();
-  for (const group of dice.some([...GROUPS, "all"], 0.7))
-    store.put(groupKey(group), goodList(dice, { mayTurnOff: true }));
+  for (const group of rng.some([...GROUPS, "all"], 0.7))
+    store.put(groupKey(group), goodList(rng, { mayTurnOff: true }));
   for (let number = 0; number < agents; number += 1) {
     const ip = `10.0.${number >> 8}.${number & 255}`;
-    const isOld = dice.chance(0.1);
-    if (isOld || dice.chance(0.3)) store.put(ownKey(ip), goodList(dice, { mayTurnOff: !isOld }));
-    if (dice.chance(0.4)) store.put(memberKey(ip), memberList(dice));
-    hosts.push(new Host({ ip, groups: dice.some(GROUPS, 0.25), isOld }, world));
+    const isOld = rng.chance(0.1);
+    if (isOld || rng.chance(0.3)) store.put(ownKey(ip), goodList(rng, { mayTurnOff: !isOld }));
+    if (rng.chance(0.4)) store.put(memberKey(ip), memberList(rng));
+    hosts.push(new Host({ ip, groups: rng.some(GROUPS, 0.25), isOld }, world));
   }
   world.replaceStore(store);
-  for (const host of hosts) world.after(dice.below(1_000), () => host.start());
+  for (const host of hosts) world.after(rng.below(1_000), () => host.start());
 }
 
 /** Each seed enables only some kinds of events. With all of them, no rollout would get far. */
-async function live(world: World): Promise<void> {
-  const { dice } = world;
-  const others = [HAND_EVENTS, HOST_EVENTS, STORE_EVENTS, STEERING_EVENTS];
-  const kinds = [OPERATOR_EVENTS, ...dice.some(others, 0.5), ...dice.some([STORE_LOSSES], 0.25)];
-  await world.pass(dice.pick([0, 5_000, 5_000]));
-  for (let left = 1 + dice.below(EVENTS_MAX); left > 0; left -= 1) {
-    const events = dice.pick(kinds);
+async function runRandomEvents(world: World): Promise<void> {
+  const { rng } = world;
+  const others = [MANUAL_EVENTS, HOST_EVENTS, STORE_EVENTS, CONTROL_EVENTS];
+  const kinds = [OPERATOR_EVENTS, ...rng.some(others, 0.5), ...rng.some([STORE_LOSSES], 0.25)];
+  await world.pass(rng.pick([0, 5_000, 5_000]));
+  for (let left = 1 + rng.below(EVENTS_MAX); left > 0; left -= 1) {
+    const events = rng.pick(kinds);
     // Sometimes an operator waits for the previous one to finish.
-    const isPolite = events === OPERATOR_EVENTS && dice.chance(0.3);
-    for (let ms = 0; isPolite && world.terminals.size > 0 && ms < PATIENCE_MS / 2; ms += LOOK_MS)
-      await world.pass(LOOK_MS);
-    happen(world, events);
-    await world.pass(dice.pick(GAPS_MS));
+    const waitsForPrevious = events === OPERATOR_EVENTS && rng.chance(0.3);
+    for (
+      let ms = 0;
+      waitsForPrevious && world.terminals.size > 0 && ms < ROLLOUT_TIMEOUT_MS / 2;
+      ms += POLL_MS
+    )
+      await world.pass(POLL_MS);
+    injectEvent(world, events);
+    await world.pass(rng.pick(GAPS_MS));
   }
   await endRollouts(world);
-  await mendAll(world);
+  await healAll(world);
 }
 
-function happen(world: World, events: Readonly<Record<string, WorldEvent>>): void {
-  const [name, event] = world.dice.pick(Object.entries(events));
-  world.tell(`${name} ${event(world)}`);
+function injectEvent(world: World, events: Readonly<Record<string, WorldEvent>>): void {
+  const [name, event] = world.rng.pick(Object.entries(events));
+  world.log(`${name} ${event(world)}`);
   world.count(name);
 }
 
 /** Drives any remaining rollout to its end, without bringing offline hosts back. */
 async function endRollouts(world: World): Promise<void> {
-  world.isCalm = true;
+  world.isNetworkReliable = true;
   const isBusy = () => world.terminals.size > 0 || world.store.get(STATE_KEY) !== undefined;
-  for (let ms = 0; isBusy(); ms += LOOK_MS) {
+  for (let ms = 0; isBusy(); ms += POLL_MS) {
     hold(
       "a rollout can be brought to an end",
-      ms < 2 * PATIENCE_MS,
+      ms < 2 * ROLLOUT_TIMEOUT_MS,
       () => `${world.store.get(STATE_KEY)?.value}`,
     );
     const isPaused = world.store.get(STATE_KEY)?.value.includes('"paused"');
-    if (ms >= PATIENCE_MS) world.tell(`at last ${undo(world).name}`);
-    else if (world.terminals.size === 0 || isPaused) world.tell(`at last ${resume(world).name}`);
-    await world.pass(LOOK_MS);
+    if (ms >= ROLLOUT_TIMEOUT_MS) world.log(`at last ${undo(world).name}`);
+    else if (world.terminals.size === 0 || isPaused) world.log(`at last ${resume(world).name}`);
+    await world.pass(POLL_MS);
   }
 }
 
-async function mendAll(world: World): Promise<void> {
-  world.tell("all hosts come back");
-  world.isMended = true;
-  world.takeStoreAway(false);
+async function healAll(world: World): Promise<void> {
+  world.log("all hosts come back");
+  world.isHealed = true;
+  world.setStoreOffline(false);
   for (const host of world.hosts) {
     host.cutOff(false);
     host.start();

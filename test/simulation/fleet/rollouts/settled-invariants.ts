@@ -17,18 +17,22 @@ function checkHost(host: Host, { now, store }: World): void {
   hold("a living host shows its status", status !== undefined && !("unreadable" in status), () => ip);
   const allowed = invariants.allowedAt(now);
   const isRefusing = status.config.failed !== undefined;
-  const say = () =>
+  const describe = () =>
     `${ip} runs [${invariants.running}] and tells ${JSON.stringify([status.config, status.flags])}, the keys say [${allowed.join(" | ")}]`;
   hold(
     "a host ends with the list that the keys say",
     allowed.includes(isRefusing ? REFUSED : invariants.running),
-    say,
+    describe,
   );
-  hold("a refusal leaves the last good list running", invariants.runsLastGood, say);
+  hold("a refusal leaves the last good list running", invariants.runsLastGood, describe);
   if (status.flags.includes("store-older-than-config")) return;
-  const said = listOf(host, keysAt(now));
-  hold("a host that keeps a lost list says so", said === (isRefusing ? REFUSED : invariants.running), say);
+  const configured = listOf(host, keysAt(now));
+  hold(
+    "a host that keeps a lost list says so",
+    configured === (isRefusing ? REFUSED : invariants.running),
+    describe,
+  );
   const outcome = outcomeOf({ ip, status }, listsOf({ ip, status }, { prefix: PREFIX, keys: store }));
-  const expected = isRefusing ? ["refused"] : ["applied", ...(said === "" ? ["none"] : [])];
-  hold("logctl sees what a host runs", expected.includes(outcome), () => `${outcome}: ${say()}`);
+  const expected = isRefusing ? ["refused"] : ["applied", ...(configured === "" ? ["none"] : [])];
+  hold("logctl sees what a host runs", expected.includes(outcome), () => `${outcome}: ${describe()}`);
 }

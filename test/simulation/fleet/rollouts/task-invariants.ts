@@ -1,8 +1,8 @@
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
-import type { Host, Surroundings } from "./host.ts";
+import type { Environment, Host } from "./host.ts";
 import { lineOf } from "./oracle.ts";
-import { type Moment, type Reading, readingsAt } from "./timeline.ts";
+import { type Candidate, candidatesAt, type Moment } from "./timeline.ts";
 
 /** The maximum age of a read when it is applied. It covers a few slow calls. */
 const READ_AGE_MS_MAX = 10_000;
@@ -14,11 +14,11 @@ const SAVE_MS_MAX = 4_000;
 interface Applied {
   readonly line: string;
   /** Lists override each other, so different values can produce the same `line`. */
-  readonly readings: readonly Reading[];
+  readonly candidates: readonly Candidate[];
   readonly atMs: number;
 }
 
-const NOTHING: Applied = { line: "", readings: [{ line: "", kept: [] }], atMs: Number.NEGATIVE_INFINITY };
+const NOTHING: Applied = { line: "", candidates: [{ line: "", cached: [] }], atMs: Number.NEGATIVE_INFINITY };
 
 interface Task {
   readonly entry: Entry;
@@ -29,7 +29,7 @@ interface Task {
 /** The invariants of one host that must hold at all times. */
 export class TaskInvariants {
   readonly #host: Host;
-  readonly #world: Surroundings;
+  readonly #world: Environment;
   readonly #tasks = new Map<string, Task>();
   /** The index of the oldest moment that its last list can stem from. */
   #moment = 0;
@@ -38,7 +38,7 @@ export class TaskInvariants {
   /** The list that the current process has applied. */
   #applied: Applied | undefined;
 
-  constructor(host: Host, world: Surroundings) {
+  constructor(host: Host, world: Environment) {
     this.#host = host;
     this.#world = world;
   }
@@ -55,7 +55,7 @@ export class TaskInvariants {
 
   /** Returns the lists that the host may run at `moment`. */
   allowedAt(moment: Moment): readonly string[] {
-    return [...new Set(this.#readingsAt(moment).map(({ line }) => line))];
+    return [...new Set(this.#candidatesAt(moment).map(({ line }) => line))];
   }
 
   killed(): void {
@@ -66,13 +66,16 @@ export class TaskInvariants {
 
   applied(entries: readonly Entry[]): void {
     const line = lineOf(entries);
-    const fromDisk = this.#applied === undefined ? this.#saved.flatMap(({ readings }) => readings) : [];
-    const readings = [...fromDisk.filter((one) => one.line === line), ...this.#readingsOfLate(line)];
-    if (readings.length === 0) {
-      const said = this.allowedAt(this.#world.now).join(" | ");
-      this.#broken("a host runs the keys of one revision", `it applies [${line}], the keys say [${said}]`);
+    const fromDisk = this.#applied === undefined ? this.#saved.flatMap(({ candidates }) => candidates) : [];
+    const candidates = [...fromDisk.filter((one) => one.line === line), ...this.#recentCandidates(line)];
+    if (candidates.length === 0) {
+      const configured = this.allowedAt(this.#world.now).join(" | ");
+      this.#fail(
+        "a host runs the keys of one revision",
+        `it applies [${line}], the keys say [${configured}]`,
+      );
     }
-    this.#applied = { line, readings: distinct(readings), atMs: this.#world.now.atMs };
+    this.#applied = { line, candidates: distinct(candidates), atMs: this.#world.now.atMs };
     this.#saved = [...this.#saved, this.#applied];
     this.#forgetOverwritten();
     for (const [path, task] of this.#tasks)
@@ -80,12 +83,12 @@ export class TaskInvariants {
   }
 
   starting(entry: Entry): void {
-    if (this.#tasks.has(entry.path)) this.#broken("a path has one task", entry.path);
+    if (this.#tasks.has(entry.path)) this.#fail("a path has one task", entry.path);
     this.#tasks.set(entry.path, { entry, isOutdated: false });
   }
 
   stopping({ path }: Entry): void {
-    if (!this.#tasks.get(path)?.isOutdated) this.#broken("an entry that does not differ runs on", path);
+    if (!this.#tasks.get(path)?.isOutdated) this.#fail("an entry that does not differ runs on", path);
   }
 
   stopped({ path }: Entry): void {
@@ -101,35 +104,35 @@ export class TaskInvariants {
     this.#saved = this.#saved.slice(Math.max(0, surelySaved));
   }
 
-  #readingsAt(moment: Moment): readonly Reading[] {
-    const readings = distinct(this.#remembered.flatMap((applied) => applied.readings));
-    return readings.flatMap(({ kept }) => readingsAt(moment, this.#host, kept));
+  #candidatesAt(moment: Moment): readonly Candidate[] {
+    const candidates = distinct(this.#remembered.flatMap((applied) => applied.candidates));
+    return candidates.flatMap(({ cached }) => candidatesAt(moment, this.#host, cached));
   }
 
   /** Matches `line` against recent revisions. A mix of two revisions matches none, and a host must not go back. */
-  #readingsOfLate(line: string): readonly Reading[] {
+  #recentCandidates(line: string): readonly Candidate[] {
     const { moments, now } = this.#world;
     const oldest = moments.findLastIndex(({ atMs }) => atMs < now.atMs - READ_AGE_MS_MAX);
     const first = Math.max(this.#moment, oldest);
     const fitting = moments
       .slice(first)
-      .map((moment) => this.#readingsAt(moment).filter((one) => one.line === line));
+      .map((moment) => this.#candidatesAt(moment).filter((one) => one.line === line));
     this.#moment =
       first +
       Math.max(
         0,
-        fitting.findIndex((readings) => readings.length > 0),
+        fitting.findIndex((candidates) => candidates.length > 0),
       );
     return fitting.flat();
   }
 
   /** Reports instead of throwing, because the caller is product code. */
-  #broken(invariant: string, detail: string): void {
+  #fail(invariant: string, detail: string): void {
     this.#world.failed(new Violation(invariant, `${this.#host.ip}: ${detail}`));
   }
 }
 
-function distinct(readings: readonly Reading[]): readonly Reading[] {
-  if (readings.length < 2) return readings;
-  return [...new Map(readings.map((one) => [JSON.stringify(one.kept), one])).values()];
+function distinct(candidates: readonly Candidate[]): readonly Candidate[] {
+  if (candidates.length < 2) return candidates;
+  return [...new Map(candidates.map((one) => [JSON.stringify(one.cached), one])).values()];
 }

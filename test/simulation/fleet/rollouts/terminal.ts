@@ -14,7 +14,7 @@ const INTERRUPT = new Error("interrupted");
 /** From shorter than the lock's lease to much longer. */
 const FREEZES_MS = [2_000, 12_000, 60_000];
 
-export const FATES = {
+export const TERMINAL_FAULTS = {
   killed: (terminal: Terminal) => terminal.kill(),
   frozen: (terminal: Terminal) => terminal.freeze(),
   interrupted: (terminal: Terminal) => terminal.interrupt(),
@@ -28,34 +28,41 @@ export class Terminal {
   readonly #clock: ProcessClock;
   readonly #link: StoreLink;
   readonly #interruption = new AbortController();
-  #doom: { readonly fate: keyof typeof FATES; messagesLeft: number } | undefined;
+  #scheduledFault: { readonly kind: keyof typeof TERMINAL_FAULTS; messagesLeft: number } | undefined;
 
   constructor(verb: Verb, world: World) {
     this.name = `${verb}${world.scenario.length}`;
     this.#world = world;
-    this.#freezeMs = world.dice.pick(FREEZES_MS);
+    this.#freezeMs = world.rng.pick(FREEZES_MS);
     this.#clock = new ProcessClock(world.clock);
     this.#link = new StoreLink({
       name: this.name,
       reach: () => world.reachable,
       delayMs: () => world.delayMs(),
-      losesAnswer: () => world.losesAnswer(),
-      onTravel: () => this.#travelled(),
+      losesResponse: () => world.losesResponse(),
+      onMessage: () => this.#countMessage(),
       clock: this.#clock,
       random: world.random,
     });
   }
 
   /** `command` resolves with a description for the scenario log. */
-  async run(command: (ports: RolloutContext) => Promise<string>): Promise<void> {
+  async run(command: (context: RolloutContext) => Promise<string>): Promise<void> {
     const world = this.#world;
-    const report = (line: string) => world.tell(`${this.name}: ${line}`);
+    const report = (line: string) => world.log(`${this.name}: ${line}`);
     const { signal } = this.#interruption;
-    const ports = { client: this.#link, prefix: PREFIX, user: this.name, clock: this.#clock, report, signal };
+    const context = {
+      client: this.#link,
+      prefix: PREFIX,
+      user: this.name,
+      clock: this.#clock,
+      report,
+      signal,
+    };
     world.terminals.add(this);
     this.checkLink();
     try {
-      report(await command({ ...ports, random: world.random }));
+      report(await command({ ...context, random: world.random }));
     } catch (error) {
       report(`fails: ${errorMessage(error)}`);
       if (REFUSALS.includes(errorCode(error) ?? "")) world.count(`refused with ${errorCode(error)}`);
@@ -65,8 +72,8 @@ export class Terminal {
   }
 
   /** Injects the fault after that many requests and responses, so just before or just after the store acts. */
-  doom(fate: keyof typeof FATES, messages: number): void {
-    this.#doom = { fate, messagesLeft: messages };
+  scheduleFault(kind: keyof typeof TERMINAL_FAULTS, messages: number): void {
+    this.#scheduledFault = { kind, messagesLeft: messages };
   }
 
   kill(): void {
@@ -90,12 +97,12 @@ export class Terminal {
     this.#link.check();
   }
 
-  #travelled(): void {
-    const doom = this.#doom;
-    if (doom === undefined || doom.messagesLeft-- > 0) return;
-    this.#doom = undefined;
-    this.#world.tell(`${this.name} is ${doom.fate}`);
-    this.#world.count(`terminal ${doom.fate}`);
-    FATES[doom.fate](this);
+  #countMessage(): void {
+    const scheduleFault = this.#scheduledFault;
+    if (scheduleFault === undefined || scheduleFault.messagesLeft-- > 0) return;
+    this.#scheduledFault = undefined;
+    this.#world.log(`${this.name} is ${scheduleFault.kind}`);
+    this.#world.count(`terminal ${scheduleFault.kind}`);
+    TERMINAL_FAULTS[scheduleFault.kind](this);
   }
 }

@@ -1,6 +1,6 @@
 import type { Commit, History } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
-import { countingFor, type Keys, mergedList, type Reader } from "./oracle.ts";
+import { effectiveFor, type HostSpec, type Keys, mergedList } from "./oracle.ts";
 
 /** A revision of a store, and its time. */
 export interface Moment {
@@ -10,7 +10,7 @@ export interface Moment {
 }
 
 /** The value of a key as cached by an agent. */
-export interface Kept {
+export interface CachedValue {
   readonly key: string;
   readonly value: string;
   readonly isStaged: boolean;
@@ -33,35 +33,40 @@ export function keysAt({ history, revision }: Omit<Moment, "atMs">): Keys {
 }
 
 /** A list that a host may run, and the values that it was merged from. */
-export interface Reading {
+export interface Candidate {
   readonly line: string;
-  readonly kept: readonly Kept[];
+  readonly cached: readonly CachedValue[];
 }
 
 /**
  * Returns the lists that a host may run at `moment`, usually just one. After the store has lost its data, the agent
  * must keep its cached value of a key that this store never had, and may keep it if nothing proves a deletion.
  */
-export function readingsAt(moment: Moment, host: Reader, kept: readonly Kept[]): readonly Reading[] {
-  const counting = countingFor(host, keysAt(moment));
-  let choices: (readonly Kept[])[] = [[]];
-  for (const one of kept.filter(({ key }) => counting(key) === undefined)) {
+export function candidatesAt(
+  moment: Moment,
+  host: HostSpec,
+  cached: readonly CachedValue[],
+): readonly Candidate[] {
+  const effective = effectiveFor(host, keysAt(moment));
+  let choices: (readonly CachedValue[])[] = [[]];
+  for (const one of cached.filter(({ key }) => effective(key) === undefined)) {
     const proof = proofOf(one, moment);
     const keeping = proof === "deleted" ? [] : choices.map((choice) => [...choice, one]);
     choices = proof === "never there" ? keeping : [...choices, ...keeping];
   }
   return choices.map((choice) => {
-    const used: Kept[] = [];
+    const used: CachedValue[] = [];
     const line = mergedList(host, (key) => {
-      const { value = null, isStaged = false } = counting(key) ?? choice.find((one) => one.key === key) ?? {};
+      const { value = null, isStaged = false } =
+        effective(key) ?? choice.find((one) => one.key === key) ?? {};
       if (value !== null && !used.some((one) => one.key === key)) used.push({ key, value, isStaged });
       return value ?? undefined;
     });
-    return { line, kept: used };
+    return { line, cached: used };
   });
 }
 
-function proofOf({ key, isStaged }: Kept, moment: Moment): "deleted" | "never there" | "unclear" {
+function proofOf({ key, isStaged }: CachedValue, moment: Moment): "deleted" | "never there" | "unclear" {
   const { history, revision } = moment;
   const wasThere = (name: string) => history.lastChange(name, history.header.revision) !== undefined;
   if (!wasThere(key) && !(isStaged && wasThere(`${key}.next`))) return "never there";

@@ -1,7 +1,7 @@
 import type { Random } from "../../../../base/random.ts";
 import { type Commit, History } from "../store/history.ts";
-import { Dice } from "./dice.ts";
-import type { Host, Surroundings } from "./host.ts";
+import { Rng } from "./dice.ts";
+import type { Environment, Host } from "./host.ts";
 import type { Intent } from "./rollout-invariants.ts";
 import type { Terminal } from "./terminal.ts";
 import { type Moment, settingsIn } from "./timeline.ts";
@@ -9,13 +9,13 @@ import { WorldClock } from "./world-clock.ts";
 
 /** Most messages take a few milliseconds. Some are slow enough for other events to interleave. */
 const DELAY = { usualMsMax: 10, slowShare: 0.03, slowMsMax: 1_500 };
-const LOST_ANSWER_SHARE = 0.03;
+const LOST_RESPONSE_RATE = 0.03;
 
 /** A fleet, its operators and its store, on one simulated clock. */
-export class World implements Surroundings {
+export class World implements Environment {
   readonly clock = new WorldClock();
   /** Drives the choice of events. */
-  readonly dice: Dice;
+  readonly rng: Rng;
   readonly hosts: Host[] = [];
   readonly terminals = new Set<Terminal>();
   /** Keyed by the change's message. */
@@ -26,30 +26,30 @@ export class World implements Surroundings {
   /** How often each kind of event occurred. Tests use it to show that the invariants were exercised. */
   readonly counts = new Map<string, number>();
   /** Called for each commit. A checker may throw a Violation. */
-  readonly judges: ((commit: Commit) => void)[] = [];
+  readonly checkers: ((commit: Commit) => void)[] = [];
   backup = new History();
   /** Messages are no longer delayed or lost. */
-  isCalm = false;
+  isNetworkReliable = false;
   /** All hosts are back online, and "deadly" entries no longer crash agents. */
-  isMended = false;
+  isHealed = false;
   hasLostStore = false;
   /** When the store was last lost, or when its latest outage ends. */
-  storeTroubleAtMs = Number.NEGATIVE_INFINITY;
+  storeOutageEndMs = Number.NEGATIVE_INFINITY;
   /** Drives the network and the product. It is separate so that product changes barely affect a seed's events. */
-  readonly #noise: Dice;
+  readonly #networkRng: Rng;
   #store = new History();
-  #isStoreAway = false;
+  #isStoreOffline = false;
   #failure: unknown;
 
   constructor(seed: number) {
-    this.dice = new Dice(seed);
-    this.#noise = new Dice(this.dice.below(2 ** 32));
+    this.rng = new Rng(seed);
+    this.#networkRng = new Rng(this.rng.below(2 ** 32));
     this.replaceStore(this.#store);
     void this.#ageLeases();
   }
 
   get random(): Random {
-    return this.#noise.random;
+    return this.#networkRng.random;
   }
 
   get store(): History {
@@ -57,7 +57,7 @@ export class World implements Surroundings {
   }
 
   get reachable(): History | undefined {
-    return this.#isStoreAway ? undefined : this.#store;
+    return this.#isStoreOffline ? undefined : this.#store;
   }
 
   get now(): Moment {
@@ -73,25 +73,25 @@ export class World implements Surroundings {
 
   loseStore(successor: History): void {
     this.hasLostStore = true;
-    this.storeTroubleAtMs = Math.max(this.storeTroubleAtMs, this.now.atMs);
+    this.storeOutageEndMs = Math.max(this.storeOutageEndMs, this.now.atMs);
     this.replaceStore(successor);
   }
 
-  takeStoreAway(isAway: boolean): void {
-    this.#isStoreAway = isAway;
+  setStoreOffline(isOffline: boolean): void {
+    this.#isStoreOffline = isOffline;
     this.#checkLinks();
   }
 
   delayMs(): number {
-    const isSlow = !this.isCalm && this.#noise.chance(DELAY.slowShare);
-    return 1 + this.#noise.below(isSlow ? DELAY.slowMsMax : DELAY.usualMsMax);
+    const isSlow = !this.isNetworkReliable && this.#networkRng.chance(DELAY.slowShare);
+    return 1 + this.#networkRng.below(isSlow ? DELAY.slowMsMax : DELAY.usualMsMax);
   }
 
-  losesAnswer(): boolean {
-    return !this.isCalm && this.#noise.chance(LOST_ANSWER_SHARE);
+  losesResponse(): boolean {
+    return !this.isNetworkReliable && this.#networkRng.chance(LOST_RESPONSE_RATE);
   }
 
-  tell(words: string): void {
+  log(words: string): void {
     const { atMs, revision } = this.now;
     if (this.#failure === undefined) this.scenario.push(`${atMs / 1_000} s, revision ${revision}: ${words}`);
   }
@@ -115,14 +115,14 @@ export class World implements Surroundings {
   }
 
   failed(error: unknown): void {
-    this.tell("an invariant is broken");
+    this.log("an invariant is broken");
     this.#failure ??= error;
   }
 
   #committed(commit: Commit): void {
     if (settingsIn(commit).length > 0) this.moments.push(this.now);
     try {
-      for (const judge of this.judges) judge(commit);
+      for (const checker of this.checkers) checker(commit);
     } catch (error) {
       this.failed(error);
     }

@@ -12,7 +12,7 @@ import type {
   WatchEvent,
 } from "../../../../store/client/types.ts";
 import { KeyVersions, keyOf, spanOf } from "./key-versions.ts";
-import { checkTransaction, holds, rangeAnswer, refusal } from "./transactions.ts";
+import { checkTransaction, holds, rangeResult, refusal } from "./transactions.ts";
 import { Watchers } from "./watchers.ts";
 
 /** The changes of one revision. */
@@ -81,7 +81,7 @@ export class History {
   range(key: Bytes, options: RangeOptions): RangeResult {
     this.#checkRevision(options);
     const kvs = this.#versions.read(spanOf({ key, ...options }), options.revision || undefined);
-    return { header: this.header, ...rangeAnswer(kvs, options) };
+    return { header: this.header, ...rangeResult(kvs, options) };
   }
 
   get(key: string): KeyValue | undefined {
@@ -200,7 +200,7 @@ export class History {
     const commit = { revision: this.#revision, events, writer };
     this.#commits.push(commit);
     this.onCommit(commit);
-    this.watchers.tell(events);
+    this.watchers.notify(events);
   }
 
   #checkRevision({ revision = 0 }: RangeOptions): void {

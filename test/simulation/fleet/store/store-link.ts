@@ -16,7 +16,10 @@ import type { History } from "./history.ts";
 import { WatchStream } from "./watch-stream.ts";
 
 const UNREACHABLE = new ClientError("Unreachable", "no endpoint answered", { detail: "", retryable: true });
-const NO_ANSWER = new ClientError("DeadlineExceeded", "no answer in time", { detail: "", retryable: false });
+const NO_RESPONSE = new ClientError("DeadlineExceeded", "no answer in time", {
+  detail: "",
+  retryable: false,
+});
 
 type Store = Pick<
   StoreClient,
@@ -32,7 +35,7 @@ type Store = Pick<
   | "leaseTimeToLive"
 >;
 
-export interface LinkParts {
+export interface StoreLinkOptions {
   /** Recorded as the writer of this client's commits. */
   readonly name: string;
   /** Returns the store that is reachable now, if any. */
@@ -42,9 +45,9 @@ export interface LinkParts {
   /** If true, a proxy keeps the watch streams open when the store behind it is replaced. */
   readonly hidesChange?: () => boolean;
   /** Called after each applied write. If true, the response is lost. */
-  readonly losesAnswer?: () => boolean;
+  readonly losesResponse?: () => boolean;
   /** Called when a request is sent, and again after the store has handled it. */
-  readonly onTravel?: () => void;
+  readonly onMessage?: () => void;
   readonly onConnected?: () => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -52,17 +55,17 @@ export interface LinkParts {
 
 /** A client of the simulated store. */
 export class StoreLink implements Store {
-  readonly #parts: LinkParts;
+  readonly #options: StoreLinkOptions;
   readonly #watches = new Set<Wakeable>();
   #connection: { history: History | undefined } = { history: undefined };
 
-  constructor(parts: LinkParts) {
-    this.#parts = parts;
+  constructor(options: StoreLinkOptions) {
+    this.#options = options;
   }
 
   /** Breaks the watch streams if the store is unreachable or has been replaced. */
   check(): void {
-    const { reach, hidesChange, onConnected } = this.#parts;
+    const { reach, hidesChange, onConnected } = this.#options;
     const history = reach();
     if (history === this.#connection.history) return;
     if (history?.leases.size === 0 && this.#connection.history !== undefined && hidesChange?.()) {
@@ -88,12 +91,12 @@ export class StoreLink implements Store {
 
   readonly txn: Store["txn"] = (transaction, { signal }) =>
     this.#call({ signal, isWrite: !isReadOnly(transaction) }, (store) =>
-      store.txn(transaction, this.#parts.name),
+      store.txn(transaction, this.#options.name),
     );
 
   readonly leaseGrant: Store["leaseGrant"] = (ttlSeconds, options) =>
     this.#call(options, (store) => {
-      const id = options.id || this.#parts.random.uint64() >> 1n;
+      const id = options.id || this.#options.random.uint64() >> 1n;
       store.grant(id, ttlSeconds);
       return { id, ttlSeconds };
     });
@@ -116,8 +119,8 @@ export class StoreLink implements Store {
   /** Like the real client, waits for a connection and resumes at the next revision, even in a different store. */
   async *watch(options: WatchOptions): AsyncIterable<WatchItem> {
     const { signal } = options;
-    const direct = options.extraRanges && !this.#parts.hidesChange?.() && { isDirect: true as const };
-    const watch = new Wakeable(this.#parts.clock);
+    const direct = options.extraRanges && !this.#options.hidesChange?.() && { isDirect: true as const };
+    const watch = new Wakeable(this.#options.clock);
     this.#watches.add(watch);
     try {
       let startRevision = options.startRevision ?? 0;
@@ -162,7 +165,7 @@ export class StoreLink implements Store {
       return [];
     }
     await this.#delay(signal);
-    return stream.take(this.#parts.random);
+    return stream.take(this.#options.random);
   }
 
   async #write<Kind extends "put" | "delete">(
@@ -173,28 +176,28 @@ export class StoreLink implements Store {
     return { ...responses[0], header } as Extract<OperationResult, { kind: Kind }>;
   }
 
-  async #call<Answer>(
+  async #call<Result>(
     { signal, isWrite = false }: CallOptions & { readonly isWrite?: boolean },
-    act: (store: History) => Answer,
-  ): Promise<Answer & { header: Header }> {
-    const store = await this.#travel(signal);
+    act: (store: History) => Result,
+  ): Promise<Result & { header: Header }> {
+    const store = await this.#transit(signal);
     if (store === undefined) throw UNREACHABLE;
-    const answer = { ...act(store), header: store.header };
-    const isBroken = store !== (await this.#travel(signal));
-    if (isWrite && (isBroken || this.#parts.losesAnswer?.())) throw NO_ANSWER;
+    const result = { ...act(store), header: store.header };
+    const isBroken = store !== (await this.#transit(signal));
+    if (isWrite && (isBroken || this.#options.losesResponse?.())) throw NO_RESPONSE;
     if (isBroken) throw UNREACHABLE;
-    return answer;
+    return result;
   }
 
-  async #travel(signal: AbortSignal): Promise<History | undefined> {
+  async #transit(signal: AbortSignal): Promise<History | undefined> {
     signal.throwIfAborted();
-    this.#parts.onTravel?.();
+    this.#options.onMessage?.();
     await this.#delay(signal);
-    return this.#parts.reach();
+    return this.#options.reach();
   }
 
   #delay(signal: AbortSignal): Promise<void> | undefined {
-    const ms = this.#parts.delayMs();
-    return ms === 0 ? undefined : this.#parts.clock.sleep(ms, { signal });
+    const ms = this.#options.delayMs();
+    return ms === 0 ? undefined : this.#options.clock.sleep(ms, { signal });
   }
 }

@@ -44,7 +44,7 @@ export function holds(compare: Compare, kvs: readonly KeyValue[]): boolean {
 }
 
 /** Filters, sorts and limits `all`, the keys in the range in key order. */
-export function rangeAnswer(all: readonly KeyValue[], options: RangeOptions): Omit<RangeResult, "header"> {
+export function rangeResult(all: readonly KeyValue[], options: RangeOptions): Omit<RangeResult, "header"> {
   const { limit = 0, sortTarget = "key", sortOrder, keysOnly, countOnly } = options;
   const isBetween = (revision: number, min = 0, max = 0) => revision >= min && (max === 0 || revision <= max);
   const kvs = all.filter(

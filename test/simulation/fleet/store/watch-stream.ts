@@ -14,24 +14,24 @@ export class WatchStream implements Disposable {
   #newest = 0;
 
   constructor(history: History, options: WatchOptions, onEvents: () => void) {
-    const { extraRanges: besides = [], startRevision = 0, filters = [], prevKv } = options;
+    const { extraRanges = [], startRevision = 0, filters = [], prevKv } = options;
     const shown = (event: WatchEvent) =>
       filters.includes(`no${event.type}`) ? [] : [prevKv ? event : { ...event, prevKv: undefined }];
     const past = startRevision === 0 ? [] : history.commitsFrom(startRevision);
     this.#history = history;
-    this.#watchers = [options, ...besides].map((range) => {
+    this.#watchers = [options, ...extraRanges].map((range) => {
       const queue: WatchItem[] = [];
       const span = spanOf(range);
-      const tell = (all: readonly WatchEvent[]) => {
+      const notify = (all: readonly WatchEvent[]) => {
         const events = all.flatMap(shown);
         const revision = events[0]?.kv.modRevision;
         if (revision === undefined || revision < startRevision) return;
         queue.push({ kind: "events", revision, events, header: history.header });
         onEvents();
       };
-      for (const { events } of past) tell(events.filter(({ kv }) => isIn(keyOf(kv), span)));
+      for (const { events } of past) notify(events.filter(({ kv }) => isIn(keyOf(kv), span)));
       this.#queues.push(queue);
-      return { span, tell };
+      return { span, notify };
     });
     for (const watcher of this.#watchers) history.watchers.add(watcher);
   }

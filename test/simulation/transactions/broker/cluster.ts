@@ -1,6 +1,6 @@
 import { hold } from "../../../support/simulation/violation.ts";
-import { Coordinator, type CoordinatorParts, refusal, type Verdict } from "./coordinator.ts";
-import { type Answer, ERRORS, type ErrorName, type MessageName, type Request } from "./messages.ts";
+import { Coordinator, type CoordinatorOptions, type CoordinatorResult, failure } from "./coordinator.ts";
+import { ERRORS, type ErrorName, type MessageName, type Request, type Response } from "./messages.ts";
 import { Partition } from "./partition.ts";
 import { type RecordBatch, readBatch, writeBatch } from "./record-batch.ts";
 import type { Release } from "./releases.ts";
@@ -20,21 +20,23 @@ export interface Topic {
   isForbidden: boolean;
 }
 
-export interface Via {
+export interface RequestContext {
   readonly node: number;
   /** The host name by which this client reaches the cluster. */
   readonly host: string;
   readonly version: number;
 }
 
-export interface ClusterParts extends Omit<CoordinatorParts, "transactionVersion"> {
+export interface ClusterOptions extends Omit<CoordinatorOptions, "transactionVersion"> {
   readonly release: Release;
   /** Randomly returns one of these transient errors for the current request, or undefined. */
-  hiccup<Name extends ErrorName>(among: readonly Name[]): Name | undefined;
+  transientError<Name extends ErrorName>(among: readonly Name[]): Name | undefined;
   fetchBatchesMax(): number;
 }
 
-type Handlers = { [Name in MessageName]: (request: Request<Name>, via: Via) => Answer<Name> };
+type Handlers = {
+  [Name in MessageName]: (request: Request<Name>, context: RequestContext) => Response<Name>;
+};
 
 /** A model of a cluster's brokers. Each request is handled atomically. */
 export class Cluster implements Handlers {
@@ -42,12 +44,15 @@ export class Cluster implements Handlers {
   readonly coordinator: Coordinator;
   readonly release: Release;
   coordinatorNode = 0;
-  readonly #parts: ClusterParts;
+  readonly #options: ClusterOptions;
 
-  constructor(parts: ClusterParts) {
-    this.#parts = parts;
-    this.release = parts.release;
-    this.coordinator = new Coordinator({ ...parts, transactionVersion: parts.release.transactionVersion });
+  constructor(options: ClusterOptions) {
+    this.#options = options;
+    this.release = options.release;
+    this.coordinator = new Coordinator({
+      ...options,
+      transactionVersion: options.release.transactionVersion,
+    });
   }
 
   get partitions(): readonly Partition[] {
@@ -65,7 +70,7 @@ export class Cluster implements Handlers {
     });
   }
 
-  Metadata({ topics }: Request<"Metadata">, { host }: Via): Answer<"Metadata"> {
+  Metadata({ topics }: Request<"Metadata">, { host }: RequestContext): Response<"Metadata"> {
     return {
       nodes: NODES.map((id) => ({ id, host, port: FIRST_PORT + id })),
       topics: topics.map(({ name }) => ({
@@ -84,7 +89,7 @@ export class Cluster implements Handlers {
     };
   }
 
-  DescribeConfigs({ topics }: Request<"DescribeConfigs">): Answer<"DescribeConfigs"> {
+  DescribeConfigs({ topics }: Request<"DescribeConfigs">): Response<"DescribeConfigs"> {
     const describe = ({ kind, name, keys }: (typeof topics)[number]) => {
       const topic = this.topics.get(name);
       if (topic === undefined) return { kind, name, error: ERRORS.UNKNOWN_TOPIC_OR_PARTITION, configs: [] };
@@ -98,7 +103,7 @@ export class Cluster implements Handlers {
     return { topics: topics.map(describe) };
   }
 
-  CreateTopics({ topics }: Request<"CreateTopics">): Answer<"CreateTopics"> {
+  CreateTopics({ topics }: Request<"CreateTopics">): Response<"CreateTopics"> {
     const create = ({ name, partitions, configs }: (typeof topics)[number]) => {
       if (this.topics.has(name)) return { name, error: ERRORS.TOPIC_ALREADY_EXISTS };
       const cleanupPolicy = configs.find((one) => one.name === "cleanup.policy")?.value ?? "delete";
@@ -108,53 +113,59 @@ export class Cluster implements Handlers {
     return { topics: topics.map(create) };
   }
 
-  FindCoordinator(_request: Request<"FindCoordinator">, { host }: Via): Answer<"FindCoordinator"> {
-    const error = this.#parts.hiccup(["COORDINATOR_NOT_AVAILABLE"]);
+  FindCoordinator(
+    _request: Request<"FindCoordinator">,
+    { host }: RequestContext,
+  ): Response<"FindCoordinator"> {
+    const error = this.#options.transientError(["COORDINATOR_NOT_AVAILABLE"]);
     if (error !== undefined) return { error: ERRORS[error], id: -1, host: "", port: -1 };
     return { error: ERRORS.NONE, id: this.coordinatorNode, host, port: FIRST_PORT + this.coordinatorNode };
   }
 
-  InitProducerId({ id, timeoutMs, ...held }: Request<"InitProducerId">, via: Via): Answer<"InitProducerId"> {
-    const verdict = this.#coordinate(via, () =>
+  InitProducerId(
+    { id, timeoutMs, ...held }: Request<"InitProducerId">,
+    context: RequestContext,
+  ): Response<"InitProducerId"> {
+    const result = this.#coordinate(context, () =>
       this.coordinator.init(id, timeoutMs, held.producerId < 0 ? undefined : held),
     );
-    return { ...verdict, error: codeOf(verdict.error, { knowsFenced: via.version >= 4 }) };
+    return { ...result, error: codeOf(result.error, { knowsFenced: context.version >= 4 }) };
   }
 
   AddPartitionsToTxn(
     { id, topics, ...from }: Request<"AddPartitionsToTxn">,
-    via: Via,
-  ): Answer<"AddPartitionsToTxn"> {
+    context: RequestContext,
+  ): Response<"AddPartitionsToTxn"> {
     const wanted = topics.flatMap(({ name, partitions }) =>
       partitions.map((index) => this.#writable(name, index)),
     );
     const found = wanted.filter((one) => one instanceof Partition);
     const { error } =
       found.length < wanted.length
-        ? refusal("OPERATION_NOT_ATTEMPTED")
-        : this.#coordinate(via, () => refusal(this.coordinator.add(id, from, found)));
-    const answer = (name: string, index: number) => {
+        ? failure("OPERATION_NOT_ATTEMPTED")
+        : this.#coordinate(context, () => failure(this.coordinator.add(id, from, found)));
+    const response = (name: string, index: number) => {
       const own = this.#writable(name, index);
       return {
         index,
-        error: codeOf(own instanceof Partition ? error : own, { knowsFenced: via.version >= 2 }),
+        error: codeOf(own instanceof Partition ? error : own, { knowsFenced: context.version >= 2 }),
       };
     };
     return {
       topics: topics.map(({ name, partitions }) => ({
         name,
-        partitions: partitions.map((index) => answer(name, index)),
+        partitions: partitions.map((index) => response(name, index)),
       })),
     };
   }
 
-  EndTxn({ id, isCommit, ...from }: Request<"EndTxn">, via: Via): Answer<"EndTxn"> {
-    const end = via.version >= 5 ? "endAndBump" : "end";
-    const verdict = this.#coordinate(via, () => this.coordinator[end](id, from, isCommit === 1));
-    return { ...verdict, error: codeOf(verdict.error, { knowsFenced: via.version >= 2 }) };
+  EndTxn({ id, isCommit, ...from }: Request<"EndTxn">, context: RequestContext): Response<"EndTxn"> {
+    const end = context.version >= 5 ? "endAndBump" : "end";
+    const result = this.#coordinate(context, () => this.coordinator[end](id, from, isCommit === 1));
+    return { ...result, error: codeOf(result.error, { knowsFenced: context.version >= 2 }) };
   }
 
-  Produce({ id, acks, topics }: Request<"Produce">, via: Via): Answer<"Produce"> {
+  Produce({ id, acks, topics }: Request<"Produce">, context: RequestContext): Response<"Produce"> {
     hold("a transaction waits for all replicas", acks === -1, () => `acks ${acks}`);
     const produce = (
       name: string,
@@ -162,7 +173,7 @@ export class Cluster implements Handlers {
     ) => {
       const batch = readBatch(records);
       hold("each batch is in a transaction", batch.isTransactional && id !== "", () => `${name}/${index}`);
-      const error = this.#produce(this.#writable(name, index), { id, batch, bytes: records.length }, via);
+      const error = this.#produce(this.#writable(name, index), { id, batch, bytes: records.length }, context);
       const refused = error === "INVALID_RECORD" ? batch.records.filter(isPoison) : [];
       return {
         index,
@@ -178,11 +189,14 @@ export class Cluster implements Handlers {
     };
   }
 
-  ListOffsets({ isolation, topics }: Request<"ListOffsets">, via: Via): Answer<"ListOffsets"> {
+  ListOffsets(
+    { isolation, topics }: Request<"ListOffsets">,
+    context: RequestContext,
+  ): Response<"ListOffsets"> {
     const list = (name: string, { index, time }: { readonly index: number; readonly time: number }) => {
-      const partition = this.#readable(name, index, via);
+      const partition = this.#readable(name, index, context);
       if (!(partition instanceof Partition)) return { index, error: ERRORS[partition], offset: -1 };
-      const end = isolation === 1 ? partition.stableEnd : partition.end;
+      const end = isolation === 1 ? partition.lastStableOffset : partition.end;
       return { index, error: ERRORS.NONE, offset: time === EARLIEST ? 0 : end };
     };
     return {
@@ -193,19 +207,19 @@ export class Cluster implements Handlers {
     };
   }
 
-  Fetch({ isolation, topics }: Request<"Fetch">, via: Via): Answer<"Fetch"> {
+  Fetch({ isolation, topics }: Request<"Fetch">, context: RequestContext): Response<"Fetch"> {
     const fetch = (name: string, { index, offset }: { readonly index: number; readonly offset: number }) => {
-      const partition = this.#readable(name, index, via);
-      const nothing = { index, end: -1, stableEnd: -1, aborted: [], records: Buffer.alloc(0) };
+      const partition = this.#readable(name, index, context);
+      const nothing = { index, end: -1, lastStableOffset: -1, aborted: [], records: Buffer.alloc(0) };
       if (!(partition instanceof Partition)) return { ...nothing, error: ERRORS[partition] };
-      const { end, stableEnd } = partition;
+      const { end, lastStableOffset } = partition;
       if (offset < 0 || offset > end) return { ...nothing, error: ERRORS.OFFSET_OUT_OF_RANGE };
-      const batchesMax = this.#parts.fetchBatchesMax();
+      const batchesMax = this.#options.fetchBatchesMax();
       const { batches, aborted } = partition.read(offset, { isCommitted: isolation === 1, batchesMax });
       const all = Buffer.concat(batches.map((one) => writeBatch(one.batch, one.offset)));
       // The fetch size limit can truncate any batch except the first.
       const records = batches.length === batchesMax && batchesMax > 1 ? all.subarray(0, -7) : all;
-      return { index, error: ERRORS.NONE, end, stableEnd, aborted, records };
+      return { index, error: ERRORS.NONE, end, lastStableOffset, aborted, records };
     };
     return {
       topics: topics.map(({ name, partitions }) => ({
@@ -216,32 +230,33 @@ export class Cluster implements Handlers {
   }
 
   /** Injects errors before and after `act`: a coordinator can report failure for a write that still takes effect. */
-  #coordinate({ node }: Via, act: () => Verdict): Verdict {
-    if (node !== this.coordinatorNode) return refusal("NOT_COORDINATOR");
-    const before = this.#parts.hiccup(["COORDINATOR_LOAD_IN_PROGRESS", "CONCURRENT_TRANSACTIONS"]);
-    if (before !== undefined) return refusal(before);
-    const verdict = act();
-    const after = this.#parts.hiccup(["COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR"]);
-    return after === undefined ? verdict : refusal(after);
+  #coordinate({ node }: RequestContext, act: () => CoordinatorResult): CoordinatorResult {
+    if (node !== this.coordinatorNode) return failure("NOT_COORDINATOR");
+    const before = this.#options.transientError(["COORDINATOR_LOAD_IN_PROGRESS", "CONCURRENT_TRANSACTIONS"]);
+    if (before !== undefined) return failure(before);
+    const result = act();
+    const after = this.#options.transientError(["COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR"]);
+    return after === undefined ? result : failure(after);
   }
 
   #produce(
     partition: Partition | ErrorName,
     { id, batch, bytes }: { readonly id: string; readonly batch: RecordBatch; readonly bytes: number },
-    via: Via,
+    context: RequestContext,
   ): ErrorName {
     if (!(partition instanceof Partition)) return partition;
-    if (partition.leader !== via.node) return "NOT_LEADER_OR_FOLLOWER";
-    const admission = this.#admit(id, batch, partition, via);
+    if (partition.leader !== context.node) return "NOT_LEADER_OR_FOLLOWER";
+    const admission = this.#admit(id, batch, partition, context);
     if (admission !== "NONE") return admission;
     if (partition.lacksReplicas) return "NOT_ENOUGH_REPLICAS";
     if (bytes > (this.topics.get(partition.topic)?.batchBytesMax ?? 0)) return "MESSAGE_TOO_LARGE";
-    if (batch.records.some(isPoison)) return via.version >= 8 ? "INVALID_RECORD" : "CORRUPT_MESSAGE";
+    if (batch.records.some(isPoison)) return context.version >= 8 ? "INVALID_RECORD" : "CORRUPT_MESSAGE";
     const error =
-      this.#parts.hiccup(["NOT_ENOUGH_REPLICAS", "NOT_LEADER_OR_FOLLOWER"]) ?? partition.append(batch);
+      this.#options.transientError(["NOT_ENOUGH_REPLICAS", "NOT_LEADER_OR_FOLLOWER"]) ??
+      partition.append(batch);
     if (error !== "NONE") return error;
     return (
-      this.#parts.hiccup([
+      this.#options.transientError([
         "REQUEST_TIMED_OUT",
         "NOT_ENOUGH_REPLICAS_AFTER_APPEND",
         "NOT_LEADER_OR_FOLLOWER",
@@ -250,7 +265,7 @@ export class Cluster implements Handlers {
   }
 
   /** KIP-890: since Produce v12 the leader adds the partition to the transaction. Before, it only verifies. */
-  #admit(id: string, batch: RecordBatch, partition: Partition, { version }: Via): ErrorName {
+  #admit(id: string, batch: RecordBatch, partition: Partition, { version }: RequestContext): ErrorName {
     if (!this.release.verifies || partition.hasOpen(batch)) return "NONE";
     const error =
       version >= 12
@@ -267,7 +282,7 @@ export class Cluster implements Handlers {
     return topic?.partitions[index] ?? "UNKNOWN_TOPIC_OR_PARTITION";
   }
 
-  #readable(name: string, index: number, { node }: Via): Partition | ErrorName {
+  #readable(name: string, index: number, { node }: RequestContext): Partition | ErrorName {
     const partition = this.topics.get(name)?.partitions[index];
     if (partition === undefined) return "UNKNOWN_TOPIC_OR_PARTITION";
     return partition.leader === node ? partition : "NOT_LEADER_OR_FOLLOWER";

@@ -15,7 +15,7 @@ export const MESSAGES = {
       timeoutMs: int32,
       topics: structs({ name: string, partitions: structs({ index: int32, records: bytes }) }),
     }),
-    answer: struct({
+    response: struct({
       topics: structs({
         name: string,
         partitions: structs({
@@ -55,7 +55,7 @@ export const MESSAGES = {
       _forgotten: fixed(structs({ name: string, partitions: array(int32) }), [], 7),
       _rack: fixed(string, "", 11),
     }),
-    answer: struct({
+    response: struct({
       _throttle: throttle(),
       _error: fixed(int16, 0, 7),
       _session: fixed(int32, 0, 7),
@@ -65,7 +65,7 @@ export const MESSAGES = {
           index: int32,
           error: int16,
           end: int64,
-          stableEnd: int64,
+          lastStableOffset: int64,
           _logStart: fixed(int64, 0, 5),
           aborted: structs({ producerId: int64, firstOffset: int64 }),
           _replica: fixed(int32, -1, 11),
@@ -85,7 +85,7 @@ export const MESSAGES = {
         partitions: structs({ index: int32, _leaderEpoch: fixed(int32, -1, 4), time: int64 }),
       }),
     }),
-    answer: struct({
+    response: struct({
       _throttle: throttle(2),
       topics: structs({
         name: string,
@@ -102,8 +102,12 @@ export const MESSAGES = {
   Metadata: {
     key: 3,
     flexibleFrom: 9,
-    request: struct({ topics: structs({ name: string }), mayCreate: int8, _rights: fixed(int16, 0, 8) }),
-    answer: struct({
+    request: struct({
+      topics: structs({ name: string }),
+      mayCreate: int8,
+      _authorizedOperations: fixed(int16, 0, 8),
+    }),
+    response: struct({
       _throttle: throttle(),
       nodes: structs({ id: int32, host: string, port: int32, _rack: fixed(string, "") }),
       _cluster: fixed(string, "model"),
@@ -121,16 +125,16 @@ export const MESSAGES = {
           inSync: array(int32),
           _offline: fixed(array(int32), [], 5),
         }),
-        _rights: fixed(int32, -(2 ** 31), 8),
+        _authorizedOperations: fixed(int32, -(2 ** 31), 8),
       }),
-      _rights: fixed(int32, -(2 ** 31), 8),
+      _authorizedOperations: fixed(int32, -(2 ** 31), 8),
     }),
   },
   FindCoordinator: {
     key: 10,
     flexibleFrom: 3,
     request: struct({ id: string, kind: int8 }),
-    answer: struct({
+    response: struct({
       _throttle: throttle(),
       error: int16,
       _message: fixed(string, ""),
@@ -153,7 +157,7 @@ export const MESSAGES = {
       timeoutMs: int32,
       isCheck: int8,
     }),
-    answer: struct({
+    response: struct({
       _throttle: throttle(),
       topics: structs({ name: string, error: int16, _message: fixed(string, "") }),
     }),
@@ -167,7 +171,7 @@ export const MESSAGES = {
       producerId: since(3, int64, -1),
       epoch: since(3, int16, -1),
     }),
-    answer: struct({ _throttle: throttle(), error: int16, producerId: int64, epoch: int16 }),
+    response: struct({ _throttle: throttle(), error: int16, producerId: int64, epoch: int16 }),
   },
   AddPartitionsToTxn: {
     key: 24,
@@ -178,7 +182,7 @@ export const MESSAGES = {
       epoch: int16,
       topics: structs({ name: string, partitions: array(int32) }),
     }),
-    answer: struct({
+    response: struct({
       _throttle: throttle(),
       topics: structs({ name: string, partitions: structs({ index: int32, error: int16 }) }),
     }),
@@ -187,7 +191,7 @@ export const MESSAGES = {
     key: 26,
     flexibleFrom: 3,
     request: struct({ id: string, producerId: int64, epoch: int16, isCommit: int8 }),
-    answer: struct({
+    response: struct({
       _throttle: throttle(),
       error: int16,
       producerId: since(5, int64, -1),
@@ -198,7 +202,7 @@ export const MESSAGES = {
     key: 32,
     flexibleFrom: NEVER,
     request: struct({ topics: structs({ kind: int8, name: string, keys: array(string) }), synonyms: int8 }),
-    answer: struct({
+    response: struct({
       _throttle: throttle(),
       topics: structs({
         error: int16,
@@ -220,7 +224,7 @@ export const MESSAGES = {
 
 export type MessageName = keyof typeof MESSAGES;
 export type Request<Name extends MessageName> = ValueOf<(typeof MESSAGES)[Name]["request"]>;
-export type Answer<Name extends MessageName> = ValueOf<(typeof MESSAGES)[Name]["answer"]>;
+export type Response<Name extends MessageName> = ValueOf<(typeof MESSAGES)[Name]["answer"]>;
 
 /** From `org.apache.kafka.common.protocol.Errors`. */
 export const ERRORS = {

@@ -1,15 +1,15 @@
 import type { ErrorName } from "./messages.ts";
-import { type Identity, type LogRecord, markerOf, type RecordBatch } from "./record-batch.ts";
+import { type LogRecord, markerOf, type ProducerIdAndEpoch, type RecordBatch } from "./record-batch.ts";
 import type { Release } from "./releases.ts";
 
 /** A leader deduplicates against this many recent batches of each producer. */
 const BATCHES_KEPT = 5;
 
-export interface Stored {
+export interface StoredBatch {
   readonly offset: number;
   batch: RecordBatch;
   /** Set when the coordinator decides, before the marker is written. Consumers see only the markers. */
-  fate: "open" | "committed" | "aborted" | "marker";
+  state: "open" | "committed" | "aborted" | "marker";
 }
 
 interface ProducerState {
@@ -34,11 +34,11 @@ export class Partition {
   lacksReplicas = false;
   /** The log end offset. */
   end = 0;
-  log: Stored[] = [];
+  log: StoredBatch[] = [];
   readonly #release: Release;
   readonly #producers = new Map<number, ProducerState>();
   /** Each producer's batches since its last marker. */
-  readonly #open = new Map<number, Stored[]>();
+  readonly #open = new Map<number, StoredBatch[]>();
   #aborted: Aborted[] = [];
   /** The log before this offset has been compacted at least once. */
   #cleanTo = 0;
@@ -51,11 +51,11 @@ export class Partition {
   }
 
   /** The first offset of the oldest open transaction, or the log end offset. */
-  get stableEnd(): number {
+  get lastStableOffset(): number {
     return Math.min(this.end, ...this.#open.values().map(([first]) => first?.offset ?? this.end));
   }
 
-  hasOpen({ producerId, epoch }: Identity): boolean {
+  hasOpen({ producerId, epoch }: ProducerIdAndEpoch): boolean {
     return this.#open.has(producerId) && this.#producers.get(producerId)?.epoch === epoch;
   }
 
@@ -69,7 +69,7 @@ export class Partition {
     const last = before.at(-1);
     if (firstSequence !== (last === undefined ? 0 : last.firstSequence + last.lastDelta + 1)) {
       if (known !== undefined) return "OUT_OF_ORDER_SEQUENCE_NUMBER";
-      if (!this.#release.takesStrangers) return "UNKNOWN_PRODUCER_ID";
+      if (!this.#release.acceptsUnknownProducers) return "UNKNOWN_PRODUCER_ID";
     }
     this.#producers.set(producerId, { epoch, batches: [...before, batch].slice(-BATCHES_KEPT) });
     this.#open.set(producerId, [...(this.#open.get(producerId) ?? []), this.#store(batch, "open")]);
@@ -78,13 +78,13 @@ export class Partition {
 
   /** Commits or aborts a producer's open batches, regardless of their epoch. Returns the newly committed records. */
   decide(producerId: number, isCommit: boolean): readonly LogRecord[] {
-    const open = (this.#open.get(producerId) ?? []).filter(({ fate }) => fate === "open");
-    for (const stored of open) stored.fate = isCommit ? "committed" : "aborted";
+    const open = (this.#open.get(producerId) ?? []).filter(({ state }) => state === "open");
+    for (const stored of open) stored.state = isCommit ? "committed" : "aborted";
     return isCommit ? open.flatMap(({ batch }) => batch.records) : [];
   }
 
   /** Appends a transaction marker. One with a newer epoch fences the older epochs. */
-  mark(identity: Identity, isCommit: boolean): void {
+  mark(identity: ProducerIdAndEpoch, isCommit: boolean): void {
     const { producerId, epoch } = identity;
     const [first] = this.#open.get(producerId) ?? [];
     const { offset } = this.#store(markerOf(identity, isCommit), "marker");
@@ -97,7 +97,7 @@ export class Partition {
 
   /** Returns whole batches, so the first may start before `offset`. */
   read(offset: number, options: { readonly isCommitted: boolean; readonly batchesMax: number }) {
-    const end = options.isCommitted ? this.stableEnd : this.end;
+    const end = options.isCommitted ? this.lastStableOffset : this.end;
     const batches = this.log
       .filter((one) => one.offset + one.batch.lastDelta >= offset && one.offset < end)
       .slice(0, options.batchesMax);
@@ -113,17 +113,17 @@ export class Partition {
    */
   compact(share: number, { isOverdue }: { readonly isOverdue: boolean }): void {
     // The active segment is never compacted.
-    const to = Math.min(Math.floor(share * this.stableEnd), this.log.at(-1)?.offset ?? 0);
+    const to = Math.min(Math.floor(share * this.lastStableOffset), this.log.at(-1)?.offset ?? 0);
     const old = this.log.filter(({ offset }) => offset < to);
     const newest = new Map<string | undefined, LogRecord>();
-    for (const { batch, fate } of old)
-      if (fate === "committed")
+    for (const { batch, state } of old)
+      if (state === "committed")
         for (const record of batch.records) newest.set(record.key?.toString("hex"), record);
     const withData = new Set<number>();
     const kept = old.filter((stored) => {
-      const { batch, fate, offset } = stored;
+      const { batch, state, offset } = stored;
       const isExpired = isOverdue && offset < this.#cleanTo;
-      if (fate === "marker") return withData.delete(batch.producerId) || !isExpired;
+      if (state === "marker") return withData.delete(batch.producerId) || !isExpired;
       const records = batch.records.filter(
         (record) =>
           newest.get(record.key?.toString("hex")) === record && !(isExpired && record.value === undefined),
@@ -146,8 +146,8 @@ export class Partition {
     return `${this.topic}/${this.index}`;
   }
 
-  #store(batch: RecordBatch, fate: Stored["fate"]): Stored {
-    const stored = { offset: this.end, batch, fate };
+  #store(batch: RecordBatch, state: StoredBatch["fate"]): StoredBatch {
+    const stored = { offset: this.end, batch, state };
     this.log.push(stored);
     this.end += batch.lastDelta + 1;
     return stored;

@@ -12,12 +12,12 @@ export interface LogRecord {
   readonly value: Buffer | undefined;
 }
 
-export interface Identity {
+export interface ProducerIdAndEpoch {
   readonly producerId: number;
   readonly epoch: number;
 }
 
-export interface RecordBatch extends Identity {
+export interface RecordBatch extends ProducerIdAndEpoch {
   readonly firstSequence: number;
   /** lastOffsetDelta, which compaction preserves. */
   readonly lastDelta: number;
@@ -34,11 +34,11 @@ const AT = { length: 8, crc: 17, attributes: 21, lastDelta: 23, producerId: 43 }
 
 export function readBatch(bytes: Buffer): RecordBatch {
   const attributes = bytes.readInt16BE(AT.attributes);
-  const isSound =
+  const isValid =
     bytes.readInt32BE(AT.length) === bytes.length - AT.length - 4 &&
     bytes.readUInt32BE(AT.crc) === crc32c(bytes.subarray(AT.attributes)) &&
     (attributes & (COMPRESSION | CONTROL)) === 0;
-  hold("a batch is well formed", isSound, () => bytes.toString("hex"));
+  hold("a batch is well formed", isValid, () => bytes.toString("hex"));
   const from = { ...PLAIN, bytes, at: AT.producerId };
   return {
     producerId: int64.read(from),
@@ -76,7 +76,7 @@ export function writeBatch(batch: RecordBatch, baseOffset: number): Buffer {
   return bytes;
 }
 
-export function markerOf({ producerId, epoch }: Identity, isCommit: boolean): RecordBatch {
+export function markerOf({ producerId, epoch }: ProducerIdAndEpoch, isCommit: boolean): RecordBatch {
   const records = [{ delta: 0, key: Buffer.from([0, 0, 0, Number(isCommit)]), value: Buffer.alloc(6) }];
   return {
     producerId,

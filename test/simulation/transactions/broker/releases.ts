@@ -6,7 +6,7 @@ export interface Release {
   /** The highest version of each API, omitting versions that only add topic ids or batched keys. */
   readonly versions: Readonly<Record<MessageName | "ApiVersions", number>>;
   /** KIP-360: a partition accepts any sequence number from a producer for which it has no state. */
-  readonly takesStrangers: boolean;
+  readonly acceptsUnknownProducers: boolean;
   /** KIP-890, part 1: a leader verifies the first batch of a transaction with the coordinator. */
   readonly verifies: boolean;
   /** The finalized feature `transaction.version`. With 2, each transaction has its own epoch. */
@@ -42,8 +42,14 @@ const V3_0 = {
 const V4_1 = { ...V3_0, Produce: 12, InitProducerId: 5, EndTxn: 5 };
 
 export const RELEASES: readonly Release[] = [
-  { name: "2.1", versions: V2_1, takesStrangers: false, verifies: false, transactionVersion: 0 },
-  { name: "3.0", versions: V3_0, takesStrangers: true, verifies: false, transactionVersion: 0 },
-  { name: "4.1, upgraded", versions: V4_1, takesStrangers: true, verifies: true, transactionVersion: 0 },
-  { name: "4.1", versions: V4_1, takesStrangers: true, verifies: true, transactionVersion: 2 },
+  { name: "2.1", versions: V2_1, acceptsUnknownProducers: false, verifies: false, transactionVersion: 0 },
+  { name: "3.0", versions: V3_0, acceptsUnknownProducers: true, verifies: false, transactionVersion: 0 },
+  {
+    name: "4.1, upgraded",
+    versions: V4_1,
+    acceptsUnknownProducers: true,
+    verifies: true,
+    transactionVersion: 0,
+  },
+  { name: "4.1", versions: V4_1, acceptsUnknownProducers: true, verifies: true, transactionVersion: 2 },
 ];

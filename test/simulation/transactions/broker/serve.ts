@@ -1,5 +1,5 @@
 import { hold } from "../../../support/simulation/violation.ts";
-import type { Cluster, Via } from "./cluster.ts";
+import type { Cluster, RequestContext } from "./cluster.ts";
 import type { Field, Layout } from "./fields.ts";
 import { int8, int16, int32, PLAIN, skipTags, string, struct, structs, writeVarint } from "./fields.ts";
 import { ERRORS, MESSAGES, type MessageName } from "./messages.ts";
@@ -18,7 +18,7 @@ export interface Served {
   /** How long to delay the response, which is nonzero for an empty Fetch. */
   readonly waitMs: number;
   /** Formats the request and response for the scenario log. */
-  tell(): string;
+  format(): string;
 }
 
 export function nameOf(frame: Buffer): MessageName | "ApiVersions" {
@@ -26,19 +26,19 @@ export function nameOf(frame: Buffer): MessageName | "ApiVersions" {
 }
 
 /** Decodes a request frame, handles it, and encodes the response. */
-export function serve(cluster: Cluster, bytes: Buffer, place: Omit<Via, "version">): Served {
+export function serve(cluster: Cluster, bytes: Buffer, place: Omit<RequestContext, "version">): Served {
   const head = { ...PLAIN, bytes, at: 0 };
   const { key, version, id } = HEADER.read(head);
   const to: number[] = [0, 0, 0, 0];
   int32.write(to, id, PLAIN);
   if (key === API_VERSIONS.key) {
     writeVersions(to, cluster.release, version);
-    return { frame: framed(to), waitMs: 0, tell: () => "ApiVersions" };
+    return { frame: framed(to), waitMs: 0, format: () => "ApiVersions" };
   }
   const name = NAMES.get(key);
   const isOffered = name !== undefined && version <= cluster.release.versions[name];
   hold("a request is one that the broker offers", isOffered, () => `key ${key}, version ${version}`);
-  const message: { flexibleFrom: number; request: Field<unknown>; answer: Field<unknown> } = MESSAGES[name];
+  const message: { flexibleFrom: number; request: Field<unknown>; response: Field<unknown> } = MESSAGES[name];
   const from = { ...head, version, isFlexible: version >= message.flexibleFrom };
   skipTags(from);
   const request = message.request.read(from);
@@ -47,21 +47,24 @@ export function serve(cluster: Cluster, bytes: Buffer, place: Omit<Via, "version
     from.at === bytes.length,
     () => `${name} ${version}: ${bytes.toString("hex")}`,
   );
-  const answer = cluster[name](request as never, { ...place, version });
+  const response = cluster[name](request as never, { ...place, version });
   if (from.isFlexible) to.push(0);
-  message.answer.write(to, answer, from);
-  const isEmpty = name === "Fetch" && told(answer).includes('"records":0');
+  message.response.write(to, response, from);
+  const isEmpty = name === "Fetch" && describe(response).includes('"records":0');
   return {
     frame: framed(to),
     waitMs: isEmpty ? (request as { waitMs: number }).waitMs : 0,
-    tell: () => `${name} ${told(request)} -> ${told(answer)}`,
+    format: () => `${name} ${describe(request)} -> ${describe(response)}`,
   };
 }
 
 /** This response never has a flexible header. An unsupported version gets a v0 error response (KIP-511). */
-function writeVersions(to: number[], release: Release, asked: number): void {
-  const isKnown = asked <= release.versions.ApiVersions;
-  const layout = { version: isKnown ? asked : 0, isFlexible: isKnown && asked >= API_VERSIONS.flexibleFrom };
+function writeVersions(to: number[], release: Release, requested: number): void {
+  const isKnown = requested <= release.versions.ApiVersions;
+  const layout = {
+    version: isKnown ? requested : 0,
+    isFlexible: isKnown && requested >= API_VERSIONS.flexibleFrom,
+  };
   const all = Object.entries({ ...MESSAGES, ApiVersions: API_VERSIONS });
   const ranges = all.map(([name, { key }]) => ({ key, min: 0, max: release.versions[name as MessageName] }));
   int16.write(to, isKnown ? ERRORS.NONE : ERRORS.UNSUPPORTED_VERSION, layout);
@@ -91,7 +94,7 @@ function framed(bytes: readonly number[]): Buffer {
 }
 
 /** Formats a message as JSON, with errors by name and buffers by length. */
-function told(message: unknown): string {
+function describe(message: unknown): string {
   return JSON.stringify(message, function (this: Record<string, unknown>, key, value) {
     const raw = this[key];
     if (key.startsWith("_")) return undefined;
