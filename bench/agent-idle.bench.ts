@@ -4,27 +4,33 @@ import { LOOK_IDLE_AFTER_MS } from "../logagent/inputs/file/held/look-times.ts";
 import { IN_FULL_MS } from "../logagent/inputs/file/held/quiet-files.ts";
 import { costOver } from "./footprint/cost.ts";
 import { type Load, makeLogs } from "./footprint/logs.ts";
-import { openStage, type Stage } from "./footprint/stage.ts";
-import { agentUnder, BARE_NAME, bareIdle, bareUnder, type Times } from "./footprint/under-load.ts";
+import { type Harness, openHarness } from "./footprint/stage.ts";
+import {
+  BARE_NAME,
+  measureBareIdler,
+  measureBareReader,
+  measureUnderLoad,
+  type Times,
+} from "./footprint/under-load.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
-import { inTurns } from "./runner/turns.ts";
+import { interleave } from "./runner/turns.ts";
 import { usageOf } from "./runner/usage.ts";
 
 const STEADY: Load = { files: 55, linesPerSecond: 3_000, linesPerWrite: 1, rotateSeconds: 300 };
 const CPU = "% of a core";
 
-export const benchmark: Benchmark = async (setting) => {
-  const times: Times = setting.isQuick
+export const benchmark: Benchmark = async (context) => {
+  const times: Times = context.isQuick
     ? { warmSeconds: 1, seconds: 2 }
     : {
         warmSeconds: LOOK_IDLE_AFTER_MS / 1000,
         seconds: Number(process.env.BENCH_SECONDS ?? IN_FULL_MS / 1000),
       };
   if (!(times.seconds > 0)) throw new Error("Expected BENCH_SECONDS to be a number above 0");
-  await using stage = await openStage(setting);
-  const { ours } = await inTurns(
-    { ours: () => round(stage, times, setting.isQuick ? 300 : 10_000) },
-    setting,
+  await using harness = await openHarness(context);
+  const { ours } = await interleave(
+    { ours: () => round(harness, times, context.isQuick ? 300 : 10_000) },
+    context,
   );
   const steady = "3,000 lines a second in 55 files that rotate";
   const node = (figure: number) => ({ name: "Node, its modules and stat alone", figure });
@@ -35,14 +41,14 @@ export const benchmark: Benchmark = async (setting) => {
       unit: "MB",
       ours: ours.idleMb,
       goal: { figure: 80 },
-      wall: node(ours.bareIdleMb),
+      floor: node(ours.bareIdleMb),
     },
     {
       work: "idle agent: CPU",
       unit: CPU,
       ours: ours.idleCpu,
       goal: { figure: 0.2 },
-      wall: node(ours.bareIdleCpu),
+      floor: node(ours.bareIdleCpu),
     },
     { work: "idle agent after a scrape of its metrics: memory", unit: "MB", ours: ours.scrapedMb },
     {
@@ -50,21 +56,21 @@ export const benchmark: Benchmark = async (setting) => {
       unit: "MB",
       ours: ours.quietMb,
       goal: { figure: 150 },
-      wall: node(ours.bareQuietMb),
+      floor: node(ours.bareQuietMb),
     },
     {
       work: "10,000 quiet files: CPU",
       unit: CPU,
       ours: ours.quietCpu,
       goal: { figure: 1 },
-      wall: node(ours.bareQuietCpu),
+      floor: node(ours.bareQuietCpu),
     },
     {
       work: `${steady}: CPU`,
       unit: CPU,
       ours: ours.steadyCpu,
       goal: { figure: 1 },
-      wall: { name: BARE_NAME, figure: ours.bareCpu },
+      floor: { name: BARE_NAME, figure: ours.bareCpu },
     },
     { work: `${steady}: memory`, unit: "MB", ours: ours.steadyMb },
     { work: `${steady}: growth in the last ${times.seconds / 2} s`, unit: "MB", ours: ours.grownMb },
@@ -72,10 +78,10 @@ export const benchmark: Benchmark = async (setting) => {
   return rows.map((row) => ({ ...row, better: "less" }));
 };
 
-async function round(stage: Stage, times: Times, quietFiles: number) {
-  await using one = await stage.startAgent((logs) => makeLogs(logs, 1));
+async function round(harness: Harness, times: Times, quietFiles: number) {
+  await using one = await harness.startAgent((logs) => makeLogs(logs, 1));
   await one.shipped(1);
-  await using many = await stage.startAgent((logs) => makeLogs(logs, quietFiles));
+  await using many = await harness.startAgent((logs) => makeLogs(logs, quietFiles));
   await many.shipped(quietFiles);
   const whenWarm = async (pid: number) => {
     await costOver(pid, { seconds: times.warmSeconds });
@@ -84,10 +90,10 @@ async function round(stage: Stage, times: Times, quietFiles: number) {
   const [idle, quiet, steady, bareCpu, bareOne, bareMany] = await Promise.all([
     whenWarm(one.pid),
     whenWarm(many.pid),
-    agentUnder(STEADY, stage, times),
-    bareUnder(STEADY, times.seconds),
-    bareIdle(one.logs, times),
-    bareIdle(many.logs, times),
+    measureUnderLoad(STEADY, harness, times),
+    measureBareReader(STEADY, times.seconds),
+    measureBareIdler(one.logs, times),
+    measureBareIdler(many.logs, times),
   ]);
   await one.scrape();
   return {

@@ -5,7 +5,7 @@ import { startLogstore } from "../test/support/harness.ts";
 import { startKafka } from "../test/support/kafka/broker.ts";
 import { temporaryFolder } from "../test/support/process.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
-import { inTurns } from "./runner/turns.ts";
+import { interleave } from "./runner/turns.ts";
 import { measureDelay } from "./shipping/line-delay.ts";
 import { accessLog, warm, writeLog } from "./shipping/log-text.ts";
 import type { Shipper } from "./shipping/measure.ts";
@@ -18,30 +18,30 @@ const PEER = "at-least-once";
 const COMPRESSIONS = { "gzip (the default)": "gzip", zstd: "zstd" } as const;
 
 /** Measures the cost of `delivery: exactly-once` against at-least-once. */
-export const benchmark: Benchmark = async (setting) => {
-  const { lines, delaySeconds } = setting.isQuick ? QUICK : FULL;
+export const benchmark: Benchmark = async (context) => {
+  const { lines, delaySeconds } = context.isQuick ? QUICK : FULL;
   const folder = temporaryFolder("once");
   const kafkaFolder = join(folder, "kafka");
   const settings = { "log.segment.delete.delay.ms": "1" };
   await using kafka = await startKafka({ dataDir: kafkaFolder, jvm: "full", heapMiB: 1024, settings });
   await using store = await startLogstore();
-  const agent = { command: await setting.command("logagent"), endpoint: store.endpoint };
-  const race = <Figure extends string>(
+  const agent = { command: await context.command("logagent"), endpoint: store.endpoint };
+  const compare = <Metric extends string>(
     fields: Partial<Entry>,
-    turn: (shipper: Shipper) => Promise<Record<Figure, number>>,
+    turn: (shipper: Shipper) => Promise<Record<Metric, number>>,
   ) =>
-    inTurns(
+    interleave(
       {
         peer: () => turn(ourAgent(agent, fields)),
         ours: () => turn(ourAgent(agent, { ...fields, delivery: "exactly-once" })),
       },
-      setting,
+      context,
     );
 
   const rows: Row[] = [];
   const log = writeLog(join(folder, "a.log"), accessLog(), { lines });
   for (const [name, compression] of Object.entries(COMPRESSIONS)) {
-    const costs = await race({ compression }, (shipper) => {
+    const costs = await compare({ compression }, (shipper) => {
       warm(log);
       return measure(shipper, { kafka, kafkaFolder, log, secondsMax: Number.POSITIVE_INFINITY });
     });
@@ -63,12 +63,12 @@ export const benchmark: Benchmark = async (setting) => {
     );
   }
   rmSync(log.path);
-  const delays = await race({}, (shipper) => measureDelay(shipper, { kafka, seconds: delaySeconds }));
-  for (const [name, figure] of [
+  const delays = await compare({}, (shipper) => measureDelay(shipper, { kafka, seconds: delaySeconds }));
+  for (const [name, metric] of [
     ["median", "medianMs"],
     ["99th percentile", "p99Ms"],
   ] as const) {
-    const both = pair(delays, figure);
+    const both = pair(delays, metric);
     rows.push(
       { work: `from the write to a read_committed consumer, ${name}`, unit: "ms", better: "less", ...both },
       {
@@ -83,9 +83,9 @@ export const benchmark: Benchmark = async (setting) => {
   return rows;
 };
 
-function pair<Figure extends string>(
-  figures: Record<"ours" | "peer", Record<Figure, number>>,
-  figure: Figure,
+function pair<Metric extends string>(
+  results: Record<"ours" | "peer", Record<Metric, number>>,
+  metric: Metric,
 ) {
-  return { ours: figures.ours[figure], peer: { name: PEER, figure: figures.peer[figure] } };
+  return { ours: results.ours[metric], peer: { name: PEER, figure: results.peer[metric] } };
 }

@@ -1,28 +1,28 @@
 // Measures agents with many active files: the first lines of more files than can be open, and 1,000 growing files.
 import { join } from "node:path";
 import { checkOutRelease, RELEASED } from "../test/support/release.ts";
-import { bareOpening } from "./footprint/bare-opener.ts";
+import { measureBareOpens } from "./footprint/bare-opener.ts";
 import { type Load, makeLogs } from "./footprint/logs.ts";
-import { type Command, openStage, type Stage } from "./footprint/stage.ts";
-import { agentUnder, BARE_NAME, bareUnder } from "./footprint/under-load.ts";
+import { type Command, type Harness, openHarness } from "./footprint/stage.ts";
+import { BARE_NAME, measureBareReader, measureUnderLoad } from "./footprint/under-load.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
-import { inTurns } from "./runner/turns.ts";
+import { interleave } from "./runner/turns.ts";
 import { usageOf } from "./runner/usage.ts";
 
 const BUSY: Load = { files: 1_000, linesPerSecond: 100_000, linesPerWrite: 10 };
 
-export const benchmark: Benchmark = async (setting) => {
-  const times = setting.isQuick ? { warmSeconds: 1, seconds: 1 } : { warmSeconds: 4, seconds: 6 };
-  await using stage = await openStage(setting);
-  const files = setting.isQuick ? 500 : 50_000;
+export const benchmark: Benchmark = async (context) => {
+  const times = context.isQuick ? { warmSeconds: 1, seconds: 1 } : { warmSeconds: 4, seconds: 6 };
+  await using harness = await openHarness(context);
+  const files = context.isQuick ? 500 : 50_000;
   const released: Command = [process.execPath, join(await checkOutRelease(), "logagent/bin.js")];
   const round = async () => ({
-    releasedSeconds: (await firstLines(stage, { files, command: released })).seconds,
-    ...(await firstLines(stage, { files })),
-    ...(await agentUnder(BUSY, stage, times)),
-    bareCpu: await bareUnder(BUSY, times.seconds / 2),
+    releasedSeconds: (await firstLines(harness, { files, command: released })).seconds,
+    ...(await firstLines(harness, { files })),
+    ...(await measureUnderLoad(BUSY, harness, times)),
+    bareCpu: await measureBareReader(BUSY, times.seconds / 2),
   });
-  const { ours } = await inTurns({ ours: round }, setting);
+  const { ours } = await interleave({ ours: round }, context);
   const first = "first lines of 50,000 files under one glob";
   const busy = "1,000 files with 100 lines a second each";
   const rows: readonly Omit<Row, "better">[] = [
@@ -32,7 +32,7 @@ export const benchmark: Benchmark = async (setting) => {
       ours: ours.seconds,
       peer: { name: `release ${RELEASED}`, figure: ours.releasedSeconds },
       goal: { figure: 10 },
-      wall: { name: "the agent's system calls alone", figure: ours.bareSeconds },
+      floor: { name: "the agent's system calls alone", figure: ours.bareSeconds },
     },
     { work: `${first}: CPU`, unit: "s", ours: ours.cpuSeconds },
     { work: `${first}: peak memory`, unit: "MB", ours: ours.peakMb },
@@ -40,7 +40,7 @@ export const benchmark: Benchmark = async (setting) => {
       work: `${busy}: CPU`,
       unit: "% of a core",
       ours: ours.corePercent,
-      wall: { name: BARE_NAME, figure: ours.bareCpu },
+      floor: { name: BARE_NAME, figure: ours.bareCpu },
     },
     { work: `${busy}: memory`, unit: "MB", ours: ours.residentMb },
   ];
@@ -48,11 +48,11 @@ export const benchmark: Benchmark = async (setting) => {
 };
 
 async function firstLines(
-  stage: Stage,
+  harness: Harness,
   { files, command }: { readonly files: number; readonly command?: Command },
 ) {
-  await using agent = await stage.startAgent((logs) => makeLogs(logs, files), command);
+  await using agent = await harness.startAgent((logs) => makeLogs(logs, files), command);
   const seconds = await agent.shipped(files);
   const { cpuSeconds, peakMb } = usageOf(agent.pid);
-  return { seconds, cpuSeconds, peakMb, bareSeconds: bareOpening(agent.logs) };
+  return { seconds, cpuSeconds, peakMb, bareSeconds: measureBareOpens(agent.logs) };
 }

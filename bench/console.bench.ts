@@ -7,7 +7,7 @@ import { freePort, run, startProcess } from "../test/support/process.ts";
 import { firstViewMs, heapMb, scrolling } from "./console/in-page.ts";
 import { endpointOf, entriesOf, PREFIX } from "./fleet/crowds.ts";
 import type { Benchmark } from "./runner/row.ts";
-import { inTurns } from "./runner/turns.ts";
+import { interleave } from "./runner/turns.ts";
 import { usageOf } from "./runner/usage.ts";
 import { Cluster } from "./store/cluster.ts";
 import { SHARED_KEY } from "./store/simulated-agent.ts";
@@ -21,34 +21,34 @@ const MEMORY = { unit: "MB", better: "less" } as const;
 const WATCH_LIMIT_MS = 120_000;
 
 /** Measures a large fleet's first view in a real browser against commands that read the same keys. All share the CPU. */
-export const benchmark: Benchmark = async (setting) => {
-  const size = setting.isQuick ? HOSTS.quick : HOSTS.full;
-  await using cluster = await Cluster.start(await setting.command("logstore"), { members: 1 });
+export const benchmark: Benchmark = async (context) => {
+  const size = context.isQuick ? HOSTS.quick : HOSTS.full;
+  await using cluster = await Cluster.start(await context.command("logstore"), { members: 1 });
   const endpoints = ["--endpoints", endpointOf(cluster)];
   await fill(cluster, size);
-  const logctl: Command = [...(await setting.command("logctl")), ...endpoints];
+  const logctl: Command = [...(await context.command("logctl")), ...endpoints];
   const etcdctl: Command = [await etcdProgram("etcdctl"), ...endpoints, "get", "--prefix", `${PREFIX}/`];
   await using browser = await Browser.start();
-  const { ours } = await inTurns(
+  const { ours } = await interleave(
     {
       ours: async () => ({
-        ...(await lookAtFleet(browser, logctl)),
+        ...(await measureConsole(browser, logctl)),
         agentsMs: await timeOf([...logctl, "agents"], size),
         etcdctlMs: await timeOf(etcdctl, size),
         watchMb: await watcherMb(logctl),
       }),
     },
-    setting,
+    context,
   );
   const agents = { name: "`logctl agents`", figure: ours.agentsMs };
-  const wall = { name: "`etcdctl get --prefix`", figure: ours.etcdctlMs };
+  const floor = { name: "`etcdctl get --prefix`", figure: ours.etcdctlMs };
   const view = { ...TIME, peer: agents, goal: { figure: 1_000 } };
   return [
     {
       work: `${size.toLocaleString("en-US")} hosts: first view, from a console that has just started`,
       ...view,
       ours: ours.coldMs,
-      wall,
+      floor,
     },
     { work: "the same in a second browser, when the console follows the fleet", ...view, ours: ours.warmMs },
     {
@@ -56,7 +56,7 @@ export const benchmark: Benchmark = async (setting) => {
       unit: "a second",
       better: "more",
       ours: ours.framesPerSecond,
-      wall: { name: "while it stands still", figure: ours.stillFramesPerSecond },
+      floor: { name: "while it stands still", figure: ours.stillFramesPerSecond },
     },
     { work: "the slowest of these frames", ...TIME, ours: ours.slowestFrameMs },
     {
@@ -80,7 +80,7 @@ async function fill(cluster: Cluster, size: number): Promise<void> {
   await hosts.add(size, { status: (number) => (number % 100 === 99 ? { totals: behind(number) } : {}) });
 }
 
-async function lookAtFleet(browser: Browser, [program, ...args]: Command) {
+async function measureConsole(browser: Browser, [program, ...args]: Command) {
   const url = `http://127.0.0.1:${await freePort()}`;
   await using served = await startProcess(program, [...args, "console", "--listen", url], { readyLine: url });
   await using first = await browser.open(url);

@@ -1,27 +1,27 @@
 import { runApplies } from "./fleet/apply-load.ts";
 import type { Fleet } from "./fleet/crowds.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
-import { inTurns } from "./runner/turns.ts";
-import { beside, bothStores } from "./store/cluster.ts";
+import { interleave } from "./runner/turns.ts";
+import { bothStores, versusEtcd } from "./store/cluster.ts";
 
 const GOAL = { goal: { figure: 1_000 } };
 
 /** Measures `logctl apply --wait` with connected agents. The agents, the store and `logctl` share the CPU. */
-export const benchmark: Benchmark = async (setting) => {
+export const benchmark: Benchmark = async (context) => {
   const fleets: readonly Fleet[] = [
-    { kind: "light", size: setting.isQuick ? 200 : 2_000 },
-    { kind: "whole", size: setting.isQuick ? 20 : 200 },
+    { kind: "light", size: context.isQuick ? 200 : 2_000 },
+    { kind: "whole", size: context.isQuick ? 20 : 200 },
   ];
   const rows: Row[] = [];
   for (const fleet of fleets) {
-    const stores = await bothStores(setting, { members: 1 }, (cluster) =>
-      runApplies(cluster, fleet, setting),
+    const stores = await bothStores(context, { members: 1 }, (cluster) =>
+      runApplies(cluster, fleet, context),
     );
-    const figures = await inTurns(stores, setting);
+    const results = await interleave(stores, context);
     const isLight = fleet.kind === "light";
     const agents = `${fleet.size.toLocaleString("en-US")} ${isLight ? "agents without files" : "whole agents"}`;
-    const row = (work: string, figure: keyof typeof figures.ours, cells: Pick<Row, "goal"> = {}) =>
-      rows.push({ work, unit: "ms", better: "less", ...beside(figures, figure), ...cells });
+    const row = (work: string, metric: keyof typeof results.ours, cells: Pick<Row, "goal"> = {}) =>
+      rows.push({ work, unit: "ms", better: "less", ...versusEtcd(results, metric), ...cells });
     row(
       `${agents}: from the commit of a group's list until the last has applied it`,
       "sinceCommitMs",

@@ -9,8 +9,8 @@ import { startKafka, uniqueTopic } from "../test/support/kafka/broker.ts";
 import { eventually } from "../test/support/process.ts";
 
 const ENTRIES = 200_000;
-const ENTRIES_A_WRITE = 10_000;
-const TICKS_A_SECOND = 100;
+const ENTRIES_PER_WRITE = 10_000;
+const TICKS_PER_SECOND = 100;
 /** The fields that journald adds to a service's output. */
 const FIELDS = {
   _TRANSPORT: "stdout",
@@ -34,8 +34,8 @@ const FIELDS = {
 };
 
 const journal = new TestJournal();
-for (let from = 0; from < ENTRIES; from += ENTRIES_A_WRITE) {
-  const texts = numbered(`${"GET /index.html 200 ".repeat(5)}#`, from, from + ENTRIES_A_WRITE);
+for (let from = 0; from < ENTRIES; from += ENTRIES_PER_WRITE) {
+  const texts = numbered(`${"GET /index.html 200 ".repeat(5)}#`, from, from + ENTRIES_PER_WRITE);
   journal.write(texts.map((MESSAGE) => ({ MESSAGE, ...FIELDS })));
 }
 await using kafka = await startKafka();
@@ -73,7 +73,7 @@ async function ship(name: string, fields: object): Promise<void> {
 function cpuSeconds(pid: number, whose: "own" | "children"): number {
   const fields = readFileSync(`/proc/${pid}/stat`, "latin1").split(") ")[1]?.split(" ") ?? [];
   const first = whose === "own" ? 11 : 13;
-  return (Number(fields[first]) + Number(fields[first + 1])) / TICKS_A_SECOND;
+  return (Number(fields[first]) + Number(fields[first + 1])) / TICKS_PER_SECOND;
 }
 
 function print(name: string, beganMs: number, cpu: number): void {

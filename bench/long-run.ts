@@ -22,7 +22,7 @@ import { ourAgent } from "./shipping/our-agent.ts";
 const POLL_MS = 200;
 const SILENCE_MS_MAX = 120_000;
 /** The run is divided into this many intervals. */
-const STRETCHES = 12;
+const INTERVALS = 12;
 const PEAK_MB_MAX = 120;
 const GROWTH_MB_MAX = 3;
 const RETAINED_BYTES = `${256 * 1024 * 1024}`;
@@ -64,7 +64,7 @@ await using agent = await shipper({ log, broker: kafka.brokers.join(), topic, fo
 const mediansMb = await withAdmin(kafka.brokers, (admin) => ship(() => linesIn(admin, topic)));
 const { peakMb, cpuSeconds } = usageOf(agent.pid);
 const grownMb =
-  median(mediansMb.slice(-STRETCHES / 4)) - median(mediansMb.slice(STRETCHES / 4, STRETCHES / 2));
+  median(mediansMb.slice(-INTERVALS / 4)) - median(mediansMb.slice(INTERVALS / 4, INTERVALS / 2));
 const millions = log.lines / 1e6;
 const rows: readonly Row[] = [
   {
@@ -90,7 +90,7 @@ async function ship(countArrived: () => Promise<number>): Promise<readonly numbe
   const medians: number[] = [];
   const beganMs = performance.now();
   let last = { lines: 0, atMs: beganMs };
-  for (let stretch = 1; stretch <= STRETCHES; stretch += 1) {
+  for (let interval = 1; interval <= INTERVALS; interval += 1) {
     const samples: number[] = [];
     do {
       await sleep(POLL_MS);
@@ -100,9 +100,9 @@ async function ship(countArrived: () => Promise<number>): Promise<readonly numbe
         assert.fail(`No more lines arrive: ${agent.output()}`);
       log.stayAheadOf(lines);
       samples.push(usageOf(agent.pid).residentMb);
-    } while (performance.now() - beganMs < (minutes * 60_000 * stretch) / STRETCHES);
+    } while (performance.now() - beganMs < (minutes * 60_000 * interval) / INTERVALS);
     medians.push(median(samples));
-    console.error(`${stretch} of ${STRETCHES}: ${median(samples).toFixed(1)} MB, ${last.lines} lines`);
+    console.error(`${interval} of ${INTERVALS}: ${median(samples).toFixed(1)} MB, ${last.lines} lines`);
   }
   await eventually(async () => assert.equal(await countArrived(), log.lines), {
     timeoutMs: SILENCE_MS_MAX,

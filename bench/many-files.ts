@@ -50,7 +50,7 @@ const { pid } = agent.running();
 const arrivals = new Arrivals(files);
 const task: WriterTask = { folder: agent.logs, files, rates, seconds };
 const writer = new Worker(new URL("./many-files/writer.ts", import.meta.url), { workerData: task });
-await said(writer);
+await nextMessage(writer);
 console.log(`${files} files: ${JSON.stringify(rates)}; ${seconds} s; sink ${values.sink}`);
 
 await sink.read((text) => arrivals.arrived(text, Date.now()));
@@ -64,7 +64,7 @@ const found = { cpuSeconds: usageOf(pid).cpuSeconds, atMs: performance.now() };
 let loopLagMaxMs = 0;
 const reporting = setInterval(() => void report().catch(() => undefined), REPORT_EACH_MS);
 writer.postMessage("go on");
-const written = (await said(writer)) as Uint32Array;
+const written = (await nextMessage(writer)) as Uint32Array;
 const deadlineMs = performance.now() + REST_MS;
 while (!arrivals.isComplete(written) && performance.now() < deadlineMs) await sleep(20);
 clearInterval(reporting);
@@ -76,7 +76,7 @@ arrivals.check(written);
 const audit = await runBin("logagent", ["audit", "--config", agent.configFile]);
 conclude();
 
-async function said(worker: Worker): Promise<unknown> {
+async function nextMessage(worker: Worker): Promise<unknown> {
   return new Promise((resolve, reject) => worker.once("message", resolve).once("error", reject));
 }
 
@@ -90,14 +90,14 @@ async function report(): Promise<void> {
   const text = await metricsOf(agent);
   const lagMs = metricOf(text, "nodejs_eventloop_lag_max_seconds") * 1000;
   loopLagMaxMs = Math.max(loopLagMaxMs, lagMs);
-  const figures = [
+  const cells = [
     `${((performance.now() - found.atMs) / 1000).toFixed(0)} s: ${arrivals.lines} lines`,
     `RSS ${inMiB(usageOf(pid).residentMb * 1e6).toFixed(0)} MiB`,
     `CPU ${(usageOf(pid).cpuSeconds - found.cpuSeconds).toFixed(1)} s`,
     `behind ${inMiB(metricOf(text, "logagent_bytes_behind"))} MiB`,
     `loop held up ${lagMs.toFixed(0)} ms at most`,
   ];
-  console.log(figures.join(", "));
+  console.log(cells.join(", "));
 }
 
 async function metricsOf({ http }: HarnessAgent): Promise<string> {

@@ -13,9 +13,9 @@ import { startLogstore } from "../test/support/harness.ts";
 import { type KafkaServer, startKafka, uniqueTopic, withAdmin } from "../test/support/kafka/broker.ts";
 import { eventually, freePort, run, startProcess, temporaryFolder } from "../test/support/process.ts";
 import type { Command } from "./footprint/stage.ts";
-import type { Benchmark, Row, Setting } from "./runner/row.ts";
+import type { BenchContext, Benchmark, Row } from "./runner/row.ts";
 import { linesIn } from "./runner/topic-lines.ts";
-import { inTurns } from "./runner/turns.ts";
+import { interleave } from "./runner/turns.ts";
 import { usageOf } from "./runner/usage.ts";
 import type { Shipper } from "./shipping/measure.ts";
 import { ourAgent } from "./shipping/our-agent.ts";
@@ -25,7 +25,7 @@ const IDLE_MS = 2_000;
 const PUTS = 10;
 const BY_NPM = "the same, installed by npm";
 
-export const benchmark: Benchmark = async (setting) => {
+export const benchmark: Benchmark = async (context) => {
   const npm = await npmPackage();
   // The test helpers set a compile cache for each process, which users do not have.
   const byNpm = (folder: string): Command => [
@@ -36,10 +36,10 @@ export const benchmark: Benchmark = async (setting) => {
     join(npm, folder, "bin.js"),
   ];
   const rows = [
-    ...(await sizeRows(setting)),
-    ...(await agentRows(setting, byNpm("logagent"))),
-    ...(await storeRows(setting, byNpm("store"))),
-    ...(await logctlRows(setting, byNpm("ctl"))),
+    ...(await sizeRows(context)),
+    ...(await agentRows(context, byNpm("logagent"))),
+    ...(await storeRows(context, byNpm("store"))),
+    ...(await logctlRows(context, byNpm("ctl"))),
   ];
   return rows.map((row) => ({ ...row, better: "less" }));
 };
@@ -47,7 +47,7 @@ export const benchmark: Benchmark = async (setting) => {
 type Rows = Promise<Omit<Row, "better">[]>;
 
 /** Of the three formats, .rpm is the largest and the fastest to build. */
-async function sizeRows({ isQuick }: Setting): Rows {
+async function sizeRows({ isQuick }: BenchContext): Rows {
   const files = await makePackages({
     names: PROGRAM_NAMES,
     arches: ARCHES.filter((arch) => arch === process.arch),
@@ -65,7 +65,7 @@ async function sizeRows({ isQuick }: Setting): Rows {
   }));
 }
 
-async function agentRows(setting: Setting, byNpm: Command): Rows {
+async function agentRows(context: BenchContext, byNpm: Command): Rows {
   await using kafka = await startKafka();
   await using store = await startLogstore();
   const agent = (command: Command) => () =>
@@ -74,16 +74,16 @@ async function agentRows(setting: Setting, byNpm: Command): Rows {
     ([name, shipper]) => [name, () => firstLine(shipper, kafka)] as const,
   );
   const contestants = {
-    ours: agent(await setting.command("logagent")),
+    ours: agent(await context.command("logagent")),
     [BY_NPM]: agent(byNpm),
     ...Object.fromEntries(peers),
   };
   // Warm up: a broker's first writes are slow, and a peer is downloaded on its first start.
   for (const warmUp of [contestants.ours, ...peers.slice(0, 1).map(([, turn]) => turn)]) await warmUp();
-  const figures = await inTurns(contestants, setting);
+  const results = await interleave(contestants, context);
   return [
-    ...beside(figures, "startMs", { work: "agent: start, until a line is in Kafka", unit: "ms" }),
-    ...beside(figures, "idleMb", { work: `agent: memory ${IDLE_MS / 1000} s later`, unit: "MB" }),
+    ...comparisonRows(results, "startMs", { work: "agent: start, until a line is in Kafka", unit: "ms" }),
+    ...comparisonRows(results, "idleMb", { work: `agent: memory ${IDLE_MS / 1000} s later`, unit: "MB" }),
   ];
 }
 
@@ -107,15 +107,15 @@ async function firstLine(shipper: Shipper, kafka: KafkaServer) {
   });
 }
 
-async function storeRows(setting: Setting, byNpm: Command): Rows {
-  const [ours, etcd] = [await setting.command("logstore"), await etcdProgram("etcd")];
-  const figures = await inTurns(
+async function storeRows(context: BenchContext, byNpm: Command): Rows {
+  const [ours, etcd] = [await context.command("logstore"), await etcdProgram("etcd")];
+  const results = await interleave(
     { ours: () => startStore(ours), [BY_NPM]: () => startStore(byNpm), etcd: () => startStore([etcd]) },
-    setting,
+    context,
   );
   return [
-    ...beside(figures, "startMs", { work: "store: first start, until it serves", unit: "ms" }),
-    ...beside(figures, "idleMb", { work: `store: memory ${IDLE_MS / 1000} s later`, unit: "MB" }),
+    ...comparisonRows(results, "startMs", { work: "store: first start, until it serves", unit: "ms" }),
+    ...comparisonRows(results, "idleMb", { work: `store: memory ${IDLE_MS / 1000} s later`, unit: "MB" }),
   ];
 }
 
@@ -128,7 +128,7 @@ async function startStore([program, ...args]: Command) {
   return await idleAfter(beganAtMs, running.pid);
 }
 
-async function logctlRows(setting: Setting, byNpm: Command): Rows {
+async function logctlRows(context: BenchContext, byNpm: Command): Rows {
   await using store = await startLogstore();
   const env = { ETCDCTL_ENDPOINTS: store.endpoint, XDG_CACHE_HOME: temporaryFolder("cache") };
   const puts =
@@ -144,11 +144,11 @@ async function logctlRows(setting: Setting, byNpm: Command): Rows {
       return { putMs };
     };
   const contestants = {
-    ours: puts(await setting.command("logctl")),
+    ours: puts(await context.command("logctl")),
     [BY_NPM]: puts(byNpm),
     etcdctl: puts([await etcdProgram("etcdctl")]),
   };
-  return beside(await inTurns(contestants, setting), "putMs", {
+  return comparisonRows(await interleave(contestants, context), "putMs", {
     work: `logctl put: the fastest of ${PUTS}`,
     unit: "ms",
   });
@@ -161,17 +161,17 @@ async function idleAfter(beganAtMs: number, pid: number) {
 }
 
 /** Returns one row for each contestant other than ours. */
-function beside<Figure extends string>(
+function comparisonRows<Metric extends string>(
   {
     ours,
     ...others
-  }: { readonly ours: Record<Figure, number> } & Readonly<Record<string, Record<Figure, number>>>,
-  figure: Figure,
+  }: { readonly ours: Record<Metric, number> } & Readonly<Record<string, Record<Metric, number>>>,
+  metric: Metric,
   row: Pick<Row, "work" | "unit">,
 ): Omit<Row, "better">[] {
-  return Object.entries(others).map(([name, figures]) => ({
+  return Object.entries(others).map(([name, results]) => ({
     ...row,
-    ours: ours[figure],
-    peer: { name, figure: figures[figure] },
+    ours: ours[metric],
+    peer: { name, figure: results[metric] },
   }));
 }

@@ -74,8 +74,8 @@ async function measure(name: string, startStore: () => Promise<Store>): Promise<
   times.sort((a, b) => a - b);
   const at = (share: number) =>
     times[Math.min(times.length - 1, Math.floor(times.length * share))] ?? Number.NaN;
-  const figures = [at(0), at(0.5), at(0.99), at(1)].map((ms) => ms.toFixed(1));
-  process.stdout.write(`${name}: ${rounds} puts; min, median, p99, max in ms: ${figures.join(", ")}\n`);
+  const cells = [at(0), at(0.5), at(0.99), at(1)].map((ms) => ms.toFixed(1));
+  process.stdout.write(`${name}: ${rounds} puts; min, median, p99, max in ms: ${cells.join(", ")}\n`);
   return at(0.5);
 }
 

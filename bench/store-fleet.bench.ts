@@ -1,13 +1,13 @@
 import type { Benchmark, Row } from "./runner/row.ts";
-import { inTurns } from "./runner/turns.ts";
-import { beside, bothStores } from "./store/cluster.ts";
+import { interleave } from "./runner/turns.ts";
+import { bothStores, versusEtcd } from "./store/cluster.ts";
 import { runFleet } from "./store/fleet-load.ts";
 
 /** Measures one member that serves a fleet. Needs a hard limit above 10,000 open files. */
-export const benchmark: Benchmark = async (setting) => {
+export const benchmark: Benchmark = async (context) => {
   const rows: Row[] = [];
-  for (const size of setting.isQuick ? [2000] : [2000, 10_000]) {
-    const stores = await bothStores(setting, { members: 1 }, (cluster) => runFleet(cluster, size));
+  for (const size of context.isQuick ? [2000] : [2000, 10_000]) {
+    const stores = await bothStores(context, { members: 1 }, (cluster) => runFleet(cluster, size));
     // Sum over the rounds, because a median would hide a single round that loses a lease.
     let lost = 0;
     const ours = async () => {
@@ -15,12 +15,12 @@ export const benchmark: Benchmark = async (setting) => {
       lost += round.lost;
       return round;
     };
-    const figures = await inTurns({ ...stores, ours }, setting);
-    const row = (work: string, figure: keyof typeof figures.ours, cells: Pick<Row, "unit" | "goal">) =>
+    const results = await interleave({ ...stores, ours }, context);
+    const row = (work: string, metric: keyof typeof results.ours, cells: Pick<Row, "unit" | "goal">) =>
       rows.push({
         work: `${size.toLocaleString("en-US")} agents: ${work}`,
         better: "less",
-        ...beside(figures, figure),
+        ...versusEtcd(results, metric),
         ...cells,
       });
     row("resident memory before the first one connects", "beforeMb", { unit: "MB" });
@@ -35,7 +35,7 @@ export const benchmark: Benchmark = async (setting) => {
       goal: { figure: 10 },
     });
     rows.push({
-      work: `leases lost by that (etcd: ${figures.etcd.lost})`,
+      work: `leases lost by that (etcd: ${results.etcd.lost})`,
       unit: "leases",
       better: "less",
       ours: lost,

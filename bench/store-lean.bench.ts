@@ -1,7 +1,7 @@
 import { LeaseGrantRequest, LeaseKeepAliveRequest } from "../store/proto/gen/rpc.ts";
 import type { Benchmark } from "./runner/row.ts";
-import { inTurns } from "./runner/turns.ts";
-import { beside, bothStores, type Cluster } from "./store/cluster.ts";
+import { interleave } from "./runner/turns.ts";
+import { bothStores, type Cluster, versusEtcd } from "./store/cluster.ts";
 import { type Load, leanLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";
 
 const KEYS = numberedKeys(10_000);
@@ -19,9 +19,9 @@ const RENEWALS = {
 };
 
 /** Measures one member's throughput with a client of minimal overhead. */
-export const benchmark: Benchmark = async (setting) => {
-  const ms = setting.isQuick ? 500 : 1500;
-  const stores = await bothStores(setting, { members: 1 }, async (cluster) => {
+export const benchmark: Benchmark = async (context) => {
+  const ms = context.isQuick ? 500 : 1500;
+  const stores = await bothStores(context, { members: 1 }, async (cluster) => {
     const { port } = await cluster.leader();
     for (const load of [PUTS, GRANTS]) await leanLoad(port, load, (sent) => sent < load.requests.length);
     const put = await measure(cluster, PUTS, 2 * ms);
@@ -29,22 +29,22 @@ export const benchmark: Benchmark = async (setting) => {
     const renew = await measure(cluster, RENEWALS, ms);
     return { put: put.rate, putOnOneCore: put.cpuRate, range: range.rate, renew: renew.rate };
   });
-  const figures = await inTurns(stores, setting);
+  const results = await interleave(stores, context);
   const rate = { unit: "a second", better: "more" } as const;
   return [
     {
       work: "durable puts of 256 bytes on 10,000 keys, lean client, 10 connections × 100 in flight",
       ...rate,
-      ...beside(figures, "put"),
+      ...versusEtcd(results, "put"),
     },
     {
       work: "the same for each CPU second of the store, all threads counted",
       ...rate,
-      ...beside(figures, "putOnOneCore"),
+      ...versusEtcd(results, "putOnOneCore"),
       goal: { figure: 100_000 },
     },
-    { work: "linearizable reads, lean client", ...rate, ...beside(figures, "range") },
-    { work: "renewals of leases on open streams, lean client", ...rate, ...beside(figures, "renew") },
+    { work: "linearizable reads, lean client", ...rate, ...versusEtcd(results, "range") },
+    { work: "renewals of leases on open streams, lean client", ...rate, ...versusEtcd(results, "renew") },
   ];
 };
 

@@ -9,8 +9,8 @@ import {
 } from "../store/proto/gen/rpc.ts";
 import { eventually } from "../test/support/process.ts";
 import type { Benchmark } from "./runner/row.ts";
-import { inTurns } from "./runner/turns.ts";
-import { beside, bothStores, type Cluster } from "./store/cluster.ts";
+import { interleave } from "./runner/turns.ts";
+import { bothStores, type Cluster, versusEtcd } from "./store/cluster.ts";
 import { LeanClient } from "./store/lean-client.ts";
 import { leanLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";
 
@@ -19,10 +19,10 @@ const BY_AGE = { sortTarget: RangeRequest_SortTarget.MOD, sortOrder: RangeReques
 const PROBE_PAUSE_MS = 2;
 const SECTOR = Buffer.alloc(512);
 /** Probing continues this long after an operation, to cover its background work. */
-const AFTERMATH_MS = 300;
+const COOLDOWN_MS = 300;
 const CATCH_UP = { timeoutMs: 60_000, intervalMs: 100 };
 
-const WORKS = {
+const WORKLOADS = {
   quiet: "nothing else happens",
   range: "all keys are read",
   sorted: "all keys are read, sorted by revision",
@@ -31,55 +31,58 @@ const WORKS = {
   compaction: "a third of the records is compacted",
 } as const;
 
-type Work = keyof typeof WORKS;
+type Workload = keyof typeof WORKLOADS;
 
 /** Measures the worst latency of small requests while the leader of three members runs a long operation. */
-export const benchmark: Benchmark = async (setting) => {
-  const keys = setting.isQuick ? 20_000 : 100_000;
-  const figures = await inTurns(
-    await bothStores(setting, { members: 3 }, (cluster) => measure(cluster, keys)),
-    setting,
+export const benchmark: Benchmark = async (context) => {
+  const keys = context.isQuick ? 20_000 : 100_000;
+  const results = await interleave(
+    await bothStores(context, { members: 3 }, (cluster) => measure(cluster, keys)),
+    context,
   );
-  return (Object.keys(WORKS) as Work[]).map((name) => ({
-    work: `${keys.toLocaleString("en-US")} keys: slowest put or read while ${WORKS[name]}`,
+  return (Object.keys(WORKLOADS) as Workload[]).map((name) => ({
+    work: `${keys.toLocaleString("en-US")} keys: slowest put or read while ${WORKLOADS[name]}`,
     unit: "ms",
     better: "less",
-    ...beside(figures, name),
+    ...versusEtcd(results, name),
     ...(name !== "quiet" && { goal: { figure: 50 } }),
-    wall: { name: "a bare sync on the same disk meanwhile", figure: figures.ours[`${name}Sync`] },
+    floor: { name: "a bare sync on the same disk meanwhile", figure: results.ours[`${name}Sync`] },
   }));
 };
 
-async function measure(cluster: Cluster, keys: number): Promise<Record<Work | `${Work}Sync`, number>> {
+async function measure(
+  cluster: Cluster,
+  keys: number,
+): Promise<Record<Workload | `${Workload}Sync`, number>> {
   const leader = await cluster.leader();
   const { port } = leader;
-  const absent = cluster.members.find((member) => member !== leader) ?? assert.fail("no follower");
-  await absent.kill();
+  const follower = cluster.members.find((member) => member !== leader) ?? assert.fail("no follower");
+  await follower.kill();
   const requests = numberedKeys(keys).map((key) => putOf(key, Buffer.alloc(256, "v")));
   const revision = await leanLoad(port, { method: "KV/Put", requests }, (sent) => sent < 1.5 * keys);
-  await sleep(AFTERMATH_MS);
+  await sleep(COOLDOWN_MS);
   const call = (method: string, request: Uint8Array) => () =>
     leanLoad(port, { method, requests: [request] }, (sent) => sent === 0);
-  const works: Record<Work, () => Promise<unknown>> = {
-    quiet: () => sleep(AFTERMATH_MS),
+  const workloads: Record<Workload, () => Promise<unknown>> = {
+    quiet: () => sleep(COOLDOWN_MS),
     range: call("KV/Range", rangeOf(ALL)),
     sorted: call("KV/Range", rangeOf({ ...ALL, ...BY_AGE })),
     snapshot: call("Maintenance/Snapshot", Buffer.alloc(0)),
     catchUp: async () => {
-      await absent.start();
+      await follower.start();
       await eventually(
-        async () => assert.ok(((await absent.status()).header?.revision ?? 0) >= revision),
+        async () => assert.ok(((await follower.status()).header?.revision ?? 0) >= revision),
         CATCH_UP,
       );
     },
     compaction: call("KV/Compact", CompactionRequest.encode({ revision, physical: true }).finish()),
   };
-  const figures: Record<string, number> = {};
-  for (const [name, work] of Object.entries(works)) {
+  const results: Record<string, number> = {};
+  for (const [name, work] of Object.entries(workloads)) {
     const { requestMs, syncMs } = await slowest(work, { port, folder: cluster.folder });
-    Object.assign(figures, { [name]: requestMs, [`${name}Sync`]: syncMs });
+    Object.assign(results, { [name]: requestMs, [`${name}Sync`]: syncMs });
   }
-  return figures as Record<Work | `${Work}Sync`, number>;
+  return results as Record<Workload | `${Workload}Sync`, number>;
 }
 
 /** A put cannot be faster than a sync, so this also syncs a sector on the same disk under the same load, as the floor. */
@@ -108,7 +111,7 @@ async function slowest(
     probe(() => client.call("KV/Range", range)),
     probe(sync),
     work()
-      .then(() => sleep(AFTERMATH_MS))
+      .then(() => sleep(COOLDOWN_MS))
       .finally(() => {
         isOver = true;
       }),

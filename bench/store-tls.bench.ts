@@ -2,38 +2,38 @@ import assert from "node:assert/strict";
 import { etcdctl } from "../test/support/etcd/etcd.ts";
 import { TestCa } from "../test/support/store-tls.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
-import { inTurns } from "./runner/turns.ts";
+import { interleave } from "./runner/turns.ts";
 import { bothStores, type Cluster } from "./store/cluster.ts";
-import { CROWD, PUT, runEtcdTool } from "./store/etcd-tool.ts";
+import { MANY_CLIENTS, PUT, runEtcdTool } from "./store/etcd-tool.ts";
 import { runFleet } from "./store/fleet-load.ts";
 
 const AGENTS = 2000;
 
 /** Measures the cost of TLS and authentication: our store with and without them, and etcd with them. */
-export const benchmark: Benchmark = async (setting) => {
-  const authority = await TestCa.make();
-  const compare = async <Figure extends string>(
+export const benchmark: Benchmark = async (context) => {
+  const ca = await TestCa.make();
+  const compare = async <Metric extends string>(
     members: number,
-    measure: (cluster: Cluster) => Promise<Record<Figure, number>>,
+    measure: (cluster: Cluster) => Promise<Record<Metric, number>>,
   ) => {
-    const secured = await bothStores(setting, { members, authority }, async (cluster) => {
-      await requireLogins(cluster, authority);
+    const secured = await bothStores(context, { members, ca }, async (cluster) => {
+      await requireLogins(cluster, ca);
       return measure(cluster);
     });
-    const { ours: plain } = await bothStores(setting, { members }, measure);
-    const figures = await inTurns({ ...secured, plain }, setting);
-    return (figure: Figure, row: Pick<Row, "work" | "unit" | "better">): Row[] => [
-      { ...row, ours: figures.ours[figure], peer: { name: "we without", figure: figures.plain[figure] } },
+    const { ours: plain } = await bothStores(context, { members }, measure);
+    const results = await interleave({ ...secured, plain }, context);
+    return (metric: Metric, row: Pick<Row, "work" | "unit" | "better">): Row[] => [
+      { ...row, ours: results.ours[metric], peer: { name: "we without", figure: results.plain[metric] } },
       {
         ...row,
         work: "the same",
-        ours: figures.ours[figure],
-        peer: { name: "etcd with", figure: figures.etcd[figure] },
+        ours: results.ours[metric],
+        peer: { name: "etcd with", figure: results.etcd[metric] },
       },
     ];
   };
   const puts = (total: number) => async (cluster: Cluster) => {
-    const run = () => runEtcdTool(cluster, [...CROWD, ...PUT], setting.isQuick ? total / 10 : total);
+    const run = () => runEtcdTool(cluster, [...MANY_CLIENTS, ...PUT], context.isQuick ? total / 10 : total);
     await run();
     return run();
   };
@@ -59,10 +59,10 @@ export const benchmark: Benchmark = async (setting) => {
 };
 
 /** Enables authentication. The CN of a client's certificate is then its user name. */
-async function requireLogins(cluster: Cluster, authority: TestCa): Promise<void> {
+async function requireLogins(cluster: Cluster, ca: TestCa): Promise<void> {
   const endpoint = `https://127.0.0.1:${(await cluster.leader()).port}`;
   for (const command of ["user add root --no-password", "auth enable"]) {
-    const { code, stderr } = await etcdctl([...authority.clientFlags("root"), ...command.split(" ")], {
+    const { code, stderr } = await etcdctl([...ca.clientFlags("root"), ...command.split(" ")], {
       endpoint,
     });
     assert.equal(code, 0, stderr);

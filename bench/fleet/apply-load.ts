@@ -8,10 +8,10 @@ import { hostsOf } from "../../scripts/demo/fleet/hosts.ts";
 import { StoreClient } from "../../store/client/client.ts";
 import type { WatchEvent } from "../../store/client/types.ts";
 import { run } from "../../test/support/process.ts";
-import type { Setting } from "../runner/row.ts";
+import type { BenchContext } from "../runner/row.ts";
 import { median } from "../runner/turns.ts";
 import type { Cluster } from "../store/cluster.ts";
-import { Crowds, endpointOf, entriesOf, type Fleet, PREFIX } from "./crowds.ts";
+import { AgentProcesses, endpointOf, entriesOf, type Fleet, PREFIX } from "./crowds.ts";
 
 const CHANGES = 5;
 /** Long enough for the agents to write the statuses and files of one change. */
@@ -19,17 +19,17 @@ const REST_MS = 5_000;
 const APPLY_TIMEOUT_MS = 300_000;
 
 /** Adds all hosts to a new group with one `logctl apply`, then repeatedly changes the topic of one of its entries. */
-export async function runApplies(cluster: Cluster, fleet: Fleet, setting: Setting) {
+export async function runApplies(cluster: Cluster, fleet: Fleet, context: BenchContext) {
   const endpoint = endpointOf(cluster);
-  const [node, ...logctl] = await setting.command("logctl");
+  const [node, ...logctl] = await context.command("logctl");
   const file = join(cluster.folder, "fleet.yaml");
   const members = hostsOf(cluster.folder, fleet.size).map(({ ip }) => ip);
   const [ofAll, changing, ...others] = entriesOf(cluster, fleet.kind);
   using client = StoreClient.create({ endpoints: [endpoint] });
   await using commits = await Commits.follow(client);
   await client.put(groupListKey(PREFIX, ALL), JSON.stringify([ofAll]), { signal: commits.signal });
-  await using crowds = await Crowds.start(cluster, fleet);
-  await crowds.ready(fleet.size);
+  await using processes = await AgentProcesses.start(cluster, fleet);
+  await processes.ready(fleet.size);
 
   const apply = async (number: number) => {
     const collect = [{ ...changing, topic: `topic_${number}` }, ...others];
@@ -40,7 +40,7 @@ export async function runApplies(cluster: Cluster, fleet: Fleet, setting: Settin
     const { code, stdout, stderr } = await run(node, args, { timeoutMs: APPLY_TIMEOUT_MS });
     const knownMs = Date.now() - startMs;
     assert.equal(code, 0, stdout + stderr);
-    const appliedAtMs = firstApplied(crowds, startMs);
+    const appliedAtMs = firstApplied(processes, startMs);
     assert.equal(appliedAtMs.length, fleet.size);
     // This process may see the commit late, because it competes for the CPU too.
     const commitMs = Math.min(commits.firstSince(startMs), ...appliedAtMs);
@@ -49,20 +49,20 @@ export async function runApplies(cluster: Cluster, fleet: Fleet, setting: Settin
   };
   const joined = await apply(0);
   const changes: (typeof joined)[] = [];
-  while (changes.length < (setting.isQuick ? 1 : CHANGES)) changes.push(await apply(changes.length + 1));
-  const figures = (name: keyof typeof joined) => changes.map((change) => change[name]);
+  while (changes.length < (context.isQuick ? 1 : CHANGES)) changes.push(await apply(changes.length + 1));
+  const samples = (name: keyof typeof joined) => changes.map((change) => change[name]);
   return {
-    sinceCommitMs: median(figures("sinceCommitMs")),
-    slowestMs: Math.max(...figures("sinceCommitMs")),
-    sinceStartMs: median(figures("sinceStartMs")),
-    knownMs: median(figures("knownMs")),
+    sinceCommitMs: median(samples("sinceCommitMs")),
+    slowestMs: Math.max(...samples("sinceCommitMs")),
+    sinceStartMs: median(samples("sinceStartMs")),
+    knownMs: median(samples("knownMs")),
     joinedMs: joined.sinceCommitMs,
   };
 }
 
 /** Returns when each host first applied a config since `sinceMs`, according to its log. */
-function firstApplied(crowds: Crowds, sinceMs: number): readonly number[] {
-  const lines = crowds.logged("config applied").filter(({ time }) => Date.parse(time) >= sinceMs);
+function firstApplied(processes: AgentProcesses, sinceMs: number): readonly number[] {
+  const lines = processes.logged("config applied").filter(({ time }) => Date.parse(time) >= sinceMs);
   return [...new Map(lines.toReversed().map(({ host, time }) => [host, Date.parse(time)])).values()];
 }
 

@@ -25,7 +25,7 @@ export interface Fleet {
 }
 
 /** Simulated agents, spread over at least one process per core. Their folders are inside the cluster's. */
-export class Crowds implements AsyncDisposable {
+export class AgentProcesses implements AsyncDisposable {
   readonly #processes: readonly RunningProcess[];
   #isClosed = false;
 
@@ -38,7 +38,7 @@ export class Crowds implements AsyncDisposable {
       });
   }
 
-  static async start(cluster: Cluster, { kind, size }: Fleet): Promise<Crowds> {
+  static async start(cluster: Cluster, { kind, size }: Fleet): Promise<AgentProcesses> {
     const { folder } = cluster;
     for (const { logs } of kind === "whole" ? hostsOf(folder, size) : []) {
       mkdirSync(logs, { recursive: true });
@@ -48,7 +48,7 @@ export class Crowds implements AsyncDisposable {
     const edge = (i: number) => String(Math.floor((size * i) / count));
     const start = (_: unknown, i: number) =>
       startProcess(process.execPath, [SCRIPTS[kind], folder, endpointOf(cluster), edge(i), edge(i + 1)]);
-    return new Crowds(await Promise.all(Array.from({ length: count }, start)));
+    return new AgentProcesses(await Promise.all(Array.from({ length: count }, start)));
   }
 
   get cpuSeconds(): number {

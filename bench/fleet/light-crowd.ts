@@ -87,8 +87,8 @@ function busyTask(entry: Entry): InputTask {
     get status() {
       const linesAcked = Date.now() - startMs;
       const bytesAcked = linesAcked * LINE_BYTES;
-      const figures = { linesAcked, bytesAcked, bytesRead: bytesAcked, bytesBehind: LINE_BYTES };
-      return taskStatus({ path: entry.path, topic: entry.topic, ...figures });
+      const stats = { linesAcked, bytesAcked, bytesRead: bytesAcked, bytesBehind: LINE_BYTES };
+      return taskStatus({ path: entry.path, topic: entry.topic, ...stats });
     },
     stop: async () => undefined,
   };

@@ -2,25 +2,25 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { StoreClient } from "../../store/client/client.ts";
 import { eventually, startProcess } from "../../test/support/process.ts";
-import type { Setting } from "../runner/row.ts";
+import type { BenchContext } from "../runner/row.ts";
 import { usageOf } from "../runner/usage.ts";
 import type { Cluster } from "../store/cluster.ts";
 import { fewAtATime } from "../store/fleet-load.ts";
 import { SHARED_KEY, SimulatedAgent } from "../store/simulated-agent.ts";
-import { Crowds, endpointOf, entriesOf, PREFIX } from "./crowds.ts";
+import { AgentProcesses, endpointOf, entriesOf, PREFIX } from "./crowds.ts";
 
 /** `warmMs` lets the store collect the garbage from the joins. `readMs` lets logctl read all keys. */
 const FULL = { size: 10_000, warmMs: 140_000, windowMs: 120_000, readMs: 10_000, watchedMs: 40_000 };
 const QUICK = { size: 200, warmMs: 2_000, windowMs: 5_000, readMs: 2_000, watchedMs: 5_000 };
 const CALL = { signal: new AbortController().signal };
 
-export function scaleOf({ isQuick }: Setting): typeof FULL {
+export function scaleOf({ isQuick }: BenchContext): typeof FULL {
   return isQuick ? QUICK : FULL;
 }
 
 /** Sends the traffic of busy agents from lean clients, which leave the CPU to the store as remote agents would. */
-export async function runLeanAgents(cluster: Cluster, setting: Setting) {
-  const { size, warmMs, windowMs, readMs, watchedMs } = scaleOf(setting);
+export async function runLeanAgents(cluster: Cluster, context: BenchContext) {
+  const { size, warmMs, windowMs, readMs, watchedMs } = scaleOf(context);
   const endpoint = endpointOf(cluster);
   using client = await clientWithList(cluster);
   const status = await realStatus(cluster, client);
@@ -28,7 +28,9 @@ export async function runLeanAgents(cluster: Cluster, setting: Setting) {
   const member = await cluster.leader();
   using stack = new DisposableStack();
   const agents = Array.from({ length: size }, (_, i) => stack.use(new SimulatedAgent(i)));
-  await fewAtATime(agents, (agent) => agent.join(member).then(() => agent.stayBusy(status, { isDirect })));
+  await fewAtATime(agents, (agent) =>
+    agent.join(member).then(() => agent.startBusyTraffic(status, { isDirect })),
+  );
   await sleep(warmMs);
 
   const revision = async () => (await client.get(SHARED_KEY, CALL)).header.revision;
@@ -36,7 +38,7 @@ export async function runLeanAgents(cluster: Cluster, setting: Setting) {
   const percent = await percentOf(() => cluster.cpuSeconds, windowMs);
   const statuses = ((await revision()) - first) / (windowMs / 1000);
 
-  const [node, ...logctl] = await setting.command("logctl");
+  const [node, ...logctl] = await context.command("logctl");
   await using watcher = await startProcess(node, [...logctl, "--endpoints", endpoint, "agents", "--watch"]);
   await sleep(readMs);
   const [watchedPercent, logctlPercent] = await Promise.all([
@@ -62,14 +64,14 @@ async function isServedDirectly(client: StoreClient): Promise<boolean> {
 
 /** Captures the status of a real agent that runs the list, then removes the agent and its key. */
 async function realStatus(cluster: Cluster, client: StoreClient): Promise<Buffer> {
-  await using crowds = await Crowds.start(cluster, { kind: "light", size: 1 });
-  await crowds.ready(1);
+  await using processes = await AgentProcesses.start(cluster, { kind: "light", size: 1 });
+  await processes.ready(1);
   const { value, lease } = await eventually(async () => {
     const { kv } = await client.get(`${PREFIX}/10.0.0.1/status`, CALL);
     assert.ok(kv?.value.includes('"digest"'));
     return kv ?? assert.fail();
   });
-  await crowds[Symbol.asyncDispose]();
+  await processes[Symbol.asyncDispose]();
   await client.leaseRevoke(lease, CALL);
   return value;
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { openClient, startLogstore } from "../../test/support/harness.ts";
 import { startKafka, uniqueTopic, withAdmin } from "../../test/support/kafka/broker.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../../test/support/process.ts";
-import type { Setting } from "../runner/row.ts";
+import type { BenchContext } from "../runner/row.ts";
 import { linesIn } from "../runner/topic-lines.ts";
 
 const WAIT_MAX_MS = 300_000;
@@ -14,12 +14,12 @@ const PARTITIONS = 4;
 export type Command = readonly [string, ...string[]];
 
 /** A store and a broker, shared by any number of agents. */
-export interface Stage extends AsyncDisposable {
+export interface Harness extends AsyncDisposable {
   /** Starts an agent with the default config that ships `*.log` from a new folder. `fill` populates it first. */
-  startAgent(fill: (logs: string) => void, command?: Command): Promise<StagedAgent>;
+  startAgent(fill: (logs: string) => void, command?: Command): Promise<RunningAgent>;
 }
 
-export interface StagedAgent extends AsyncDisposable {
+export interface RunningAgent extends AsyncDisposable {
   readonly pid: number;
   readonly logs: string;
   /** The time from process start until it logs that it is ready. */
@@ -29,13 +29,13 @@ export interface StagedAgent extends AsyncDisposable {
   scrape(): Promise<string>;
 }
 
-export async function openStage(setting: Setting): Promise<Stage> {
-  const todays = await setting.command("logagent");
+export async function openHarness(context: BenchContext): Promise<Harness> {
+  const current = await context.command("logagent");
   await using parts = new AsyncDisposableStack();
   const kafka = parts.use(await startKafka());
   const store = parts.use(await startLogstore());
   const client = parts.use(openClient(store.endpoint));
-  const startAgent: Stage["startAgent"] = async (fill, [node, ...args] = todays) => {
+  const startAgent: Harness["startAgent"] = async (fill, [node, ...args] = current) => {
     const folder = temporaryFolder("footprint");
     const logs = join(folder, "logs");
     const topic = uniqueTopic("footprint");

@@ -6,11 +6,11 @@ import { SWEEP_SILENT_MS } from "../../logagent/inputs/file/held/quiet-files.ts"
 import { startProcess, temporaryFolder } from "../../test/support/process.ts";
 import { type Cost, costOver } from "./cost.ts";
 import { type Load, makeLogs, writeLogs } from "./logs.ts";
-import type { Stage } from "./stage.ts";
+import type { Harness } from "./stage.ts";
 
 export const BARE_NAME = "stat, read, hash, codec, socket and sync alone";
 /** The bare processes exit this long after their measurement, in case they are not killed. */
-const OVERTIME_SECONDS = 60;
+const GRACE_SECONDS = 60;
 
 export interface Times {
   readonly warmSeconds: number;
@@ -18,12 +18,12 @@ export interface Times {
 }
 
 /** Measures an agent while its files are written. Fails unless the broker receives as many lines as were written. */
-export async function agentUnder(
+export async function measureUnderLoad(
   load: Load,
-  stage: Stage,
+  harness: Harness,
   { warmSeconds, seconds }: Times,
 ): Promise<Cost & { readonly grownMb: number }> {
-  await using agent = await stage.startAgent((logs) => makeLogs(logs, load.files));
+  await using agent = await harness.startAgent((logs) => makeLogs(logs, load.files));
   await agent.shipped(load.files);
   const writing = writeLogs(agent.logs, load, warmSeconds + seconds);
   await costOver(agent.pid, { seconds: warmSeconds });
@@ -38,8 +38,8 @@ export async function agentUnder(
 }
 
 /** Measures bare-idler.js on the files in a folder. */
-export async function bareIdle(logs: string, { warmSeconds, seconds }: Times): Promise<Cost> {
-  const args = [logs, `${SWEEP_SILENT_MS}`, `${warmSeconds + seconds + OVERTIME_SECONDS}`];
+export async function measureBareIdler(logs: string, { warmSeconds, seconds }: Times): Promise<Cost> {
+  const args = [logs, `${SWEEP_SILENT_MS}`, `${warmSeconds + seconds + GRACE_SECONDS}`];
   await using idler = await startProcess(
     process.execPath,
     [join(import.meta.dirname, "bare-idler.js"), ...args],
@@ -50,7 +50,7 @@ export async function bareIdle(logs: string, { warmSeconds, seconds }: Times): P
 }
 
 /** Returns the CPU of bare-reader.ts in percent of a core, for the same load without rotation. */
-export async function bareUnder(load: Load, seconds: number): Promise<number> {
+export async function measureBareReader(load: Load, seconds: number): Promise<number> {
   const logs = temporaryFolder("bare");
   makeLogs(logs, load.files);
   await using broker = createServer((socket) =>
@@ -58,12 +58,7 @@ export async function bareUnder(load: Load, seconds: number): Promise<number> {
   );
   await once(broker.listen(0, "127.0.0.1"), "listening");
   const { port } = broker.address() as AddressInfo;
-  const args = [
-    join(import.meta.dirname, "bare-reader.ts"),
-    logs,
-    `${port}`,
-    `${seconds + OVERTIME_SECONDS}`,
-  ];
+  const args = [join(import.meta.dirname, "bare-reader.ts"), logs, `${port}`, `${seconds + GRACE_SECONDS}`];
   await using reader = await startProcess(process.execPath, args, { readyLine: "reading" });
   const [{ corePercent }] = await Promise.all([
     costOver(reader.pid, { seconds }),

@@ -37,9 +37,9 @@ async function writeAll(task: WriterTask, port: NonNullable<typeof parentPort>):
     appendFileSync(join(folder, fileName(file)), text);
   };
   for (let file = 0; file < files; file++) append(file, 1);
-  const told = new Promise((resolve) => port.once("message", resolve));
+  const started = new Promise((resolve) => port.once("message", resolve));
   port.postMessage("created");
-  await told;
+  await started;
   const slots = slotsOf(task);
   const busyLines = BUSY_BYTES_PER_SECOND / SLOTS_PER_SECOND / LINE_BYTES;
   const startMs = performance.now();

@@ -1,12 +1,12 @@
 import { Command, InvalidArgumentError } from "commander";
-import type { Setting } from "./row.ts";
+import type { BenchContext } from "./row.ts";
 
 const EXIT_USAGE = 2;
 
 /** Parses the command line of `npm run bench`. Exits after printing the help or a usage error. */
-export function readOptions(
+export function parseOptions(
   all: readonly string[],
-): Pick<Setting, "rounds" | "isQuick"> & { readonly names: readonly string[] } {
+): Pick<BenchContext, "rounds" | "isQuick"> & { readonly names: readonly string[] } {
   const command = new Command("npm run bench --")
     .description(
       "measures the product beside its peers, and writes the tables into docs/performance.md; see bench/README.md",
@@ -16,13 +16,13 @@ export function readOptions(
     .option("--quick", "one short round, which writes nothing", false)
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_USAGE))
     .parse();
-  const beginnings = command.args.length === 0 ? all : command.args;
-  const unknown = beginnings.find((begin) => !all.some((name) => name.startsWith(begin)));
+  const prefixes = command.args.length === 0 ? all : command.args;
+  const unknown = prefixes.find((begin) => !all.some((name) => name.startsWith(begin)));
   if (unknown !== undefined)
     command.error(`error: no benchmark "${unknown}", expected one of: ${all.join(", ")}`);
   const { rounds, quick } = command.opts<{ readonly rounds: number; readonly quick: boolean }>();
   return {
-    names: all.filter((name) => beginnings.some((begin) => name.startsWith(begin))),
+    names: all.filter((name) => prefixes.some((begin) => name.startsWith(begin))),
     rounds: quick ? 1 : rounds,
     isQuick: quick,
   };

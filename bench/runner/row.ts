@@ -11,10 +11,10 @@ export interface Row {
   /** A ratio to the peer, or an absolute value in `unit`. A row without a goal only explains another row. */
   readonly goal?: { readonly ratio: number } | { readonly figure: number };
   /** The cost of the same work if our code did nothing, in `unit`. Measured in the same run. */
-  readonly wall?: { readonly name: string; readonly figure: number };
+  readonly floor?: { readonly name: string; readonly figure: number };
 }
 
-export interface Setting {
+export interface BenchContext {
   /** How often each contestant runs. */
   readonly rounds: number;
   /** A short smoke run, whose results are not recorded. */
@@ -24,4 +24,4 @@ export interface Setting {
 }
 
 /** Each `bench/*.bench.ts` exports one as `benchmark`. It starts and stops everything that it needs. */
-export type Benchmark = (setting: Setting) => Promise<readonly Row[]>;
+export type Benchmark = (context: BenchContext) => Promise<readonly Row[]>;

@@ -3,7 +3,7 @@ import type { Row } from "./row.ts";
 /** Formats a Markdown table. A ratio above 1 means that we are ahead, even where less is better. */
 export function tableOf(rows: readonly Row[]): string {
   const cells = rows.map((row) => {
-    const { work, unit, ours, peer, wall } = row;
+    const { work, unit, ours, peer, floor } = row;
     const named = (other: Row["peer"]) =>
       other === undefined ? "" : `${other.name}: ${short(other.figure)}`;
     return [
@@ -12,7 +12,7 @@ export function tableOf(rows: readonly Row[]): string {
       `${short(ours)} ${unit}`,
       named(peer),
       goalOf(row),
-      named(wall),
+      named(floor),
     ];
   });
   const head = ["work", "ratio", "ours", "peer", "goal", "wall"];

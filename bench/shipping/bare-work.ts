@@ -20,7 +20,7 @@ const DISCARD =
  * Measures the floor in millions of lines per CPU second: read, compress, checksum and socket write. There is no
  * framing or encoding, because one batch is encoded in advance.
  */
-export async function bareWork(
+export async function measureBareShipping(
   log: LogFile,
   { compression, headers }: { readonly compression: Compression; readonly headers: boolean },
 ): Promise<number> {
@@ -44,9 +44,9 @@ export async function bareWork(
   const cpuSeconds = () => Object.values(process.cpuUsage(before)).reduce((a, b) => a + b) / 1e6;
   let lines = 0;
   for (; cpuSeconds() < CPU_SECONDS && readSync(fd, chunk) === CHUNK_BYTES; lines += count) {
-    const packed = (await contexts?.compress(records, (bytes) => bytes)) ?? records;
-    crc32c(packed);
-    await new Promise((resolve) => socket.write(packed, resolve));
+    const compressed = (await contexts?.compress(records, (bytes) => bytes)) ?? records;
+    crc32c(compressed);
+    await new Promise((resolve) => socket.write(compressed, resolve));
   }
   return lines / 1e6 / cpuSeconds();
 }

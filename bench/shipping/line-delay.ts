@@ -12,7 +12,7 @@ const WRITE_EVERY_MS = 10;
 const LINES_PER_WRITE = 10;
 /** The first seconds are not counted, because the JIT compilers of agent and broker are still warming up. */
 const WARM_SECONDS = 3;
-const PATIENCE = { timeoutMs: 60_000 };
+const TIMEOUT = { timeoutMs: 60_000 };
 
 export type Delay = Record<"medianMs" | "p99Ms", number>;
 
@@ -35,7 +35,7 @@ export async function measureDelay(
   });
   const running = await shipper({ log: { path, lines: 1 }, broker: kafka.brokers.join(), topic, folder });
   const arrived = () =>
-    eventually(() => assert.equal(delaysMs.length, writtenAtMs.length, running.output()), PATIENCE);
+    eventually(() => assert.equal(delaysMs.length, writtenAtMs.length, running.output()), TIMEOUT);
   const write = async (forSeconds: number) => {
     for (
       const endMs = performance.now() + forSeconds * 1000;

@@ -31,7 +31,7 @@ export type Cost = Record<
   number
 >;
 
-interface Track {
+interface MeasureOptions {
   readonly kafka: KafkaServer;
   readonly kafkaFolder: string;
   readonly log: LogFile;
@@ -45,8 +45,8 @@ interface Sample extends Usage {
 }
 
 /** Measures a shipper from outside: line counts come from the broker, and CPU and memory from /proc. */
-export async function measure(shipper: Shipper, track: Track): Promise<Cost> {
-  const { kafka, log } = track;
+export async function measure(shipper: Shipper, options: MeasureOptions): Promise<Cost> {
+  const { kafka, log } = options;
   const topic = uniqueTopic("bench");
   await kafka.createTopic(topic, { partitions: 4 });
   return await withAdmin(kafka.brokers, async (admin) => {
@@ -57,8 +57,8 @@ export async function measure(shipper: Shipper, track: Track): Promise<Cost> {
       topic,
       folder: temporaryFolder("shipper"),
     });
-    const [first, last] = await sample(running, count, track).finally(() => running.kill());
-    const stored = globSync(`${track.kafkaFolder}/data/${topic}-*/*.log`).reduce(
+    const [first, last] = await sample(running, count, options).finally(() => running.kill());
+    const stored = globSync(`${options.kafkaFolder}/data/${topic}-*/*.log`).reduce(
       (sum, file) => sum + statSync(file).size,
       0,
     );
@@ -78,7 +78,7 @@ export async function measure(shipper: Shipper, track: Track): Promise<Cost> {
 async function sample(
   running: RunningProcess,
   count: () => Promise<number>,
-  { log, secondsMax }: Track,
+  { log, secondsMax }: MeasureOptions,
 ): Promise<readonly [Sample, Sample]> {
   const beganMs = performance.now();
   let first: Sample | undefined;

@@ -52,7 +52,7 @@ export const SHIPPERS: Readonly<Record<string, Shipper>> = {
     );
     return startSyslogNg({ config, folder: job.folder });
   },
-  ...byPath(),
+  ...fromScript(),
 };
 
 export async function startRsyslog(config: string, options: StartOptions = {}): Promise<RunningProcess> {
@@ -75,7 +75,7 @@ export async function startSyslogNg(
 }
 
 /** Wraps the scripts in `BENCH_SHIPPERS`, for shippers without a Debian package. Throws if one is not executable. */
-function byPath(): Record<string, Shipper> {
+function fromScript(): Record<string, Shipper> {
   const scripts = process.env.BENCH_SHIPPERS?.split(":") ?? [];
   for (const script of scripts) accessSync(script, constants.X_OK);
   return Object.fromEntries(

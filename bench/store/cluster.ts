@@ -12,7 +12,7 @@ import {
   temporaryFolder,
 } from "../../test/support/process.ts";
 import type { TestCa } from "../../test/support/store-tls.ts";
-import type { Row, Setting } from "../runner/row.ts";
+import type { BenchContext, Row } from "../runner/row.ts";
 import { type Usage, usageOf } from "../runner/usage.ts";
 import { LeanClient, type Target } from "./lean-client.ts";
 
@@ -23,27 +23,27 @@ const READY_TIMEOUT_MS = 120_000;
 interface Layout {
   readonly members: number;
   /** Enables mutual TLS for clients and peers. Clients present root's certificate. */
-  readonly authority?: TestCa;
+  readonly ca?: TestCa;
 }
 
 /** Returns the contestants for `interleave()`. Each round starts a new cluster, and both stores get the same flags. */
-export async function bothStores<Figures>(
-  setting: Setting,
+export async function bothStores<Result>(
+  context: BenchContext,
   { flags = [], ...layout }: Layout & { readonly flags?: readonly string[] },
-  measure: (cluster: Cluster) => Promise<Figures>,
+  measure: (cluster: Cluster) => Promise<Result>,
 ) {
   return {
-    ours: turnOf([...(await setting.command("logstore")), ...flags], layout, measure),
-    etcd: turnOf([await etcdProgram("etcd"), ...flags], layout, measure),
+    ours: contestantOf([...(await context.command("logstore")), ...flags], layout, measure),
+    etcd: contestantOf([await etcdProgram("etcd"), ...flags], layout, measure),
   };
 }
 
 /** A third contestant: the no-op server, which measures the floor. */
-export function emptyServer<Figures>(
+export function emptyServer<Result>(
   flags: readonly string[],
-  measure: (cluster: Cluster) => Promise<Figures>,
+  measure: (cluster: Cluster) => Promise<Result>,
 ) {
-  return turnOf(
+  return contestantOf(
     [process.execPath, join(import.meta.dirname, "empty-server.ts"), ...flags],
     { members: 1 },
     measure,
@@ -51,14 +51,18 @@ export function emptyServer<Figures>(
 }
 
 /** Returns the cells of a row that compare one metric with etcd. */
-export function beside<Figure extends string>(
-  { ours, etcd }: Record<"ours" | "etcd", Record<Figure, number>>,
-  figure: NoInfer<Figure>,
+export function versusEtcd<Metric extends string>(
+  { ours, etcd }: Record<"ours" | "etcd", Record<Metric, number>>,
+  metric: NoInfer<Metric>,
 ): Pick<Row, "ours" | "peer"> {
-  return { ours: ours[figure], peer: { name: "etcd", figure: etcd[figure] } };
+  return { ours: ours[metric], peer: { name: "etcd", figure: etcd[metric] } };
 }
 
-function turnOf<Figures>(command: Command, layout: Layout, measure: (cluster: Cluster) => Promise<Figures>) {
+function contestantOf<Result>(
+  command: Command,
+  layout: Layout,
+  measure: (cluster: Cluster) => Promise<Result>,
+) {
   return async () => {
     await using cluster = await Cluster.start(command, layout);
     return await measure(cluster);
@@ -69,17 +73,17 @@ function turnOf<Figures>(command: Command, layout: Layout, measure: (cluster: Cl
 export class Cluster implements AsyncDisposable {
   readonly members: Member[] = [];
   readonly folder: string;
-  readonly authority: TestCa | undefined;
+  readonly ca: TestCa | undefined;
 
-  private constructor(folder: string, authority: TestCa | undefined) {
-    this.authority = authority;
+  private constructor(folder: string, ca: TestCa | undefined) {
+    this.ca = ca;
     this.folder = folder;
   }
 
-  static async start(command: Command, { members, authority }: Layout): Promise<Cluster> {
-    const cluster = new Cluster(temporaryFolder("store"), authority);
-    const host = authority ? "https://127.0.0.1" : "http://127.0.0.1";
-    const secureContext = authority && createSecureContext(authority.contents("root"));
+  static async start(command: Command, { members, ca }: Layout): Promise<Cluster> {
+    const cluster = new Cluster(temporaryFolder("store"), ca);
+    const host = ca ? "https://127.0.0.1" : "http://127.0.0.1";
+    const secureContext = ca && createSecureContext(ca.contents("root"));
     const peers: string[] = [];
     while (peers.length < members) peers.push(`${host}:${await freePort()}`);
     for (const [i, peer] of peers.entries()) {
@@ -92,7 +96,7 @@ export class Cluster implements AsyncDisposable {
         `--listen-peer-urls=${peer}`,
         `--initial-advertise-peer-urls=${peer}`,
         `--initial-cluster=${peers.map((url, other) => `m${other}=${url}`).join(",")}`,
-        ...(["", "peer-"] as const).flatMap((side) => authority?.memberFlags(`m${i + 1}`, side) ?? []),
+        ...(["", "peer-"] as const).flatMap((side) => ca?.memberFlags(`m${i + 1}`, side) ?? []),
       ];
       cluster.members.push(new Member([...command, ...flags], { port, secureContext }));
     }

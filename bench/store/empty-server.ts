@@ -19,7 +19,7 @@ const GREETING = Buffer.concat([
 ]);
 const SETTINGS_ACK = frame({ type: SETTINGS, flags: 1 }, "");
 /** The message has an empty header, and 100 in field 3, which is the TTL in lease responses. */
-const ANSWER = Buffer.concat([
+const RESPONSE = Buffer.concat([
   frame({ type: HEADERS, flags: 4 }, "\x88\x0f\x10\x10application/grpc"),
   frame({ type: DATA, flags: 0 }, "\0\0\0\0\x04\x0a\0\x18\x64"),
   frame({ type: HEADERS, flags: 5 }, "\0\x0bgrpc-status\x010"),
@@ -33,15 +33,15 @@ createServer({ noDelay: true }, (socket) => {
   socket.on("error", () => socket.destroy()).write(GREETING);
   socket.on("data", (chunk: Buffer) => {
     unread = Buffer.concat([unread, chunk]);
-    const answers: Buffer[] = [];
+    const responses: Buffer[] = [];
     while (at + FRAME_HEADER_BYTES <= unread.length) {
       const length = unread.readUIntBE(at, 3);
-      if (unread[at + 3] === SETTINGS && unread[at + 4] === 0) answers.push(SETTINGS_ACK);
-      if (unread[at + 3] === DATA && length > 0) answers.push(answer(unread.readUInt32BE(at + 5)));
+      if (unread[at + 3] === SETTINGS && unread[at + 4] === 0) responses.push(SETTINGS_ACK);
+      if (unread[at + 3] === DATA && length > 0) responses.push(responseFor(unread.readUInt32BE(at + 5)));
       at += FRAME_HEADER_BYTES + length;
     }
     [unread, at] = [unread.subarray(at), Math.max(0, at - unread.length)];
-    if (answers.length > 0) afterSync(() => socket.write(Buffer.concat(answers)));
+    if (responses.length > 0) afterSync(() => socket.write(Buffer.concat(responses)));
   });
 }).listen(Number(new URL(String(values["listen-client-urls"])).port), "127.0.0.1", () =>
   console.log("ready to serve client requests"),
@@ -55,8 +55,8 @@ function afterSync(send: () => void): void {
   }
 }
 
-function answer(streamId: number): Buffer {
-  const frames = Buffer.from(ANSWER);
+function responseFor(streamId: number): Buffer {
+  const frames = Buffer.from(RESPONSE);
   for (let at = 0; at < frames.length; at += FRAME_HEADER_BYTES + frames.readUIntBE(at, 3))
     frames.writeUInt32BE(streamId, at + 5);
   return frames;

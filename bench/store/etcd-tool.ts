@@ -10,7 +10,7 @@ const RECIPE = join(import.meta.dirname, "etcd-benchmark");
 const PACKAGE = "go.etcd.io/etcd/v3/tools/benchmark";
 const RUN_TIMEOUT_MS = 300_000;
 
-export const CROWD = ["--conns=100", "--clients=1000"];
+export const MANY_CLIENTS = ["--conns=100", "--clients=1000"];
 export const PUT = ["put", "--key-size=8", "--val-size=256", "--sequential-keys", "--key-space-size=100000"];
 
 /** Builds etcd's own `benchmark` tool on first use, and returns its path. */
@@ -30,7 +30,7 @@ export async function runEtcdTool(cluster: Cluster, args: readonly string[], tot
   const before = { store: cluster.cpuSeconds, tool: usageOf(process.pid).cpuSeconds };
   const { code, stdout, stderr } = await run(
     tool,
-    [endpoint, ...(cluster.authority?.clientFlags("root") ?? []), ...args, `--total=${total}`],
+    [endpoint, ...(cluster.ca?.clientFlags("root") ?? []), ...args, `--total=${total}`],
     {
       timeoutMs: RUN_TIMEOUT_MS,
     },

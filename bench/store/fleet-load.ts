@@ -33,7 +33,7 @@ export async function runFleet(cluster: Cluster, size: number) {
   await killed;
   await member.start();
   const startMs = performance.now();
-  await Promise.all(agents.map((agent) => agent.comeBack(member)));
+  await Promise.all(agents.map((agent) => agent.rejoin(member)));
   return {
     beforeMb,
     kilobytes,

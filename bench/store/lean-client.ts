@@ -24,7 +24,7 @@ const EMPTY: Buffer = Buffer.alloc(0);
 export interface Listener {
   /** If absent, responses are discarded without parsing. */
   readonly onMessage?: (message: Buffer) => void;
-  readonly onEnd: (hadAnswer: boolean) => void;
+  readonly onEnd: (hadResponse: boolean) => void;
 }
 
 /** A store on the loopback interface. */
@@ -47,7 +47,7 @@ interface Frame {
  */
 export class LeanClient implements Disposable {
   readonly #socket: Socket;
-  readonly #streams = new Map<number, { readonly listener: Listener; rest: Buffer; hadAnswer: boolean }>();
+  readonly #streams = new Map<number, { readonly listener: Listener; rest: Buffer; hadResponse: boolean }>();
   /** Mirrors the store's HPACK dynamic table, newest first. The few fields never fill it. */
   readonly #fields: string[] = [];
   readonly #blocks = new Map<string, Buffer>();
@@ -88,7 +88,7 @@ export class LeanClient implements Disposable {
   /** Makes a unary call such as "KV/Put". */
   call(method: string, request: Uint8Array): Promise<Buffer> {
     return new Promise((resolve, reject) => {
-      const onEnd = (hadAnswer: boolean) => hadAnswer || reject(new Error(`${method} has failed`));
+      const onEnd = (hadResponse: boolean) => hadResponse || reject(new Error(`${method} has failed`));
       this.send(this.open(method, { onMessage: resolve, onEnd }), request, true);
     });
   }
@@ -98,7 +98,7 @@ export class LeanClient implements Disposable {
     if (this.#socket.destroyed) throw new Error(`Cannot call ${method}: the connection is closed`);
     const id = this.#nextId;
     this.#nextId += 2;
-    this.#streams.set(id, { listener, rest: EMPTY, hadAnswer: false });
+    this.#streams.set(id, { listener, rest: EMPTY, hadResponse: false });
     this.#queue({
       type: FRAME.headers,
       flags: END_HEADERS,
@@ -189,12 +189,12 @@ export class LeanClient implements Disposable {
     if (stream === undefined) return;
     const { onMessage, onEnd } = stream.listener;
     if (type === FRAME.data) {
-      stream.hadAnswer = true;
+      stream.hadResponse = true;
       if (onMessage !== undefined)
         stream.rest = takeMessages(Buffer.concat([stream.rest, bytes.subarray(start, end)]), onMessage);
     } else if (type === FRAME.reset || (type === FRAME.headers && (flags & END_STREAM) !== 0)) {
       this.#streams.delete(id);
-      onEnd(stream.hadAnswer && type !== FRAME.reset);
+      onEnd(stream.hadResponse && type !== FRAME.reset);
     }
   }
 }

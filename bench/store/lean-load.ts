@@ -16,17 +16,17 @@ export interface Load {
 export async function leanLoad(
   port: number,
   { method, requests, isStream }: Load,
-  goesOn: (sent: number) => boolean,
+  shouldContinue: (sent: number) => boolean,
 ): Promise<number> {
   using clients = new DisposableStack();
   let sent = 0;
   const caller = (client: LeanClient) =>
     new Promise<void>((resolve, reject) => {
       const fail = () => reject(new Error(`${method} has failed after ${sent} requests`));
-      const unary = { onEnd: (hadAnswer: boolean) => (hadAnswer ? next() : fail()) };
+      const unary = { onEnd: (hadResponse: boolean) => (hadResponse ? next() : fail()) };
       const stream = isStream ? client.open(method, { onMessage: next, onEnd: fail }) : undefined;
       function next(): void {
-        if (goesOn(sent))
+        if (shouldContinue(sent))
           client.send(stream ?? client.open(method, unary), requests[sent++ % requests.length]!, !isStream);
         else resolve();
       }

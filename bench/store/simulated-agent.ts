@@ -22,7 +22,7 @@ const PREFIX = "/logagent";
 export const SHARED_KEY = groupListKey(PREFIX, ALL);
 const LEASE_SECONDS = 30;
 /** The intervals of status-writer.ts, identity/session.ts and store-client.ts in logagent/control. */
-const PACE = {
+const INTERVALS = {
   statusMs: 600_000,
   readAgainMs: 300_000,
   directReadAgainMs: 3_600_000,
@@ -58,11 +58,11 @@ export class SimulatedAgent implements Disposable {
 
   constructor(number: number) {
     const ip = `10.0.${number >> 8}.${number & 0xff}`;
-    const { list, groups, queries: questions } = hostKeys(PREFIX, ip);
+    const { list, groups, queries } = hostKeys(PREFIX, ip);
     this.configKey = list;
     this.#statusKey = `${PREFIX}/${ip}/status`;
     // The ranges of host-follower.ts, for a host that is in no other group.
-    this.#ranges = [list, groups, questions, commonFolder(PREFIX)].map((key) =>
+    this.#ranges = [list, groups, queries, commonFolder(PREFIX)].map((key) =>
       keyRange(key, { prefix: true }),
     );
   }
@@ -71,7 +71,7 @@ export class SimulatedAgent implements Disposable {
   async join(target: Target): Promise<void> {
     this.#client = await LeanClient.connect(target);
     this.#renewals = this.#openRenewals();
-    await Promise.all([this.#followConfig(), this.#followRivals(), this.#showStatus()]);
+    await Promise.all([this.#followConfig(), this.#followRivals(), this.#publishStatus()]);
     this.#repeat(
       () => this.#renew(),
       () => (this.#ttlSeconds * 1000 * 2) / 3 - 500,
@@ -79,27 +79,27 @@ export class SimulatedAgent implements Disposable {
   }
 
   /** Starts the periodic traffic of a healthy agent whose counters keep changing. A renewal stands in for the ping. */
-  async stayBusy(status: Buffer, { isDirect }: { readonly isDirect: boolean }): Promise<void> {
+  async startBusyTraffic(status: Buffer, { isDirect }: { readonly isDirect: boolean }): Promise<void> {
     this.#status = status;
     await this.#putStatus(this.#lease);
     // Timer alignment rounds this up to whole minutes.
     this.#repeat(
       () => this.#putStatus(this.#lease),
-      () => PACE.statusMs - 500,
+      () => INTERVALS.statusMs - 500,
     );
     this.#repeat(
       () => this.#readAgain(),
-      () => (isDirect ? PACE.directReadAgainMs : PACE.readAgainMs) * (1 - Math.random() / 2),
+      () => (isDirect ? INTERVALS.directReadAgainMs : INTERVALS.readAgainMs) * (1 - Math.random() / 2),
     );
     this.#repeat(
       () => this.#renew(),
-      () => PACE.pingMs,
-      { isOnBeat: false },
+      () => INTERVALS.pingMs,
+      { isAligned: false },
     );
   }
 
   /** Retries, because with thousands of agents the kernel may reset a connection and the store may reject a write. */
-  async comeBack(target: Target): Promise<void> {
+  async rejoin(target: Target): Promise<void> {
     for (let tries = 1; ; tries += 1) {
       try {
         return await this.join(target);
@@ -124,14 +124,14 @@ export class SimulatedAgent implements Disposable {
   }
 
   /** Runs `act` periodically with a random phase, ignoring failures. */
-  #repeat(act: () => Promise<unknown>, intervalMs: () => number, { isOnBeat = true } = {}): void {
+  #repeat(act: () => Promise<unknown>, intervalMs: () => number, { isAligned = true } = {}): void {
     const after = (ms: number) => {
       const onTime = () => {
         this.#timers.delete(timer);
         after(intervalMs());
         act().catch(() => undefined);
       };
-      const timer = setTimeout(onTime, isOnBeat ? untilAlignedMs(systemClock, ms) : ms).unref();
+      const timer = setTimeout(onTime, isAligned ? untilAlignedMs(systemClock, ms) : ms).unref();
       this.#timers.add(timer);
     };
     after(intervalMs() * Math.random());
@@ -173,7 +173,7 @@ export class SimulatedAgent implements Disposable {
     return promise;
   }
 
-  async #showStatus(): Promise<void> {
+  async #publishStatus(): Promise<void> {
     const before = this.#lease;
     if (before === 0n) {
       const grant = LeaseGrantRequest.encode({ ID: 0n, TTL: LEASE_SECONDS }).finish();

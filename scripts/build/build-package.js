@@ -7,7 +7,7 @@ import { existsSync, rmSync } from "node:fs";
 import path from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { ensurePage, pageInside } from "./build-page.js";
+import { ensurePage, inlinePage } from "./build-page.js";
 import { bundleOptions, WORKERS } from "./bundle-options.js";
 
 const root = path.resolve(fileURLToPath(new URL("../..", import.meta.url)));
@@ -37,7 +37,7 @@ async function bundle(program, dist) {
   const { build } = await import("rolldown");
   const options = bundleOptions(root, program);
   const output = { ...options.output, dir: path.join(dist, program) };
-  await build({ ...options, external: NOT_BUNDLED, plugins: [pageInside(root)], output });
+  await build({ ...options, external: NOT_BUNDLED, plugins: [inlinePage(root)], output });
   for (const worker of WORKERS[program] ?? []) {
     const input = path.join(root, program, `${worker}.ts`);
     await build({ ...options, input, external: NOT_BUNDLED, output: { ...output, codeSplitting: false } });

@@ -29,7 +29,7 @@ export async function ensurePage() {
  * @param {string[]} sources receives the page's source files
  * @returns {import("rolldown").Plugin}
  */
-export function pageInside(root, sources = []) {
+export function inlinePage(root, sources = []) {
   return {
     name: "page-inside",
     load: {

@@ -47,7 +47,7 @@ export async function ensureDependency(name, recipe, make) {
   await mkdir(path.dirname(folder), { recursive: true });
   const target = await mkdtemp(`${folder}.making-`);
   try {
-    await translated(name, () => make(target));
+    await withDependencyError(name, () => make(target));
     await rename(target, folder);
   } catch (error) {
     await rm(target, { recursive: true, force: true });
@@ -75,8 +75,8 @@ async function dependencyFolder(name, recipe) {
   const hash = createHash("sha256");
   for (const file of (await readdir(recipe)).sort())
     hash.update(file).update(await readFile(path.join(recipe, file)));
-  const parts = path.resolve(process.env.TEST_DOWNLOADS || path.join(root, ".cache", "parts"));
-  return path.join(parts, `${name}-${hash.digest("hex").slice(0, 8)}`);
+  const cache = path.resolve(process.env.TEST_DOWNLOADS || path.join(root, ".cache", "parts"));
+  return path.join(cache, `${name}-${hash.digest("hex").slice(0, 8)}`);
 }
 
 /**
@@ -86,7 +86,7 @@ async function dependencyFolder(name, recipe) {
  * @param {() => Promise<void>} work
  * @throws {DependencyError}
  */
-export async function translated(what, work) {
+export async function withDependencyError(what, work) {
   try {
     await work();
   } catch (error) {

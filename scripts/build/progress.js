@@ -35,13 +35,13 @@ export async function runWithProgress(title, command, args, options = {}) {
   const startedMs = Date.now();
   const elapsed = () => `${Math.round((Date.now() - startedMs) / 1000)} s`;
   const terminal = process.stderr.isTTY === true;
-  const say = terminal
+  const print = terminal
     ? (/** @type {string} */ text) => process.stderr.write(`\r\x1b[K${text}`)
     : (/** @type {string} */ text) => process.stderr.write(`${text}\n`);
 
-  say(`${title} …`);
+  print(`${title} …`);
   const timer = setInterval(
-    () => say(`${title} … ${elapsed()}`),
+    () => print(`${title} … ${elapsed()}`),
     terminal ? TERMINAL_INTERVAL_MS : PLAIN_INTERVAL_MS,
   );
   const child = spawn(command, args, {
@@ -64,9 +64,9 @@ export async function runWithProgress(title, command, args, options = {}) {
     if (ended !== 0) {
       throw new CommandError(`${[command, ...args].join(" ")}: ended with ${ended}`, lastLines(output));
     }
-    say(`${title}: done in ${elapsed()}`);
+    print(`${title}: done in ${elapsed()}`);
   } catch (error) {
-    say(`${title}: failed after ${elapsed()}`);
+    print(`${title}: failed after ${elapsed()}`);
     if (error instanceof CommandError) throw error;
     throw new CommandError(
       `${command} cannot be run: ${error instanceof Error ? error.message : error}`,

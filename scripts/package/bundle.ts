@@ -1,7 +1,7 @@
 import { createRequire, isBuiltin } from "node:module";
 import path from "node:path";
 import { type BuildOptions, build, type OutputChunk, type Plugin } from "rolldown";
-import { librariesOf, pageInside } from "../build/build-page.js";
+import { inlinePage, librariesOf } from "../build/build-page.js";
 import { bundleOptions, WORKERS } from "../build/bundle-options.js";
 import { root } from "../build/dependency-cache.js";
 import { NATIVES } from "./natives.ts";
@@ -37,7 +37,7 @@ export async function bundleCommand(
   for (const worker of WORKERS[SOURCES[command]] ?? [])
     lazy.set(worker, path.join(source, SOURCES[command], `${worker}.ts`));
   const pageSources: string[] = [];
-  const plugins = [replaceModules(version), pageInside(source, pageSources), lazyLibraries(lazy)];
+  const plugins = [replaceModules(version), inlinePage(source, pageSources), lazyLibraries(lazy)];
   const options = bundleOptions(source, SOURCES[command]);
   const chunks = await chunksOf({ ...options, plugins });
   for (const [name, file] of lazy) {

@@ -12,7 +12,7 @@ export interface Source {
 }
 
 /** Consumes a topic with kcat, so that a fault can wait for specific lines. */
-export class Follower implements Disposable {
+export class TopicFollower implements Disposable {
   readonly seen = new Set<number>();
   readonly #kcat: ChildProcess;
 

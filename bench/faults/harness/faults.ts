@@ -4,14 +4,14 @@ import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { LIVE, START_MS, type Trial } from "./trial.ts";
-import type { Wire } from "./wire.ts";
+import type { BrokerProxy } from "./wire.ts";
 
 export const SMALL_DISK_BYTES = 16 * 1024 * 1024;
 
 /** The infrastructure that a fault can manipulate. */
-export interface Stage {
+export interface FaultContext {
   /** The shipper uses the proxy only if the fault needs it. */
-  readonly wire: Wire;
+  readonly proxy: BrokerProxy;
   /** Kills the broker once every trial of the fault has called this, and resolves when it is dead. */
   killBroker(): Promise<void>;
   restartBroker(): Promise<void>;
@@ -23,19 +23,19 @@ export interface Fault {
   readonly title: string;
   /** "the machine" marks a CPU-heavy fault, which starts only after another fault has finished. */
   readonly needs?: "a wire" | "its own broker" | "a small disk" | "the machine";
-  play(trial: Trial, stage: Stage): Promise<void>;
+  inject(trial: Trial, context: FaultContext): Promise<void>;
 }
 
 export const FAULTS: readonly Fault[] = [
   {
     name: "rename",
     title: "rename rotation under load",
-    async play(trial) {
+    async inject(trial) {
       for (let round = 0; round < 5; round++) {
         const first = trial.files.length;
         await trial.load(2_000);
         // Wait until the shipper has found this generation. The fault "down" covers generations that it never saw.
-        await trial.arrival(first);
+        await trial.waitForLine(first);
         trial.write(1_000);
         await trial.rotate("create");
       }
@@ -44,8 +44,8 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "compress",
     title: "rotated and compressed at once",
-    play: (trial) =>
-      trial.shipper.heldStill(async () => {
+    inject: (trial) =>
+      trial.shipper.whileSuspended(async () => {
         trial.write(1_000);
         await trial.rotate("create", "compress");
       }),
@@ -53,7 +53,7 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "down",
     title: "rotated twice while the shipper is down",
-    async play(trial) {
+    async inject(trial) {
       await trial.shipper.stop();
       for (let round = 0; round < 2; round++) {
         await trial.load(1_000);
@@ -66,13 +66,13 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "copytruncate",
     title: "`copytruncate`, all lines read before",
-    play: (trial) => trial.rotate("copytruncate"),
+    inject: (trial) => trial.rotate("copytruncate"),
   },
   {
     name: "copytruncate-unread",
     title: "`copytruncate`, unread lines in the copy",
-    play: (trial) =>
-      trial.shipper.heldStill(async () => {
+    inject: (trial) =>
+      trial.shipper.whileSuspended(async () => {
         trial.write(1_000);
         await trial.rotate("copytruncate");
       }),
@@ -81,8 +81,8 @@ export const FAULTS: readonly Fault[] = [
     name: "copytruncate-gap",
     title: "`copytruncate`, lines between copy and cut",
     // Done by hand, because logrotate has no hook between the copy and the truncation.
-    play: (trial) =>
-      trial.shipper.heldStill(() => {
+    inject: (trial) =>
+      trial.shipper.whileSuspended(() => {
         const live = join(trial.logs, LIVE);
         copyFileSync(live, `${live}.1`);
         trial.write(10);
@@ -93,15 +93,15 @@ export const FAULTS: readonly Fault[] = [
     name: "kill",
     title: "`kill -9` every few seconds",
     needs: "a wire",
-    async play(trial, { wire }) {
+    async inject(trial, { proxy }) {
       for (let round = 0; round < 3; round++) {
-        for (const reach of [underLoad, arrivedButUnanswered, sentButNotArrived]) {
-          await reach(trial, wire);
+        for (const reach of [underLoad, arrivedButUnacked, sentButNotArrived]) {
+          await reach(trial, proxy);
           await trial.shipper.kill();
-          wire.state = "sound";
+          proxy.state = "sound";
           trial.write(100);
           await trial.shipper.start();
-          if (!(await trial.arrival())) return;
+          if (!(await trial.waitForLine())) return;
         }
       }
     },
@@ -110,20 +110,20 @@ export const FAULTS: readonly Fault[] = [
     name: "broker",
     title: "broker away for a minute",
     needs: "its own broker",
-    async play(trial, stage) {
-      await stage.killBroker();
+    async inject(trial, context) {
+      await context.killBroker();
       for (let second = 0; second < 60; second++) {
         trial.write(100);
         await sleep(1_000);
       }
-      await stage.restartBroker();
+      await context.restartBroker();
     },
   },
   {
     name: "disk",
     title: "the disk of the shipper's state is full",
     needs: "a small disk",
-    async play(trial) {
+    async inject(trial) {
       const ballast = join(trial.state, "ballast");
       assert.throws(() => writeFileSync(ballast, Buffer.alloc(SMALL_DISK_BYTES)), { code: "ENOSPC" });
       await trial.load(10_000);
@@ -134,7 +134,7 @@ export const FAULTS: readonly Fault[] = [
     name: "many",
     title: "ten thousand short files",
     needs: "the machine",
-    async play(trial) {
+    async inject(trial) {
       // Use two halves: rsyslog needs two descriptors per file, and the open file limit must not decide the result.
       const names = Array.from({ length: 10_000 }, (_, file) => `job-${file}-done.log`);
       await shipBacklog(trial, names.slice(0, 5_000));
@@ -150,8 +150,8 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "deleted",
     title: "a file is deleted right after its last line",
-    play: (trial) =>
-      trial.shipper.heldStill(() => {
+    inject: (trial) =>
+      trial.shipper.whileSuspended(() => {
         trial.write(1_000);
         rmSync(join(trial.logs, LIVE));
       }),
@@ -166,7 +166,7 @@ async function shipBacklog(trial: Trial, names: readonly string[]): Promise<void
   }
   await trial.shipper.start();
   // A shipper may open every file before it reads any.
-  await trial.arrival(trial.files.length - 1, START_MS);
+  await trial.waitForLine(trial.files.length - 1, START_MS);
 }
 
 function underLoad(trial: Trial): Promise<void> {
@@ -174,16 +174,16 @@ function underLoad(trial: Trial): Promise<void> {
 }
 
 /** A kill at this point causes duplicates, unless the shipper asks the broker what has arrived. */
-async function arrivedButUnanswered(trial: Trial, wire: Wire): Promise<void> {
-  wire.state = "answers late";
-  await trial.arrival(trial.write(100));
+async function arrivedButUnacked(trial: Trial, proxy: BrokerProxy): Promise<void> {
+  proxy.state = "answers late";
+  await trial.waitForLine(trial.write(100));
 }
 
 /** A kill at this point loses lines, if the shipper advances its position before the acknowledgement. */
-async function sentButNotArrived(trial: Trial, wire: Wire): Promise<void> {
-  const before = wire.droppedBytes;
-  wire.state = "drops requests";
+async function sentButNotArrived(trial: Trial, proxy: BrokerProxy): Promise<void> {
+  const before = proxy.droppedBytes;
+  proxy.state = "drops requests";
   trial.write(100);
-  await trial.until(() => wire.droppedBytes > before);
+  await trial.until(() => proxy.droppedBytes > before);
   await trial.load(1_000);
 }

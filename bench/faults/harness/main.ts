@@ -9,8 +9,8 @@ import { temporaryFolder } from "../../../test/support/process.ts";
 import { cleanUpOnSignals } from "../../runner/clean-up.ts";
 import { fromDebian } from "../../shipping/peers.ts";
 import { FAULTS } from "./faults.ts";
-import { playAll } from "./play.ts";
-import { agents, byPath, PEERS } from "./shippers.ts";
+import { runTrials } from "./play.ts";
+import { agents, fromScript, PEERS } from "./shippers.ts";
 import { countTable, differences, type Outcome, verdictTable, withTable } from "./table.ts";
 
 const RESULT = join(import.meta.dirname, "../result.json");
@@ -43,7 +43,7 @@ try {
 }
 
 async function measure(): Promise<Outcome[]> {
-  const others = (options.also ?? []).map(byPath);
+  const others = (options.also ?? []).map(fromScript);
   for (const ensure of [ensureKafka, ensureLogrotate, fromDebian]) await ensure();
   const program = join(await builtPackage(), "logagent/bin.js");
   await using store = await startLogstore();
@@ -54,7 +54,7 @@ async function measure(): Promise<Outcome[]> {
     command.error(`There is no shipper "${unknown}". There are: ${names.join("; ")}`);
   if (new Set(names).size < names.length) command.error(`Two shippers have one name: ${names.join("; ")}`);
   if (options.keep !== undefined) mkdirSync(options.keep, { recursive: true });
-  return await playAll(
+  return await runTrials(
     FAULTS.filter(({ name }) => options.fault?.includes(name) ?? true),
     all.filter(({ name }) => options.shipper?.includes(name) ?? true),
     options.keep === undefined ? temporaryFolder("faults") : mkdtempSync(resolve(options.keep, "run-")),

@@ -5,83 +5,91 @@ import { must } from "../../../test/support/namespace.ts";
 import { freePort } from "../../../test/support/process.ts";
 import { linesIn } from "../../runner/topic-lines.ts";
 import { fromDebian } from "../../shipping/peers.ts";
-import { Follower, recordsOf } from "./consumer.ts";
+import { recordsOf, TopicFollower } from "./consumer.ts";
 import { count, verdictOf } from "./count.ts";
-import { type Fault, SMALL_DISK_BYTES, type Stage } from "./faults.ts";
+import { type Fault, type FaultContext, SMALL_DISK_BYTES } from "./faults.ts";
 import { Service } from "./service.ts";
 import type { Shipper } from "./shippers.ts";
 import type { Outcome } from "./table.ts";
 import { START_MS, Trial } from "./trial.ts";
-import { Wire } from "./wire.ts";
+import { BrokerProxy } from "./wire.ts";
 
 const CREATE_TIMEOUT_MS = 30_000;
 const LINES_BEFORE = 1_000;
 /** Fewer than LINES_BEFORE, so that a truncated file stays smaller and its size reveals the truncation. */
 const LINES_AFTER = 100;
 /** Restores Kafka's default. With the tests' shorter timeout, a busy machine would cause extra faults. */
-const PATIENT = { "broker.session.timeout.ms": "9000" };
+const BROKER_SETTINGS = { "broker.session.timeout.ms": "9000" };
 
-interface Player {
+interface Contestant {
   readonly shipper: Shipper;
-  readonly wire: Wire;
+  readonly proxy: BrokerProxy;
 }
 
 /** Runs each fault against each shipper. Each pair has its own process, topic and subfolder of `folder`. */
-export async function playAll(
+export async function runTrials(
   faults: readonly Fault[],
   shippers: readonly Shipper[],
   folder: string,
 ): Promise<Outcome[]> {
-  using wires = new DisposableStack();
-  const players: Player[] = [];
+  using proxies = new DisposableStack();
+  const contestants: Contestant[] = [];
   for (const shipper of shippers)
-    players.push({ shipper, wire: wires.use(await Wire.open(await freePort())) });
-  const isApart = ({ needs }: Fault) => needs === "its own broker";
-  const apart = faults.some(isApart) ? startKafka({ own: true, settings: PATIENT }) : undefined;
-  await using shared = await startWiredKafka(players.map(({ wire }) => wire));
-  await using mortal = await apart;
+    contestants.push({ shipper, proxy: proxies.use(await BrokerProxy.open(await freePort())) });
+  const needsOwnBroker = ({ needs }: Fault) => needs === "its own broker";
+  const starting = faults.some(needsOwnBroker)
+    ? startKafka({ own: true, settings: BROKER_SETTINGS })
+    : undefined;
+  await using shared = await startProxiedKafka(contestants.map(({ proxy }) => proxy));
+  await using dedicated = await starting;
 
-  const kafkaOf = (fault: Fault) => (isApart(fault) && mortal) || shared;
+  const kafkaOf = (fault: Fault) => (needsOwnBroker(fault) && dedicated) || shared;
   for (const [kafka, some] of Map.groupBy(faults, kafkaOf)) await prepare(some, shippers, { kafka, folder });
 
-  const play = (fault: Fault) => playRow(fault, players, { kafka: kafkaOf(fault), folder });
-  const light = new Map(faults.filter(({ needs }) => needs !== "the machine").map((one) => [one, play(one)]));
-  if (light.size > 0) await Promise.race(light.values());
-  return (await Promise.all(faults.map((fault) => light.get(fault) ?? play(fault)))).flat();
+  const inject = (fault: Fault) => runRow(fault, contestants, { kafka: kafkaOf(fault), folder });
+  const light = new Map(
+    faults.filter(({ needs }) => needs !== "the machine").map((one) => [one, inject(one)]),
+  );
+  if (light.size > 0) await Promise.compare(light.values());
+  return (await Promise.all(faults.map((fault) => light.get(fault) ?? inject(fault)))).flat();
 }
 
-interface Place {
+interface Target {
   readonly kafka: KafkaServer;
   readonly folder: string;
 }
 
 /** Creates the topics and configs before the trials load the machine. */
-async function prepare(faults: readonly Fault[], shippers: readonly Shipper[], place: Place): Promise<void> {
+async function prepare(
+  faults: readonly Fault[],
+  shippers: readonly Shipper[],
+  target: Target,
+): Promise<void> {
   const pairs = faults.flatMap((fault) =>
     shippers.map((shipper) => ({ shipper, topic: topicOf(fault, shipper) })),
   );
-  await withAdmin(place.kafka.brokers, async (admin) => {
+  await withAdmin(target.kafka.brokers, async (admin) => {
     const topics = pairs.map(({ topic }) => ({ topic, numPartitions: 1 }));
     await admin.createTopics({ topics, waitForLeaders: false, timeout: CREATE_TIMEOUT_MS });
     await Promise.all(pairs.map(({ topic }) => linesIn(admin, topic)));
   });
   for (const { shipper, topic } of pairs)
-    await shipper.prepare?.({ logs: join(place.folder, topic, "logs"), topic });
+    await shipper.prepare?.({ logs: join(target.folder, topic, "logs"), topic });
 }
 
-function playRow(fault: Fault, players: readonly Player[], place: Place): Promise<Outcome[]> {
-  const killBroker = whenAllAsk(players.length, () => place.kafka.kill());
-  const restartBroker = whenAllAsk(players.length, () => place.kafka.restart());
+function runRow(fault: Fault, contestants: readonly Contestant[], target: Target): Promise<Outcome[]> {
+  const killBroker = barrier(contestants.length, () => target.kafka.kill());
+  const restartBroker = barrier(contestants.length, () => target.kafka.restart());
   return Promise.all(
-    players.map(({ shipper, wire }) =>
-      playOne(fault, shipper, { ...place, wire, killBroker, restartBroker }),
+    contestants.map(({ shipper, proxy }) =>
+      runTrial(fault, shipper, { ...target, proxy, killBroker, restartBroker }),
     ),
   );
 }
 
-async function playOne(fault: Fault, shipper: Shipper, stage: Stage & Place): Promise<Outcome> {
+async function runTrial(fault: Fault, shipper: Shipper, context: FaultContext & Target): Promise<Outcome> {
   const topic = topicOf(fault, shipper);
-  const folder = join(stage.folder, topic);
+  const folder = join(context.folder, topic);
   const folders = { folder, logs: join(folder, "logs"), state: join(folder, "state") };
   // logrotate refuses a folder that is writable by others.
   for (const made of Object.values(folders)) mkdirSync(made, { mode: 0o755 });
@@ -90,18 +98,18 @@ async function playOne(fault: Fault, shipper: Shipper, stage: Stage & Place): Pr
     must("mount", "-t", "tmpfs", "-o", `size=${SMALL_DISK_BYTES}`, "tmpfs", folders.state);
     mounts.defer(() => must("umount", "--lazy", folders.state));
   }
-  const source = { broker: stage.kafka.brokers.join(), topic, env: await fromDebian() };
-  const broker = fault.needs === "a wire" ? stage.wire.address : source.broker;
+  const source = { broker: context.kafka.brokers.join(), topic, env: await fromDebian() };
+  const broker = fault.needs === "a wire" ? context.proxy.address : source.broker;
   const service = new Service(shipper, { ...folders, broker, topic });
-  using follower = new Follower(source);
+  using follower = new TopicFollower(source);
   const trial = new Trial({ ...folders, shipper: service, follower });
 
   trial.write(LINES_BEFORE);
   await service.start();
-  if (!(await trial.arrival(LINES_BEFORE - 1, START_MS)))
+  if (!(await trial.waitForLine(LINES_BEFORE - 1, START_MS)))
     throw new Error(`${shipper.name} ships nothing, before any fault. With --keep, ${topic} has its output.`);
-  await trial.rest();
-  await fault.play(trial, stage);
+  await trial.waitUntilIdle();
+  await fault.inject(trial, context);
   trial.write(LINES_AFTER);
   await trial.end();
   await service.stop();
@@ -117,15 +125,15 @@ function topicOf(fault: Fault, shipper: Shipper): string {
 }
 
 /** Clients connect to the advertised address, so the broker has one listener per proxy that advertises that proxy. */
-async function startWiredKafka(wires: readonly Wire[]): Promise<KafkaServer> {
+async function startProxiedKafka(proxies: readonly BrokerProxy[]): Promise<KafkaServer> {
   const [port, controller] = [await freePort(), `127.0.0.1:${await freePort()}`];
   const listeners = [
     { name: "PLAINTEXT", at: `127.0.0.1:${port}`, named: `127.0.0.1:${port}` },
     { name: "CONTROLLER", at: controller, named: controller },
-    ...wires.map((wire, index) => ({
+    ...proxies.map((proxy, index) => ({
       name: `WIRE${index}`,
-      at: `127.0.0.1:${wire.brokerPort}`,
-      named: wire.address,
+      at: `127.0.0.1:${proxy.brokerPort}`,
+      named: proxy.address,
     })),
   ];
   const settings = {
@@ -133,18 +141,18 @@ async function startWiredKafka(wires: readonly Wire[]): Promise<KafkaServer> {
     listeners: listeners.map(({ name, at }) => `${name}://${at}`).join(),
     "advertised.listeners": listeners.map(({ name, named }) => `${name}://${named}`).join(),
     "listener.security.protocol.map": listeners.map(({ name }) => `${name}:PLAINTEXT`).join(),
-    ...PATIENT,
+    ...BROKER_SETTINGS,
   };
   return startKafka({ own: true, port, settings });
 }
 
 /** Returns a barrier for `callers` callers. `work` runs once, when the last one arrives. */
-function whenAllAsk(callers: number, work: () => Promise<void>): () => Promise<void> {
+function barrier(callers: number, work: () => Promise<void>): () => Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
-  let asked = 0;
+  let arrived = 0;
   return () => {
-    asked += 1;
-    if (asked === callers) resolve(work());
+    arrived += 1;
+    if (arrived === callers) resolve(work());
     return promise;
   };
 }

@@ -42,7 +42,7 @@ export class Service {
   }
 
   /** Runs `work` while the shipper is stopped by SIGSTOP, so that it falls between two polls of even the fastest one. */
-  async heldStill(work: () => Promise<void> | void): Promise<void> {
+  async whileSuspended(work: () => Promise<void> | void): Promise<void> {
     const running = await this.#running;
     const isAlive = running !== undefined && memoryMiB(running.pid) > 0;
     if (isAlive) process.kill(running.pid, "SIGSTOP");

@@ -58,7 +58,7 @@ export const PEERS: readonly Shipper[] = [
 ];
 
 /** Wraps a script with the `BENCH_SHIPPERS` interface, passing a glob as the file. Throws if it is not executable. */
-export function byPath(program: string): Shipper {
+export function fromScript(program: string): Shipper {
   accessSync(program, constants.X_OK);
   return {
     name: basename(program, ".sh"),

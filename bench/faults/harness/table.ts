@@ -20,10 +20,10 @@ export function verdictTable(outcomes: readonly Outcome[]): string {
 
 /** Formats the counts behind the verdicts, which vary between runs. */
 export function countTable(outcomes: readonly Outcome[]): string {
-  const figures = ["written", "missing", "twice", "outOfOrder", "torn", "crashes", "peakMiB"] as const;
+  const columns = ["written", "missing", "twice", "outOfOrder", "torn", "crashes", "peakMiB"] as const;
   return markdown(
     ["fault", "shipper", "written", "missing", "twice", "out of order", "torn", "crashes", "peak MiB"],
-    outcomes.map((one) => [one.fault, one.shipper, ...figures.map((name) => String(one[name]))]),
+    outcomes.map((one) => [one.fault, one.shipper, ...columns.map((name) => String(one[name]))]),
   );
 }
 

@@ -3,17 +3,17 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ensureLogrotate } from "../../../test/support/deps/programs.js";
 import { run } from "../../../test/support/process.ts";
-import type { Follower } from "./consumer.ts";
+import type { TopicFollower } from "./consumer.ts";
 import { lineOf } from "./count.ts";
 import type { Service } from "./service.ts";
 
 export const LIVE = "app.log";
 /** Nothing signals that a line is lost, so a wait ends after this long without a new line in the topic. */
-const PATIENCE_MS = 40_000;
+const IDLE_TIMEOUT_MS = 40_000;
 /** The same timeout after a start with a large backlog, or when dozens of shippers start at once. */
 export const START_MS = 180_000;
 /** Long enough for a shipper to persist its position. */
-const REST_MS = 3_000;
+const IDLE_MS = 3_000;
 const POLL_MS = 20;
 const LOAD = { lines: 50, everyMs: 50 };
 
@@ -22,7 +22,7 @@ interface Parts {
   readonly logs: string;
   readonly state: string;
   readonly shipper: Service;
-  readonly follower: Follower;
+  readonly follower: TopicFollower;
 }
 
 /** One shipper under one fault. It writes and rotates the logs, and waits for lines to arrive. */
@@ -33,7 +33,7 @@ export class Trial {
   readonly logs: string;
   readonly state: string;
   readonly shipper: Service;
-  readonly #follower: Follower;
+  readonly #follower: TopicFollower;
 
   constructor(parts: Parts) {
     this.logs = parts.logs;
@@ -72,26 +72,26 @@ export class Trial {
   }
 
   /** Waits for a line, by default the last one. Returns false on timeout. */
-  arrival(number = this.files.length - 1, patienceMs = PATIENCE_MS): Promise<boolean> {
-    return this.until(() => this.#follower.seen.has(number), patienceMs);
+  waitForLine(number = this.files.length - 1, idleTimeoutMs = IDLE_TIMEOUT_MS): Promise<boolean> {
+    return this.until(() => this.#follower.seen.has(number), idleTimeoutMs);
   }
 
   /** Waits until the shipper has nothing in flight. */
-  async rest(): Promise<void> {
-    await this.arrival();
-    await sleep(REST_MS);
+  async waitUntilIdle(): Promise<void> {
+    await this.waitForLine();
+    await sleep(IDLE_MS);
   }
 
   /** Waits until all lines have arrived or progress stops. */
   async end(): Promise<void> {
-    if (!(await this.arrival())) return;
+    if (!(await this.waitForLine())) return;
     await this.until(() => this.files.every((_, number) => this.#follower.seen.has(number)));
-    await sleep(REST_MS);
+    await sleep(IDLE_MS);
   }
 
   /** The timeout is counted in polls, so it stretches when the machine is busy. */
-  async until(holds: () => boolean, patienceMs = PATIENCE_MS): Promise<boolean> {
-    for (let idleMs = 0; idleMs < patienceMs; ) {
+  async until(holds: () => boolean, idleTimeoutMs = IDLE_TIMEOUT_MS): Promise<boolean> {
+    for (let idleMs = 0; idleMs < idleTimeoutMs; ) {
       if (holds()) return true;
       const before = this.#follower.seen.size;
       await sleep(POLL_MS);

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 const LATE_MS = 1_000;
 
 /** A TCP proxy between one shipper and the broker, used to time a kill precisely. */
-export class Wire implements Disposable {
+export class BrokerProxy implements Disposable {
   state: "sound" | "answers late" | "drops requests" = "sound";
   droppedBytes = 0;
   /** The broker's listener for this proxy, which advertises the proxy's address. */
@@ -17,10 +17,10 @@ export class Wire implements Disposable {
     this.brokerPort = brokerPort;
   }
 
-  static async open(brokerPort: number): Promise<Wire> {
-    const wire = new Wire(brokerPort);
-    await once(wire.#server.listen(0, "127.0.0.1"), "listening");
-    return wire;
+  static async open(brokerPort: number): Promise<BrokerProxy> {
+    const proxy = new BrokerProxy(brokerPort);
+    await once(proxy.#server.listen(0, "127.0.0.1"), "listening");
+    return proxy;
   }
 
   get address(): string {
@@ -42,10 +42,10 @@ export class Wire implements Disposable {
       if (this.state === "drops requests") this.droppedBytes += chunk.length;
       else broker.write(chunk);
     });
-    let answered: Promise<unknown> = Promise.resolve();
+    let forwarded: Promise<unknown> = Promise.resolve();
     broker.on("data", (chunk) => {
       const due = this.state === "answers late" ? sleep(LATE_MS) : undefined;
-      answered = Promise.all([answered, due]).then(() => shipper.write(chunk));
+      forwarded = Promise.all([forwarded, due]).then(() => shipper.write(chunk));
     });
   }
 }

@@ -14,7 +14,7 @@ import {
   GO_BUILD,
   onPath,
   root,
-  translated,
+  withDependencyError,
 } from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
 import { ensureChromium } from "./chromium.js";
@@ -53,7 +53,7 @@ export async function ensureKafka() {
   const built = await findDependency(`kafka-${KAFKA_VERSION}`, path.join(recipes, "kafka"));
   if (java && built !== undefined) return { kind: "jars", folder: built };
   if (onPath("docker")) {
-    await translated("Kafka", () =>
+    await withDependencyError("Kafka", () =>
       runWithProgress(`Kafka ${KAFKA_VERSION}: pulling ${KAFKA_IMAGE}`, "docker", [
         "pull",
         "--quiet",
