@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { describe, it, test } from "node:test";
 import fc from "fast-check";
-import { keyRuns } from "../../../../logagent/outputs/batching/partitioner.ts";
+import kafkajs from "kafkajs";
+import { keyRuns, partitionFor } from "../../../../logagent/outputs/batching/partitioner.ts";
 import type { LineSpans, PartMark } from "../../../../logagent/pipeline/framing/types.ts";
-import { spansOf } from "./recorded-file.ts";
+import { RecordedFile, spansOf } from "./recorded-file.ts";
 
 interface Line {
   readonly text: string;
@@ -92,4 +93,54 @@ test("keyRuns() scans the part marks once, however many runs there are", () => {
   const keys = Array.from({ length: count }, (_, i) => Buffer.from(i % 2 === 0 ? "a" : "b"));
   assert.equal(keyRuns({ ...plain, parts, keys }).length, count);
   assert.ok(reads <= 5 * count, `${reads} looks at ${count} marks`);
+});
+
+test("keyRuns() preserves each record's container stream and timestamp", () => {
+  const spans = {
+    ...spansOf(["1", "2", "3"]),
+    keys: ["a", "b", "b"].map((key) => Buffer.from(key)),
+    stamps: {
+      bytes: Buffer.from("0123456789"),
+      streams: Uint8Array.of(1, 2, 0),
+      timeStarts: Uint32Array.of(4, 5, 6),
+      timeLengths: Uint8Array.of(1, 1, 0),
+    },
+  };
+  const found = keyRuns(spans).flatMap(({ spans: { count, stamps } }) =>
+    Array.from({ length: count }, (_, i) => [
+      stamps?.streams[i],
+      stamps?.timeStarts[i],
+      stamps?.timeLengths[i],
+    ]),
+  );
+  assert.deepEqual(found, [
+    [1, 4, 1],
+    [2, 5, 1],
+    [0, 6, 0],
+  ]);
+});
+
+describe("partitionFor()", () => {
+  it("matches the default partitioner for the key, or for ip + path without one", () => {
+    const partitioner = kafkajs.Partitioners.DefaultPartitioner();
+    const used = new Set<number>();
+    for (let i = 0; i < 200; i++) {
+      const file = new RecordedFile(`${"日".repeat(i % 4)}${i}`, `10.0.${i}.1`);
+      for (const partitions of [1, 2, 7, 100]) {
+        const partitionMetadata = Array.from({ length: partitions }, (_, partitionId) => ({
+          partitionId,
+          partitionErrorCode: 0,
+          leader: 1,
+          replicas: [1],
+          isr: [1],
+        }));
+        const message = { key: file.ip + file.path, value: "" };
+        const expected = partitioner({ topic: "t", partitionMetadata, message });
+        assert.equal(partitionFor(file, undefined, partitions), expected);
+        assert.equal(partitionFor(new RecordedFile("other"), Buffer.from(message.key), partitions), expected);
+        if (partitions === 7) used.add(expected);
+      }
+    }
+    assert.equal(used.size, 7);
+  });
 });

@@ -19,6 +19,8 @@ import type {
   WatchItem,
   WatchOptions,
 } from "../../../../../store/client/types.ts";
+import { History } from "../../../../simulation/fleet/store/history.ts";
+import { StoreLink } from "../../../../simulation/fleet/store/store-link.ts";
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 
@@ -188,4 +190,29 @@ test("LastGoodWriter.save() writes after its delay, or on close", async () => {
   assert.deepEqual(written, [3]);
   await writer.close();
   assert.deepEqual(written, [3, 4]);
+});
+
+test("HostFollower discards a deletion if the store that reported it has been replaced", async () => {
+  const host = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [], hasFleet: true };
+  const deps = { clock: new SettlingClock(), random: { next: () => 0, uint64: () => 0n } };
+  let history = new History();
+  const store = new StoreLink({ name: "a", reach: () => history, delayMs: () => 0, ...deps });
+  const deletions: number[] = [];
+  const onRead = async ({ deleted }: { readonly deleted: ReadonlySet<string> }) =>
+    void deletions.push(deleted.size);
+  const stop = new AbortController();
+  store.check();
+  const running = new HostFollower({ store, host, onRead, onFailure: assert.ifError, ...deps }).run(
+    stop.signal,
+  );
+  for (const isReplaced of [false, true]) {
+    history.put(host.keys.list, "[]");
+    await deps.clock.advance(0);
+    history.delete(host.keys.list);
+    if (isReplaced) history = new History();
+    await deps.clock.advance(0);
+    assert.equal(deletions.at(-1), isReplaced ? 0 : 1);
+  }
+  stop.abort();
+  await running;
 });
