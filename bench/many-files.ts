@@ -1,6 +1,7 @@
 // Ships many files of mixed rates through a real agent. Checks that every line arrives once and in order, and reports
 // delays and resource usage. Exits with 1 if a check fails. See README.md.
 // Run: node bench/many-files.ts [--files 10000] [--minutes 10] [--memory-max MIB] [--sink kafka|file]
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Worker } from "node:worker_threads";
@@ -13,7 +14,6 @@ import {
 } from "../test/support/harness.ts";
 import { runBin } from "../test/support/process.ts";
 import { Arrivals } from "./many-files/arrivals.ts";
-import { metricOf } from "./many-files/metric-of.ts";
 import { folderNames, type Rates, rateOf, ratesOf } from "./many-files/rates.ts";
 import { fileSink, kafkaSink } from "./many-files/sinks.ts";
 import type { WriterTask } from "./many-files/writer.ts";
@@ -142,4 +142,12 @@ function conclude(): void {
     console.log(`the agent said ${times} times: ${msg}`);
   for (const problem of problems) console.log(`PROBLEM: ${problem}`);
   process.exitCode = problems.length > 0 ? 1 : 0;
+}
+
+/** Sums a metric's samples in the Prometheus text format. */
+export function metricOf(text: string, name: string): number {
+  const samples = text
+    .split("\n")
+    .filter((line) => line.startsWith(`${name}{`) || line.startsWith(`${name} `));
+  return samples.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" "))), 0);
 }

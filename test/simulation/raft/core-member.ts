@@ -12,8 +12,8 @@ import type {
 } from "../../../store/raft/types.ts";
 import type { SplittableRng } from "./chance.ts";
 import type { CoreDisk, ListSnapshot } from "./core-disk.ts";
-import { ObservedCore } from "./observed-core.ts";
 import type { RaftInvariants } from "./raft-invariants.ts";
+import { ObservedCore } from "./raft-invariants.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** How much of the log to keep below the flushed index. */

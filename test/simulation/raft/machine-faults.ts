@@ -4,7 +4,7 @@ import type { SplittableRng } from "./chance.ts";
 import type { Fault } from "./faults.ts";
 import { type ClusterView, pickTarget } from "./network-faults.ts";
 import type { SimCluster } from "./sim-cluster.ts";
-import type { SimMachine } from "./sim-machine.ts";
+import type { SimMachine } from "./sim-member.ts";
 
 /** The bounds of clock drift. */
 export const CLOCK_RATE_MAX = 1.1;

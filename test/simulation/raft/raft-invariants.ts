@@ -1,6 +1,6 @@
-import type { Entry } from "../../../store/raft/types.ts";
+import type { Entry, EntryId, RaftCore, RaftStart, Ready, SnapshotMeta } from "../../../store/raft/types.ts";
 import { Violation } from "../../support/simulation/violation.ts";
-import type { LogMirror } from "./log-mirror.ts";
+import { DelegatingCore } from "./delegating-core.ts";
 
 interface Known {
   readonly previousTerm: number | undefined;
@@ -110,4 +110,77 @@ function isSame(one: Entry, other: Entry): boolean {
 
 function hex(id: bigint): string {
   return id.toString(16);
+}
+
+/** Mirrors the terms of the entries that a member has handed to its disk, for comparison between members. */
+export class LogMirror {
+  #compacted: EntryId;
+  /** The terms of the entries after `#compacted`. */
+  #terms: number[];
+
+  constructor(start: { readonly compacted: EntryId; readonly entries: readonly Entry[] }) {
+    this.#compacted = start.compacted;
+    this.#terms = start.entries.map(({ term }) => term);
+  }
+
+  get lastIndex(): number {
+    return this.#compacted.index + this.#terms.length;
+  }
+
+  /** Returns undefined if the index is compacted or beyond the end of the log. */
+  termAt(index: number): number | undefined {
+    if (index === this.#compacted.index) return this.#compacted.term;
+    return this.#terms[index - this.#compacted.index - 1];
+  }
+
+  get compactedIndex(): number {
+    return this.#compacted.index;
+  }
+
+  /** Truncates the log at the entry's index and appends it. Returns the previous entry's term, if known. */
+  append({ index, term }: Entry): number | undefined {
+    const position = index - this.#compacted.index - 1;
+    if (position < 0) return undefined;
+    this.#terms.length = Math.min(this.#terms.length, position);
+    this.#terms[position] = term;
+    return this.termAt(index - 1);
+  }
+
+  reset({ term, index }: SnapshotMeta): void {
+    this.#compacted = { term, index };
+    this.#terms = [];
+  }
+}
+
+/** Wraps a core and checks the Raft invariants on every Ready. */
+export class ObservedCore extends DelegatingCore {
+  readonly #invariants: RaftInvariants;
+  readonly #id: bigint;
+  readonly #log: LogMirror;
+  /** The last term for which leader completeness was checked. */
+  #checkedTerm = 0;
+
+  constructor(core: RaftCore, start: RaftStart, invariants: RaftInvariants) {
+    super(core);
+    this.#invariants = invariants;
+    this.#id = start.id;
+    this.#log = new LogMirror(start);
+  }
+
+  override ready(): Ready | undefined {
+    const ready = super.ready();
+    if (ready === undefined) return undefined;
+    const { write, committed } = ready;
+    if (write?.snapshot !== undefined) this.#log.reset(write.snapshot);
+    for (const entry of write?.entries ?? [])
+      this.#invariants.holds(this.#id, entry, this.#log.append(entry));
+    const { role, term } = this.status;
+    if (role === "leader" && term > this.#checkedTerm) {
+      this.#invariants.leads(this.#id, term);
+      this.#invariants.leaderHolds(this.#id, term, this.#log);
+      this.#checkedTerm = term;
+    }
+    for (const entry of committed) this.#invariants.commits(this.#id, entry, term);
+    return ready;
+  }
 }

@@ -1,8 +1,7 @@
 import { parseArgs } from "node:util";
 import { pino } from "pino";
 import { outsideOfMicrotasks } from "./drain.ts";
-import { report } from "./report.ts";
-import { runSeed } from "./run-seed.ts";
+import { report, runSeed } from "./run-seed.ts";
 import { addTo, readTally, summary, writeTally } from "./tally.ts";
 
 /**

@@ -8,9 +8,9 @@ import type { WatchHub, WatchOutput } from "../../../store/watch/types.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 import type { KvHistory } from "./chronicle.ts";
 import type { EntryLedger } from "./entry-ledger.ts";
-import { ObservedCore } from "./observed-core.ts";
 import type { RaftInvariants } from "./raft-invariants.ts";
-import type { SimMachine } from "./sim-machine.ts";
+import { ObservedCore } from "./raft-invariants.ts";
+import type { SimMachine } from "./sim-member.ts";
 import type { Timeline } from "./timeline.ts";
 
 const FROM_FIRST_KEY = Buffer.from([0]);

@@ -1,7 +1,7 @@
-import type { Agents } from "./agents.ts";
 import { NODES } from "./broker/cluster.ts";
 import { POSITIONS_TOPIC } from "./invariants.ts";
 import type { LineKind } from "./log-file.ts";
+import type { Agents } from "./sim-agent.ts";
 import { BATCH_BYTES, TOPICS, type World } from "./world.ts";
 
 /** More processes with one identity would do nothing but fence each other. */

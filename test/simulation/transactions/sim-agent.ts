@@ -1,11 +1,23 @@
+import { pino } from "pino";
+import { seededRandom } from "../../../base/random.ts";
+import { MemoryBudget } from "../../../logagent/outputs/batching/memory-budget.ts";
+import type { KafkaOptions } from "../../../logagent/outputs/kafka/producer-settings.ts";
+import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transactional-destination.ts";
 import type { Session, SessionLoss, TransactionalSink } from "../../../logagent/outputs/output.ts";
+import { TransactionSink } from "../../../logagent/outputs/transactions/transaction-sink.ts";
 import { hold } from "../../support/simulation/violation.ts";
-import { positionKey } from "./invariants.ts";
+import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
+import { FIRST_PORT } from "./broker/cluster.ts";
+import { POSITIONS_TOPIC, positionKey } from "./invariants.ts";
 import type { LogFile } from "./log-file.ts";
-import { openModelSink } from "./open-model-sink.ts";
+import type { Client } from "./network.ts";
 import { Shipper } from "./shipper.ts";
 import { ProcessTime } from "./timeline.ts";
 import type { World } from "./world.ts";
+
+const SILENT = pino({ enabled: false });
+/** Compression would use the thread pool, which breaks determinism. */
+const DEFAULTS = sinkOptions({ compression: "none", createTopics: false });
 
 /** An agent process with the real transactional sink and Kafka client, one task per file, and no data folder. */
 export class SimAgent {
@@ -123,4 +135,74 @@ export class SimAgent {
   #endTasks(how: { readonly isCutOff: boolean }): void {
     for (const shipper of this.shippers.splice(0)) shipper.end(how);
   }
+}
+
+/** All agent processes of a sequence, including dead ones. */
+export class Agents {
+  readonly all: SimAgent[] = [];
+  readonly #world: World;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  get living(): readonly SimAgent[] {
+    return this.all.filter(({ isAlive }) => isAlive);
+  }
+
+  get awake(): readonly SimAgent[] {
+    return this.all.filter(({ isAwake }) => isAwake);
+  }
+
+  of(identity: string): readonly SimAgent[] {
+    return this.living.filter((agent) => agent.identity === identity);
+  }
+
+  start(identity: string): SimAgent {
+    const agent = new SimAgent(this.#world, { identity, host: `p${this.all.length}.invalid` });
+    for (const rival of this.of(identity)) {
+      rival.hasHadRival = true;
+      agent.hasHadRival = true;
+    }
+    this.all.push(agent);
+    this.#world.note("start", () => `${agent.host} as ${identity}`);
+    agent.open();
+    return agent;
+  }
+
+  ship(): void {
+    for (const agent of this.all) agent.ship();
+  }
+}
+
+/** Opens the real sink and Kafka client, with limits small enough for a few lines to reach them. */
+export function openModelSink(
+  world: World,
+  { host, time, identity }: Client & { readonly identity: string },
+): TransactionalSink {
+  const { rng, scenario } = world;
+  const write = (line: string) => scenario?.push(`    ${host} ${line.trim()}`);
+  const logger = scenario === undefined ? SILENT : pino({ base: null, timestamp: false }, { write });
+  const deps = { clock: time, random: seededRandom(rng.below(2 ** 32)), logger };
+  const kafka: KafkaOptions = {
+    ...DEFAULTS,
+    brokers: [`${host}:${FIRST_PORT}`],
+    requestTimeoutMs: rng.pick([1_000, 4_000]),
+  };
+  const options = {
+    id: `logagent-${identity}`,
+    positionsTopic: POSITIONS_TOPIC,
+    timeoutMs: rng.pick([2_000, 15_000]),
+  };
+  return new TransactionSink({
+    identity,
+    destination: new KafkaTransactionalDestination(kafka, options, deps),
+    limits: {
+      lingerMs: rng.pick([0, 40, 200]),
+      bytes: rng.pick([2_000, 8_000, 1_000_000]),
+      timeoutMs: options.timeoutMs,
+    },
+    deps,
+    budget: new MemoryBudget(rng.pick([64 * 1024, 64 * 1024 * 1024])),
+  });
 }
