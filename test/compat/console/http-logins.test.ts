@@ -6,8 +6,8 @@ import { FLEETS_MAX } from "../../../console/server/http/users.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { startEtcd } from "../../support/etcd/etcd.ts";
 import { temporaryFolder } from "../../support/process.ts";
-import { Caller } from "../../unit/console/http/caller.ts";
-import { serve } from "../../unit/console/http/served.ts";
+import { Caller } from "../../unit/console/server/http/caller.ts";
+import { serve } from "../../unit/console/server/http/console-fixture.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 import { startLogstore } from "../etcd/logstore.ts";
 

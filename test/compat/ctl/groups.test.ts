@@ -5,8 +5,8 @@ import { Interrupted } from "../../../ctl/errors.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, STORES } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";
-import { statusOf } from "../../unit/ctl/fleet-keys.ts";
-import { fakeFleet, listOf } from "../../unit/ctl/fleet-store.ts";
+import { fakeFleet, listOf } from "../../unit/ctl/fleet/fake-fleet.ts";
+import { statusOf } from "../../unit/ctl/fleet/status-fixture.ts";
 import { startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 

@@ -5,7 +5,7 @@ import { after, before, suite, test } from "node:test";
 import { FILE_BYTES_MAX } from "../../../ctl/fleet/plan/fleet-file.ts";
 import { AGENT_IP, type HarnessAgent, type HarnessStore, STORES, startAgent } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";
-import { alive } from "../../unit/ctl/plan/planned-fleet.ts";
+import { alive } from "../../unit/ctl/fleet/plan/plan-fixture.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const PATIENT = ["--ask-timeout", "50s"];

@@ -14,8 +14,8 @@ import { RolloutLock, readRolloutSnapshot } from "../../../ctl/fleet/rollout/sto
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { openClient, STORES } from "../../support/harness.ts";
-import { statusOf } from "../../unit/ctl/fleet-keys.ts";
-import { Fixture, HOUR_MS, list, paceOf, signal } from "../../unit/ctl/rollout/fixture.ts";
+import { Fixture, HOUR_MS, list, paceOf, signal } from "../../unit/ctl/fleet/rollout/fixture.ts";
+import { statusOf } from "../../unit/ctl/fleet/status-fixture.ts";
 
 const ALL = "groups/all/collect_config";
 const WEB = "groups/web/collect_config";

@@ -6,8 +6,8 @@ import type { StoreClient } from "../../../store/client/client.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { type HarnessStore, openClient, STORES } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";
-import { statusOf } from "../../unit/ctl/fleet-keys.ts";
-import { fakeFleet, listOf } from "../../unit/ctl/fleet-store.ts";
+import { fakeFleet, listOf } from "../../unit/ctl/fleet/fake-fleet.ts";
+import { statusOf } from "../../unit/ctl/fleet/status-fixture.ts";
 
 const signal = AbortSignal.timeout(240_000);
 const NOBODY = { applied: [], refused: [], away: [], late: [] };

@@ -10,7 +10,7 @@ import { startLogstore } from "../../compat/etcd/logstore.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { openClient } from "../../support/harness.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { PATIENT } from "../../unit/console/http/caller.ts";
+import { PATIENT } from "../../unit/console/server/http/caller.ts";
 
 const QUOTA_BYTES = 4_000_000;
 const args = [`--quota-backend-bytes=${QUOTA_BYTES}`];

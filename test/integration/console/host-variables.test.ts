@@ -8,7 +8,7 @@ import { hostModule } from "../../../console/server/host/host-module.ts";
 import { fleetReport } from "../../../ctl/fleet/agents/report.ts";
 import { openClient, startAgent, startLogstore } from "../../support/harness.ts";
 import { freePort } from "../../support/process.ts";
-import { PREFIX, serve, Viewer } from "../../unit/console/host/fixture.ts";
+import { PREFIX, serve, Viewer } from "../../unit/console/server/host/fixture.ts";
 
 test("a host is shown by its machineName, and an entry with variables is one row with a working live tail", async () => {
   const call = { signal: AbortSignal.timeout(240_000) };

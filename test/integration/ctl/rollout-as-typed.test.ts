@@ -4,7 +4,7 @@ import { after, before, test } from "node:test";
 import { applyChanges } from "../../../ctl/fleet/rollout/engine.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
-import { Fixture, HOUR_MS, list, paceOf } from "../../unit/ctl/rollout/fixture.ts";
+import { Fixture, HOUR_MS, list, paceOf } from "../../unit/ctl/fleet/rollout/fixture.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const WEB = "groups/web/collect_config";

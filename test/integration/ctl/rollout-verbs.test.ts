@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import { after, before, test } from "node:test";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
-import { Fixture, list } from "../../unit/ctl/rollout/fixture.ts";
+import { Fixture, list } from "../../unit/ctl/fleet/rollout/fixture.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const WEB = "groups/web/collect_config";

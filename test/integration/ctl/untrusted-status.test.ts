@@ -12,8 +12,8 @@ import { readStatus } from "../../../ctl/fleet/hosts.ts";
 import { checkConfig } from "../../../ctl/fleet/lists/check-config.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
-import { keyValue, NOW_MS, statusOf } from "../../unit/ctl/fleet-keys.ts";
-import { fakeFleet, listOf } from "../../unit/ctl/fleet-store.ts";
+import { fakeFleet, listOf } from "../../unit/ctl/fleet/fake-fleet.ts";
+import { keyValue, NOW_MS, statusOf } from "../../unit/ctl/fleet/status-fixture.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const signal = AbortSignal.timeout(240_000);

@@ -5,8 +5,8 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { type HarnessAgent, startAgent, startLogstore } from "../../support/harness.ts";
 import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
+import { PATIENT } from "../../unit/ctl/fleet/rollout/fixture.ts";
 import { startLogctl } from "../../unit/ctl/in-background.ts";
-import { PATIENT } from "../../unit/ctl/rollout/fixture.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const NAMES = ["one", "two", "three"] as const;

@@ -19,8 +19,8 @@ import { PATIENT } from "../../e2e/console/harness/harness.ts";
 import { openClient, startAgent, startLogstore } from "../../support/harness.ts";
 import { TestJournal } from "../../support/journal.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
-import { PREFIX, serve, Viewer } from "../../unit/console/host/fixture.ts";
-import { statusOf } from "../../unit/ctl/fleet-keys.ts";
+import { PREFIX, serve, Viewer } from "../../unit/console/server/host/fixture.ts";
+import { statusOf } from "../../unit/ctl/fleet/status-fixture.ts";
 
 const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());

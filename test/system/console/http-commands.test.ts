@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { ensurePage } from "../../../scripts/build/build-page.js";
 import { Certificates } from "../../support/certificates.ts";
 import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { Caller, PATIENT } from "../../unit/console/http/caller.ts";
+import { Caller, PATIENT } from "../../unit/console/server/http/caller.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 await ensurePage();

@@ -13,8 +13,8 @@ import { StoreClient } from "../../../store/client/client.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { type HarnessStore, startLogstore } from "../../support/harness.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
-import { Caller, PATIENT } from "../../unit/console/http/caller.ts";
-import { serve } from "../../unit/console/http/served.ts";
+import { Caller, PATIENT } from "../../unit/console/server/http/caller.ts";
+import { serve } from "../../unit/console/server/http/console-fixture.ts";
 
 suite("a console for a store without users", () => {
   let store: HarnessStore;

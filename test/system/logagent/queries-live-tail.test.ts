@@ -21,7 +21,7 @@ import type { Delivery, Sink } from "../../../logagent/outputs/output.ts";
 import { PATIENT } from "../../e2e/console/harness/harness.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { serve } from "../../unit/console/host/fixture.ts";
+import { serve } from "../../unit/console/server/host/fixture.ts";
 
 const path = "/a.log";
 

@@ -6,7 +6,7 @@ import { assignedLists } from "../../../../ctl/fleet/hosts.ts";
 import { LiveKeys } from "../../../../ctl/fleet/live-keys.ts";
 import { appliedConfig } from "../../../../logagent/control/config/remote-config.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
-import { statusOf } from "../../../unit/ctl/fleet-keys.ts";
+import { statusOf } from "../../../unit/ctl/fleet/status-fixture.ts";
 
 /** A store takes 128 operations in one transaction. */
 const WRITES_AT_ONCE = 100;

@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { pino } from "pino";
 import { QueryResponder, WAITING_MAX } from "../../../../../logagent/control/queries/responder.ts";
 import type { KeyValue, Transaction } from "../../../../../store/client/types.ts";
-import { keyValue } from "../../../ctl/fleet-keys.ts";
+import { keyValue } from "../../../ctl/fleet/status-fixture.ts";
 
 const folder = "/logagent/a/questions/";
 const query = (revision: number) => keyValue(folder + revision, String(revision), revision);

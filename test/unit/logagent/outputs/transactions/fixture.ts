@@ -11,7 +11,7 @@ import type { TransactionSinkOptions } from "../../../../../logagent/outputs/tra
 import { TransactionSink } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 import { RecordedFile, testDeps } from "../recorded-file.ts";
-import { MemoryBroker } from "./memory-log.ts";
+import { MemoryBroker } from "./memory-broker.ts";
 
 export const LINGER_MS = 40;
 export const NEVER = { signal: new AbortController().signal };

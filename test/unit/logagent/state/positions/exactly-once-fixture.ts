@@ -24,7 +24,7 @@ import { CheckpointStore } from "../../../../../logagent/state/checkpoints/check
 import { MemorySink } from "../../../../support/fakes/memory-sink.ts";
 import { eventually } from "../../../../support/process.ts";
 import type { Logged } from "../../../../support/source-fixture.ts";
-import { MemoryBroker } from "../../outputs/transactions/memory-log.ts";
+import { MemoryBroker } from "../../outputs/transactions/memory-broker.ts";
 
 export const IDENTITY = "10.0.0.1";
 export type Agent = Awaited<ReturnType<ExactlyOnceFixture["start"]>>;

@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { isFileEntry } from "../../../../conf/collect/entry.ts";
+import { excludedPatterns } from "../../../../conf/collect/list-checks.ts";
+import { parseCollectConfig } from "../../../../conf/collect/parse-config.ts";
+
+const parse = (path: string, ...excludePaths: readonly string[]) =>
+  parseCollectConfig(Buffer.from(JSON.stringify([{ path, topic: "t", excludePaths }])), {
+    checks: [(entry) => (isFileEntry(entry) ? excludedPatterns(entry) : {})],
+  });
+
+suite("excludePaths of a collect config", () => {
+  test("is a list of patterns", () => {
+    const { entries, warnings } = parse("/x/*.log", "/x/debug.log", "/**/*.gz");
+    assert.deepEqual(entries[0]?.excludePaths, ["/x/debug.log", "/**/*.gz"]);
+    assert.deepEqual(warnings, []);
+  });
+
+  test("rejects a bare file name pattern and suggests the full form", () => {
+    assert.throws(() => parse("/x/*.log", "*.gz"), {
+      message:
+        'Cannot use collect config: entry 1 ("/x/*.log"): field "excludePaths[0]" is "*.gz", ' +
+        'expected a pattern of whole paths ("/**/*.gz" for all that end in .gz)',
+    });
+  });
+
+  test("rejects an invalid pattern", () => {
+    assert.throws(() => parse("/x/*.log", "/x/a", "/x/[a"), {
+      message:
+        'Cannot use collect config: entry 1 ("/x/*.log"): excludePaths[1] is "/x/[a": it has a "[" without "]" at character 4, ' +
+        'expected "[a-z]", or "\\[" for a name with it',
+    });
+  });
+
+  test("warns about a pattern that excludes nothing or everything", () => {
+    const warningsOf = (path: string, excluded: string) => parse(path, excluded).warnings;
+    assert.deepEqual(warningsOf("/x/*.log", "/y/debug.log"), [
+      'entry 1 ("/x/*.log"): excludePaths[0] is "/y/debug.log" and leaves out nothing, for the path leads elsewhere',
+    ]);
+    assert.deepEqual(warningsOf("/x/a.log", "/x/*"), [
+      'entry 1 ("/x/a.log"): excludePaths[0] is "/x/*" and leaves out the path itself: nothing is shipped',
+    ]);
+  });
+});

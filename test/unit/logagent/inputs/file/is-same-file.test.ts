@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { Likeness } from "../../../../../logagent/inputs/file/identity/same-file.ts";
+import { isSameFile } from "../../../../../logagent/inputs/file/identity/same-file.ts";
+
+const AS_IT_WAS: Likeness = {
+  holdsAll: true,
+  hasGrown: false,
+  isWrittenSince: false,
+  mayBeRenumbered: false,
+};
+
+const CASES: readonly (readonly [name: string, likeness: Partial<Likeness>, isSame: boolean])[] = [
+  ["a copy that kept its times, on another volume or machine", {}, true],
+  ["a job's file, which has the same bytes each night", { isWrittenSince: true }, false],
+  ["a job's file on a mount that makes up numbers", { isWrittenSince: true, mayBeRenumbered: true }, false],
+  ["a job's file that begins as the last one, and has more", { isWrittenSince: true, hasGrown: true }, false],
+  ["a file that has more, and nobody says since when", { hasGrown: true }, false],
+  [
+    "a file of an image that was copied up, and written",
+    { isWrittenSince: true, hasGrown: true, mayBeRenumbered: true },
+    true,
+  ],
+  ["a file of an image that was copied up for a new owner", { mayBeRenumbered: true }, true],
+  ["a file that begins in another way", { holdsAll: false, hasGrown: true, mayBeRenumbered: true }, false],
+];
+
+suite("isSameFile()", () => {
+  for (const [name, likeness, isSame] of CASES) {
+    test(`says ${isSame ? "yes" : "no"} to ${name}`, () => {
+      assert.equal(isSameFile({ ...AS_IT_WAS, ...likeness }), isSame);
+    });
+  }
+});

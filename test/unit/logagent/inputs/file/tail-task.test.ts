@@ -1,0 +1,121 @@
+import assert from "node:assert/strict";
+import { appendFileSync, writeFileSync } from "node:fs";
+import { suite, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { systemClock } from "../../../../../base/async/clock.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
+import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { startTailTask } from "../../../../../logagent/inputs/file/tail-task.ts";
+import type { InputTask } from "../../../../../logagent/runtime/task.ts";
+import { SourceFixture } from "../../../../support/source-fixture.ts";
+
+const NEVER = new AbortController().signal;
+const WAIT_MS = 10_000;
+
+/** Tasks run on the machine's clock. */
+function start(fixture: SourceFixture, fields: Parameters<SourceFixture["entry"]>[0]): InputTask {
+  return startTailTask(fixture.entry(fields), { ...fixture.deps, clock: systemClock });
+}
+
+async function until(what: string, isTrue: () => boolean): Promise<void> {
+  for (const endMs = performance.now() + WAIT_MS; !isTrue(); await pause(5)) {
+    assert.ok(performance.now() < endMs, `${what}, within ${WAIT_MS} ms`);
+  }
+}
+
+suite("startTailTask()", () => {
+  test("ships what is there and what is appended, and counts it", async () => {
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("a.log"), "1\n2\npart");
+    const task = start(fixture, { path: fixture.path("*.log") });
+    assert.equal(task.status.state, "starting");
+    await until("two lines arrive", () => fixture.sink.lines().length === 2);
+    appendFileSync(fixture.path("a.log"), "\n");
+    await until("the third line arrives", () => fixture.sink.lines().length === 3);
+    const { state, files, bytesRead, bytesAcked, linesAcked, bytesBehind, problems } = task.status;
+    assert.deepEqual(
+      { state, files, bytesRead, bytesAcked, linesAcked, bytesBehind, problems },
+      {
+        state: "running",
+        files: 1,
+        bytesRead: 9,
+        bytesAcked: 9,
+        linesAcked: 3,
+        bytesBehind: 0,
+        problems: [],
+      },
+    );
+    await task.stop({ drain: true, signal: NEVER });
+    assert.equal(task.status.state, "stopped");
+  });
+
+  test("counts what is read while the destination takes nothing, as the account of the file does", async () => {
+    await using fixture = await SourceFixture.open();
+    fixture.sink.closeTopic("t");
+    writeFileSync(fixture.path("a.log"), "1\n2\n");
+    const task = start(fixture, { path: fixture.path("*.log") });
+    await until("it is read", () => task.status.bytesRead > 0);
+    const [record] = fixture.checkpoints.all();
+    assert.deepEqual([task.status.bytesRead, record?.account.read, task.status.bytesAcked], [4, 4, 0]);
+    await task.stop({ drain: false, signal: NEVER });
+  });
+
+  test("stop() with drain waits for acknowledgements, and writes the checkpoints", async () => {
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    writeFileSync(fixture.path("a.log"), "1\n2\n");
+    const task = start(fixture, { path: fixture.path("*.log") });
+    await until("two lines arrive", () => fixture.sink.lines().length === 2);
+    let isStopped = false;
+    const stopped = task.stop({ drain: true, signal: NEVER }).then(() => {
+      isStopped = true;
+    });
+    await pause(20);
+    assert.ok(!isStopped);
+    fixture.sink.ackAll();
+    await stopped;
+    await fixture.openCheckpoints();
+    assert.equal([...fixture.checkpoints.all()][0]?.offset, 4);
+  });
+
+  test("stop() with drain gives up when its signal is aborted, and loses nothing", async () => {
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    writeFileSync(fixture.path("a.log"), "1\n2\n");
+    const task = start(fixture, { path: fixture.path("*.log") });
+    await until("two lines arrive", () => fixture.sink.lines().length === 2);
+    await task.stop({ drain: true, signal: AbortSignal.timeout(10) });
+    fixture.sink.ackAll();
+    await fixture.openCheckpoints();
+    assert.equal([...fixture.checkpoints.all()][0]?.offset, 0);
+  });
+
+  test("stop() ends a delivery that the sink does not take", async () => {
+    await using fixture = await SourceFixture.open();
+    fixture.sink.closeTopic("t");
+    writeFileSync(fixture.path("a.log"), "1\n");
+    const task = start(fixture, { path: fixture.path("*.log") });
+    await until("the task waits", () => task.status.oldestUnackedAgeMs > 0);
+    assert.equal(task.status.state, "waiting");
+    assert.deepEqual(messagesOf(task.status.problems), ["Cannot deliver to topic t: it is closed"]);
+    assert.equal(task.status.bytesBehind, 2);
+    await task.stop({ drain: true, signal: NEVER });
+    assert.deepEqual(fixture.sink.lines(), []);
+    assert.equal(fixture.chunks.heldBytes, 0);
+  });
+
+  test("a topic that takes nothing does not keep other tasks from reading", async () => {
+    // Room for two chunks, and four tasks that are stuck with several files each.
+    await using fixture = await SourceFixture.open({ chunkPoolBytes: 2 * SMALL_CHUNK_BYTES });
+    fixture.sink.closeTopic("dead");
+    for (let i = 0; i < 12; i++) writeFileSync(fixture.path(`dead.${i % 4}.${i}`), "dead\n");
+    writeFileSync(fixture.path("alive"), "alive\n");
+    const dead = [0, 1, 2, 3].map((i) =>
+      start(fixture, { path: fixture.path(`dead.${i}.*`), topic: "dead" }),
+    );
+    await until("the pool is used up", () => fixture.chunks.waiting > 0);
+    const alive = start(fixture, { path: fixture.path("alive"), topic: "alive" });
+    await until("the other task ships", () => fixture.sink.lines("alive").length === 1);
+    fixture.sink.openTopic("dead");
+    await until("the dead one comes back", () => fixture.sink.lines("dead").length === 12);
+    await Promise.all([...dead, alive].map((task) => task.stop({ drain: true, signal: NEVER })));
+  });
+});

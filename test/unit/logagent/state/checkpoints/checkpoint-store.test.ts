@@ -1,0 +1,343 @@
+import assert from "node:assert/strict";
+import {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  unlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, suite, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { pino } from "pino";
+import type { Disk } from "../../../../../base/fs/disk.ts";
+import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
+import { seededRandom } from "../../../../../base/random.ts";
+import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
+import { type Checkpoint, NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
+import { CheckpointStore } from "../../../../../logagent/state/checkpoints/checkpoint-store.ts";
+import {
+  CHECKPOINT_INTERVAL_MS,
+  CHECKPOINT_RETRY_MS,
+} from "../../../../../logagent/state/checkpoints/checkpoint-writer.ts";
+import { listInodes } from "../../../../../logagent/state/checkpoints/folder-inodes.ts";
+import {
+  CHECKPOINT_RETENTION_MS,
+  PRUNE_INTERVAL_MS,
+} from "../../../../../logagent/state/checkpoints/pruner.ts";
+import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
+import { MortalDisk } from "../../../../support/faults/crashing-disk.ts";
+
+let folder: string;
+let clock: ManualClock;
+let logged: { level: number; msg: string }[];
+
+const current = () => join(folder, "checkpoints");
+const previous = () => join(folder, "checkpoints.previous");
+
+function open(options: { readonly seed?: number; readonly disk?: Disk } = {}): Promise<CheckpointStore> {
+  return CheckpointStore.open({
+    folder,
+    disk: options.disk ?? nodeDisk,
+    folders: { list: listInodes },
+    clock,
+    random: seededRandom(options.seed ?? 1),
+    logger: pino({ base: null }, { write: (line) => void logged.push(JSON.parse(line)) }),
+  });
+}
+
+function fields(path: string, ino = 7n): Omit<Checkpoint, "id" | "account"> {
+  return {
+    dev: 2n ** 63n,
+    ino,
+    birthtimeNs: 1_800_000_000_123_456_789n,
+    path,
+    entry: "/var/log/*.log",
+    topic: "t",
+    fingerprint: { length: 3, hash: "0123456789abcdef" },
+    offset: 0,
+    tail: NO_BYTES,
+    seen: 3,
+    seenAtMs: clock.wallMs(),
+  };
+}
+
+/** Waits until no disk operation is pending. */
+async function quiet(disk: MortalDisk): Promise<void> {
+  do await nextTurn();
+  while (disk.pending > 0);
+}
+
+suite("checkpoints on disk", () => {
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), "logagent-checkpoints-"));
+    clock = new ManualClock();
+    logged = [];
+  });
+  afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+  suite("CheckpointStore", () => {
+    test("persisted() resolves when the ids are on disk, with one write for all that were created together", async () => {
+      const store = await open();
+      const checkpoints = Array.from({ length: 100 }, (_, i) =>
+        store.create(fields(`/var/log/${i}`, BigInt(i))),
+      );
+      assert.equal(new Set(checkpoints.map((checkpoint) => checkpoint.id)).size, 100);
+      for (const { id } of checkpoints) assert.match(id, /^[0-9a-z]{14}$/);
+      assert.ok(!checkpoints.some((checkpoint) => store.isDurable(checkpoint)));
+      await store.persisted();
+      assert.ok(checkpoints.every((checkpoint) => store.isDurable(checkpoint)));
+      assert.ok(!existsSync(previous()), "one write");
+      const again = await open();
+      assert.deepEqual(
+        [...again.all()],
+        checkpoints.map((checkpoint) => ({ ...checkpoint, isUnsure: true })),
+      );
+      assert.deepEqual(again.find(checkpoints[5] as Checkpoint), [{ ...checkpoints[5], isUnsure: true }]);
+    });
+
+    test("touch() writes at most once per interval", async () => {
+      const disk = new MortalDisk();
+      const store = await open({ disk });
+      const checkpoint = store.create(fields("/var/log/a"));
+      if (!store.isDurable(checkpoint)) await store.persisted();
+      const inode = statSync(current()).ino;
+      for (let offset = 1; offset < 50; offset++) {
+        checkpoint.offset = offset;
+        store.touch();
+        clock.advance(CHECKPOINT_INTERVAL_MS / 50);
+        await quiet(disk);
+      }
+      assert.equal(statSync(current()).ino, inode, "not written yet");
+      clock.advance(CHECKPOINT_INTERVAL_MS);
+      await quiet(disk);
+      assert.equal([...(await open()).all()][0]?.offset, 49);
+    });
+
+    test("close() writes pending changes", async () => {
+      const store = await open();
+      store.create(fields("/var/log/a"));
+      store.markApplied("/var/log/*.log");
+      await store.close();
+      await store.close();
+      const again = await open();
+      assert.equal([...again.all()].length, 1);
+      assert.ok(again.wasApplied("/var/log/*.log"));
+      assert.ok(!again.wasApplied("/var/log/other"));
+    });
+
+    test("open() uses the previous checkpoints when the newest are damaged", async () => {
+      const store = await open();
+      const checkpoint = store.create(fields("/var/log/a"));
+      if (!store.isDurable(checkpoint)) await store.persisted();
+      checkpoint.offset = 5;
+      store.touch();
+      await store.close();
+      const whole = readFileSync(current());
+      const damages: (() => void)[] = [
+        () => truncateSync(current(), whole.byteLength - 3),
+        () =>
+          writeFileSync(
+            current(),
+            Buffer.concat([whole.subarray(0, 60), Buffer.from("X"), whole.subarray(61)]),
+          ),
+        () => writeFileSync(current(), ""),
+        () => writeFileSync(current(), Buffer.alloc(whole.byteLength)),
+      ];
+      for (const damage of damages) {
+        writeFileSync(current(), whole);
+        damage();
+        logged = [];
+        const again = await open();
+        assert.equal([...again.all()][0]?.offset, 0);
+        assert.ok(!again.lostEverything);
+        assert.deepEqual(
+          logged.map(({ level, msg }) => [level, msg]),
+          [
+            [50, "checkpoints are damaged"],
+            [40, "previous checkpoints are used; some lines are sent again"],
+          ],
+        );
+      }
+    });
+
+    test("open() uses the previous checkpoints after a crash between the renames", async () => {
+      const store = await open();
+      store.create(fields("/var/log/a"));
+      await store.close();
+      renameSync(current(), previous());
+      assert.equal([...(await open()).all()].length, 1);
+      assert.deepEqual(logged, []);
+    });
+
+    test("open() without usable checkpoints treats every entry as applied, so nothing is skipped", async () => {
+      writeFileSync(current(), "rubbish");
+      const store = await open();
+      assert.ok(store.lostEverything);
+      assert.ok(store.wasApplied("/var/log/*.log"));
+      assert.equal(logged.at(-1)?.msg, "no checkpoints can be used; every file is read again");
+      rmSync(current());
+      assert.ok(!(await open()).wasApplied("/var/log/*.log"));
+    });
+
+    test("open() rejects a newer format version, naming both versions", async () => {
+      writeFileSync(current(), '{"format":"logagent checkpoints","version":3,"crc32":0}\n');
+      await assert.rejects(open(), {
+        code: "ECHECKPOINT_VERSION",
+        message: `Cannot read checkpoints ${current()}: format version 3, expected 2 or less`,
+      });
+    });
+
+    test("a crash at any point of a write leaves old or new checkpoints", async () => {
+      for (let operations = 0; operations < 10; operations++) {
+        rmSync(folder, { recursive: true });
+        const first = await open();
+        const checkpoint = first.create(fields("/var/log/a"));
+        await first.close();
+        const disk = new MortalDisk();
+        const second = await open({ disk });
+        const [same] = second.find(checkpoint);
+        assert.ok(same);
+        same.offset = 9;
+        second.touch();
+        disk.dieAfter(operations);
+        void second.persisted();
+        await quiet(disk);
+        const offset = [...(await open()).all()][0]?.offset;
+        assert.ok(offset === 0 || offset === 9, `${offset} after ${operations} operations`);
+      }
+    });
+
+    test("a failed write is reported, blocks nothing, and is retried", async () => {
+      let isFull = true;
+      const disk = new MortalDisk();
+      const full: Disk = {
+        open: (path, options) =>
+          isFull && options.create
+            ? Promise.reject(new Error("ENOSPC: no space left"))
+            : disk.open(path, options),
+        list: (path) => disk.list(path),
+        makeFolder: (path) => disk.makeFolder(path),
+        rename: (from, to) => disk.rename(from, to),
+        remove: (path) => disk.remove(path),
+        syncFolder: (path) => disk.syncFolder(path),
+      };
+      const store = await open({ disk: full });
+      const checkpoint = store.create(fields("/var/log/a"));
+      if (!store.isDurable(checkpoint)) await store.persisted();
+      assert.notEqual(store.failure, undefined);
+      assert.equal(store.failure, `Cannot write checkpoints ${current()}: ENOSPC: no space left`);
+      assert.deepEqual(
+        logged.map(({ level }) => level),
+        [50],
+      );
+      isFull = false;
+      clock.advance(CHECKPOINT_RETRY_MS);
+      await quiet(disk);
+      assert.equal(store.failure, undefined);
+      assert.equal(store.failure, undefined);
+      assert.equal([...(await open()).all()].length, 1);
+    });
+
+    test("recreates a folder that is removed while the agent runs", async () => {
+      const disk = new MortalDisk();
+      const store = await open({ disk });
+      rmSync(folder, { recursive: true });
+      store.create(fields("/var/log/a"));
+      await store.persisted();
+      assert.notEqual(store.failure, undefined);
+      clock.advance(CHECKPOINT_RETRY_MS);
+      await quiet(disk);
+      assert.equal(store.failure, undefined);
+      assert.equal([...(await open()).all()].length, 1);
+      await store.close();
+    });
+
+    test("after a kill and then a clean shutdown, only the files that were never reopened stay unsure", async () => {
+      const killed = await open();
+      await Promise.all(
+        ["gone", "held"].map((name, ino) => {
+          killed.create(fields(`/var/log/${name}`, BigInt(ino)));
+          return killed.persisted();
+        }),
+      );
+      const unsure = (store: CheckpointStore) =>
+        [...store.all()].filter(({ isUnsure }) => isUnsure).map(({ path }) => path);
+      const second = await open({ seed: 2 });
+      assert.deepEqual(unsure(second), ["/var/log/gone", "/var/log/held"]);
+      // The file input clears this flag when it opens a file.
+      for (const checkpoint of second.all()) checkpoint.isUnsure = checkpoint.path === "/var/log/gone";
+      second.create(fields("/var/log/new", 9n));
+      await second.close();
+      for (let run = 0; run < 2; run += 1) {
+        const { checkpoints } = await readAccounts(folder);
+        assert.equal(checkpoints.isClosed, true);
+        const next = await open();
+        assert.deepEqual(unsure(next), ["/var/log/gone"]);
+        await next.close();
+      }
+    });
+
+    test("writes a new checkpoint immediately, because its file may be rotated while the agent is offline", async () => {
+      const disk = new MortalDisk();
+      const store = await open({ disk });
+      store.create(fields("/var/log/a"));
+      await quiet(disk);
+      // No time has passed, and nothing has called persisted().
+      assert.deepEqual(
+        [...(await open()).all()].map(({ path }) => path),
+        ["/var/log/a"],
+      );
+      await store.close();
+    });
+
+    test("after a long downtime, keeps checkpoints until the entries have had time to find their files", async () => {
+      let store = await open();
+      const { id } = store.create(fields(join(folder, "moved.log")));
+      await store.close();
+      clock.advance(2 * CHECKPOINT_RETENTION_MS);
+      store = await open();
+      store.touch();
+      await store.persisted();
+      assert.deepEqual(
+        [...store.all()].map((checkpoint) => checkpoint.id),
+        [id],
+      );
+      clock.advance(PRUNE_INTERVAL_MS);
+      store.touch();
+      await store.persisted();
+      assert.deepEqual([...store.all()], []);
+      await store.close();
+    });
+
+    test("prunes a checkpoint only after its file has been gone for the retention period", async () => {
+      const store = await open();
+      const stays = join(folder, "stays.log");
+      const goes = join(folder, "goes.log");
+      for (const path of [stays, goes]) {
+        writeFileSync(path, "x");
+        const { dev, ino, birthtimeNs } = statSync(path, { bigint: true });
+        store.create({ ...fields(path), dev, ino, birthtimeNs });
+      }
+      await store.persisted();
+      renameSync(stays, join(folder, "stays.log.1"));
+      unlinkSync(goes);
+      clock.advance(CHECKPOINT_RETENTION_MS / 2);
+      await store.persisted();
+      assert.equal([...store.all()].length, 2);
+      clock.advance(CHECKPOINT_RETENTION_MS);
+      store.touch();
+      await store.persisted();
+      assert.deepEqual(
+        [...store.all()].map((checkpoint) => checkpoint.path),
+        [stays],
+      );
+      await store.close();
+    });
+  });
+});
