@@ -3,8 +3,8 @@
 import { LOOK_IDLE_AFTER_MS } from "../logagent/inputs/file/held/look-times.ts";
 import { IN_FULL_MS } from "../logagent/inputs/file/held/quiet-files.ts";
 import { costOver } from "./footprint/cost.ts";
+import { type Harness, openHarness } from "./footprint/harness.ts";
 import { type Load, makeLogs } from "./footprint/logs.ts";
-import { type Harness, openHarness } from "./footprint/stage.ts";
 import {
   BARE_NAME,
   measureBareIdler,
@@ -12,8 +12,8 @@ import {
   measureUnderLoad,
   type Times,
 } from "./footprint/under-load.ts";
-import type { Benchmark, Row } from "./runner/row.ts";
-import { interleave } from "./runner/turns.ts";
+import type { Benchmark, Row } from "./runner/benchmark.ts";
+import { interleave } from "./runner/interleave.ts";
 import { usageOf } from "./runner/usage.ts";
 
 const STEADY: Load = { files: 55, linesPerSecond: 3_000, linesPerWrite: 1, rotateSeconds: 300 };

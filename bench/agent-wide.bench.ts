@@ -2,11 +2,11 @@
 import { join } from "node:path";
 import { checkOutRelease, RELEASED } from "../test/support/release.ts";
 import { measureBareOpens } from "./footprint/bare-opener.ts";
+import { type Command, type Harness, openHarness } from "./footprint/harness.ts";
 import { type Load, makeLogs } from "./footprint/logs.ts";
-import { type Command, type Harness, openHarness } from "./footprint/stage.ts";
 import { BARE_NAME, measureBareReader, measureUnderLoad } from "./footprint/under-load.ts";
-import type { Benchmark, Row } from "./runner/row.ts";
-import { interleave } from "./runner/turns.ts";
+import type { Benchmark, Row } from "./runner/benchmark.ts";
+import { interleave } from "./runner/interleave.ts";
 import { usageOf } from "./runner/usage.ts";
 
 const BUSY: Load = { files: 1_000, linesPerSecond: 100_000, linesPerWrite: 10 };

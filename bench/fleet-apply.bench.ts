@@ -1,7 +1,7 @@
+import type { Fleet } from "./fleet/agent-processes.ts";
 import { runApplies } from "./fleet/apply-load.ts";
-import type { Fleet } from "./fleet/crowds.ts";
-import type { Benchmark, Row } from "./runner/row.ts";
-import { interleave } from "./runner/turns.ts";
+import type { Benchmark, Row } from "./runner/benchmark.ts";
+import { interleave } from "./runner/interleave.ts";
 import { bothStores, versusEtcd } from "./store/cluster.ts";
 
 const GOAL = { goal: { figure: 1_000 } };

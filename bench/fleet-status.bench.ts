@@ -1,6 +1,6 @@
 import { runLeanAgents, scaleOf } from "./fleet/status-load.ts";
-import type { Benchmark } from "./runner/row.ts";
-import { interleave } from "./runner/turns.ts";
+import type { Benchmark } from "./runner/benchmark.ts";
+import { interleave } from "./runner/interleave.ts";
 import { bothStores, versusEtcd } from "./store/cluster.ts";
 
 const SHARE = { unit: "% of a core", better: "less" } as const;

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { PutRequest, WatchResponse } from "../store/proto/gen/rpc.ts";
-import { median } from "./runner/turns.ts";
+import { median } from "./runner/interleave.ts";
 
 const MEASURE_MS = 200;
 const ROUNDS = 7;

@@ -4,8 +4,8 @@ import { basename, join } from "node:path";
 import { Command, InvalidArgumentError } from "commander";
 import { builtPackage } from "../test/support/built-package.ts";
 import type { BinName } from "../test/support/process.ts";
+import type { BenchContext, Benchmark } from "./runner/benchmark.ts";
 import { cleanUpOnSignals } from "./runner/clean-up.ts";
-import type { BenchContext, Benchmark } from "./runner/row.ts";
 import { tableOf } from "./runner/table.ts";
 
 const EXIT_USAGE = 2;

@@ -1,5 +1,5 @@
-import type { Benchmark, Row } from "./runner/row.ts";
-import { interleave } from "./runner/turns.ts";
+import type { Benchmark, Row } from "./runner/benchmark.ts";
+import { interleave } from "./runner/interleave.ts";
 import { bothStores, versusEtcd } from "./store/cluster.ts";
 import { runFleet } from "./store/fleet-load.ts";
 

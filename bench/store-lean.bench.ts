@@ -1,6 +1,6 @@
 import { LeaseGrantRequest, LeaseKeepAliveRequest } from "../store/proto/gen/rpc.ts";
-import type { Benchmark } from "./runner/row.ts";
-import { interleave } from "./runner/turns.ts";
+import type { Benchmark } from "./runner/benchmark.ts";
+import { interleave } from "./runner/interleave.ts";
 import { bothStores, type Cluster, versusEtcd } from "./store/cluster.ts";
 import { type Load, leanLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";
 

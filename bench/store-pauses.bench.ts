@@ -8,8 +8,8 @@ import {
   RangeRequest_SortTarget,
 } from "../store/proto/gen/rpc.ts";
 import { eventually } from "../test/support/process.ts";
-import type { Benchmark } from "./runner/row.ts";
-import { interleave } from "./runner/turns.ts";
+import type { Benchmark } from "./runner/benchmark.ts";
+import { interleave } from "./runner/interleave.ts";
 import { bothStores, type Cluster, versusEtcd } from "./store/cluster.ts";
 import { LeanClient } from "./store/lean-client.ts";
 import { leanLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";

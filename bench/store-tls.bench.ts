@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { etcdctl } from "../test/support/etcd/etcd.ts";
 import { TestCa } from "../test/support/store-tls.ts";
-import type { Benchmark, Row } from "./runner/row.ts";
-import { interleave } from "./runner/turns.ts";
+import type { Benchmark, Row } from "./runner/benchmark.ts";
+import { interleave } from "./runner/interleave.ts";
 import { bothStores, type Cluster } from "./store/cluster.ts";
 import { MANY_CLIENTS, PUT, runEtcdTool } from "./store/etcd-tool.ts";
 import { runFleet } from "./store/fleet-load.ts";

@@ -1,5 +1,5 @@
-import type { Benchmark, Row } from "./runner/row.ts";
-import { interleave } from "./runner/turns.ts";
+import type { Benchmark, Row } from "./runner/benchmark.ts";
+import { interleave } from "./runner/interleave.ts";
 import { bothStores, type Cluster, emptyServer, versusEtcd } from "./store/cluster.ts";
 import { MANY_CLIENTS, PUT, runEtcdTool } from "./store/etcd-tool.ts";
 import { LeanClient } from "./store/lean-client.ts";

@@ -8,10 +8,10 @@ import { hostsOf } from "../../scripts/demo/fleet/hosts.ts";
 import { StoreClient } from "../../store/client/client.ts";
 import type { WatchEvent } from "../../store/client/types.ts";
 import { run } from "../../test/support/process.ts";
-import type { BenchContext } from "../runner/row.ts";
-import { median } from "../runner/turns.ts";
+import type { BenchContext } from "../runner/benchmark.ts";
+import { median } from "../runner/interleave.ts";
 import type { Cluster } from "../store/cluster.ts";
-import { AgentProcesses, endpointOf, entriesOf, type Fleet, PREFIX } from "./crowds.ts";
+import { AgentProcesses, endpointOf, entriesOf, type Fleet, PREFIX } from "./agent-processes.ts";
 
 const CHANGES = 5;
 /** Long enough for the agents to write the statuses and files of one change. */

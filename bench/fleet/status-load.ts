@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { StoreClient } from "../../store/client/client.ts";
 import { eventually, startProcess } from "../../test/support/process.ts";
-import type { BenchContext } from "../runner/row.ts";
+import type { BenchContext } from "../runner/benchmark.ts";
 import { usageOf } from "../runner/usage.ts";
 import type { Cluster } from "../store/cluster.ts";
 import { fewAtATime } from "../store/fleet-load.ts";
 import { SHARED_KEY, SimulatedAgent } from "../store/simulated-agent.ts";
-import { AgentProcesses, endpointOf, entriesOf, PREFIX } from "./crowds.ts";
+import { AgentProcesses, endpointOf, entriesOf, PREFIX } from "./agent-processes.ts";
 
 /** `warmMs` lets the store collect the garbage from the joins. `readMs` lets logctl read all keys. */
 const FULL = { size: 10_000, warmMs: 140_000, windowMs: 120_000, readMs: 10_000, watchedMs: 40_000 };

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { SWEEP_SILENT_MS } from "../../logagent/inputs/file/held/quiet-files.ts";
 import { startProcess, temporaryFolder } from "../../test/support/process.ts";
 import { type Cost, costOver } from "./cost.ts";
+import type { Harness } from "./harness.ts";
 import { type Load, makeLogs, writeLogs } from "./logs.ts";
-import type { Harness } from "./stage.ts";
 
 export const BARE_NAME = "stat, read, hash, codec, socket and sync alone";
 /** The bare processes exit this long after their measurement, in case they are not killed. */

@@ -1,4 +1,4 @@
-import type { Row } from "./row.ts";
+import type { Row } from "./benchmark.ts";
 
 /** Formats a Markdown table. A ratio above 1 means that we are ahead, even where less is better. */
 export function tableOf(rows: readonly Row[]): string {

@@ -12,7 +12,7 @@ import {
   temporaryFolder,
 } from "../../test/support/process.ts";
 import type { TestCa } from "../../test/support/store-tls.ts";
-import type { BenchContext, Row } from "../runner/row.ts";
+import type { BenchContext, Row } from "../runner/benchmark.ts";
 import { type Usage, usageOf } from "../runner/usage.ts";
 import { LeanClient, type Target } from "./lean-client.ts";
 

@@ -1,5 +1,5 @@
 import { untilAborted } from "../../base/async/abort.ts";
-import { median } from "../runner/turns.ts";
+import { median } from "../runner/interleave.ts";
 import type { Cluster } from "./cluster.ts";
 import { LeanClient } from "./lean-client.ts";
 import { putOf } from "./lean-load.ts";

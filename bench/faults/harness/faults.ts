@@ -3,8 +3,8 @@ import { copyFileSync, mkdirSync, rmSync, truncateSync, writeFileSync } from "no
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import type { BrokerProxy } from "./broker-proxy.ts";
 import { LIVE, START_MS, type Trial } from "./trial.ts";
-import type { BrokerProxy } from "./wire.ts";
 
 export const SMALL_DISK_BYTES = 16 * 1024 * 1024;
 

@@ -9,7 +9,7 @@ import { temporaryFolder } from "../../../test/support/process.ts";
 import { cleanUpOnSignals } from "../../runner/clean-up.ts";
 import { fromDebian } from "../../shipping/peers.ts";
 import { FAULTS } from "./faults.ts";
-import { runTrials } from "./play.ts";
+import { runTrials } from "./run-trials.ts";
 import { agents, fromScript, PEERS } from "./shippers.ts";
 import { countTable, differences, type Outcome, verdictTable, withTable } from "./table.ts";
 

@@ -3,8 +3,8 @@ import { BUCKETS } from "../../../store/backend/backend.ts";
 import { KeyValue } from "../../../store/proto/gen/kv.ts";
 import { RangeRequest } from "../../../store/proto/gen/rpc.ts";
 import { Violation } from "../../support/simulation/violation.ts";
-import { assertRange } from "./answer-invariants.ts";
-import type { SimMember } from "./sim-member.ts";
+import { assertRange } from "./checks/response-invariants.ts";
+import type { SimMember } from "./cluster/sim-member.ts";
 import { digestOf, type World } from "./world.ts";
 
 const FROM_FIRST_KEY = Buffer.from([0]);

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { seedsFrom } from "../../support/simulation/seeds-from.ts";
 import { Violation } from "../../support/simulation/violation.ts";
-import { outsideOfMicrotasks } from "./drain.ts";
+import type { Mutation } from "./checks/observer.ts";
 import { MUTATIONS } from "./mutations.ts";
 import { type Plan, planOf } from "./plan.ts";
 import { runSeed } from "./run-seed.ts";
-import type { Mutation } from "./watchers.ts";
+import { outsideOfMicrotasks } from "./runtime/microtasks.ts";
 
 /** A bug that survives this many seeds would also survive any run of practical length. */
 const SEEDS_MAX = 1000;

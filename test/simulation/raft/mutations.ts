@@ -13,8 +13,8 @@ import {
   type Write,
 } from "../../../store/raft/types.ts";
 import type { WatchHub } from "../../../store/watch/types.ts";
-import { DelegatingCore } from "./delegating-core.ts";
-import type { Mutation } from "./watchers.ts";
+import { DelegatingCore } from "./checks/delegating-core.ts";
+import type { Mutation } from "./checks/observer.ts";
 
 /** Deliberate bugs for mutation testing: the simulator must detect each one. */
 export const MUTATIONS = {

@@ -1,10 +1,10 @@
-import type { BulkLoad } from "./bulk-client.ts";
-import { SplittableRng } from "./chance.ts";
-import type { Intensity } from "./faults.ts";
-import type { KvLoad } from "./kv-client.ts";
-import { healthyLink, type LinkConditions } from "./network.ts";
-import type { MemberTuning } from "./sim-member.ts";
-import type { WatchLoad } from "./watch-client.ts";
+import type { BulkLoad } from "./clients/bulk-client.ts";
+import type { KvLoad } from "./clients/kv-client.ts";
+import type { WatchLoad } from "./clients/watch-client.ts";
+import type { MemberTuning } from "./cluster/sim-member.ts";
+import type { Intensity } from "./faults/injector.ts";
+import { healthyLink, type LinkConditions } from "./runtime/network.ts";
+import { SplittableRng } from "./runtime/splittable-rng.ts";
 
 /** The parameters of a run, derived from the seed. Each rare condition is common under some seed (swarm testing). */
 export interface Plan {

@@ -1,12 +1,12 @@
 import type { Logger } from "pino";
 import { Violation } from "../../support/simulation/violation.ts";
-import type { BulkClient } from "./bulk-client.ts";
+import type { Mutation } from "./checks/observer.ts";
+import type { BulkClient } from "./clients/bulk-client.ts";
+import type { KvClient } from "./clients/kv-client.ts";
+import type { LeaseClient } from "./clients/lease-client.ts";
 import { assertAgreement, isQuiescent, whyNotQuiescent } from "./end-checks.ts";
-import type { KvClient } from "./kv-client.ts";
-import type { LeaseClient } from "./lease-client.ts";
 import { planOf } from "./plan.ts";
-import type { Timeline } from "./timeline.ts";
-import type { Mutation } from "./watchers.ts";
+import type { Timeline } from "./runtime/timeline.ts";
 import { World } from "./world.ts";
 
 /** The liveness bound after the last fault, in election timeouts. */

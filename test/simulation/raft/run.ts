@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { pino } from "pino";
-import { outsideOfMicrotasks } from "./drain.ts";
 import { report, runSeed } from "./run-seed.ts";
+import { outsideOfMicrotasks } from "./runtime/microtasks.ts";
 import { addTo, readTally, summary, writeTally } from "./tally.ts";
 
 /**

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { outsideOfMicrotasks } from "./drain.ts";
-import { runCoreSeed } from "./run-core-seed.ts";
+import { runCoreSeed } from "./core/run-core-seed.ts";
 import { type Outcome, report, runSeed } from "./run-seed.ts";
+import { outsideOfMicrotasks } from "./runtime/microtasks.ts";
 
 /** Every bug in mutations.ts is detected within the first 30 seeds. `npm run soak -- raft` runs many more. */
 const SEEDS = 100;

@@ -1,5 +1,5 @@
 import { hold } from "../../support/simulation/violation.ts";
-import { Rng } from "../fleet/rollouts/dice.ts";
+import { Rng } from "../shared/rng.ts";
 import { EVENTS, type EventName, FAULT_DURATION_MAX_MS } from "./events.ts";
 import { POSITIONS_TOPIC } from "./invariants.ts";
 import type { LogFile } from "./log-file.ts";

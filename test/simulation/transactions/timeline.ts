@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../base/async/clock.ts";
 import { hold } from "../../support/simulation/violation.ts";
-import { EventHeap, type HeapEvent } from "../raft/event-heap.ts";
+import { EventHeap, type HeapEvent } from "../shared/event-heap.ts";
 
 const TURNS_MAX = 1_000;
 

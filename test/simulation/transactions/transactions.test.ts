@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { seedsFrom } from "../../support/simulation/seeds-from.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 import { RELEASES } from "./broker/releases.ts";
-import { MUTATIONS } from "./faults.ts";
+import { MUTATIONS } from "./mutations.ts";
 import { type Outcome, report, runSequence } from "./run-sequence.ts";
 
 const SEQUENCES = 60;

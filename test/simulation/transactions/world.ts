@@ -1,4 +1,4 @@
-import { Rng } from "../fleet/rollouts/dice.ts";
+import { Rng } from "../shared/rng.ts";
 import { Cluster } from "./broker/cluster.ts";
 import { EPOCH_MAX } from "./broker/coordinator.ts";
 import { RELEASES } from "./broker/releases.ts";

@@ -4,7 +4,7 @@ import { entrySchema, type FileEntry } from "../../../../conf/collect/entry.ts";
 import { initialStatus } from "../../../../logagent/runtime/lazy-task.ts";
 import type { InputTask, TailDeps } from "../../../../logagent/runtime/task.ts";
 import { Sessions } from "../../../../logagent/state/positions/sessions.ts";
-import type { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
+import type { ProcessClock } from "../../shared/world-clock.ts";
 import type { AgentLife, ModelEntry } from "../agent-life.ts";
 import type { Facts } from "../facts.ts";
 import type { ModelProducer } from "./model-producer.ts";

@@ -1,7 +1,7 @@
 import { ALONE_MS } from "../../../../logagent/state/positions/sessions.ts";
 import type { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { hold } from "../../../support/simulation/violation.ts";
-import { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
+import { ProcessClock } from "../../shared/world-clock.ts";
 import type { AgentLife, ModelEntry } from "../agent-life.ts";
 import type { Content } from "../content.ts";
 import { copyOfFolder, quickDisk } from "../data-folder.ts";

@@ -5,7 +5,7 @@ import { CHUNK_POOL_BYTES } from "../../../../logagent/inputs/file/shared/chunk-
 import type { Checkpoint } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import type { LossRecord } from "../../../../logagent/state/losses/loss.ts";
 import type { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
-import { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
+import { ProcessClock } from "../../shared/world-clock.ts";
 import { AgentLife } from "../agent-life.ts";
 import { copyOfFolder, quickDisk } from "../data-folder.ts";
 import type { ModelLog } from "../once/model-log.ts";

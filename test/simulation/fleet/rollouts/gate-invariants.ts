@@ -2,9 +2,9 @@ import { hold } from "../../../support/simulation/violation.ts";
 import type { Commit } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
 import type { Host } from "./host.ts";
+import { keysAt, settingsIn } from "./moments.ts";
 import { isReached, type Keys, listOf, PREFIX, REFUSED, SWITCH_KEY, type Switch } from "./oracle.ts";
 import type { Intent } from "./rollout-invariants.ts";
-import { keysAt, settingsIn } from "./timeline.ts";
 import type { World } from "./world.ts";
 
 /** How long a host's outage can remain visible in the store: its lease, a backoff and a status write. */

@@ -10,14 +10,14 @@ import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import type { InputTask } from "../../../../logagent/runtime/task.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { agentView, taskStatus } from "../../../unit/logagent/control/status/task-status.ts";
+import { ProcessClock } from "../../shared/world-clock.ts";
 import { Server } from "../identities/server.ts";
 import type { History } from "../store/history.ts";
 import { StoreLink } from "../store/store-link.ts";
 import { harmOf } from "./lists.ts";
+import type { Moment } from "./moments.ts";
 import { type HostSpec, ownKey, PREFIX } from "./oracle.ts";
 import { TaskInvariants } from "./task-invariants.ts";
-import type { Moment } from "./timeline.ts";
-import { ProcessClock } from "./world-clock.ts";
 
 const log = pino({ level: "silent" });
 const DATA_DIR = "/data";

@@ -1,9 +1,9 @@
 import { hold } from "../../../support/simulation/violation.ts";
 import { badList, goodList } from "./lists.ts";
+import { isSetting } from "./moments.ts";
 import { apply, paceOf, resume } from "./operator-events.ts";
 import { groupKey, memberKey, PREFIX } from "./oracle.ts";
 import { STATE_KEY } from "./rollout-invariants.ts";
-import { isSetting } from "./timeline.ts";
 import type { World } from "./world.ts";
 
 const POLL_MS = 500;

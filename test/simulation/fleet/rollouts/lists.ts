@@ -1,5 +1,5 @@
 /** Generates the values that operators write. */
-import type { Rng } from "./dice.ts";
+import type { Rng } from "../../shared/rng.ts";
 import type { WrittenEntry } from "./oracle.ts";
 
 export const GROUPS = ["web", "db", "eu", "canary"];

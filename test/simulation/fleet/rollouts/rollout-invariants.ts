@@ -4,8 +4,8 @@ import type { Commit } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
 import { GateInvariants } from "./gate-invariants.ts";
 import type { Fault } from "./lists.ts";
+import { keysAt, settingsIn } from "./moments.ts";
 import { effectiveIn, type Keys, PREFIX, SWITCH_KEY, type Switch, switchIn } from "./oracle.ts";
-import { keysAt, settingsIn } from "./timeline.ts";
 import type { World } from "./world.ts";
 
 const ROOT = `/.logagent/rollouts${PREFIX}`;

@@ -1,8 +1,8 @@
 import { listsOf, outcomeOf, readStatus } from "../../../../ctl/fleet/hosts.ts";
 import { hold } from "../../../support/simulation/violation.ts";
 import type { Host } from "./host.ts";
+import { keysAt } from "./moments.ts";
 import { listOf, PREFIX, REFUSED } from "./oracle.ts";
-import { keysAt } from "./timeline.ts";
 import type { World } from "./world.ts";
 
 /** Checks the invariants that hold once all hosts can reach the store and have converged. */

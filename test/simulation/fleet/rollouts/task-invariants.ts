@@ -1,8 +1,8 @@
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
 import type { Environment, Host } from "./host.ts";
+import { type Candidate, candidatesAt, type Moment } from "./moments.ts";
 import { lineOf } from "./oracle.ts";
-import { type Candidate, candidatesAt, type Moment } from "./timeline.ts";
 
 /** The maximum age of a read when it is applied. It covers a few slow calls. */
 const READ_AGE_MS_MAX = 10_000;

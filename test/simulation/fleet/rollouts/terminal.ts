@@ -1,10 +1,10 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import type { RolloutContext } from "../../../../ctl/fleet/rollout/storage/context.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
+import { ProcessClock } from "../../shared/world-clock.ts";
 import { StoreLink } from "../store/store-link.ts";
 import { PREFIX } from "./oracle.ts";
 import type { World } from "./world.ts";
-import { ProcessClock } from "./world-clock.ts";
 
 export type Verb = "apply" | "pause" | "resume" | "undo";
 

@@ -1,11 +1,11 @@
 import type { Random } from "../../../../base/random.ts";
+import { Rng } from "../../shared/rng.ts";
+import { WorldClock } from "../../shared/world-clock.ts";
 import { type Commit, History } from "../store/history.ts";
-import { Rng } from "./dice.ts";
 import type { Environment, Host } from "./host.ts";
+import { type Moment, settingsIn } from "./moments.ts";
 import type { Intent } from "./rollout-invariants.ts";
 import type { Terminal } from "./terminal.ts";
-import { type Moment, settingsIn } from "./timeline.ts";
-import { WorldClock } from "./world-clock.ts";
 
 /** Most messages take a few milliseconds. Some are slow enough for other events to interleave. */
 const DELAY = { usualMsMax: 10, slowShare: 0.03, slowMsMax: 1_500 };
