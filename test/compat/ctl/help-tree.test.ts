@@ -8,8 +8,8 @@ import { Session } from "../../../ctl/cli/session.ts";
 import { splitVerbs } from "../../../ctl/cli/verbs.ts";
 import { FORMATS } from "../../../ctl/format/format.ts";
 import { addVerbs, createProgram } from "../../../ctl/program.ts";
-import { type Flag, helpTree, type Verb } from "../../unit/ctl/help-tree.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
+import { type Flag, helpTree, type Verb } from "./help-tree.ts";
 import { EVERY_VERB } from "./parity/every-verb.ts";
 import { inFull } from "./parity/steps.ts";
 

@@ -5,16 +5,12 @@ import { encodeRecords } from "../../../logagent/pipeline/encode/encode-records.
 import { scanLines } from "../../../logagent/pipeline/encode/scan-lines.ts";
 import { simdModule } from "../../../logagent/pipeline/encode/simd/module.ts";
 import { run } from "../../support/process.ts";
-import { digestOfSeed, SEEDS } from "../../unit/logagent/pipeline/encode/random-batches.ts";
+import { digestOfSeed, SEEDS } from "./random-batches.ts";
 
 test("a process without WebAssembly finds the same lines and encodes the same bytes", async () => {
   const plain = await run(
     process.execPath,
-    [
-      "--import",
-      import.meta.resolve("../../unit/logagent/pipeline/encode/no-webassembly.ts"),
-      join(import.meta.dirname, "../../unit/logagent/pipeline/encode/random-batches.ts"),
-    ],
+    ["--import", import.meta.resolve("./no-webassembly.ts"), join(import.meta.dirname, "random-batches.ts")],
     // If the first file came from the compile cache, Node would create its WebAssembly instance too late.
     { env: { NODE_DISABLE_COMPILE_CACHE: "1" } },
   );

@@ -28,13 +28,7 @@ suite("btime", () => {
   };
 
   before(() => {
-    execFileSync("cc", [
-      "-Wall",
-      "-Werror",
-      "-o",
-      launcher,
-      path.join(import.meta.dirname, "../../unit/base/no-statx.c"),
-    ]);
+    execFileSync("cc", ["-Wall", "-Werror", "-o", launcher, path.join(import.meta.dirname, "no-statx.c")]);
     writeFileSync(file, "1\n");
   });
 

@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { parseEntry } from "../../../../conf/collect/parse-entry.ts";
 import { TestJournal } from "../../../support/journal.ts";
-import { journalFixture, soon } from "../../../unit/logagent/inputs/journal/journal-fixture.ts";
+import { journalFixture, soon } from "./journal-fixture.ts";
 
 test("a symlink out of allow that is created while journalctl runs is not shipped", async (t) => {
   const { journal, start } = journalFixture(t);

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from "n
 import path from "node:path";
 import { test } from "node:test";
 import { numbered, REAL_JOURNALCTL, setJournalctl, type TestJournal } from "../../../support/journal.ts";
-import { journalFixture } from "../../../unit/logagent/inputs/journal/journal-fixture.ts";
+import { journalFixture } from "./journal-fixture.ts";
 
 function vacuum(journal: TestJournal): void {
   journal.shown("--vacuum-size=1");

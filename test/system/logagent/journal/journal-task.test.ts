@@ -10,7 +10,7 @@ import {
   setJournalctl,
   TestJournal,
 } from "../../../support/journal.ts";
-import { journalFixture, soon } from "../../../unit/logagent/inputs/journal/journal-fixture.ts";
+import { journalFixture, soon } from "./journal-fixture.ts";
 
 const NOBODY = 65_534;
 

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { JOURNAL_ENV, JOURNAL_TOOLS, type TestJournal } from "../../../support/journal.ts";
-import { journalFixture } from "../../../unit/logagent/inputs/journal/journal-fixture.ts";
+import { journalFixture } from "./journal-fixture.ts";
 
 const TIME_US = 1_600_000_000_000_000;
 

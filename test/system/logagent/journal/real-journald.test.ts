@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { JOURNAL_ENV, JOURNAL_TOOLS, numbered, TestJournal } from "../../../support/journal.ts";
 import { inNamespace, must } from "../../../support/namespace.ts";
 import { startProcess, temporaryFolder } from "../../../support/process.ts";
-import { journalFixture, soon } from "../../../unit/logagent/inputs/journal/journal-fixture.ts";
+import { journalFixture, soon } from "./journal-fixture.ts";
 
 const MACHINE = "0123456789abcdef0123456789abcdef";
 

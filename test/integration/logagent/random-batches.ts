@@ -1,13 +1,13 @@
 import { createHash } from "node:crypto";
-import { seededRandom } from "../../../../../base/random.ts";
-import { HeaderTemplate } from "../../../../../logagent/outputs/kafka/records/header-template.ts";
-import { RecordBatchEncoder } from "../../../../../logagent/outputs/kafka/records/record-batch.ts";
-import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
-import { checksum } from "../../../../../logagent/pipeline/encode/checksum.ts";
-import { simdModule } from "../../../../../logagent/pipeline/encode/simd/module.ts";
-import { returnSlot, SLOT_BYTES, takeSlot } from "../../../../../logagent/pipeline/encode/slots.ts";
-import { findLines } from "../../../../../logagent/pipeline/framing/find-lines.ts";
-import type { LineSpans } from "../../../../../logagent/pipeline/framing/types.ts";
+import { seededRandom } from "../../../base/random.ts";
+import { HeaderTemplate } from "../../../logagent/outputs/kafka/records/header-template.ts";
+import { RecordBatchEncoder } from "../../../logagent/outputs/kafka/records/record-batch.ts";
+import { RecordBuffers } from "../../../logagent/outputs/kafka/records/record-buffers.ts";
+import { checksum } from "../../../logagent/pipeline/encode/checksum.ts";
+import { simdModule } from "../../../logagent/pipeline/encode/simd/module.ts";
+import { returnSlot, SLOT_BYTES, takeSlot } from "../../../logagent/pipeline/encode/slots.ts";
+import { findLines } from "../../../logagent/pipeline/framing/find-lines.ts";
+import type { LineSpans } from "../../../logagent/pipeline/framing/types.ts";
 
 export const SEEDS = 300;
 
