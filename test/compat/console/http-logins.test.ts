@@ -50,7 +50,7 @@ for (const [name, start] of Object.entries(STORES))
       using stream = await caller.follow("keys");
       await stream.shows(/logagent\/a/);
       await asRoot("auth enable");
-      await served.inTime(() => assert.ok(stream.hasEnded));
+      await served.advanceUntil(() => assert.ok(stream.hasEnded));
       assert.equal((await caller.refusal()).code, "login");
     });
 
@@ -76,7 +76,7 @@ for (const [name, start] of Object.entries(STORES))
       using stream = await caller.follow("keys");
       await stream.shows(/logagent\/a/);
       await asRoot("role revoke-permission tom /logagent/ --prefix");
-      await served.inTime(() => assert.ok(stream.hasEnded));
+      await served.advanceUntil(() => assert.ok(stream.hasEnded));
       using again = await caller.follow("keys");
       await again.shows(/"code":"denied"/);
     });
@@ -92,7 +92,7 @@ for (const [name, start] of Object.entries(STORES))
       await stream.shows(/"user":"ann".*logagent\/b/);
       const old = ann.cookie;
       await ann.post("logout", {});
-      await served.inTime(() => assert.ok(stream.hasEnded));
+      await served.advanceUntil(() => assert.ok(stream.hasEnded));
       assert.equal((await ann.refusal({ cookie: old })).code, "login");
       served.clock.advance(SESSION_IDLE_MS);
       assert.equal((await root.refusal()).code, "login");
@@ -117,7 +117,7 @@ for (const [name, start] of Object.entries(STORES))
       using stream = await caller.follow("keys");
       await stream.shows(/logagent\/a/);
       await asRoot("role revoke-permission cy /logagent/ --prefix");
-      await served.inTime(() => assert.ok(stream.hasEnded));
+      await served.advanceUntil(() => assert.ok(stream.hasEnded));
       using again = await caller.follow("keys");
       await again.shows(/"code":"denied"/);
     });
@@ -146,7 +146,7 @@ for (const [name, start] of Object.entries(STORES))
         endpoint: store.endpoint,
         stdin: "new\n",
       });
-      await served.inTime(() => assert.ok(streams.every(({ hasEnded }) => hasEnded)));
+      await served.advanceUntil(() => assert.ok(streams.every(({ hasEnded }) => hasEnded)));
       for (const caller of callers) assert.equal((await caller.refusal()).code, "login");
     });
 
@@ -179,7 +179,7 @@ for (const [name, start] of Object.entries(STORES))
       const caller = await reader("flo", served.url);
       using stream = await caller.follow("keys");
       await asRoot("auth disable");
-      await served.inTime(() => assert.ok(stream.hasEnded));
+      await served.advanceUntil(() => assert.ok(stream.hasEnded));
       assert.equal((await caller.refusal({ host: "ops.example" })).code, "refused");
     });
   });

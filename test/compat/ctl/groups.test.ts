@@ -58,7 +58,7 @@ for (const [name, start] of Object.entries(STORES)) {
       const fleet = await harness();
       await fleet.put("away/groups", "wbe");
       await fleet.put("old/groups", "web");
-      await fleet.tell("old", { config: { applied: 0 } });
+      await fleet.putStatus("old", { config: { applied: 0 } });
       await fleet.put("groups/status/collect_config", []);
       const agents: Record<string, unknown>[] = await fleet.json("agents");
       assert.deepEqual(
@@ -249,7 +249,7 @@ for (const [name, start] of Object.entries(STORES)) {
         (await fleet.set(WEB, newer)).stderr,
         /^Error: .*1 host \(b\) .*does not know the field "from"/,
       );
-      await fleet.tell("b", {});
+      await fleet.putStatus("b", {});
       assert.match(
         (await fleet.set("b/collect_config", [{ path: "/a", off: true }])).stderr,
         /^Error: .*"off"/,

@@ -69,8 +69,8 @@ for (const [name, start] of Object.entries(STORES)) {
       await using fleet = await harness();
       const applied = await fleet.put("groups/all/collect_config", listOf("one"));
       for (const ip of ["a", "slow"]) await fleet.apply(ip);
-      await fleet.tell("old", { config: { applied } });
-      await fleet.tell("old-idle", { config: { applied }, totals: { ...statusOf().totals, tasks: 0 } });
+      await fleet.putStatus("old", { config: { applied } });
+      await fleet.putStatus("old-idle", { config: { applied }, totals: { ...statusOf().totals, tasks: 0 } });
       await fleet.remove("groups/all/collect_config");
       const waiting = fleet.wait(["a", "slow", "old", "old-idle"], await fleet.apply("a"));
       await eventually(() => assert.ok(fleet.lines.length > 0));
@@ -82,7 +82,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await using fleet = await harness();
       await fleet.put("groups/web/collect_config", listOf("one"));
       await fleet.put("old/groups", "web");
-      const revision = await fleet.tell("old", {
+      const revision = await fleet.putStatus("old", {
         config: { applied: await fleet.put("old/collect_config", []) },
       });
       const reason = "it does not follow group web: version 1.2.3 is too old for groups";

@@ -138,7 +138,7 @@ suite("logctl with an untrusted status", () => {
 
   test("plan, apply and put continue despite an invalid pattern, and name the host", async () => {
     const fleet = fakeFleet(client, signal);
-    await fleet.tell("web10", { groups: [], accepts: { allow: ["/var/log/["], variables: {} } });
+    await fleet.putStatus("web10", { groups: [], accepts: { allow: ["/var/log/["], variables: {} } });
     for (const args of [
       ["plan", "-f", "-", "--ask", "0", "--prefix", fleet.prefix],
       ["apply", "-f", "-", "--prefix", fleet.prefix],
@@ -177,7 +177,7 @@ suite("logctl with an untrusted status", () => {
     const value = "\x1b[2J\x9b\u202e\r";
     const fleet = fakeFleet(client, signal);
     await fleet.put("value", value);
-    await fleet.tell("a", { version: value });
+    await fleet.putStatus("a", { version: value });
     assert.equal((await run("get", `${fleet.prefix}/value`, "--print-value-only")).text, `${value}\n`);
     assert.ok((await run("agents", "-w", "json", "--prefix", fleet.prefix)).text.includes("\x9b\u202e"));
   });

@@ -77,7 +77,7 @@ suite("a console for a store without users", () => {
     await using served = await serve(store.endpoint, { modules: [{ feeds: { flood } }] });
     const response = await new Caller(served.url).send("api/stream/flood");
     assert.equal(response.headers["x-accel-buffering"], "no");
-    await served.inTime(() => assert.ok(feed.hasEnded));
+    await served.advanceUntil(() => assert.ok(feed.hasEnded));
     assert.ok(feed.given < 64, `${feed.given} MiB`);
     response.destroy();
   });
@@ -90,7 +90,7 @@ suite("a console for a store without users", () => {
     }
     await using served = await serve(store.endpoint, { modules: [{ feeds: { shaky } }] });
     using stream = await new Caller(served.url).follow("shaky");
-    await served.inTime(() =>
+    await served.advanceUntil(() =>
       assert.match(JSON.stringify(stream.frames), /"hello".*"not yet".*"whole".*"beat"/),
     );
   });
@@ -107,7 +107,7 @@ suite("a console for a store without users", () => {
     assert.equal(fleet?.hasEnded, false);
     for (const context of kept) context[Symbol.dispose]();
     served.clock.advance(LINGER_MS);
-    await served.inTime(() => assert.ok(fleet?.hasEnded));
+    await served.advanceUntil(() => assert.ok(fleet?.hasEnded));
   });
 
   test("limits the number of open streams, and frees a slot when one closes", async () => {
@@ -168,7 +168,7 @@ suite("a console for a store without users", () => {
       listen: [{ host: "127.0.0.1", port: 0, isSecure: true }],
     });
     for (const name of ["cert", "key"] as const) copyFileSync(renewed[name], tls[name]);
-    await served.inTime(async () => {
+    await served.advanceUntil(async () => {
       const response = await new Caller(served.url, readFileSync(certificates.ca.cert)).send("");
       const { subject } = new X509Certificate((response.socket as TLSSocket).getPeerCertificate().raw);
       await text(response);

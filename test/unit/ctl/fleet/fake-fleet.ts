@@ -17,7 +17,7 @@ export function fakeFleet(client: StoreClient, signal: AbortSignal) {
     return (await client.put(`${prefix}/${key}`, text, { signal })).header.revision;
   };
   const remove = async (key: string) => (await client.delete(`${prefix}/${key}`, { signal })).header.revision;
-  const tell = (ip: string, more: Partial<AgentStatus>) =>
+  const putStatus = (ip: string, more: Partial<AgentStatus>) =>
     put(`${ip}/status`, statusOf({ ip, asOf: new Date().toISOString(), ...more }));
   const listsNow = async (ip: string, groups: readonly string[]) =>
     hostLists(
@@ -38,17 +38,21 @@ export function fakeFleet(client: StoreClient, signal: AbortSignal) {
     const config = JSON.parse(JSON.stringify({ applied: revision, digest, sources, conflicts }));
     const status = { groups, knownFields: [...LIST_FIELDS], config, ...more };
     statuses.set(ip, status);
-    return await tell(ip, status);
+    return await putStatus(ip, status);
   };
 
   /** Writes a status in which the same agent rejects the current lists. */
   const refuse = async (ip: string, reason: string) => {
     const { config = { applied: 0 }, groups = [], ...rest } = statuses.get(ip) ?? {};
     const { revision, digest } = await listsNow(ip, groups);
-    return await tell(ip, { ...rest, groups, config: { ...config, failed: { revision, reason, digest } } });
+    return await putStatus(ip, {
+      ...rest,
+      groups,
+      config: { ...config, failed: { revision, reason, digest } },
+    });
   };
 
-  return { prefix, put, remove, tell, apply, refuse };
+  return { prefix, put, remove, putStatus, apply, refuse };
 }
 
 /** A list with one entry for each name. */

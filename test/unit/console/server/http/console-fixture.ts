@@ -48,7 +48,7 @@ export async function serve(
     ...more,
   });
   /** Advances the console's clock until the assertion passes. */
-  const inTime = (assertion: () => unknown) =>
+  const advanceUntil = (assertion: () => unknown) =>
     eventually(() => {
       clock.advance(1_000);
       return assertion();
@@ -56,7 +56,7 @@ export async function serve(
   return {
     url: running.url,
     clock,
-    inTime,
+    advanceUntil,
     [Symbol.asyncDispose]: async () => {
       using _ticking = setInterval(() => clock.advance(20), 1);
       await running[Symbol.asyncDispose]();
