@@ -1,7 +1,9 @@
 // Worker thread entry point. It runs the jobs of `RuleWorkers` and keeps no state between them.
+
 import { deserialize, serialize } from "node:v8";
 import { parentPort } from "node:worker_threads";
 import { systemClock as clock } from "../base/async/clock.ts";
+import { isOfKind } from "../conf/collect/entry.ts";
 import type { JobResult } from "./inputs/file/shared/rule-workers.ts";
 import { TimeBudget } from "./inputs/file/shared/time-budget.ts";
 import { type MessageJob, MessageRules } from "./inputs/shared/message-rules.ts";
@@ -29,7 +31,7 @@ function run(job: LineJob | MessageJob): unknown {
   const { entry } = job;
   if (job.kind === "lines") return new LinePipeline(entry, budget).run(job.input);
   const { origin, message, readAt } = job;
-  return entry.syslog !== undefined
+  return isOfKind(entry, "syslog")
     ? new MessageRules(entry, origin, { parser: new SyslogParser(entry) }).apply(
         message as SyslogMessage,
         readAt,

@@ -1,12 +1,9 @@
-import { z } from "zod";
 import { escapeGlob } from "../../base/patterns/glob.ts";
 import { compileGroups } from "../../base/patterns/linear-pattern.ts";
-import { type Parsed, parseFields, shownValue } from "../schema/field-issues.ts";
+import { parseFields, shownValue } from "../schema/field-issues.ts";
 import { expectedOfTopic } from "./common-fields.ts";
-import { type Entry, isFileEntry, type MessageEntry } from "./entry.ts";
-import { journalField, journalPath } from "./inputs/journal.ts";
-import { syslogField, syslogPath } from "./inputs/syslog.ts";
-import type { EntryFinding } from "./parse-config.ts";
+import { type Entry, isFileEntry, kindOf, type MessageEntry, type Sources, schemaOf } from "./entry.ts";
+import type { EntryFinding } from "./inputs/input-schema.ts";
 import { POD_FOLDERS, POD_VARIABLES, podPattern, withoutPodPlaceholders } from "./pod-variables.ts";
 import {
   BUILT_IN_VARIABLES,
@@ -53,7 +50,7 @@ export function interpolateEntry(
   return filled.refusal === undefined ? filled : { ...filled, entry };
 }
 
-/** Its path is not a glob. It is derived again from the interpolated `journal` or `syslog` field. */
+/** Its path is not a glob. It is derived again from the interpolated source field. */
 function interpolateMessageEntry(entry: MessageEntry, variables: Variables): InterpolatedEntry {
   const source = interpolateSource(entry, variables);
   if ("refusal" in source) return { entry, ...source };
@@ -158,39 +155,27 @@ function unknownIn(text: string, known: ReadonlySet<string>): string | undefined
   return `${what} ${formatVariables(unknown)}, known are ${formatVariables(known)}${hint}`;
 }
 
-const journalSource = z.object({ journal: journalField });
-const syslogSource = z.object({ syslog: syslogField });
-
 export type InterpolatedSource = { readonly entry: MessageEntry } | { readonly refusal: string };
 
-/** Interpolates the `journal` or `syslog` field, validates it again, and derives the new path. */
+/** Interpolates the field that replaces `path`, validates it again, and derives the new path. */
 export function interpolateSource(entry: MessageEntry, variables: Variables): InterpolatedSource {
-  const source = entry.journal ?? entry.syslog;
-  const used = Object.values(source).flat().map(String).flatMap(variablesIn);
+  const kind = kindOf(entry);
+  const schema = schemaOf(kind);
+  const { [kind]: settings = {} }: Sources = entry;
+  const used = Object.values(settings).flat().map(String).flatMap(variablesIn);
   const unknown = used.filter((name) => !variables.has(name.toLowerCase()));
   if (unknown.length > 0) {
-    const field = entry.journal === undefined ? "syslog" : "journal";
     const known = formatVariables(variables.keys());
     return {
-      refusal: `field "${field}" has the unknown variable ${formatVariables(unknown.slice(0, 1))}, known are ${known}`,
+      refusal: `field "${kind}" has the unknown variable ${formatVariables(unknown.slice(0, 1))}, known are ${known}`,
     };
   }
-  if (entry.journal !== undefined) {
-    const parsed = parseFields(journalSource, { journal: filled(entry.journal, variables) });
-    if (parsed.kind === "invalid") return refused(parsed);
-    const { journal } = parsed.value;
-    return { entry: { ...entry, journal, path: journalPath(journal) } };
-  }
-  const listen = withBrackets(interpolate(entry.syslog.listen, variables));
-  // The schema would accept this, taking it for a value that is not interpolated yet.
-  if (variablesIn(listen).length > 0)
-    return {
-      refusal: `with its variables, field "syslog.listen" is ${shownValue(listen)}, expected an address`,
-    };
-  const parsed = parseFields(syslogSource, { syslog: { ...entry.syslog, listen } });
-  if (parsed.kind === "invalid") return refused(parsed);
-  const { syslog } = parsed.value;
-  return { entry: { ...entry, syslog, path: syslogPath(syslog) } };
+  const source = schema.interpolate?.(entry, variables) ?? { [kind]: filled(settings, variables) };
+  if ("refusal" in source) return source;
+  const parsed = parseFields(schema.source, source);
+  if (parsed.kind === "invalid")
+    return { refusal: `with its variables, ${parsed.issues.map(({ sentence }) => sentence).join(", and ")}` };
+  return { entry: Object.assign({ ...entry }, parsed.value, { path: schema.path(parsed.value) }) };
 }
 
 function filled(fields: object, variables: Variables): object {
@@ -199,13 +184,4 @@ function filled(fields: object, variables: Variables): object {
     return typeof value === "string" ? interpolate(value, variables) : value;
   };
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, fill(value)]));
-}
-
-/** Adds or removes brackets as needed: `${ip}` is IPv4 on some hosts and IPv6 on others. */
-function withBrackets(listen: string): string {
-  return listen.replace(/\/\/([\da-f.]*:[\da-f.:]*)(:\d+)$/i, "//[$1]$2").replace(/\[([\d.]+)\]/, "$1");
-}
-
-function refused({ issues }: Extract<Parsed<unknown>, { kind: "invalid" }>): InterpolatedSource {
-  return { refusal: `with its variables, ${issues.map(({ sentence }) => sentence).join(", and ")}` };
 }

@@ -1,13 +1,13 @@
 import { compileGlob, type Glob, GlobError } from "../../base/patterns/glob.ts";
 import { positionsTopicRefusal } from "../agent/transactions.ts";
 import { shownValue } from "../schema/field-issues.ts";
-import { insideAllow, journalInsideAllow } from "./allow.ts";
-import { type Entry, type FileEntry, isFileEntry } from "./entry.ts";
+import { compileAllowed } from "./allow.ts";
+import { type Entry, kindOf, listConflicts, schemaOf } from "./entry.ts";
 import { compileExcluded, excludedPaths } from "./excluded-paths.ts";
 import { deliveryRefusal } from "./inputs/file.ts";
-import { TakenPorts } from "./inputs/syslog.ts";
+import type { EntryFinding } from "./inputs/input-schema.ts";
 import { interpolateEntry } from "./interpolate.ts";
-import type { EntryCheck, EntryFinding } from "./parse-config.ts";
+import type { EntryCheck } from "./parse-config.ts";
 import type { Variables } from "./variables.ts";
 
 /** The agent settings that a collect config is validated against. */
@@ -29,12 +29,16 @@ export function listChecks(
   { allow, variables, sink = "kafka", positionsTopic }: ListRules,
   options: { readonly isLastGood?: boolean } = {},
 ): readonly EntryCheck[] {
-  const findingsOf = checksByKind({ patterns: allow });
+  const allowed = compileAllowed(allow);
+  const [conflicts, unique] = [listConflicts(), uniquePaths()];
   const check: EntryCheck = (entry) => {
     const { entry: filled, refusal, warnings = [] } = interpolateEntry(entry, variables, options);
     if (refusal !== undefined) return { refusal };
     const findings: readonly EntryFinding[] = [
-      ...findingsOf(filled),
+      schemaOf(kindOf(filled)).checkAllow?.(filled, allowed) ?? {},
+      excludedPatterns(filled),
+      { refusal: conflicts.take(filled, shownValue(filled.path)) },
+      unique(filled),
       { refusal: deliveryRefusal(filled, sink) },
       { refusal: sink === "kafka" ? positionsTopicRefusal(filled.topic, positionsTopic) : undefined },
     ];
@@ -50,19 +54,6 @@ export function listChecks(
   return [check];
 }
 
-/** Expects interpolated entries. */
-function checksByKind(allow: {
-  readonly patterns: readonly string[];
-}): (entry: Entry) => readonly EntryFinding[] {
-  const [ofFiles, ofJournal] = [insideAllow(allow), journalInsideAllow(allow)];
-  const [unique, ports] = [uniquePaths(), new TakenPorts()];
-  return (entry) => {
-    if (isFileEntry(entry)) return [ofFiles(entry), excludedPatterns(entry), unique(entry)];
-    if (entry.journal !== undefined) return [ofJournal(entry), unique(entry)];
-    return [{ refusal: ports.take(entry, shownValue(entry.path)) }];
-  };
-}
-
 /** Different paths can become equal after interpolation. */
 function uniquePaths(): EntryCheck {
   const seen = new Set<Entry["path"]>();
@@ -74,7 +65,7 @@ function uniquePaths(): EntryCheck {
 }
 
 /** Rejects invalid globs in `excludePaths`, and warns about those that exclude nothing or everything. */
-export const excludedPatterns: EntryCheck<FileEntry> = (entry) => {
+export const excludedPatterns: EntryCheck = (entry) => {
   const warnings: string[] = [];
   for (const [index, pattern] of entry.excludePaths.entries()) {
     const name = `excludePaths[${index}] is ${shownValue(pattern)}`;

@@ -9,18 +9,13 @@ import {
 import { decodeText } from "../schema/decode-text.ts";
 import { shownValue } from "../schema/field-issues.ts";
 import { findJsonError } from "../schema/json-syntax.ts";
-import { type Entry, entrySchema, isFileEntry } from "./entry.ts";
-import { TakenPorts } from "./inputs/syslog.ts";
+import { type Entry, entrySchema, isFileEntry, kindOf, listConflicts, schemaOf } from "./entry.ts";
+import type { EntryFinding } from "./inputs/input-schema.ts";
+import { MESSAGE_SOURCES } from "./inputs/kinds.ts";
 import { parseEntry } from "./parse-entry.ts";
-import { isSection, MESSAGE_SOURCES, messageSourceOf } from "./raw-entry.ts";
+import { isSection, messageSourceOf } from "./raw-entry.ts";
 import type { Variables } from "./variables.ts";
-import {
-  journalFiles,
-  journalFilterWarnings,
-  pathsAmongPatterns,
-  pathWarnings,
-  ruleWarnings,
-} from "./warnings.ts";
+import { ruleWarnings } from "./warnings.ts";
 
 /** The maximum number of entries in a collect config. */
 export const ENTRIES_MAX = 10_000;
@@ -32,17 +27,7 @@ export const ENTRY_FIELDS: readonly string[] = [...Object.keys(entrySchema.shape
 /** The same, plus `off`, which disables an entry. */
 export const LIST_FIELDS: readonly string[] = [...ENTRY_FIELDS, "off"];
 
-/** The result of an additional check on one entry. */
-export interface EntryFinding {
-  /** Why the entry is invalid. */
-  readonly refusal?: string | undefined;
-  /** The refusal is due to the agent's `allow`. */
-  readonly isOutsideAllow?: boolean | undefined;
-  /** Things that are valid, but probably unintended. */
-  readonly warnings?: readonly string[];
-}
-
-export type EntryCheck<Kind = Entry> = (entry: Kind) => EntryFinding;
+export type EntryCheck = (entry: Entry) => EntryFinding;
 
 /** One reason to reject a config. */
 export interface ConfigIssue {
@@ -105,13 +90,13 @@ function checkList(merged: MergedList, { checks = [], isStored = false }: ParseO
     throw badList(`the list has ${merged.entries.length} entries, expected at most ${ENTRIES_MAX}`);
   }
   const numbers = new Map(merged.off.map(({ path, number }) => [path, number]));
-  const ports = new TakenPorts();
+  const conflicts = listConflicts();
   const read = merged.entries.map((placed) => {
     const conflictWith = (entry: Entry) => {
       const first = numbers.get(entry.path);
       if (first !== undefined) return duplicatePathMessage(entry, first);
       numbers.set(entry.path, placed.number);
-      return entry.syslog && ports.take(entry, nameOf(placed));
+      return conflicts.take(entry, nameOf(placed));
     };
     const allChecks = [controlCharacterInPath, entryWarnings, ...checks];
     const { entry, refusals, warnings } = readEntry(placed.written, {
@@ -141,9 +126,9 @@ function unusedOffWarnings(merged: MergedList): readonly string[] {
   );
 }
 
-function duplicatePathMessage({ journal }: Entry, first: number): string {
-  const hint = journal === undefined ? "" : ': give each its own "journal.name"';
-  return `the same path is in entry ${first}, expected each path once${hint}`;
+function duplicatePathMessage(entry: Entry, first: number): string {
+  const hint = isFileEntry(entry) ? undefined : schemaOf(kindOf(entry)).hints.duplicate;
+  return `the same path is in entry ${first}, expected each path once${hint === undefined ? "" : `: ${hint}`}`;
 }
 
 /** Explains why an entry still has `off`. Merging removes it if it is a boolean and the entry has a valid path. */
@@ -193,19 +178,7 @@ function readEntry(
 }
 
 function entryWarnings(entry: Entry): EntryFinding {
-  if (!isFileEntry(entry)) return { warnings: [...journalFilterWarnings(entry), ...ruleWarnings(entry)] };
-  const excluded = entry.excludePaths.flatMap((pattern, index) =>
-    pathWarnings(pattern).map((warning) => `excludePaths[${index}] is ${shownValue(pattern)}: ${warning}`),
-  );
-  return {
-    warnings: [
-      ...pathWarnings(entry.path),
-      ...excluded,
-      ...journalFiles(entry),
-      ...pathsAmongPatterns(entry),
-      ...ruleWarnings(entry),
-    ],
-  };
+  return { warnings: [...(schemaOf(kindOf(entry)).warnings?.(entry) ?? []), ...ruleWarnings(entry)] };
 }
 
 /** Legal in a file name, but usually a JSON escape as in `"/logs\new"`, so the entry would never match. */

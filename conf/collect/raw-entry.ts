@@ -1,11 +1,6 @@
 /** Helpers for raw entries: parsed from JSON or YAML, but not validated. */
-import { journalField, journalPath } from "./inputs/journal.ts";
-import { syslogField, syslogPath } from "./inputs/syslog.ts";
-
-/** The fields that replace `path` in an entry that ships messages. */
-export const MESSAGE_SOURCES = ["journal", "syslog"] as const;
-
-export type MessageSource = (typeof MESSAGE_SOURCES)[number];
+import { schemaOf } from "./entry.ts";
+import { MESSAGE_SOURCES, type MessageSource } from "./inputs/kinds.ts";
 
 export function isSection(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
@@ -24,18 +19,11 @@ export function isAboutFiles(written: unknown): boolean {
 export function pathOf(written: unknown): string | undefined {
   if (!isSection(written)) return undefined;
   if (typeof written.path === "string") return written.path;
-  switch (messageSourceOf(written)) {
-    case "journal": {
-      const { data } = journalField.safeParse(written.journal);
-      return data && journalPath(data);
-    }
-    case "syslog": {
-      const { data } = syslogField.safeParse(written.syslog);
-      return data && syslogPath(data);
-    }
-    case undefined:
-      return undefined;
-  }
+  const kind = messageSourceOf(written);
+  if (kind === undefined) return undefined;
+  const schema = schemaOf(kind);
+  const { data } = schema.source.safeParse(written);
+  return data && schema.path(data);
 }
 
 /** Whether this is a derived path. File paths begin with a slash or a variable. */

@@ -1,6 +1,6 @@
 // Warnings for entries that are valid, but probably not what the user intended.
 import type { AgentConfig } from "../agent/config.ts";
-import type { Entry, FileEntry } from "./entry.ts";
+import type { Redaction } from "./common-fields.ts";
 
 /** An unescaped character class, such as `[a-z]`. */
 const CLASS = /(?<!\\)\[([^\]]*)\]/g;
@@ -30,14 +30,6 @@ export function pathWarnings(path: string, notationIn = foreignNotation): readon
   return warnings;
 }
 
-/** Warns if a path points at the journal's binary files. */
-export function journalFiles({ path }: Pick<FileEntry, "path">): readonly string[] {
-  if (!/^\/(?:var|run)\/log\/journal(?:\/|$)/.test(path)) return [];
-  return [
-    'the files of the systemd journal are binary, and have no lines: in place of "path" write "journal": {}',
-  ];
-}
-
 /** Applies {@link pathWarnings} to the agent's `allow` option. */
 export function allowWarnings({ allow }: Pick<AgentConfig, "allow">): readonly string[] {
   const notationIn = (pattern: string) => needlessVariable(pattern) ?? foreignNotation(pattern);
@@ -46,31 +38,6 @@ export function allowWarnings({ allow }: Pick<AgentConfig, "allow">): readonly s
       (warning) => `Option allow has ${JSON.stringify(pattern)}: ${warning}`,
     ),
   );
-}
-
-/**
- * Warns if `include` or `exclude` looks like a file path. Other shippers use these names for what we call `path` and
- * `excludePaths`.
- */
-export function pathsAmongPatterns({
-  path,
-  include,
-  exclude,
-}: Pick<FileEntry, "path" | "include" | "exclude">) {
-  // Log lines are unlikely to contain the first two components of the entry's own path.
-  const [root = ""] = /^\/[^/]+\/[^/]+/.exec(path) ?? [];
-  const isPath = (pattern: string) => root !== "" && pattern.startsWith(root);
-  const warnings = (field: string, instead: string, patterns: readonly string[]) =>
-    patterns
-      .filter(isPath)
-      .map(
-        (pattern) =>
-          `field "${field}" is about the text of records, and ${JSON.stringify(pattern)} looks like a file: files are ${instead}`,
-      );
-  return [
-    ...warnings("exclude", 'left out by "excludePaths"', exclude),
-    ...warnings("include", 'named by "path"', include),
-  ];
 }
 
 function escapeBrackets(path: string): string {
@@ -136,8 +103,15 @@ const GROUP_REFERENCE = /\$\d|\$\{\w+\}|\\\d/;
 /** A field name that is quoted, bracketed or written as an expression. */
 const ODD_FIELD = /^field:(?:[$<["'{.]|.*\$\{)/;
 
+interface LineRules {
+  readonly include: readonly string[];
+  readonly exclude: readonly string[];
+  readonly redact: readonly Redaction[];
+  readonly key: string;
+}
+
 /** Warnings for line rules that are valid, but probably never match. */
-export function ruleWarnings({ include, exclude, redact, key }: Entry): readonly string[] {
+export function ruleWarnings({ include, exclude, redact, key }: LineRules): readonly string[] {
   const patterns = { include, exclude, redact: redact.map(({ pattern }) => pattern) };
   const warnings = Object.entries(patterns).flatMap(([field, written]) =>
     written.filter((pattern) => DELIMITED.test(pattern)).map((pattern) => delimited(field, pattern)),
@@ -156,16 +130,6 @@ export function ruleWarnings({ include, exclude, redact, key }: Entry): readonly
     );
   }
   return warnings;
-}
-
-/** Warns about several unit names in one string. */
-export function journalFilterWarnings({ journal }: Entry): readonly string[] {
-  return (journal?.units ?? [])
-    .filter((unit) => /[\s,]/.test(unit))
-    .map((unit) => {
-      const meant = JSON.stringify(unit.split(/[\s,]+/).filter(Boolean));
-      return `field "journal.units" has ${JSON.stringify(unit)}, which is the name of no unit: write ${meant}`;
-    });
 }
 
 function delimited(field: string, pattern: string): string {

@@ -1,5 +1,6 @@
-import { type Entry, type FileEntry, isFileEntry, type JournalEntry } from "../../conf/collect/entry.ts";
+import { type Entry, type FileEntry, isFileEntry, isOfKind } from "../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../conf/collect/inputs/file.ts";
+import type { JournalEntry } from "../../conf/collect/inputs/journal.ts";
 import type { Taps } from "../control/queries/taps.ts";
 import type { LazyExactlyOnce } from "../runtime/lazy-exactly-once.ts";
 import { startLazyTask } from "../runtime/lazy-task.ts";
@@ -20,7 +21,7 @@ interface InputDeps {
 export function startTask(entry: Entry, deps: TaskDeps & InputDeps, scheduler: Scheduler): InputTask {
   if (isFileEntry(entry) && isExactlyOnce(entry)) return startExactlyOnce(entry, deps, scheduler);
   if (isFileEntry(entry)) return startTailTask(entry, deps, scheduler);
-  if (entry.journal !== undefined) return startLazyTask(entry, deps, loadJournal);
+  if (isOfKind(entry, "journal")) return startLazyTask(entry, deps, loadJournal);
   return startLazyTask(entry, deps, () => deps.syslog.load());
 }
 

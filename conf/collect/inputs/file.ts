@@ -1,7 +1,12 @@
 import { z } from "zod";
+import { GlobError } from "../../../base/patterns/glob.ts";
 import { compileGroups, patternProblem } from "../../../base/patterns/linear-pattern.ts";
+import { shownValue } from "../../schema/field-issues.ts";
+import type { Allowed } from "../allow.ts";
 import { checkRecordFields, commonFields, patternField, recordFields, withFormat } from "../common-fields.ts";
 import { encodingNamed, UTF_8 } from "../encodings.ts";
+import { pathWarnings } from "../warnings.ts";
+import type { EntryFinding, InputSchema } from "./input-schema.ts";
 
 const EXCLUDED_PATTERNS_MAX = 64;
 const DAY_MS = 86_400_000;
@@ -148,6 +153,23 @@ export const entrySchema = z
   .superRefine(checkRecordFields)
   .overwrite(withFormat);
 
+/** Parsed entries of every kind have all the file fields, so that the pipeline need not check the kind. */
+export type EntryFields = z.output<typeof entrySchema>;
+
+export const FILE_SCHEMA: InputSchema<EntryFields> = {
+  entry: entrySchema,
+  noun: "files",
+  warnings: (entry) => [
+    ...pathWarnings(entry.path),
+    ...entry.excludePaths.flatMap((pattern, index) =>
+      pathWarnings(pattern).map((warning) => `excludePaths[${index}] is ${shownValue(pattern)}: ${warning}`),
+    ),
+    ...journalFiles(entry),
+    ...pathsAmongPatterns(entry),
+  ],
+  checkAllow: insideAllow,
+};
+
 interface Delivering {
   readonly delivery?: z.output<typeof deliveryField>;
 }
@@ -174,4 +196,59 @@ export function mayMatchContainers(field: ContainerFormat | undefined, pattern: 
   const wildcard = pattern.search(WILDCARD);
   const start = wildcard === -1 ? pattern : pattern.slice(0, wildcard);
   return RUNTIME_FOLDERS.some((folder) => start.startsWith(folder) || folder.startsWith(start));
+}
+
+/** Rejects an entry whose glob could match a file outside `allow`. */
+export function insideAllow({ path }: EntryFields, allow: Allowed): EntryFinding {
+  const result = allow.covers(path);
+  if (result instanceof GlobError) return { refusal: `the path cannot be used: ${result.why}` };
+  if (result) return {};
+  const expected = `expected a path inside ${allow.patterns.join(" or ")}`;
+  return {
+    refusal: `the path is not inside allow, ${expected}${folderHint(path, allow)}`,
+    isOutsideAllow: true,
+  };
+}
+
+/** Suggests `/var/log/**` if `allow` has `/var/log` (a single file) or `/var/log/*` (one level). */
+function folderHint(path: string, { patterns }: Allowed): string {
+  const folder = patterns
+    .map((pattern) => pattern.replace(/(?:\/\*?)+$/, ""))
+    .find((pattern) => pattern !== "" && path.startsWith(`${pattern}/`));
+  return folder === undefined
+    ? ""
+    : ` (for all that is in the folder, write ${JSON.stringify(`${folder}/**`)} in allow)`;
+}
+
+/** Warns if a path points at the journal's binary files. */
+function journalFiles({ path }: EntryFields): readonly string[] {
+  if (!/^\/(?:var|run)\/log\/journal(?:\/|$)/.test(path)) return [];
+  return [
+    'the files of the systemd journal are binary, and have no lines: in place of "path" write "journal": {}',
+  ];
+}
+
+/**
+ * Warns if `include` or `exclude` looks like a file path. Other shippers use these names for what we call `path` and
+ * `excludePaths`.
+ */
+export function pathsAmongPatterns({
+  path,
+  include,
+  exclude,
+}: Pick<EntryFields, "path" | "include" | "exclude">) {
+  // Log lines are unlikely to contain the first two components of the entry's own path.
+  const [root = ""] = /^\/[^/]+\/[^/]+/.exec(path) ?? [];
+  const isPath = (pattern: string) => root !== "" && pattern.startsWith(root);
+  const warnings = (field: string, instead: string, patterns: readonly string[]) =>
+    patterns
+      .filter(isPath)
+      .map(
+        (pattern) =>
+          `field "${field}" is about the text of records, and ${JSON.stringify(pattern)} looks like a file: files are ${instead}`,
+      );
+  return [
+    ...warnings("exclude", 'left out by "excludePaths"', exclude),
+    ...warnings("include", 'named by "path"', include),
+  ];
 }

@@ -1,5 +1,10 @@
 import { z } from "zod";
+import { escapeGlob, GlobError } from "../../../base/patterns/glob.ts";
+import { shownValue } from "../../schema/field-issues.ts";
+import type { Allowed } from "../allow.ts";
 import { checkRecordFields, commonFields, recordFields, withFormat } from "../common-fields.ts";
+import type { EntryFields } from "./file.ts";
+import type { EntryFinding, MessageSchema } from "./input-schema.ts";
 
 /** Most severe first. The index is the numeric severity in the journal and in syslog (RFC 5424 §6.2.1). */
 export const PRIORITIES = ["emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"] as const;
@@ -23,7 +28,7 @@ const unitField = nameField.refine(hasAscendingRanges, "a pattern whose ranges a
 const filterField = (field: typeof nameField) => z.array(field).min(1).max(FILTERS_MAX).optional();
 
 /** Selects journal messages. A message must pass every filter, so `{}` is the whole journal. */
-export const journalField = z.strictObject({
+const journalField = z.strictObject({
   units: filterField(unitField).describe("As for journalctl --unit."),
   priority: z.enum(PRIORITIES).optional().describe("This priority and the more severe ones."),
   identifiers: filterField(nameField).describe("As for journalctl --identifier."),
@@ -40,7 +45,7 @@ export const journalField = z.strictObject({
     ),
 });
 
-export const journalEntrySchema = z
+const journalEntrySchema = z
   .strictObject({ ...commonFields, ...recordFields })
   .extend({
     journal: journalField.describe("In place of path: messages of the systemd journal. {} is all of it."),
@@ -49,9 +54,30 @@ export const journalEntrySchema = z
   .overwrite(withFormat);
 
 export type Journal = z.output<typeof journalField>;
+export type JournalEntry = EntryFields & Source;
+
+interface Source {
+  readonly journal: Journal;
+}
+
+export const JOURNAL_SCHEMA: MessageSchema<Source> = {
+  entry: journalEntrySchema,
+  source: z.object({ journal: journalField }),
+  noun: "the journal",
+  path: ({ journal }) => journalPath(journal),
+  warnings: joinedUnits,
+  checkAllow: folderInsideAllow,
+  hints: {
+    example: '"journal": {} for the whole journal, or "journal": {"units": ["nginx.service"]}',
+    shorthand: { name: "units", valueFor: unitsFor },
+    besidePath: 'the folder of a journal is "journal.directory"',
+    duplicate: 'give each its own "journal.name"',
+    meantValue,
+  },
+};
 
 /** The derived path, such as `journal:nginx.service,priority=info`. It does not depend on the filters' order. */
-export function journalPath({ name, units = [], identifiers = [], priority, directory }: Journal): string {
+function journalPath({ name, units = [], identifiers = [], priority, directory }: Journal): string {
   const sorted = (names: readonly string[]) => [...new Set(names)].sort();
   const filters = [
     ...sorted(units),
@@ -60,6 +86,49 @@ export function journalPath({ name, units = [], identifiers = [], priority, dire
     ...(directory === undefined ? [] : [`directory=${directory}`]),
   ];
   return `journal:${name ?? (filters.join(",") || "all")}`;
+}
+
+/** Warns about several unit names in one string. */
+function joinedUnits({ journal: { units = [] } }: Source): readonly string[] {
+  return units
+    .filter((unit) => /[\s,]/.test(unit))
+    .map(
+      (unit) =>
+        `field "journal.units" has ${JSON.stringify(unit)}, which is the name of no unit: write ${asList(unit)}`,
+    );
+}
+
+/** `journalctl` picks the files, so everything below the folder must be allowed. */
+function folderInsideAllow({ journal }: Source, allow: Allowed): EntryFinding {
+  const { directory = JOURNAL_DIRECTORY_DEFAULT } = journal;
+  const files = `${escapeGlob(directory.replace(/\/+$/, ""))}/**`;
+  const result = allow.covers(files);
+  const subject = `the journal's folder ${shownValue(directory)}`;
+  if (result instanceof GlobError) return { refusal: `${subject} cannot be used: ${result.why}` };
+  if (result) return {};
+  const fix = `add ${JSON.stringify(files)} to allow in the agent's file`;
+  return {
+    refusal: `${subject} is not inside allow, which is ${allow.patterns.join(" and ")}: ${fix}`,
+    isOutsideAllow: true,
+  };
+}
+
+function unitsFor(written: unknown): unknown {
+  if (typeof written === "string" && written.includes(".") && !written.includes("/")) return [written];
+  return Array.isArray(written) ? written : undefined;
+}
+
+function meantValue(name: string, written: unknown): string | undefined {
+  if (name === "priority" && /^[0-7]$/.test(String(written)))
+    return JSON.stringify(PRIORITIES[Number(written)]);
+  if (name !== "units" && name !== "identifiers") return undefined;
+  if (Array.isArray(written) && written.length === 0) return `no "${name}" to ship those of all`;
+  return typeof written === "string" ? asList(written) : undefined;
+}
+
+/** `a, b` becomes `["a","b"]`. */
+function asList(names: string): string {
+  return JSON.stringify(names.split(/[\s,]+/).filter(Boolean));
 }
 
 function hasAscendingRanges(unit: string): boolean {

@@ -1,14 +1,21 @@
 import { z } from "zod";
 import { invariant } from "../../../base/invariant.ts";
 import { type HostPort, hostPortText, withoutBrackets } from "../../../base/net/address.ts";
+import { shownValue } from "../../schema/field-issues.ts";
 import { checkRecordFields, commonFields, recordFields, withFormat } from "../common-fields.ts";
-import { variablesIn } from "../variables.ts";
+import { interpolate, type Variables, variablesIn } from "../variables.ts";
+import type { EntryFields } from "./file.ts";
+import type { ConflictCheck, MessageSchema } from "./input-schema.ts";
 
 const PROTOCOLS = ["tcp", "udp", "tls"] as const;
 const MIB = 1024 * 1024;
 const PORT_MAX = 65_535;
 const LISTEN_CHARACTERS_MAX = 256;
 const LISTEN = /^([a-z]+):\/\/(\[[^\]]*\]|[^:]*):(\d+)$/i;
+/** A protocol, host and port, each optional. */
+const LOOSE_ADDRESS = /^(?:([a-z]+):\/*)?(.*?)(?:(?:^|:)(\d+))?\/?$/i;
+/** TLS options, which other shippers put next to the address. */
+const CERTIFICATE_FIELD = /^(?:tls|ssl|cert|key|ca)/i;
 
 /** A syslog input's listen address. The host is an IP address in canonical form. */
 export interface SyslogAddress extends HostPort {
@@ -16,7 +23,7 @@ export interface SyslogAddress extends HostPort {
 }
 
 /** Normalizes the address. One with variables is validated after interpolation. */
-export const listenField = z
+const listenField = z
   .string()
   .max(LISTEN_CHARACTERS_MAX)
   .overwrite((text) => {
@@ -29,7 +36,7 @@ export const listenField = z
   );
 
 /** The `syslog` field of an entry. TLS certificates are set in the agent's config file, never in the store. */
-export const syslogField = z.strictObject({
+const syslogField = z.strictObject({
   listen: listenField.describe("tcp://HOST:PORT, udp://… or tls://…"),
   bufferBytes: z
     .int()
@@ -47,10 +54,36 @@ export const syslogEntrySchema = z
   .superRefine(checkRecordFields)
   .overwrite(withFormat);
 
-export type Syslog = z.output<typeof syslogField>;
+export type SyslogEntry = EntryFields & Source;
+
+interface Source {
+  readonly syslog: z.output<typeof syslogField>;
+}
+
+export const SYSLOG_SCHEMA: MessageSchema<Source> = {
+  entry: syslogEntrySchema,
+  source: z.object({ syslog: syslogField }),
+  noun: "syslog",
+  path: ({ syslog }) => syslogPath(syslog.listen),
+  interpolate: interpolateAddress,
+  conflicts: () => new TakenPorts(),
+  hints: {
+    example: '"syslog": {"listen": "udp://0.0.0.0:5514"}',
+    shorthand: { name: "listen", valueFor: (written) => listensFor(written)[0] },
+    schemes: PROTOCOLS,
+    unknownSetting: (name) =>
+      CERTIFICATE_FIELD.test(name)
+        ? 'certificates stand under syslog.tls in the agent\'s own file, and "listen" begins with tls://'
+        : undefined,
+    meantValue(name, written) {
+      const listens = name === "listen" ? listensFor(written) : [];
+      return listens.map((listen) => JSON.stringify(listen)).join(" or ") || undefined;
+    },
+  },
+};
 
 /** `syslog:tcp://0.0.0.0:5514` */
-export function syslogPath({ listen }: Pick<Syslog, "listen">): string {
+export function syslogPath(listen: string): string {
   return `syslog:${listen}`;
 }
 
@@ -77,6 +110,33 @@ function ipAddress(host: string): string | undefined {
   return url === null ? undefined : withoutBrackets(url.hostname);
 }
 
+function interpolateAddress({ syslog }: Source, variables: Variables): Source | { readonly refusal: string } {
+  const listen = withBrackets(interpolate(syslog.listen, variables));
+  if (variablesIn(listen).length === 0) return { syslog: { ...syslog, listen } };
+  // The schema would accept this, taking it for a value that is not interpolated yet.
+  return {
+    refusal: `with its variables, field "syslog.listen" is ${shownValue(listen)}, expected an address`,
+  };
+}
+
+/** Adds or removes brackets as needed: `${ip}` is IPv4 on some hosts and IPv6 on others. */
+function withBrackets(listen: string): string {
+  return listen.replace(/\/\/([\da-f.]*:[\da-f.:]*)(:\d+)$/i, "//[$1]$2").replace(/\[([\d.]+)\]/, "$1");
+}
+
+/** The valid addresses that `514`, `:514`, `udp://*:514`, `tcp://::1:514` or `tls://0.0.0.0` could mean. */
+function listensFor(value: unknown): readonly string[] {
+  if (typeof value !== "string" && typeof value !== "number") return [];
+  const text = String(value)
+    .trim()
+    .replace(/^localhost:/i, "127.0.0.1:");
+  const [, scheme, written = "", port = scheme === "tls" ? "6514" : "514"] = LOOSE_ADDRESS.exec(text) ?? [];
+  const isBareIpv6 = written.includes(":") && !written.startsWith("[");
+  const host = written === "" || written === "*" ? "0.0.0.0" : isBareIpv6 ? `[${written}]` : written;
+  const protocols = scheme === undefined ? ["udp", "tcp"] : [scheme];
+  return protocols.flatMap((protocol) => listenField.safeParse(`${protocol}://${host}:${port}`).data ?? []);
+}
+
 /** Binds all IPv4 addresses. */
 const ANY_IPV4 = "0.0.0.0";
 /** Binds all addresses, including IPv4. */
@@ -89,15 +149,12 @@ interface Port {
 }
 
 /** Detects port conflicts within one list. TCP and TLS share a port space, and UDP has its own. */
-export class TakenPorts {
+class TakenPorts implements ConflictCheck<Source> {
   readonly #ports = new Map<string, Port>();
 
-  /**
-   * Claims the entry's port under `name`, or returns an error message if an earlier entry has it. Ignores other input
-   * kinds, and addresses that are not interpolated yet.
-   */
-  take({ syslog }: { readonly syslog?: Syslog | undefined }, name: string): string | undefined {
-    if (syslog === undefined || variablesIn(syslog.listen).length > 0) return undefined;
+  /** Ignores addresses that are not interpolated yet. */
+  take({ syslog }: Source, name: string): string | undefined {
+    if (variablesIn(syslog.listen).length > 0) return undefined;
     const { protocol, host, port } = syslogAddress(syslog.listen);
     const place = `${protocol === "udp" ? "UDP" : "TCP"} port ${port}`;
     const taken: Port = this.#ports.get(place) ?? { owners: new Map() };

@@ -1,6 +1,6 @@
 /** The editor's reference of entry fields, generated from the schemas. */
-import { entrySchema, journalEntrySchema, syslogEntrySchema } from "../../../conf/collect/entry.ts";
-import { MESSAGE_SOURCES } from "../../../conf/collect/raw-entry.ts";
+import { entrySchema, schemaOf } from "../../../conf/collect/entry.ts";
+import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { fieldTree, type TreeField } from "../../../conf/schema/schema-fields.ts";
 import { flowYaml } from "../../../ctl/fleet/plan/flow-yaml.ts";
 import type { Field } from "../../protocol/change.ts";
@@ -24,10 +24,9 @@ const OFF: Field = {
 };
 
 export function entryFields(): readonly Field[] {
-  const sources = [journalEntrySchema, syslogEntrySchema]
-    .flatMap(fieldTree)
-    .filter(({ name }) => MESSAGE_SOURCES.some((source) => source === name))
-    .map((source) => ({ ...source, isRequired: false }));
+  const sources = MESSAGE_SOURCES.flatMap((source) =>
+    fieldTree(schemaOf(source).entry).filter(({ name }) => name === source),
+  ).map((source) => ({ ...source, isRequired: false }));
   return [...[...fieldTree(entrySchema), ...sources].map(fieldOf), OFF];
 }
 

@@ -1,6 +1,7 @@
 /** Predicts how a host would react to a change. Memoized, because thousands of hosts share their lists and rules. */
 
-import { TakenPorts } from "../../../conf/collect/inputs/syslog.ts";
+import { type Entry, isFileEntry, listConflicts, schemaOf } from "../../../conf/collect/entry.ts";
+import type { ConflictCheck } from "../../../conf/collect/inputs/input-schema.ts";
 import { interpolateSource } from "../../../conf/collect/interpolate.ts";
 import { ENTRIES_MAX, readEntries, withWordBoundaries } from "../../../conf/collect/parse-config.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
@@ -115,11 +116,11 @@ export class HostValidator {
       note(undefined, `with those of its groups there are more than ${ENTRIES_MAX} entries`);
     const noteOf = (entry: PlacedEntry, reason: string | undefined) =>
       note(entry.group, reason && `entry ${shownValue(entry.path ?? entry.number)}: ${reason}`);
-    const [paths, ports] = [new Set<string>(), new TakenPorts()];
+    const [paths, taken] = [new Set<string>(), listConflicts()];
     for (const entry of [...merged.off, ...merged.entries]) {
       const path = interpolate(entry.path ?? "", rules.variables);
       const reason = this.#reasonOf(entry, rules) ?? (paths.has(path) ? PATH_TWICE : undefined);
-      noteOf(entry, reason ?? portRefusal(entry, { ports, variables: rules.variables }));
+      noteOf(entry, reason ?? conflictRefusal(entry, { taken, variables: rules.variables }));
       if (!entry.isOff || entry.group === undefined) paths.add(path);
     }
     for (const { entry } of merged.hidden) noteOf(entry, unknownSource(entry.written, rules.status));
@@ -201,17 +202,18 @@ function unknownSource(written: unknown, status: FleetHost["status"]): string | 
   return source && unknownField({ [source]: true }, status);
 }
 
-/** Returns a clause if an earlier entry uses the port. Addresses with a redacted variable are left to the agent. */
-function portRefusal(
+/** Returns a clause if an earlier entry has the same resource. Entries with a redacted variable are left to the agent. */
+function conflictRefusal(
   placed: PlacedEntry,
-  { ports, variables }: { readonly ports: TakenPorts; readonly variables: Variables },
+  { taken, variables }: { readonly taken: ConflictCheck<Entry>; readonly variables: Variables },
 ): string | undefined {
-  if (placed.isOff || messageSourceOf(placed.written) !== "syslog") return undefined;
+  const source = messageSourceOf(placed.written);
+  if (placed.isOff || source === undefined || schemaOf(source).conflicts === undefined) return undefined;
   const parsed = parseEntry(placed.written);
-  if (parsed.kind === "invalid" || parsed.value.syslog === undefined) return undefined;
+  if (parsed.kind === "invalid" || isFileEntry(parsed.value)) return undefined;
   const filled = interpolateSource(parsed.value, variables);
   const name = `${shownValue(placed.path)} of ${placed.group === undefined ? "the own list" : `group ${placed.group}`}`;
-  return "entry" in filled ? ports.take(filled.entry, name) : undefined;
+  return "entry" in filled ? taken.take(filled.entry, name) : undefined;
 }
 
 function unknownField(written: unknown, status: FleetHost["status"]): string | undefined {

@@ -4,6 +4,7 @@ import { Command } from "commander";
 import { CodedError, errorMessage, fileProblem } from "../../../base/errors.ts";
 import { readNamedTlsFiles, type TlsFileProblem } from "../../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
+import { isOfKind } from "../../../conf/collect/entry.ts";
 import { type MergedConfig, parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
 import { isAboutFiles } from "../../../conf/collect/raw-entry.ts";
 import { mergeLists } from "../../../conf/fleet/merge-lists.ts";
@@ -100,7 +101,7 @@ function portsWithoutCertificate(
 ): readonly string[] {
   if (tls.cert !== undefined && tls.key !== undefined) return [];
   return entries
-    .filter(({ syslog }) => syslog?.listen.startsWith("tls:"))
+    .filter((entry) => isOfKind(entry, "syslog") && entry.syslog.listen.startsWith("tls:"))
     .map(
       ({ path }) =>
         `${shownValue(path)} stays closed: set syslog.tls.cert and syslog.tls.key in the agent's file`,

@@ -1,9 +1,11 @@
 /** The part of `logagent explain` for journal and syslog entries. */
 
-import type { JournalEntry, MessageEntry } from "../../../conf/collect/entry.ts";
-import { isFileEntry } from "../../../conf/collect/entry.ts";
+import type { MessageEntry } from "../../../conf/collect/entry.ts";
+import { isFileEntry, isOfKind } from "../../../conf/collect/entry.ts";
+import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import { JOURNAL_DIRECTORY_DEFAULT } from "../../../conf/collect/inputs/journal.ts";
-import { isDerivedPath, MESSAGE_SOURCES } from "../../../conf/collect/raw-entry.ts";
+import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
+import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
 import { interpolate } from "../../../conf/collect/variables.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
@@ -34,9 +36,9 @@ export function messageBlocks(typed: string, agent: AgentOnDisk): readonly strin
 
 /** Describes the entries that read the journal to which this file or folder belongs. */
 export function journalBlocks(path: string, agent: AgentOnDisk): readonly string[] {
-  const isRead = ({ journal }: MessageEntry) =>
-    journal !== undefined &&
-    `${path}/`.startsWith((journal.directory ?? JOURNAL_DIRECTORY_DEFAULT).replace(/\/*$/, "/"));
+  const isRead = (entry: MessageEntry) =>
+    isOfKind(entry, "journal") &&
+    `${path}/`.startsWith((entry.journal.directory ?? JOURNAL_DIRECTORY_DEFAULT).replace(/\/*$/, "/"));
   return messageEntries(agent)
     .filter(isRead)
     .flatMap((entry) => entryBlocks(entry, agent));
@@ -47,8 +49,9 @@ function messageEntries({ entries }: AgentOnDisk): readonly MessageEntry[] {
 }
 
 function entryBlocks(entry: MessageEntry, agent: AgentOnDisk): readonly string[] {
-  const what =
-    entry.journal === undefined ? `the messages that arrive at ${entry.syslog.listen}` : journalText(entry);
+  const what = isOfKind(entry, "syslog")
+    ? `the messages that arrive at ${entry.syslog.listen}`
+    : journalText(entry);
   return [`The entry ${entry.path} ships to topic ${entry.topic}: ${what}.`, ...originNotes(entry, agent)];
 }
 

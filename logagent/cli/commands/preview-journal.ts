@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
-import type { JournalEntry } from "../../../conf/collect/entry.ts";
+import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import { startJournalTask } from "../../inputs/journal/journal-task.ts";
 import type { TailDeps, TaskStatus } from "../../runtime/task.ts";
 

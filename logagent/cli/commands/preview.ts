@@ -3,7 +3,9 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { systemClock as clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import { createLogger } from "../../../base/log/logger.ts";
-import type { FileEntry, JournalEntry } from "../../../conf/collect/entry.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
+import { isOfKind } from "../../../conf/collect/entry.ts";
+import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import { interpolateEntry } from "../../../conf/collect/interpolate.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import type { Variables } from "../../../conf/collect/variables.ts";
@@ -193,7 +195,7 @@ function previewedEntry(path: string, flags: PreviewFlags, variables: Variables)
   });
   if (parsed.kind === "invalid") throw refused(parsed.issues[0]?.sentence);
   const { entry, refusal } = interpolateEntry(parsed.value, variables);
-  if (refusal !== undefined || entry.syslog !== undefined) throw refused(refusal);
+  if (refusal !== undefined || isOfKind(entry, "syslog")) throw refused(refusal);
   return entry;
 }
 

@@ -2,6 +2,7 @@
 
 import { counted } from "../../../base/text/format.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
+import { isOfKind } from "../../../conf/collect/entry.ts";
 import { variablesIn } from "../../../conf/collect/variables.ts";
 import { compileAllowList } from "../../inputs/file/disk/allow-list.ts";
 import { MountTable } from "../../inputs/file/disk/mount-table.ts";
@@ -80,9 +81,9 @@ async function examineEntry(
   { target, config }: CheckContext,
 ): Promise<EntryResult> {
   probe.signal.throwIfAborted();
-  if (entry.journal !== undefined)
+  if (isOfKind(entry, "journal"))
     return { findings: checkJournal(await collectJournalFacts(entry, probe), target) };
-  if (entry.syslog !== undefined) {
+  if (isOfKind(entry, "syslog")) {
     const { cert, key } = config.syslog.tls;
     const hasCertificate = cert !== undefined && key !== undefined;
     return { findings: checkSyslog(await collectSyslogFacts(entry, probe), { target, hasCertificate }) };

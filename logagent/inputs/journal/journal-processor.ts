@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { JournalEntry } from "../../../conf/collect/entry.ts";
+import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import { type AttributeValue, integerOf } from "../../pipeline/rules/schemas/attributes.ts";
 import { type Instant, instantOf } from "../../pipeline/rules/time/instant.ts";
 import { type JournalLoss, LOSS_REASONS, withLoss } from "../../state/losses/journald-losses.ts";

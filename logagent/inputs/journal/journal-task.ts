@@ -4,7 +4,7 @@ import { sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { nodeDisk as disk } from "../../../base/fs/node-disk.ts";
 import { systemRandom } from "../../../base/random.ts";
-import type { JournalEntry } from "../../../conf/collect/entry.ts";
+import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import { STATUS_LOSSES_MAX } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { TaskDeps } from "../../runtime/task.ts";

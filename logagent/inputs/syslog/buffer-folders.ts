@@ -1,8 +1,9 @@
 import { join } from "node:path";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { type SyslogEntry, syslogEntrySchema } from "../../../conf/collect/entry.ts";
-import { syslogAddress } from "../../../conf/collect/inputs/syslog.ts";
+import { isOfKind } from "../../../conf/collect/entry.ts";
+import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
+import { syslogAddress, syslogEntrySchema } from "../../../conf/collect/inputs/syslog.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import { STATE_FILE, stateFile } from "./buffer/buffer-state.ts";
@@ -81,7 +82,7 @@ async function readLeftoverBuffer(
 
 function asEntry(written: unknown): SyslogEntry | undefined {
   const parsed = parseEntry(written);
-  return parsed.kind === "valid" && parsed.value.syslog !== undefined ? parsed.value : undefined;
+  return parsed.kind === "valid" && isOfKind(parsed.value, "syslog") ? parsed.value : undefined;
 }
 
 async function namesIn(disk: Disk, folder: string): Promise<readonly string[]> {

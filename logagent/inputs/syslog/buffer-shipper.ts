@@ -1,7 +1,7 @@
 import { untilAborted } from "../../../base/async/abort.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import type { SyslogEntry } from "../../../conf/collect/entry.ts";
+import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { Sender, TaskStatus } from "../../runtime/task.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";

@@ -1,6 +1,8 @@
 import { existsSync } from "node:fs";
 import { errorMessage } from "../../../base/errors.ts";
-import type { Entry, SyslogEntry } from "../../../conf/collect/entry.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
+import { isOfKind } from "../../../conf/collect/entry.ts";
+import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
 import type { DetachedWork } from "../../runtime/supervisor.ts";
 import type { Sender, StartTask, TaskStatus } from "../../runtime/task.ts";
 import { NO_COUNTS, type TaskCounts } from "../../runtime/task.ts";
@@ -29,7 +31,7 @@ export class LazySyslog implements DetachedWork {
   }
 
   setEntries(entries: readonly Entry[], sender: Sender): void {
-    this.#paths = new Set(entries.flatMap(({ syslog, path }) => (syslog === undefined ? [] : [path])));
+    this.#paths = new Set(entries.filter((entry) => isOfKind(entry, "syslog")).map(({ path }) => path));
     this.#defaultState = { kind: "drain", sender };
     if (this.#loading !== undefined || existsSync(this.#deps.folder)) void this.#reconcile();
   }

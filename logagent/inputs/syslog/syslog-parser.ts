@@ -1,6 +1,6 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { isJson } from "../../../conf/collect/common-fields.ts";
-import type { SyslogEntry } from "../../../conf/collect/entry.ts";
+import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
 import type { Message, MessageContent, MessageParser } from "../shared/types.ts";
 import type { Arrival } from "./buffer/frame.ts";
 import { fromLatin1, isLatin1, toLatin1 } from "./wire/latin1.ts";

@@ -2,7 +2,7 @@ import { untilAborted } from "../../../base/async/abort.ts";
 import { type Clock, sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import type { SyslogEntry } from "../../../conf/collect/entry.ts";
+import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
 import { type SyslogAddress, syslogAddress } from "../../../conf/collect/inputs/syslog.ts";
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import { Problems } from "../file/context/problems.ts";

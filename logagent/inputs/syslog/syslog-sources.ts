@@ -1,5 +1,5 @@
 import { errorMessage } from "../../../base/errors.ts";
-import type { SyslogEntry } from "../../../conf/collect/entry.ts";
+import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { initialStatus } from "../../runtime/lazy-task.ts";
 import {

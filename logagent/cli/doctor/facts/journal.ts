@@ -1,7 +1,6 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { escapeGlob } from "../../../../base/patterns/glob.ts";
-import type { JournalEntry } from "../../../../conf/collect/entry.ts";
-import type { Journal } from "../../../../conf/collect/inputs/journal.ts";
+import type { Journal, JournalEntry } from "../../../../conf/collect/inputs/journal.ts";
 import { compileAllowList } from "../../../inputs/file/disk/allow-list.ts";
 import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "../../../inputs/journal/journal-scanner.ts";
 import type { JournalFacts } from "../checks/journal.ts";

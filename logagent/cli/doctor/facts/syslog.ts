@@ -5,7 +5,9 @@ import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import type { Entry, SyslogEntry } from "../../../../conf/collect/entry.ts";
+import type { Entry } from "../../../../conf/collect/entry.ts";
+import { isOfKind } from "../../../../conf/collect/entry.ts";
+import type { SyslogEntry } from "../../../../conf/collect/inputs/syslog.ts";
 import { type SyslogAddress, syslogAddress } from "../../../../conf/collect/inputs/syslog.ts";
 import { statOf } from "../../../inputs/file/disk/stat-of.ts";
 import { bufferFolder } from "../../../inputs/syslog/buffer-folders.ts";
@@ -36,7 +38,7 @@ export async function collectSyslogFacts(
 export function buffersGrowth(entries: readonly Entry[], dataDir: string): number {
   let bytes = 0;
   for (const entry of entries) {
-    if (entry.syslog === undefined) continue;
+    if (!isOfKind(entry, "syslog")) continue;
     const folder = bufferFolder(dataPath(dataDir, "syslogBuffers"), entry);
     const sizes = (unlessSystemError(() => readdirSync(folder)) ?? []).map((name) =>
       Number(statOf(join(folder, name))?.size ?? 0),
