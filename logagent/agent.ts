@@ -36,7 +36,7 @@ import { LeftFiles } from "./inputs/file/shared/left-files.ts";
 import { OpenFiles } from "./inputs/file/shared/open-files.ts";
 import { RuleWorkers } from "./inputs/file/shared/rule-workers.ts";
 import { ScanQueue } from "./inputs/file/shared/scan-queue.ts";
-import { startTask } from "./inputs/start-task.ts";
+import { startTask } from "./inputs/open-inputs.ts";
 import { LazySyslog } from "./inputs/syslog/lazy-syslog.ts";
 import type { BatchedSink } from "./outputs/batching/batched-sink.ts";
 import { clientIdOf } from "./outputs/kafka/producer-settings.ts";

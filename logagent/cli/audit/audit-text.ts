@@ -1,9 +1,9 @@
 import { printable } from "../../../base/text/printable.ts";
-import { lossText } from "../../state/losses/journald-losses.ts";
+import type { JournalAccount } from "../../inputs/journal/commands/audit.ts";
+import { lossText } from "../../inputs/journal/losses.ts";
+import type { PortAccount } from "../../inputs/syslog/commands/audit.ts";
 import { lostBytes } from "../../state/losses/loss.ts";
 import type { Audit, AuditRow } from "./audit.ts";
-import type { JournalAccount } from "./journal-accounts.ts";
-import type { PortAccount } from "./syslog-accounts.ts";
 
 const COLUMNS = [
   "ID",

@@ -1,3 +1,5 @@
+import type { JournalAccount } from "../../inputs/journal/commands/audit.ts";
+import { type PortAccount, portAccounts } from "../../inputs/syslog/commands/audit.ts";
 import {
   addAccount,
   type FileAccount,
@@ -8,10 +10,8 @@ import { type Checkpoint, stableKeyOf } from "../../state/checkpoints/checkpoint
 import type { JournaledLoss } from "../../state/losses/loss-codec.ts";
 import { weightOf } from "../../state/losses/loss-codec.ts";
 import type { FileLocation } from "./file-locations.ts";
-import type { JournalAccount } from "./journal-accounts.ts";
 import { accountedLosses, lossProblems } from "./loss-problems.ts";
 import type { StoredAccounts } from "./read-accounts.ts";
-import { type PortAccount, portAccounts } from "./syslog-accounts.ts";
 
 /**
  * - `at its path`, `moved`: the file exists, under its original name or another one.

@@ -1,14 +1,14 @@
 import { readFile, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
+import { type JournalAccount, readCursors } from "../../inputs/journal/commands/audit.ts";
+import { type BufferAccount, readBuffers } from "../../inputs/syslog/commands/audit.ts";
 import { newRemovedTotals } from "../../state/checkpoints/account.ts";
 import { type CheckpointContent, decodeCheckpoints } from "../../state/checkpoints/checkpoint-codec.ts";
 import { CURRENT_FILE, PREVIOUS_FILE, readError } from "../../state/checkpoints/checkpoint-file.ts";
 import type { JournaledLoss } from "../../state/losses/loss-codec.ts";
 import { decodeJournal, type JournalFile } from "../../state/losses/loss-codec.ts";
 import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../state/losses/loss-journal.ts";
-import { type JournalAccount, readCursors } from "./journal-accounts.ts";
-import { type BufferAccount, readBuffers } from "./syslog-accounts.ts";
 
 /** The accounting data in an agent's data folder. */
 export interface StoredAccounts {

@@ -93,7 +93,7 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
   try {
     if (entry.journal === undefined) await previewFiles(entry, { ...deps, sink }, how);
     else {
-      const { previewJournal } = await import("./preview-journal.ts");
+      const { previewJournal } = await import("../../inputs/journal/commands/preview.ts");
       reportRules(await previewJournal(entry, deps, how), { entry, sink });
     }
   } finally {

@@ -1,7 +1,7 @@
 import { untilAborted } from "../../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { CHECKS, failed, type Result, skipped } from "../../diagnostics/checks/finding.ts";
 import { checkAgent } from "./checks/agent.ts";
-import { CHECKS, failed, type Result, skipped } from "./checks/finding.ts";
 import { deadline, totalTimeoutMs } from "./examination.ts";
 import { runExaminer } from "./examiner.ts";
 import { type FoundTarget, findTarget, type TargetOptions } from "./facts/find-target.ts";

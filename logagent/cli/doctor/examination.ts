@@ -3,9 +3,9 @@
 import type { Abortable } from "../../../base/async/abort.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
-import type { Check, Finding } from "./checks/finding.ts";
+import type { Check, Finding } from "../../diagnostics/checks/finding.ts";
+import type { Target } from "../../diagnostics/checks/target.ts";
 import type { InotifyFacts } from "./checks/limits.ts";
-import type { Target } from "./checks/target.ts";
 import type { ClockFacts } from "./checks/time.ts";
 import type { ReadConfig } from "./facts/config.ts";
 

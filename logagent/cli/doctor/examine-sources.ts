@@ -4,18 +4,18 @@ import { counted } from "../../../base/text/format.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { isOfKind } from "../../../conf/collect/entry.ts";
 import { variablesIn } from "../../../conf/collect/variables.ts";
+import { type Finding, failed, skipped, warning } from "../../diagnostics/checks/finding.ts";
+import { checkFiles } from "../../inputs/file/commands/doctor-checks.ts";
+import { collectFileFacts, type FileProbe } from "../../inputs/file/commands/doctor-facts.ts";
 import { compileAllowList } from "../../inputs/file/disk/allow-list.ts";
 import { MountTable } from "../../inputs/file/disk/mount-table.ts";
+import { checkJournal } from "../../inputs/journal/commands/doctor-checks.ts";
+import { collectJournalFacts } from "../../inputs/journal/commands/doctor-facts.ts";
+import { checkSyslog } from "../../inputs/syslog/commands/doctor-checks.ts";
+import { buffersGrowth, collectSyslogFacts } from "../../inputs/syslog/commands/doctor-facts.ts";
 import { WrittenFiles } from "../../runtime/own-files/written-files.ts";
-import { checkFiles } from "./checks/files.ts";
-import { type Finding, failed, skipped, warning } from "./checks/finding.ts";
-import { checkJournal } from "./checks/journal.ts";
-import { checkSyslog } from "./checks/syslog.ts";
 import type { TopicNeeds } from "./checks/topics.ts";
 import { type CheckContext, deadline, WITHOUT_PERMISSIONS } from "./examination.ts";
-import { collectFileFacts, type FileProbe } from "./facts/files.ts";
-import { collectJournalFacts } from "./facts/journal.ts";
-import { buffersGrowth, collectSyslogFacts } from "./facts/syslog.ts";
 
 export interface Sources {
   readonly topics: readonly TopicNeeds[];

@@ -7,7 +7,7 @@ import type { StoreClient } from "../../../store/client/client.ts";
 import { parseEndpoint } from "../../../store/client/endpoint.ts";
 import type { FollowedHost } from "../../control/config/host-follower.ts";
 import { hostOf } from "../../control/identity/member-deps.ts";
-import { skipped } from "./checks/finding.ts";
+import { skipped } from "../../diagnostics/checks/finding.ts";
 import { checkIdentity, checkList, checkNoIdentity } from "./checks/list.ts";
 import { checkEndpoints, checkPermissions, checkRefusedLogin } from "./checks/store.ts";
 import { checkClock } from "./checks/time.ts";

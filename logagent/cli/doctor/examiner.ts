@@ -10,11 +10,11 @@ import { json, text } from "node:stream/consumers";
 import { isDeepStrictEqual } from "node:util";
 import { type Abortable, untilAborted } from "../../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { CHECKS, failed, type Result, skipped } from "./checks/finding.ts";
+import { CHECKS, failed, type Result, skipped } from "../../diagnostics/checks/finding.ts";
+import { CAPABILITIES } from "../../diagnostics/facts/accounts.ts";
+import { SYSTEM_PATH } from "../../diagnostics/facts/system.ts";
 import { type Examination, totalTimeoutMs } from "./examination.ts";
-import { CAPABILITIES } from "./facts/accounts.ts";
 import type { FoundTarget } from "./facts/find-target.ts";
-import { SYSTEM_PATH } from "./facts/programs.ts";
 
 /** The hidden `logagent doctor` option that runs the examiner. */
 export const EXAMINER_OPTION = "--examiner";

@@ -4,12 +4,12 @@ import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
-import { cursorFile, cursorFileName, type StoredCursor } from "../../state/checkpoints/cursor-file.ts";
 import { dataPath } from "../../state/data-files.ts";
-import { type JournalLosses, NO_LOSSES } from "../../state/losses/journald-losses.ts";
 import type { VersionedFile } from "../../state/versioned-file.ts";
 import type { Problems } from "../file/context/problems.ts";
 import { parseCursor } from "./cursor.ts";
+import { cursorFile, cursorFileName, type StoredCursor } from "./cursor-file.ts";
+import { type JournalLosses, NO_LOSSES } from "./losses.ts";
 import type { JournalPosition } from "./position.ts";
 
 /** A task's checkpoint. Position and losses are written atomically, so a crash can't drop or double-count a loss. */

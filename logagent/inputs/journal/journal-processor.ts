@@ -2,7 +2,6 @@ import { createHash } from "node:crypto";
 import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import { type AttributeValue, integerOf } from "../../pipeline/rules/schemas/attributes.ts";
 import { type Instant, instantOf } from "../../pipeline/rules/time/instant.ts";
-import { type JournalLoss, LOSS_REASONS, withLoss } from "../../state/losses/journald-losses.ts";
 import type { Attributes, Message } from "../shared/types.ts";
 import type { JournalProgress } from "./checkpointer.ts";
 import type { Cursor } from "./cursor.ts";
@@ -10,6 +9,7 @@ import { fieldOf, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 import { type GapKind, vanishedWithBoot } from "./gaps.ts";
 import { JournalFilter } from "./journal-filter.ts";
+import { type JournalLoss, LOSS_REASONS, withLoss } from "./losses.ts";
 import { advancedTo, backlogOf, type JournalPosition, pruned, tailKeyOf } from "./position.ts";
 import type { ParsedEntry } from "./seek.ts";
 

@@ -1,5 +1,5 @@
 import type { InputTask, TaskStatus } from "../../runtime/task.ts";
-import type { JournalLoss } from "../../state/losses/journald-losses.ts";
+import type { JournalLoss } from "./losses.ts";
 
 /** These count all journal entries, including those that the filters exclude. */
 export interface JournalStats {

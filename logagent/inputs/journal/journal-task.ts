@@ -8,7 +8,6 @@ import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import { STATUS_LOSSES_MAX } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { TaskDeps } from "../../runtime/task.ts";
-import { type JournalLoss, lossText, NO_LOSSES } from "../../state/losses/journald-losses.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
 import type { MessageDeps } from "../shared/types.ts";
 import type { JournalProgress } from "./checkpointer.ts";
@@ -18,6 +17,7 @@ import { JournalProcessor, type PositionedProgress, type ProcessorDeps } from ".
 import { JournalReader } from "./journal-reader.ts";
 import { type JournalScan, JournalScanner } from "./journal-scanner.ts";
 import type { JournalStatus, JournalTask } from "./journal-status.ts";
+import { type JournalLoss, lossText, NO_LOSSES } from "./losses.ts";
 import { backlogOf, initialPosition } from "./position.ts";
 
 /** How often the file headers are read. */

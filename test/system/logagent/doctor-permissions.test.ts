@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { command } from "../../../logagent/cli/doctor/checks/format.ts";
+import { command } from "../../../logagent/diagnostics/checks/format.ts";
 import { Practice } from "../../e2e/doctor/practice.ts";
 import { startLogstore } from "../../support/harness.ts";
 import { inNamespace, must } from "../../support/namespace.ts";

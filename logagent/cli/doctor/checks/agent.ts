@@ -1,8 +1,8 @@
 import { someOf } from "../../../../base/text/format.ts";
-import { type Finding, failed, ok, warning } from "./finding.ts";
-import { edit, restart } from "./fixes.ts";
-import { command } from "./format.ts";
-import type { Target } from "./target.ts";
+import { type Finding, failed, ok, warning } from "../../../diagnostics/checks/finding.ts";
+import { edit, restart } from "../../../diagnostics/checks/fixes.ts";
+import { command } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
 
 /** Facts collected while locating the agent. */
 export interface AgentFacts {

@@ -1,11 +1,18 @@
 import type { HostPort } from "../../../../base/net/address.ts";
 import { hostPortText } from "../../../../base/net/address.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
+import {
+  type ErrorInfo,
+  type Finding,
+  type Fix,
+  failed,
+  ok,
+  warning,
+} from "../../../diagnostics/checks/finding.ts";
+import { editConfig, editOption } from "../../../diagnostics/checks/fixes.ts";
+import { command } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
 import { connectionFix } from "./connections.ts";
-import { type ErrorInfo, type Finding, type Fix, failed, ok, warning } from "./finding.ts";
-import { editConfig, editOption } from "./fixes.ts";
-import { command } from "./format.ts";
-import type { Target } from "./target.ts";
 
 export interface BrokerFacts {
   readonly address: HostPort;

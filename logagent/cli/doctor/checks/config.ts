@@ -1,9 +1,9 @@
 import { counted } from "../../../../base/text/format.ts";
-import { grantReadFile, hiddenBy, type Obstacle, obstacleText } from "./access.ts";
-import { type Finding, failed, ok, warning } from "./finding.ts";
-import { edit, editConfig } from "./fixes.ts";
-import { command } from "./format.ts";
-import type { Target } from "./target.ts";
+import { grantReadFile, hiddenBy, type Obstacle, obstacleText } from "../../../diagnostics/checks/access.ts";
+import { type Finding, failed, ok, warning } from "../../../diagnostics/checks/finding.ts";
+import { edit, editConfig } from "../../../diagnostics/checks/fixes.ts";
+import { command } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
 
 /** A problem with the config file, or with a file that it refers to. */
 export interface FileProblem {

@@ -3,10 +3,10 @@
 import type { HostPort } from "../../../../base/net/address.ts";
 import { hostPortText } from "../../../../base/net/address.ts";
 import { isTlsMisconfigured, isVerifyError } from "../../../../base/net/tls-errors.ts";
-import type { ErrorInfo, Fix } from "./finding.ts";
-import { editConfig, editOption } from "./fixes.ts";
-import { command } from "./format.ts";
-import type { Target } from "./target.ts";
+import type { ErrorInfo, Fix } from "../../../diagnostics/checks/finding.ts";
+import { editConfig, editOption } from "../../../diagnostics/checks/fixes.ts";
+import { command } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
 
 /** A loopback address suggests that the default config was never edited. */
 const LOOPBACK = /^(?:127\.[\d.]+|::1|localhost)$/;

@@ -1,11 +1,17 @@
 /** Checks the permissions and free space of the folders that the agent writes to. */
 
 import { someOf } from "../../../../base/text/format.ts";
-import { grantRead, hiddenBy, isReadOnlyByUnit, type Obstacle, obstacleText } from "./access.ts";
-import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
-import { changeUnit, editConfig, unitPath } from "./fixes.ts";
-import { command, sizeText } from "./format.ts";
-import type { Target } from "./target.ts";
+import {
+  grantRead,
+  hiddenBy,
+  isReadOnlyByUnit,
+  type Obstacle,
+  obstacleText,
+} from "../../../diagnostics/checks/access.ts";
+import { type Finding, failed, ok, orOk, skipped, warning } from "../../../diagnostics/checks/finding.ts";
+import { changeUnit, editConfig, unitPath } from "../../../diagnostics/checks/fixes.ts";
+import { command, sizeText } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
 
 const MIB = 1024 * 1024;
 /** Below `least`, a checkpoint may not fit. `low` leaves the operator time to react. */

@@ -1,10 +1,10 @@
 /** Compares the file descriptor and inotify limits with what the list needs. */
 
 import { counted } from "../../../../base/text/format.ts";
-import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
-import { changeUnit, editConfig } from "./fixes.ts";
-import { command } from "./format.ts";
-import { holderOf, type Target } from "./target.ts";
+import { type Finding, failed, ok, orOk, skipped, warning } from "../../../diagnostics/checks/finding.ts";
+import { changeUnit, editConfig } from "../../../diagnostics/checks/fixes.ts";
+import { command } from "../../../diagnostics/checks/format.ts";
+import { holderOf, type Target } from "../../../diagnostics/checks/target.ts";
 
 /** With fewer left, the next connection or checkpoint may fail. */
 const DESCRIPTORS_LEFT_MIN = 8;

@@ -3,10 +3,17 @@
 import { counted, someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
-import { type Finding, failed, ok, skipped, warning } from "./finding.ts";
-import { edit, editConfig, editOption, logctl, restart, withPassword } from "./fixes.ts";
-import { command, durationText, sizeText } from "./format.ts";
-import type { Target } from "./target.ts";
+import { type Finding, failed, ok, skipped, warning } from "../../../diagnostics/checks/finding.ts";
+import {
+  edit,
+  editConfig,
+  editOption,
+  logctl,
+  restart,
+  withPassword,
+} from "../../../diagnostics/checks/fixes.ts";
+import { command, durationText, sizeText } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
 
 /** The scratch file for editing a list. It gets overwritten, so it has an unusual name. */
 const DRAFT = "doctor-list.json";

@@ -1,6 +1,12 @@
 import { counted } from "../../../../base/text/format.ts";
 import { printable } from "../../../../base/text/printable.ts";
-import { CHECKS, type Check, type Finding, type Result, type Status } from "./finding.ts";
+import {
+  CHECKS,
+  type Check,
+  type Finding,
+  type Result,
+  type Status,
+} from "../../../diagnostics/checks/finding.ts";
 
 const JSON_VERSION = 1;
 /** Per check and status. More would push the other checks off the screen. */

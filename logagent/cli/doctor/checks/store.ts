@@ -1,10 +1,17 @@
 import { someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
+import {
+  type ErrorInfo,
+  type Finding,
+  failed,
+  ok,
+  skipped,
+  warning,
+} from "../../../diagnostics/checks/finding.ts";
+import { editConfig, editOption, logctl } from "../../../diagnostics/checks/fixes.ts";
+import { command } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
 import { connectionFix, type Peer } from "./connections.ts";
-import { type ErrorInfo, type Finding, failed, ok, skipped, warning } from "./finding.ts";
-import { editConfig, editOption, logctl } from "./fixes.ts";
-import { command } from "./format.ts";
-import type { Target } from "./target.ts";
 
 export type EndpointState =
   | { readonly kind: "unreachable"; readonly failure: ErrorInfo }

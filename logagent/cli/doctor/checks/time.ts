@@ -1,9 +1,9 @@
 /** Checks the clock and certificate expiry. */
 import { isRenewalLate } from "../../../../base/net/certificate-renewal.ts";
-import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
-import { install } from "./fixes.ts";
-import { durationText } from "./format.ts";
-import type { Target } from "./target.ts";
+import { type Finding, failed, ok, orOk, skipped, warning } from "../../../diagnostics/checks/finding.ts";
+import { install } from "../../../diagnostics/checks/fixes.ts";
+import { durationText } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
 
 /** The HTTP Date header has a resolution of one second, and NTP stays well within this. */
 const SKEW_MS_MAX = 5_000;

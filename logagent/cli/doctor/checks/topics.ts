@@ -1,7 +1,7 @@
 import { counted, someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
-import { type Finding, failed, orOk, skipped, warning } from "./finding.ts";
-import { kafkaTool } from "./fixes.ts";
+import { type Finding, failed, orOk, skipped, warning } from "../../../diagnostics/checks/finding.ts";
+import { kafkaTool } from "../../../diagnostics/checks/fixes.ts";
 
 export interface PartitionFacts {
   readonly index: number;

@@ -1,6 +1,6 @@
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
-import { type ErrorInfo, type Finding, failed, ok, skipped } from "./finding.ts";
-import { kafkaTool } from "./fixes.ts";
+import { type ErrorInfo, type Finding, failed, ok, skipped } from "../../../diagnostics/checks/finding.ts";
+import { kafkaTool } from "../../../diagnostics/checks/fixes.ts";
 import { checkTopic, type TopicFacts } from "./topics.ts";
 
 export interface TransactionFacts {

@@ -5,8 +5,8 @@ import { certificateValidity, peerCertificateChain } from "../../../../base/net/
 import { dial } from "../../../../base/net/dial.ts";
 import { clientContext } from "../../../../base/net/tls-client.ts";
 import type { TlsFiles } from "../../../../base/net/tls-files.ts";
+import { command } from "../../../diagnostics/checks/format.ts";
 import type { Peer } from "../checks/connections.ts";
-import { command } from "../checks/format.ts";
 import type { CertificateFacts } from "../checks/time.ts";
 
 export function certificateFacts(

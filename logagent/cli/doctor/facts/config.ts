@@ -7,13 +7,13 @@ import { readNamedTlsFiles } from "../../../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { loadAgentConfig } from "../../../../conf/agent/load.ts";
 import { allowIssues } from "../../../control/config/allow-issues.ts";
+import { command } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
+import { isDenial, obstacleAt } from "../../../diagnostics/facts/obstacles.ts";
 import { readTokenFile } from "../../../outputs/kafka/connection/oauth-tokens.ts";
 import type { ConfigFacts, FileProblem } from "../checks/config.ts";
-import { command } from "../checks/format.ts";
-import type { Target } from "../checks/target.ts";
 import type { CertificateFacts } from "../checks/time.ts";
 import { certificateFacts } from "./certificates.ts";
-import { isDenial, obstacleAt } from "./obstacles.ts";
 
 type TlsPaths = AgentConfig["store"]["tls"];
 

@@ -7,11 +7,11 @@ import { CodedError, errorCode, fileProblem, unlessSystemError } from "../../../
 import { folderOwner, isFolderLocked } from "../../../../base/fs/folder-lock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { loadAgentConfig } from "../../../../conf/agent/load.ts";
+import type { Account, AgentProcess, Target, Unit } from "../../../diagnostics/checks/target.ts";
+import { accountOfUnit, accountOfUser, nameOf } from "../../../diagnostics/facts/accounts.ts";
+import { installedPrograms } from "../../../diagnostics/facts/system.ts";
 import type { AgentFacts } from "../checks/agent.ts";
-import type { Account, AgentProcess, Target, Unit } from "../checks/target.ts";
-import { accountOfUnit, accountOfUser, nameOf } from "./accounts.ts";
 import { nsenterFlags, readProcess } from "./processes.ts";
-import { installedPrograms } from "./programs.ts";
 import { ignoredInFile, readUnit, variablesInFile } from "./unit.ts";
 
 /** The defaults of the packages. */

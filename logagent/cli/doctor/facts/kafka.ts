@@ -8,6 +8,7 @@ import { withoutTlsNoise } from "../../../../base/net/tls-errors.ts";
 import { readTlsFiles } from "../../../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { variablesOf } from "../../../control/config/entry-checks.ts";
+import { errorInfo } from "../../../diagnostics/facts/obstacles.ts";
 import { pinFile, pinnedId } from "../../../outputs/kafka/cluster/cluster-pin.ts";
 import type { KafkaConnection } from "../../../outputs/kafka/connection/connection.ts";
 import { Dialer } from "../../../outputs/kafka/connection/dial.ts";
@@ -21,7 +22,6 @@ import type { CertificateFacts } from "../checks/time.ts";
 import { TOPIC_SETTINGS, type TopicFacts, type TopicNeeds } from "../checks/topics.ts";
 import { serverCertificates } from "./certificates.ts";
 import { lookUpAhead } from "./lookups.ts";
-import { errorInfo } from "./obstacles.ts";
 
 /** The bits of AclOperation.WRITE and READ. */
 const MAY_WRITE = 1 << 4;

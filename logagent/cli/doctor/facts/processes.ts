@@ -1,10 +1,10 @@
 /** Reads process information from proc(5). */
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
+import { type AgentProcess, CAPABILITY_BITS } from "../../../diagnostics/checks/target.ts";
+import { accountOf, CAPABILITIES } from "../../../diagnostics/facts/accounts.ts";
 import { softLimitIn } from "../../../runtime/open-files-limit.ts";
 import type { InotifyFacts, InotifyLimit } from "../checks/limits.ts";
-import { type AgentProcess, CAPABILITY_BITS } from "../checks/target.ts";
-import { accountOf, CAPABILITIES } from "./accounts.ts";
 
 const CAP_SYS_ADMIN = 21;
 /** Counting a user's inotify instances stops after this many descriptors. */

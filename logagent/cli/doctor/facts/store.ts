@@ -11,11 +11,11 @@ import { parseEndpoint } from "../../../../store/client/endpoint.ts";
 import { socketErrorCode } from "../../../../store/client/failure.ts";
 import { dialEndpoint, httpGet } from "../../../../store/client/http-get.ts";
 import type { FollowedHost } from "../../../control/config/host-follower.ts";
-import type { ErrorInfo } from "../checks/finding.ts";
+import type { ErrorInfo } from "../../../diagnostics/checks/finding.ts";
+import { errorInfo } from "../../../diagnostics/facts/obstacles.ts";
 import type { EndpointFacts, EndpointState, KeyPermission, LoginFacts } from "../checks/store.ts";
 import type { CertificateFacts, ClockFacts } from "../checks/time.ts";
 import { serverCertificates } from "./certificates.ts";
-import { errorInfo } from "./obstacles.ts";
 
 type StoreConfig = AgentConfig["store"];
 

@@ -2,13 +2,13 @@
 
 import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { systemClock } from "../../../../base/async/clock.ts";
+import type { ErrorInfo } from "../../../diagnostics/checks/finding.ts";
 import { DeliveryError } from "../../../outputs/batching/destination.ts";
 import type { KafkaConnection } from "../../../outputs/kafka/connection/connection.ts";
 import { CODES } from "../../../outputs/kafka/error-codes.ts";
 import { FIND_COORDINATOR } from "../../../outputs/kafka/protocol/transactions.ts";
 import { coordinatorError } from "../../../outputs/kafka/transactions/transaction-errors.ts";
 import type { TransactionOptions } from "../../../outputs/transactions/transactional-destination.ts";
-import type { ErrorInfo } from "../checks/finding.ts";
 import type { TransactionFacts } from "../checks/transactions.ts";
 import { type Cluster, describeTopics } from "./kafka.ts";
 

@@ -1,8 +1,8 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
-import type { Unit } from "../checks/target.ts";
-import { CAPABILITIES, homeOf } from "./accounts.ts";
+import type { Unit } from "../../../diagnostics/checks/target.ts";
+import { CAPABILITIES, homeOf } from "../../../diagnostics/facts/accounts.ts";
+import { outputOf } from "../../../diagnostics/facts/system.ts";
 import { assignments } from "./processes.ts";
-import { outputOf } from "./programs.ts";
 
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r" };
 /** An EnvironmentFile= line (systemd.exec(5)). Quotes count only at the start of a value or after another quote. */

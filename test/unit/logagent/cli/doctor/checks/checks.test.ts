@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { agentConfigSchema } from "../../../../../../conf/agent/config.ts";
-import { grantReadFile } from "../../../../../../logagent/cli/doctor/checks/access.ts";
 import { type AgentFacts, checkAgent } from "../../../../../../logagent/cli/doctor/checks/agent.ts";
 import { connectionFix } from "../../../../../../logagent/cli/doctor/checks/connections.ts";
-import { type Finding, failed, ok } from "../../../../../../logagent/cli/doctor/checks/finding.ts";
-import { command } from "../../../../../../logagent/cli/doctor/checks/format.ts";
 import { checkIdentity } from "../../../../../../logagent/cli/doctor/checks/list.ts";
 import { reportJson, reportText } from "../../../../../../logagent/cli/doctor/checks/report.ts";
-import { checkSyslog } from "../../../../../../logagent/cli/doctor/checks/syslog.ts";
-import type { Target } from "../../../../../../logagent/cli/doctor/checks/target.ts";
 import { checkCertificates, checkClock } from "../../../../../../logagent/cli/doctor/checks/time.ts";
 import { checkTopic } from "../../../../../../logagent/cli/doctor/checks/topics.ts";
 import { unitIn } from "../../../../../../logagent/cli/doctor/facts/unit.ts";
+import { grantReadFile } from "../../../../../../logagent/diagnostics/checks/access.ts";
+import { type Finding, failed, ok } from "../../../../../../logagent/diagnostics/checks/finding.ts";
+import { command } from "../../../../../../logagent/diagnostics/checks/format.ts";
+import type { Target } from "../../../../../../logagent/diagnostics/checks/target.ts";
+import { checkSyslog } from "../../../../../../logagent/inputs/syslog/commands/doctor-checks.ts";
 import { statusOf } from "../../../../ctl/fleet/status-fixture.ts";
 
 const DAY_MS = 86_400_000;

@@ -1,9 +1,9 @@
 /** Resolves users and groups with getent(1) and id(1), which also cover LDAP and systemd's dynamic users. */
 
-import type { Abortable } from "../../../../base/async/abort.ts";
-import { CodedError } from "../../../../base/errors.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { CodedError } from "../../../base/errors.ts";
 import { type Account, CAPABILITY_BITS, type Capability, type Unit } from "../checks/target.ts";
-import { outputOf } from "./programs.ts";
+import { outputOf } from "./system.ts";
 
 export const CAPABILITIES = Object.keys(CAPABILITY_BITS) as readonly Capability[];
 

@@ -1,5 +1,5 @@
 /** Shell commands that several checks suggest. */
-import type { AgentConfig } from "../../../../conf/agent/config.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
 import type { Fix } from "./finding.ts";
 import { command } from "./format.ts";
 import type { Target } from "./target.ts";

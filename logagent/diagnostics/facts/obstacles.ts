@@ -1,7 +1,7 @@
 import { lstatSync, readlinkSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { Abortable } from "../../../../base/async/abort.ts";
-import { CodedError, errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { CodedError, errorCode, errorMessage, unlessSystemError } from "../../../base/errors.ts";
 import type { Obstacle } from "../checks/access.ts";
 import type { ErrorInfo } from "../checks/finding.ts";
 import { nameOf } from "./accounts.ts";

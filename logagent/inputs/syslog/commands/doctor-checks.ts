@@ -1,8 +1,8 @@
 import type { SyslogAddress } from "../../../../conf/collect/inputs/syslog.ts";
-import { type Finding, failed, ok, orOk, warning } from "./finding.ts";
-import { changeUnit, editConfig } from "./fixes.ts";
-import { command } from "./format.ts";
-import type { Target } from "./target.ts";
+import { type Finding, failed, ok, orOk, warning } from "../../../diagnostics/checks/finding.ts";
+import { changeUnit, editConfig } from "../../../diagnostics/checks/fixes.ts";
+import { command } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
 
 /** A socket that listens on the port. */
 export interface Listener {

@@ -9,16 +9,16 @@ import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { variablesIn } from "../../../../conf/collect/variables.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
-import { isCompressed } from "../../../inputs/file/compressed/unpack.ts";
-import { fileAt } from "../../../inputs/file/disk/file-at.ts";
-import { findFiles } from "../../../inputs/file/disk/find-files.ts";
-import { WATCHED_FOLDERS_MAX } from "../../../inputs/file/disk/folder-hints.ts";
-import { literalNameProblem } from "../../../inputs/file/disk/literal-name.ts";
-import { type OpenLimits, openLogFile } from "../../../inputs/file/disk/open-file.ts";
-import { fileKeyOf } from "../../../inputs/file/lanes/sighting.ts";
+import { obstacleAt } from "../../../diagnostics/facts/obstacles.ts";
 import { textsOfFile } from "../../../pipeline/rules/path-variables.ts";
-import type { Denial, FileFacts } from "../checks/files.ts";
-import { obstacleAt } from "./obstacles.ts";
+import { isCompressed } from "../compressed/unpack.ts";
+import { fileAt } from "../disk/file-at.ts";
+import { findFiles } from "../disk/find-files.ts";
+import { WATCHED_FOLDERS_MAX } from "../disk/folder-hints.ts";
+import { literalNameProblem } from "../disk/literal-name.ts";
+import { type OpenLimits, openLogFile } from "../disk/open-file.ts";
+import { fileKeyOf } from "../lanes/sighting.ts";
+import type { Denial, FileFacts } from "./doctor-checks.ts";
 
 export interface FileProbe extends Abortable {
   readonly limits: OpenLimits;

@@ -1,8 +1,8 @@
 import { execFile } from "node:child_process";
 import { statSync } from "node:fs";
 import { promisify } from "node:util";
-import type { Abortable } from "../../../../base/async/abort.ts";
-import { unlessSystemError } from "../../../../base/errors.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { unlessSystemError } from "../../../base/errors.ts";
 
 /** The doctor may run as root, so it never uses the caller's PATH. */
 export const SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";

@@ -1,12 +1,12 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { escapeGlob } from "../../../../base/patterns/glob.ts";
 import type { Journal, JournalEntry } from "../../../../conf/collect/inputs/journal.ts";
-import { compileAllowList } from "../../../inputs/file/disk/allow-list.ts";
-import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "../../../inputs/journal/journal-scanner.ts";
-import type { JournalFacts } from "../checks/journal.ts";
-import { collectFileFacts, type FileProbe } from "./files.ts";
-import { textOf } from "./processes.ts";
-import { outputOf } from "./programs.ts";
+import { textOf } from "../../../cli/doctor/facts/processes.ts";
+import { outputOf } from "../../../diagnostics/facts/system.ts";
+import { collectFileFacts, type FileProbe } from "../../file/commands/doctor-facts.ts";
+import { compileAllowList } from "../../file/disk/allow-list.ts";
+import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "../journal-scanner.ts";
+import type { JournalFacts } from "./doctor-checks.ts";
 
 /** A glob for a machine ID folder. */
 const MACHINE_ID = "[0-9a-f]".repeat(32);

@@ -1,4 +1,4 @@
-import { UNPRINTABLE } from "../../../../base/text/printable.ts";
+import { UNPRINTABLE } from "../../../base/text/printable.ts";
 
 const PLAIN_WORD = /^[\w@%+=:,./-]+$/;
 

@@ -1,9 +1,9 @@
 import { counted } from "../../../../base/text/format.ts";
-import { checkFiles, type FileFacts } from "./files.ts";
-import { type Finding, failed, ok, warning } from "./finding.ts";
-import { install } from "./fixes.ts";
-import { command } from "./format.ts";
-import type { Target } from "./target.ts";
+import { type Finding, failed, ok, warning } from "../../../diagnostics/checks/finding.ts";
+import { install } from "../../../diagnostics/checks/fixes.ts";
+import { command } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
+import { checkFiles, type FileFacts } from "../../file/commands/doctor-checks.ts";
 
 export interface JournalFacts {
   readonly path: string;

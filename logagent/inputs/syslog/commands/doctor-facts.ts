@@ -9,12 +9,12 @@ import type { Entry } from "../../../../conf/collect/entry.ts";
 import { isOfKind } from "../../../../conf/collect/entry.ts";
 import type { SyslogEntry } from "../../../../conf/collect/inputs/syslog.ts";
 import { type SyslogAddress, syslogAddress } from "../../../../conf/collect/inputs/syslog.ts";
-import { statOf } from "../../../inputs/file/disk/stat-of.ts";
-import { bufferFolder } from "../../../inputs/syslog/buffer-folders.ts";
-import { SOCKET_TABLES, socketsAt } from "../../../inputs/syslog/listeners/socket-table.ts";
+import { textOf } from "../../../cli/doctor/facts/processes.ts";
 import { dataPath } from "../../../state/data-files.ts";
-import type { Listener, SyslogFacts } from "../checks/syslog.ts";
-import { textOf } from "./processes.ts";
+import { statOf } from "../../file/disk/stat-of.ts";
+import { bufferFolder } from "../buffer-folders.ts";
+import { SOCKET_TABLES, socketsAt } from "../listeners/socket-table.ts";
+import type { Listener, SyslogFacts } from "./doctor-checks.ts";
 
 /** Column `st` of /proc/net/tcp and udp. */
 const LISTENING = { tcp: "0A", udp: "07" } as const;

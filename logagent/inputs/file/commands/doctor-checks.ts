@@ -1,10 +1,16 @@
 import { counted, someOf } from "../../../../base/text/format.ts";
 import { definitionOf, type Problem } from "../../../../conf/diagnostics/problems.ts";
-import { folderOf, grantRead, hiddenBy, type Obstacle, obstacleText } from "./access.ts";
-import { type Finding, failed, orOk, warning } from "./finding.ts";
-import { editConfig } from "./fixes.ts";
-import { command } from "./format.ts";
-import type { Target } from "./target.ts";
+import {
+  folderOf,
+  grantRead,
+  hiddenBy,
+  type Obstacle,
+  obstacleText,
+} from "../../../diagnostics/checks/access.ts";
+import { type Finding, failed, orOk, warning } from "../../../diagnostics/checks/finding.ts";
+import { editConfig } from "../../../diagnostics/checks/fixes.ts";
+import { command } from "../../../diagnostics/checks/format.ts";
+import type { Target } from "../../../diagnostics/checks/target.ts";
 
 /** Per entry and kind of problem. */
 const PROBLEMS_SHOWN_MAX = 3;

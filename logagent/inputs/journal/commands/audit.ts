@@ -1,10 +1,10 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { nodeDisk } from "../../../base/fs/node-disk.ts";
-import { readError } from "../../state/checkpoints/checkpoint-file.ts";
-import { cursorFile, isCursorFileName } from "../../state/checkpoints/cursor-file.ts";
-import type { JournalLosses } from "../../state/losses/journald-losses.ts";
+import { errorCode, errorMessage } from "../../../../base/errors.ts";
+import { nodeDisk } from "../../../../base/fs/node-disk.ts";
+import { readError } from "../../../state/checkpoints/checkpoint-file.ts";
+import { cursorFile, isCursorFileName } from "../cursor-file.ts";
+import type { JournalLosses } from "../losses.ts";
 
 /** The account of a current or former systemd journal entry. */
 export interface JournalAccount {

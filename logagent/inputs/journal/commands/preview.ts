@@ -1,11 +1,11 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { sleepUnlessAborted } from "../../../base/async/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
-import { startJournalTask } from "../../inputs/journal/journal-task.ts";
-import type { TailDeps, TaskStatus } from "../../runtime/task.ts";
+import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
+import { CodedError } from "../../../../base/errors.ts";
+import type { JournalEntry } from "../../../../conf/collect/inputs/journal.ts";
+import type { TailDeps, TaskStatus } from "../../../runtime/task.ts";
+import { startJournalTask } from "../journal-task.ts";
 
 /** How often the task's status is polled. */
 const POLL_EVERY_MS = 50;

@@ -1,11 +1,11 @@
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { CodedError, errorCode, errorMessage, fileProblem } from "../../../base/errors.ts";
-import { nodeDisk } from "../../../base/fs/node-disk.ts";
-import { dataPath } from "../../state/data-files.ts";
-import { type JournaledLoss, weightOf } from "../../state/losses/loss-codec.ts";
-import { versionedFile } from "../../state/versioned-file.ts";
+import { CodedError, errorCode, errorMessage, fileProblem } from "../../../../base/errors.ts";
+import { nodeDisk } from "../../../../base/fs/node-disk.ts";
+import { dataPath } from "../../../state/data-files.ts";
+import { type JournaledLoss, weightOf } from "../../../state/losses/loss-codec.ts";
+import { versionedFile } from "../../../state/versioned-file.ts";
 
 // See docs/file-formats.md for the layout. The audit reads only file names, sizes and the acked position.
 const FOLDER_NAME = /^(tcp|udp|tls)-(.+)-(\d+)$/;
