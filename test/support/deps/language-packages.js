@@ -133,7 +133,7 @@ export async function ensureDebianPrograms(recipe) {
  */
 async function ensureWith(programs, recipe, make) {
   const owner = path.basename(recipe);
-  const name = `${path.basename(path.dirname(recipe)) === "writers" ? "writer" : "reader"}-${owner}`;
+  const name = `${path.basename(path.dirname(recipe)) === "logging-libraries" ? "writer" : "reader"}-${owner}`;
   const made = await findDependency(name, recipe);
   if (made !== undefined) return made;
   const missing = programs.filter((program) => !onPath(program));

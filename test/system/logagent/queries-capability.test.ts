@@ -6,11 +6,11 @@ import { readMatchResponse } from "../../../conf/fleet/query.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 
 const ASK = `
-const { systemClock: clock } = await import("./base/clock.ts");
-const { matchFiles } = await import("./logagent/questions/match-files.ts");
-const question = Buffer.from(JSON.stringify({ match: [{ path: process.argv[1] }] }));
+const { systemClock: clock } = await import("./base/async/clock.ts");
+const { matchFiles } = await import("./logagent/control/queries/match-files.ts");
+const query = Buffer.from(JSON.stringify({ match: [{ path: process.argv[1] }] }));
 const rules = { allow: ["/**"], variables: new Map() };
-console.log(await matchFiles(question, { rules, clock, signal: new AbortController().signal }));
+console.log(await matchFiles(query, { rules, clock, signal: new AbortController().signal }));
 `;
 
 test("matchFiles() counts a file that the agent can read only through a capability", async () => {
