@@ -34,13 +34,13 @@ export class Certificates {
     const extensions = path.join(this.#folder, `${name}.ext`);
     writeFileSync(extensions, `${text}\n`);
     this.openssl(["req", ...newKey(pair.key), "-out", request, "-subj", `/CN=${name}`]);
-    const authority = ["-CA", issuer.cert, "-CAkey", issuer.key, "-CAcreateserial"];
+    const caArgs = ["-CA", issuer.cert, "-CAkey", issuer.key, "-CAcreateserial"];
     this.openssl([
       "x509",
       "-req",
       "-in",
       request,
-      ...authority,
+      ...caArgs,
       "-out",
       pair.cert,
       "-days",

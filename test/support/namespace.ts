@@ -16,7 +16,7 @@ const TIMEOUT_MS = 280_000;
  */
 export function inNamespace(file: string, define: () => void, { hasUsers = false } = {}): void {
   if (process.env[INSIDE] !== undefined) {
-    must("ip", "link", "set", "lo", "up");
+    mustRun("ip", "link", "set", "lo", "up");
     define();
     return;
   }
@@ -38,7 +38,7 @@ export function inNamespace(file: string, define: () => void, { hasUsers = false
 }
 
 /** Runs a short command, and throws if it fails. */
-export function must(command: string, ...args: readonly string[]): void {
+export function mustRun(command: string, ...args: readonly string[]): void {
   const { status, error, stderr } = spawnSync(command, args, { encoding: "utf8" });
   assert.equal(status, 0, `${command} ${args.join(" ")}: ${error ?? stderr}`);
 }

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type KafkaServer, startKafka, withAdmin } from "../../../test/support/kafka/broker.ts";
-import { must } from "../../../test/support/namespace.ts";
+import { mustRun } from "../../../test/support/namespace.ts";
 import { freePort } from "../../../test/support/process.ts";
 import { linesIn } from "../../runner/topic-lines.ts";
 import { fromDebian } from "../../shipping/peers.ts";
@@ -95,11 +95,11 @@ async function runTrial(fault: Fault, shipper: Shipper, context: FaultContext & 
   for (const made of Object.values(folders)) mkdirSync(made, { mode: 0o755 });
   using mounts = new DisposableStack();
   if (fault.needs === "a small disk") {
-    must("mount", "-t", "tmpfs", "-o", `size=${SMALL_DISK_BYTES}`, "tmpfs", folders.state);
-    mounts.defer(() => must("umount", "--lazy", folders.state));
+    mustRun("mount", "-t", "tmpfs", "-o", `size=${SMALL_DISK_BYTES}`, "tmpfs", folders.state);
+    mounts.defer(() => mustRun("umount", "--lazy", folders.state));
   }
   const source = { broker: context.kafka.brokers.join(), topic, env: await fromDebian() };
-  const broker = fault.needs === "a wire" ? context.proxy.address : source.broker;
+  const broker = fault.needs === "a proxy" ? context.proxy.address : source.broker;
   const service = new Service(shipper, { ...folders, broker, topic });
   using follower = new TopicFollower(source);
   const trial = new Trial({ ...folders, shipper: service, follower });
@@ -131,7 +131,7 @@ async function startProxiedKafka(proxies: readonly BrokerProxy[]): Promise<Kafka
     { name: "PLAINTEXT", at: `127.0.0.1:${port}`, named: `127.0.0.1:${port}` },
     { name: "CONTROLLER", at: controller, named: controller },
     ...proxies.map((proxy, index) => ({
-      name: `WIRE${index}`,
+      name: `PROXY${index}`,
       at: `127.0.0.1:${proxy.brokerPort}`,
       named: proxy.address,
     })),

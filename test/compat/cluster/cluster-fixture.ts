@@ -3,19 +3,19 @@ import { localAddresses } from "../../../scripts/demo/cluster/local-addresses.ts
 import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
 import type { LocalMember } from "../../../scripts/demo/cluster/local-member.ts";
 import { DiskFaults, diskFaultsEnv } from "../../support/faults/disk-faults.ts";
-import { PeerWires } from "../../support/faults/peer-network.ts";
+import { PeerNetwork } from "../../support/faults/peer-network.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 /** Three `logstore` processes with default timeouts, whose wires can be cut and whose disks can be slow or full. */
 export class ClusterFixture implements AsyncDisposable {
   readonly cluster: LocalCluster;
-  readonly wires: PeerWires;
+  readonly wires: PeerNetwork;
   readonly folder: string;
   readonly #disks: ReadonlyMap<string, DiskFaults>;
 
   private constructor(parts: {
     readonly cluster: LocalCluster;
-    readonly wires: PeerWires;
+    readonly wires: PeerNetwork;
     readonly folder: string;
     readonly disks: ReadonlyMap<string, DiskFaults>;
   }) {
@@ -27,7 +27,7 @@ export class ClusterFixture implements AsyncDisposable {
 
   static async start(): Promise<ClusterFixture> {
     const folder = temporaryFolder("cluster");
-    const wires = new PeerWires();
+    const wires = new PeerNetwork();
     const direct = await localAddresses({ size: 3, preferDefaults: false });
     const disks = new Map<string, DiskFaults>();
     const addresses = [];

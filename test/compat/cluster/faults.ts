@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { LocalMember } from "../../../scripts/demo/cluster/local-member.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
-import type { Wire } from "../../support/faults/peer-network.ts";
+import type { PeerLink } from "../../support/faults/peer-network.ts";
 import type { ClusterFixture } from "./cluster-fixture.ts";
 
 /** Who suffers. */
@@ -83,7 +83,7 @@ function paused(choose: Choice): Fault {
   };
 }
 
-function cut(choose: (targets: Targets) => readonly Wire[]): Fault {
+function cut(choose: (targets: Targets) => readonly PeerLink[]): Fault {
   return {
     begin: (targets) => targets.fixture.wires.cut(choose(targets)),
     lastsMs: CUT_MS,
@@ -141,10 +141,10 @@ function diskSlow(choose: Choice): Fault {
   };
 }
 
-function oneWay(from: LocalMember, to: LocalMember): Wire {
+function oneWay(from: LocalMember, to: LocalMember): PeerLink {
   return { from: from.name, to: to.name };
 }
 
-function between(a: LocalMember, b: LocalMember): readonly Wire[] {
+function between(a: LocalMember, b: LocalMember): readonly PeerLink[] {
   return [oneWay(a, b), oneWay(b, a)];
 }

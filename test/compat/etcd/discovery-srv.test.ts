@@ -23,7 +23,7 @@ test("members begin a cluster by SRV records, a later one joins by them, and a r
   const listed = idsOf(await planOf(a, [initialClusterFlag([a, b]), "--initial-cluster-token=blue"]));
   const [first] = await launchAll("logstore", [a, b], { stack, args: FLAGS, env });
   assert.deepEqual(await oneCluster([a, b]), listed);
-  assert.deepEqual(new Set(dns.asked), new Set([NAME, "_etcd-server-ssl-blue._tcp.example.test"]));
+  assert.deepEqual(new Set(dns.queried), new Set([NAME, "_etcd-server-ssl-blue._tcp.example.test"]));
 
   const joining = [...FLAGS, "--initial-cluster-state=existing"];
   const stranger = await launch("logstore", c, joining, { env });
@@ -45,9 +45,9 @@ test("members begin a cluster by SRV records, a later one joins by them, and a r
   await oneCluster([a, b, c]);
 
   await first?.stop();
-  const queriesBefore = dns.asked.length;
+  const queriesBefore = dns.queried.length;
   stack.use(await launch("logstore", a, FLAGS, { env, readyLine: READY }));
-  assert.equal(dns.asked.length, queriesBefore);
+  assert.equal(dns.queried.length, queriesBefore);
 });
 
 test("a member waits for a name server that is down, until it is told to stop", async () => {

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { seededRandom } from "../../../base/random.ts";
-import { keepClasses } from "../../support/kafka/broker.ts";
+import { ensureClassArchive } from "../../support/kafka/broker.ts";
 import { Audit } from "./audit.ts";
 import { type FaultFixture, openFaultFixture } from "./fault-fixture.ts";
 import { FAULTS, type Fault, shuffled } from "./faults.ts";
@@ -53,7 +53,7 @@ function readPlan(): Plan {
 
 async function run(plan: Plan): Promise<boolean> {
   console.log(`Seed ${plan.seed} plays ${plan.faults} faults.`);
-  await keepClasses();
+  await ensureClassArchive();
   await using fixture = await openFaultFixture();
   try {
     const hasPassed = await play(fixture, plan);

@@ -145,7 +145,7 @@ function shipped<T>(agent: HarnessAgent, assertion: () => Promise<T>): Promise<T
 }
 
 async function brokersKnownTo(broker: ClusterBroker): Promise<number[]> {
-  const { brokers } = await broker.ask((admin) => admin.describeCluster());
+  const { brokers } = await broker.withAdmin((admin) => admin.describeCluster());
   return brokers.map(({ nodeId }) => nodeId);
 }
 

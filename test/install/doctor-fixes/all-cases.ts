@@ -1,11 +1,11 @@
 // Started by run.ts in an empty network namespace.
-import { must } from "../../support/namespace.ts";
+import { mustRun } from "../../support/namespace.ts";
 import { fileCures } from "./files.ts";
 import { kafkaCures } from "./kafka.ts";
 import { storeCures } from "./store.ts";
 import { unitCures } from "./unit.ts";
 
-must("ip", "link", "set", "lo", "up");
+mustRun("ip", "link", "set", "lo", "up");
 
 fileCures();
 storeCures();

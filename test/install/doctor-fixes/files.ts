@@ -5,7 +5,7 @@ import { suite, test } from "node:test";
 import { escapeGlob } from "../../../base/patterns/glob.ts";
 import { Practice } from "../../e2e/doctor/practice.ts";
 import { startLogstore } from "../../support/harness.ts";
-import { must } from "../../support/namespace.ts";
+import { mustRun } from "../../support/namespace.ts";
 
 const AS_NOBODY = ["--user", "nobody"];
 
@@ -51,8 +51,8 @@ export function fileCures(): void {
       const practice = new Practice(store.endpoint);
       await practice.put([{ path: practice.log("app.log"), topic: "app" }]);
       mkdirSync(practice.dataDir);
-      must("mount", "-t", "tmpfs", "-o", "size=2m,mode=0700", "none", practice.dataDir);
-      using _mount = { [Symbol.dispose]: () => must("umount", practice.dataDir) };
+      mustRun("mount", "-t", "tmpfs", "-o", "size=2m,mode=0700", "none", practice.dataDir);
+      using _mount = { [Symbol.dispose]: () => mustRun("umount", practice.dataDir) };
       await (await practice.startAgent()).stop();
       await practice.sh(
         (await practice.doctor(...AS_NOBODY)).has("data", "failed", /may not write/).commands,
@@ -71,7 +71,7 @@ export function fileCures(): void {
     test("times out on a file that blocks in open()", async () => {
       const practice = new Practice("http://127.0.0.1:1");
       const ca = path.join(practice.folder, "ca.pem");
-      must("mkfifo", ca);
+      mustRun("mkfifo", ca);
       practice.configure({ store: { tls: { ca } } });
       const report = await practice.doctor("--timeout", "2");
       report.has("agent", "failed", /not finished: no answer within 30 s/);

@@ -1,7 +1,7 @@
 // Started by run.ts in an empty network namespace.
 import { after } from "node:test";
 import { startKafka } from "../../support/kafka/broker.ts";
-import { must } from "../../support/namespace.ts";
+import { mustRun } from "../../support/namespace.ts";
 import { npm } from "./cases/npm.ts";
 import { otherStarts } from "./cases/other-starts.ts";
 import { packageLife } from "./cases/package-life.ts";
@@ -10,10 +10,10 @@ import { tarball } from "./cases/tarball.ts";
 import { ADDRESS, units } from "./cases/units.ts";
 import { DPKG, RPM } from "./package-managers.ts";
 
-must("ip", "link", "set", "lo", "up");
-must("ip", "link", "add", "card0", "up", "type", "veth", "peer", "name", "card1");
-must("ip", "link", "set", "card1", "up");
-must("ip", "address", "add", `${ADDRESS}/24`, "dev", "card0");
+mustRun("ip", "link", "set", "lo", "up");
+mustRun("ip", "link", "add", "card0", "up", "type", "veth", "peer", "name", "card1");
+mustRun("ip", "link", "set", "card1", "up");
+mustRun("ip", "address", "add", `${ADDRESS}/24`, "dev", "card0");
 
 /** docs/install.md refers to this broker as kafka1:9092. */
 const kafka = await startKafka({ own: true, port: 9092 });

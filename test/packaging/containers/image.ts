@@ -7,7 +7,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { ensureDependency } from "../../../scripts/build/dependency-cache.js";
 import { unpackPackages } from "../../support/deps/debian-packages.js";
-import { must } from "../../support/namespace.ts";
+import { mustRun } from "../../support/namespace.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { dockerfile, read, root } from "../deploy/deployed-files.ts";
 
@@ -72,7 +72,7 @@ export function runLastStage({ base, built }: { readonly base: string; readonly 
     const [, ofBuild] = /^--from=build (.*)/.exec(text) ?? [];
     if (verb === "FROM" && text === "debian:bookworm-slim") layBase(base, image.root);
     else if (verb === "RUN")
-      must("chroot", image.root, "/usr/bin/env", "-i", `PATH=${ENV.PATH}`, "sh", "-c", text);
+      mustRun("chroot", image.root, "/usr/bin/env", "-i", `PATH=${ENV.PATH}`, "sh", "-c", text);
     else if (verb === "COPY")
       copy(ofBuild ?? text, { from: ofBuild === undefined ? root : built, to: image.root });
     else if (verb === "CMD") image = { ...image, command: JSON.parse(text) };
@@ -89,7 +89,7 @@ export function runLastStage({ base, built }: { readonly base: string; readonly 
 
 /** Adds the files that maintainer scripts and a runtime would create. Host names resolve only through /etc/hosts. */
 function layBase(base: string, folder: string): void {
-  must("cp", "-dR", "--preserve=mode", `${base}/.`, folder);
+  mustRun("cp", "-dR", "--preserve=mode", `${base}/.`, folder);
   fs.chmodSync(folder, 0o755);
   for (const name of ["passwd", "group"])
     fs.copyFileSync(

@@ -6,7 +6,7 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { INSTALL, namedBlocks } from "../../install/packages/manual.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
-import { must } from "../../support/namespace.ts";
+import { mustRun } from "../../support/namespace.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "../deploy/deployed-files.ts";
 import { assertConfined, BROKER, type Harness, shipped, succeeds } from "./checks.ts";
@@ -51,7 +51,7 @@ export function testContainerSection(harness: () => Harness): void {
     const { run } = namedBlocks(INSTALL, "A container", ["run"]);
     block = replaced(run, { "10.0.1.10:2379": "own-store:2379", "10.0.2.10:9092": BROKER });
     // The mode and group that rsyslog uses on Debian.
-    must("install", "-D", "-m", "640", "-g", "adm", "/dev/null", logFile());
+    mustRun("install", "-D", "-m", "640", "-g", "adm", "/dev/null", logFile());
     await harness().kafka.createTopic("machine");
     const list = JSON.stringify([{ path: "/var/log/app.log", topic: "machine", format: "json" }]);
     await eventually(
@@ -79,7 +79,7 @@ export function testContainerSection(harness: () => Harness): void {
     await eventually(() => assert.match(docker.container("logagent").output(), /ECONNREFUSED/), PATIENCE);
     await type("docker stop logagent && docker rm logagent");
     fs.renameSync(logFile(), `${logFile()}.1`);
-    must("install", "-m", "640", "-g", "adm", "/dev/null", logFile());
+    mustRun("install", "-m", "640", "-g", "adm", "/dev/null", logFile());
     write("in the new file");
     await type(block);
     await allArrive();

@@ -1,7 +1,7 @@
 /** A bridge with a network namespace for each pod. Use it only inside `inNamespace()`, which has no outside access. */
 import { chmodSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { must } from "../../support/namespace.ts";
+import { mustRun } from "../../support/namespace.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 export interface Host {
@@ -22,8 +22,8 @@ export class Network {
   #last = 1;
 
   static open(): Network {
-    must("ip", "link", "add", "pods", "up", "type", "bridge");
-    must("ip", "address", "add", `${BRIDGE_ADDRESS}/24`, "dev", "pods");
+    mustRun("ip", "link", "add", "pods", "up", "type", "bridge");
+    mustRun("ip", "address", "add", `${BRIDGE_ADDRESS}/24`, "dev", "pods");
     return new Network(temporaryFolder("network"));
   }
 
@@ -31,7 +31,7 @@ export class Network {
     this.#folder = folder;
     // A namespace's bind mount must be unmounted before its file can be deleted.
     process.prependOnceListener("exit", () => {
-      for (let number = 2; number <= this.#last; number += 1) must("umount", this.#namespace(number));
+      for (let number = 2; number <= this.#last; number += 1) mustRun("umount", this.#namespace(number));
     });
   }
 
@@ -41,12 +41,12 @@ export class Network {
     const namespace = this.#namespace(number);
     const address = `10.244.0.${number}`;
     writeFileSync(namespace, "");
-    must("unshare", `--net=${namespace}`, "ip", "link", "set", "lo", "up");
+    mustRun("unshare", `--net=${namespace}`, "ip", "link", "set", "lo", "up");
     this.#last = number;
     const peer = ["peer", "name", "eth0", "netns", namespace];
-    must("ip", "link", "add", `pod${number}`, "up", "master", "pods", "type", "veth", ...peer);
-    must("nsenter", `--net=${namespace}`, "ip", "address", "add", `${address}/24`, "dev", "eth0");
-    must("nsenter", `--net=${namespace}`, "ip", "link", "set", "eth0", "up");
+    mustRun("ip", "link", "add", `pod${number}`, "up", "master", "pods", "type", "veth", ...peer);
+    mustRun("nsenter", `--net=${namespace}`, "ip", "address", "add", `${address}/24`, "dev", "eth0");
+    mustRun("nsenter", `--net=${namespace}`, "ip", "link", "set", "eth0", "up");
     return { name, address, namespace, hostsFile: this.#hostsFile };
   }
 

@@ -1,5 +1,5 @@
 import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import type { Content } from "./content.ts";
 import { isStrangerInItsPlace } from "./exceptions.ts";
 import type { Facts } from "./facts.ts";
@@ -46,17 +46,21 @@ export class Arrivals implements SinkWatcher {
     const { file, from, to } = parcel;
     const where = `${file.id}:${from}`;
     const sentTo = this.#sentTo.get(file.id) ?? 0;
-    hold("order holds in a file", from >= sentTo, () => `${where} comes after ${sentTo}`);
+    checkInvariant("order holds in a file", from >= sentTo, () => `${where} comes after ${sentTo}`);
     this.#sentTo.set(file.id, to);
     const durable = this.#durable.get(file.id) ?? 0;
-    hold("nothing durable is sent again", from >= durable, () => `${where}, but ${durable} is durable`);
+    checkInvariant(
+      "nothing durable is sent again",
+      from >= durable,
+      () => `${where}, but ${durable} is durable`,
+    );
     const isClockSteady = !plan.ops.some(({ kind }) => kind === "jump clock");
     const holders = ids.sent(file.id, from, bytes, { contents: world.contents, isClockSteady });
     const isOwed = (one: Content) =>
       one.isLog ||
       (one.isSibling && this.#facts.matches(one.lane)) ||
       isStrangerInItsPlace(one, file.id, this.#facts);
-    hold(
+    checkInvariant(
       "only the entry's logs are sent",
       holders.some(isOwed),
       () => `${where} is of ${holders.join(", ")}`,

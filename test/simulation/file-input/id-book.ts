@@ -1,4 +1,4 @@
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import type { Content } from "./content.ts";
 import { hasReusedNumber, isBackWithoutBirth, isRenumberedAndMoved, looksCopiedOver } from "./exceptions.ts";
 import type { Inode } from "./inode.ts";
@@ -37,9 +37,9 @@ export class IdBook {
     { contents, isClockSteady }: { readonly contents: readonly Content[]; readonly isClockSteady: boolean },
   ): readonly Content[] {
     const facts = this.#ids.get(id);
-    hold("an id was minted", facts !== undefined, () => id);
+    checkInvariant("an id was minted", facts !== undefined, () => id);
     const holders = contents.filter((content) => content.holds(bytes, from));
-    hold("what is sent was in a file", holders.length > 0, () => `${id}:${from} ${said(bytes)}`);
+    checkInvariant("what is sent was in a file", holders.length > 0, () => `${id}:${from} ${said(bytes)}`);
     facts.sent.push({ from, bytes });
     if (from === 0) this.#beginnings.set(id, bytes);
     const both = (facts.contents ?? holders).filter((content) => holders.includes(content));
@@ -48,7 +48,7 @@ export class IdBook {
       both.length > 0
         ? both
         : holders.filter((content) => facts.sent.every((one) => content.holds(one.bytes, one.from)));
-    hold("an id has one content", facts.contents.length > 0, () => `${id}:${from} ${said(bytes)}`);
+    checkInvariant("an id has one content", facts.contents.length > 0, () => `${id}:${from} ${said(bytes)}`);
     const [content] = facts.contents;
     // By a clock that went back what was compressed long ago is younger than who was seen after it.
     // And what was shipped of a file, and not acknowledged, may come again from its packed copy, which is also read as what it is.
@@ -189,7 +189,7 @@ export class IdBook {
     for (const [other, { contents }] of this.#ids) {
       const isOther =
         other !== id && !this.#ended.has(other) && contents?.length === 1 && contents[0] === content;
-      hold("a content has one id", !isOther, () => `${id} and ${other} are both ${content}`);
+      checkInvariant("a content has one id", !isOther, () => `${id} and ${other} are both ${content}`);
     }
   }
 }

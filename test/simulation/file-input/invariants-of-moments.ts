@@ -1,5 +1,5 @@
 import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import type { AgentLife } from "./agent-life.ts";
 import type { Content } from "./content.ts";
 import type { Facts } from "./facts.ts";
@@ -12,14 +12,18 @@ export function checkAccount({ ids, world }: Facts, { source, checkpoints }: Age
     const { id, offset } = record;
     const contents = ids.contentsOf(id, world.contents);
     const holds = offset === 0 || contents.some((content) => content.settled.has(0, offset));
-    hold("a checkpoint says what is settled", holds, () => `${id}: ${offset}, ${contents.join(", ")}`);
+    checkInvariant(
+      "a checkpoint says what is settled",
+      holds,
+      () => `${id}: ${offset}, ${contents.join(", ")}`,
+    );
   }
   for (const file of source?.files ?? []) {
     const { id } = file.record;
     const contents = ids.contentsOf(id, world.contents);
     const isSent =
       file.cursor.offset === 0 || contents.some((content) => content.sent.has(0, file.cursor.offset));
-    hold("what is passed over was sent", isSent, () => `${id}: ${file.cursor.offset}`);
+    checkInvariant("what is passed over was sent", isSent, () => `${id}: ${file.cursor.offset}`);
   }
 }
 
@@ -27,8 +31,12 @@ export function checkAccount({ ids, world }: Facts, { source, checkpoints }: Age
 function checkSums({ id, seen, offset, account }: Checkpoint): void {
   const { acked, lost, framed, read } = account;
   const isWhole = account.seen === acked + lost + (seen - offset) && seen >= offset;
-  hold("what was seen is acked, lost or held", isWhole, () => JSON.stringify({ id, seen, offset, account }));
-  hold("acked <= framed <= read", acked <= framed && framed <= read, () => JSON.stringify({ id, account }));
+  checkInvariant("what was seen is acked, lost or held", isWhole, () =>
+    JSON.stringify({ id, seen, offset, account }),
+  );
+  checkInvariant("acked <= framed <= read", acked <= framed && framed <= read, () =>
+    JSON.stringify({ id, account }),
+  );
 }
 
 /** When the last descriptor of a file is closed by a task that goes on. */
@@ -41,7 +49,7 @@ export function checkLetGo(facts: Facts, content: Content): void {
   const wasTruncated = facts.world.contents.some(({ inode, isCut }) => isCut && inode === content.inode);
   const isFoundAgain =
     (facts.plan.openFilesMax < ENOUGH || wasTruncated) && (facts.hasMatch(content) || facts.isOvertaken);
-  hold(
+  checkInvariant(
     "a file is held until it is shipped",
     isSaid || isFoundAgain,
     () => `[${gap.from}, ${gap.to}) of ${content}`,

@@ -1,5 +1,5 @@
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import type { Arrival } from "./arrivals.ts";
 import { ByteSet } from "./byte-set.ts";
 import type { Content } from "./content.ts";
@@ -27,17 +27,19 @@ export function checkEnd(facts: Facts): void {
 function checkContent(content: Content, facts: Facts): void {
   const accounted = accountedFor(content, facts);
   const seenGap = accounted.firstGap(content.seen);
-  hold("what was seen is settled, held or lost", seenGap === undefined, () => say(content, seenGap));
+  checkInvariant("what was seen is settled, held or lost", seenGap === undefined, () =>
+    say(content, seenGap),
+  );
   if (content.isCut) {
     const isSaid =
       content.settled.firstGap(content.size) === undefined ||
       accounted.has(content.seen, Number.POSITIVE_INFINITY);
     const isExcused =
       isOverwrittenLate(content) || isCopied(content, facts) || content.isUnnoticed(facts.world.contents);
-    hold("what nobody saw go may be lost", isSaid || isExcused, () => `${content}`);
+    checkInvariant("what nobody saw go may be lost", isSaid || isExcused, () => `${content}`);
   } else if (!content.missed && !isLeftByZombie(content, facts)) {
     const gap = unsettled(content);
-    hold("what is there is settled", gap === undefined, () => say(content, gap));
+    checkInvariant("what is there is settled", gap === undefined, () => say(content, gap));
   }
 }
 
@@ -66,7 +68,7 @@ function checkLoss(loss: LossRecord, facts: Facts): void {
     (one) => facts.mayName(file, one) || ids.isUnsent(file, one) || (one.isCopy && hasCopy),
   );
   const told = () => `${JSON.stringify(loss)} ${about.join(", ")}`;
-  hold(
+  checkInvariant(
     "what is lost is not there",
     about.some(({ isCut, unheld }) => isCut || unheld),
     told,
@@ -77,7 +79,7 @@ function checkLoss(loss: LossRecord, facts: Facts): void {
     one.isCutAmid ||
     isSizeOfNext(to, one, facts) ||
     (hasCopy && isSizeOfTwin(to, one, facts));
-  hold("what is lost was there", about.some(hadIt), told);
+  checkInvariant("what is lost was there", about.some(hadIt), told);
 }
 
 /** Equal bytes do not make two files one: each is sent under an id of its own. Without births nothing tells them apart. */
@@ -90,7 +92,9 @@ export function checkTwins({ plan, world, ids }: Facts): void {
   const owed = world.contents.filter(({ isCut, missed }) => !isCut && !missed);
   for (const [first, twins] of Map.groupBy(owed, ({ firstTwin }) => firstTwin)) {
     if (first !== undefined)
-      hold("equal contents are each sent", ids.idsOfFirstLine(first) >= twins.length, () => twins.join(", "));
+      checkInvariant("equal contents are each sent", ids.idsOfFirstLine(first) >= twins.length, () =>
+        twins.join(", "),
+      );
   }
 }
 
@@ -103,7 +107,7 @@ export function checkOthersOfBad(facts: Facts): void {
       continue;
     if (isLeftByZombie(content, facts)) continue;
     const gap = unsettled(content);
-    hold("a file that cannot be read stalls no other", gap === undefined, () => say(content, gap));
+    checkInvariant("a file that cannot be read stalls no other", gap === undefined, () => say(content, gap));
   }
 }
 
@@ -130,7 +134,7 @@ export function checkOrderOfLanes({ plan }: Facts, arrivals: readonly Arrival[])
     // Born in one tick of the clock: nobody can say which was first.
     const isTie = before?.inode.birthNs === content.inode.birthNs;
     const isInOrder = before === undefined || before.number <= content.number || isTie;
-    hold("order holds at a path", isInOrder, () => `${content} from ${from} after ${before}`);
+    checkInvariant("order holds at a path", isInOrder, () => `${content} from ${from} after ${before}`);
     last.set(lane, content);
   }
 }

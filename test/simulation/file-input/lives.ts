@@ -2,7 +2,7 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import type { ManualClock } from "../../support/fakes/manual-clock.ts";
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import { AgentLife, type LifeOptions, type ModelEntry } from "./agent-life.ts";
 import type { Arrivals } from "./arrivals.ts";
 import type { Content } from "./content.ts";
@@ -203,7 +203,7 @@ export abstract class Lives {
     const inode = world.inodes.find(
       (one) => (birthtimeNs === IMAGE_BORN_NS ? (one.formerIno ?? one.ino) : one.ino) === ino,
     );
-    hold("an id is minted for a file", inode !== undefined, () => `${path} ${ino}`);
+    checkInvariant("an id is minted for a file", inode !== undefined, () => `${path} ${ino}`);
     ids.minted(id, inode.content);
     // The file may have been truncated since the agent looked for its end.
     const measured = world.contents.findLast((one) => one.inode === inode && one.size >= offset);
@@ -215,7 +215,11 @@ export abstract class Lives {
 
   /** It is read from `offset` on: it was there before the entry. */
   #skipped(content: Content, offset: number): void {
-    hold("only what was there before the entry is skipped", this.maySkip, () => `${content} to ${offset}`);
+    checkInvariant(
+      "only what was there before the entry is skipped",
+      this.maySkip,
+      () => `${content} to ${offset}`,
+    );
     content.noteSent(0, offset);
     content.noteSettled(0, offset);
   }

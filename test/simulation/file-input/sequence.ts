@@ -2,7 +2,7 @@ import { type Random, seededRandom } from "../../../base/random.ts";
 import { ROTATE_WAIT_MAX_MS } from "../../../logagent/inputs/file/held/rotation-times.ts";
 import { READ_RETRY_MAX_MS } from "../../../logagent/inputs/file/losses/read-trouble.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import { Arrivals } from "./arrivals.ts";
 import type { Content } from "./content.ts";
 import { Facts } from "./facts.ts";
@@ -173,7 +173,7 @@ export class Sequence {
     const { openFiles } = this.#looks;
     // A process that died amid a scan has open what that was about to close.
     const isWithin = openFiles <= openFilesMax || this.#lives.current?.disk.isDead === true;
-    hold("no more files are open than may be", isWithin, () => `${openFiles} of ${openFilesMax}`);
+    checkInvariant("no more files are open than may be", isWithin, () => `${openFiles} of ${openFilesMax}`);
     this.facts.history.push(`  ${ms} ms, ${this.#sink.deliveries - before} deliveries`);
   }
 
@@ -222,7 +222,7 @@ export class Sequence {
     const { plan } = this.facts;
     let quiet = 0;
     for (let steps = 0; quiet < quietSteps; steps += 1) {
-      hold("the agent comes to rest", steps < END_STEPS_MAX, () => `${steps} steps`);
+      checkInvariant("the agent comes to rest", steps < END_STEPS_MAX, () => `${steps} steps`);
       const before = this.#sink.deliveries;
       await this.#step(1000);
       // Files give way to each other also now.

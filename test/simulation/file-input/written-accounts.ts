@@ -6,7 +6,7 @@ import { decodeCheckpoints } from "../../../logagent/state/checkpoints/checkpoin
 import { CURRENT_FILE, PREVIOUS_FILE } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
 import { decodeJournal } from "../../../logagent/state/losses/loss-codec.ts";
 import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../../logagent/state/losses/loss-journal.ts";
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 
 /** What is on the agent's disk adds up, wherever it ended. `mayRepeatLoss`: positions have vanished, so a removed record may come back. */
 export async function checkWritten(
@@ -31,7 +31,7 @@ export async function checkWritten(
     { checkpoints, losses: byNumber, damaged, writtenAtMs: 0 },
     { locations: new Map(), hasAgent: true },
   );
-  hold(
+  checkInvariant(
     "what is written adds up",
     problems.every((problem) => mayRepeatLoss && problem.includes("loss record")),
     () => `${problems.join("\n")}; journal: ${JSON.stringify(losses)}`,

@@ -1,4 +1,4 @@
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import type { Committed } from "./broker/coordinator.ts";
 import type { Partition } from "./broker/partition.ts";
 import type { LogRecord } from "./broker/record-batch.ts";
@@ -32,7 +32,11 @@ export class Commits {
     const found = [0, Number.POSITIVE_INFINITY].flatMap(
       (to) => this.positions.get(positionKey(file, to)) ?? [],
     );
-    hold("a file has one position", found.length <= 1, () => `${file.name}: ${found.join(" and ")}`);
+    checkInvariant(
+      "a file has one position",
+      found.length <= 1,
+      () => `${file.name}: ${found.join(" and ")}`,
+    );
     return Number(found[0] ?? 0);
   }
 
@@ -46,7 +50,7 @@ export class Commits {
     }
     for (const [index, file] of this.#files.entries()) {
       const to = this.positionOf(file);
-      hold(
+      checkInvariant(
         "a position never goes back",
         to >= (before[index] ?? 0),
         () => `${file.name}: ${before[index]}, then ${to}`,
@@ -54,7 +58,7 @@ export class Commits {
       const wrong = file.lines.find(
         (line) => this.#lines.has(line) !== (line.kind === "plain" && line.to <= to),
       );
-      hold(
+      checkInvariant(
         "a position says exactly what is committed",
         wrong === undefined,
         () => `${file.name} is at ${to}, and line ${wrong?.number} ends at ${wrong?.to}`,
@@ -66,7 +70,7 @@ export class Commits {
   checkReader(partitions: readonly Partition[]): void {
     const seen: Line[] = [];
     for (const partition of partitions) {
-      hold(
+      checkInvariant(
         "no transaction hangs",
         partition.lastStableOffset === partition.end,
         () => `${partition} from ${partition.lastStableOffset}`,
@@ -76,7 +80,7 @@ export class Commits {
     }
     const expected = this.#files.flatMap(({ lines }) => lines.filter(({ kind }) => kind === "plain"));
     const isExact = seen.length === expected.length && new Set(seen).isSupersetOf(new Set(expected));
-    hold("a reader sees each line once", isExact, () => `${seen.length} of ${expected.length}`);
+    checkInvariant("a reader sees each line once", isExact, () => `${seen.length} of ${expected.length}`);
   }
 
   #addPosition({ key, value }: LogRecord): void {
@@ -87,11 +91,23 @@ export class Commits {
   #addLine(partition: Partition, record: LogRecord): void {
     const line = this.#lineOf(record);
     const { file, number } = line;
-    hold("a line goes to its topic", partition.topic === file.topic, () => `${line.text} in ${partition}`);
-    hold("a reader sees each line once", !this.#lines.has(line), () => `${line.text} again in ${partition}`);
+    checkInvariant(
+      "a line goes to its topic",
+      partition.topic === file.topic,
+      () => `${line.text} in ${partition}`,
+    );
+    checkInvariant(
+      "a reader sees each line once",
+      !this.#lines.has(line),
+      () => `${line.text} again in ${partition}`,
+    );
     const lane = `${partition} ${file.name}`;
     const last = this.#lastNumbers.get(lane) ?? -1;
-    hold("a reader sees lines in order", number > last, () => `${line.text} after ${last} in ${partition}`);
+    checkInvariant(
+      "a reader sees lines in order",
+      number > last,
+      () => `${line.text} after ${last} in ${partition}`,
+    );
     this.#lastNumbers.set(lane, number);
     this.#lines.add(line);
   }
@@ -100,7 +116,7 @@ export class Commits {
     const text = `${value}`;
     const [name, number] = text.split(" ");
     const line = this.#files.find((file) => file.name === name)?.lines[Number(number)];
-    hold("what is committed was in a file", line?.text === text, () => text);
+    checkInvariant("what is committed was in a file", line?.text === text, () => text);
     return line;
   }
 }

@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from "node:module";
 import net from "node:net";
 import { CodedError } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import { FIRST_PORT } from "./broker/cluster.ts";
 import { nameOf, serve } from "./broker/serve.ts";
 import type { ProcessTime } from "./timeline.ts";
@@ -18,10 +18,10 @@ const NETWORK_FAULTS = [
   "request late, and cut off",
   "request held, and cut off",
   "request repeated",
-  "answer lost",
-  "answer lost with its broker",
-  "answer swallowed",
-  "answer late",
+  "response lost",
+  "response lost with its broker",
+  "response swallowed",
+  "response late",
 ] as const;
 const LATE_MS = [20, 100, 400, 1_500, 5_000];
 /** Broker outage durations. The longer one exceeds the agent's commit timeout. */
@@ -130,11 +130,11 @@ class Link extends EventEmitter {
         return void world.heldRequests.push(() => this.#serve(frame));
       const served = this.#serve(frame);
       if (nameOf(frame) === "Produce" && rng.chance(RELEASE_RATE)) world.heldRequests.shift()?.();
-      if (fault === "answer lost with its broker") world.takeOffline(this.#node, rng.pick(OUTAGES_MS));
-      this.#isMute ||= fault === "answer swallowed";
-      if (served === undefined || fault?.startsWith("answer lost")) this.#fail("ECONNRESET");
+      if (fault === "response lost with its broker") world.takeOffline(this.#node, rng.pick(OUTAGES_MS));
+      this.#isMute ||= fault === "response swallowed";
+      if (served === undefined || fault?.startsWith("response lost")) this.#fail("ECONNRESET");
       else if (!this.#isMute)
-        this.#respond(served.frame, served.waitMs + (fault === "answer late" ? lateMs : 0));
+        this.#respond(served.frame, served.waitMs + (fault === "response late" ? lateMs : 0));
     });
   }
 
@@ -160,7 +160,7 @@ class Link extends EventEmitter {
     const served = serve(world.cluster, frame, { node: this.#node, host });
     world.note("request", () => `${host} to ${this.#node}: ${served.format()}`);
     const requests = world.counts.get("request") ?? 0;
-    hold("no agent floods the brokers", requests <= REQUESTS_MAX, () => `${requests} requests`);
+    checkInvariant("no agent floods the brokers", requests <= REQUESTS_MAX, () => `${requests} requests`);
     return served;
   }
 

@@ -1,4 +1,4 @@
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import { Rng } from "../shared/rng.ts";
 import { EVENTS, type EventName, FAULT_DURATION_MAX_MS } from "./events.ts";
 import { POSITIONS_TOPIC } from "./invariants.ts";
@@ -95,7 +95,7 @@ async function recover(world: World, agents: Agents): Promise<void> {
   const flowing = files.filter(({ topic }) => cluster.topics.get(topic)?.isForbidden === false);
   if (flowing.length < files.length) {
     await requireShipped(world, agents, { files: flowing, invariant: "a stuck topic stops no other" });
-    world.note("stuck topics are mended");
+    world.note("stuck topics are fixed");
     for (const topic of TOPICS) world.createTopic(topic);
     for (const topic of cluster.topics.values()) topic.isForbidden = false;
   }
@@ -120,7 +120,7 @@ async function requireShipped(
     await pass(world, POLL_MS);
   }
   const behind = files.filter((file) => !isShipped(file)).map(({ name, topic }) => `${name} of ${topic}`);
-  hold(
+  checkInvariant(
     invariant,
     behind.length === 0,
     () => `${behind.join(", ")}; ${JSON.stringify(agents.living.map(({ sink }) => sink.state))}`,
@@ -131,9 +131,9 @@ async function requireIdle(world: World, agents: Agents): Promise<void> {
   const written = () => world.cluster.partitions.reduce((sum, { end }) => sum + end, 0);
   const before = written();
   await pass(world, IDLE_MS);
-  hold("an idle agent writes nothing", written() === before, () => `${written() - before} records`);
+  checkInvariant("an idle agent writes nothing", written() === before, () => `${written() - before} records`);
   for (const { host, sink } of agents.living)
-    hold(
+    checkInvariant(
       "an idle agent holds no line",
       sink.inFlightBytes === 0,
       () => `${host}: ${sink.inFlightBytes} bytes`,
@@ -172,6 +172,6 @@ export function addAbandonedTransaction(world: World, seed: number): void {
       isControl: false,
       records,
     });
-    world.note("a stranger leaves a transaction open");
+    world.note("another producer leaves a transaction open");
   });
 }

@@ -4,7 +4,7 @@ import type {
   StagedChanges,
   TransactionalSink,
 } from "../../../logagent/outputs/output.ts";
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import { positionKey } from "./invariants.ts";
 import type { LogFile } from "./log-file.ts";
 import type { World } from "./world.ts";
@@ -99,7 +99,7 @@ export class Shipper implements PositionedFile, StagedChanges {
     if (this.#ending.signal.aborted) return;
     const found = Number(this.#world.commits.positions.get(this.#noteKey) ?? -1);
     this.#world.captureViolation(() =>
-      hold(
+      checkInvariant(
         "a staged change is confirmed after its commit",
         found >= this.#staged,
         () => `${this.id} of ${this.#staged}`,
@@ -128,12 +128,16 @@ export class Shipper implements PositionedFile, StagedChanges {
     const describe = () => `${this.id} ${from} to ${to}, ${lines} lines`;
     world.note("settled", describe);
     world.captureViolation(() => {
-      hold("a lost session settles nothing", !this.#isCutOff, describe);
-      hold("a line is settled after its commit", to <= world.commits.positionOf(this.file), describe);
-      hold("a line is settled once", from >= this.offset && !this.#settled.has(from), describe);
+      checkInvariant("a lost session settles nothing", !this.#isCutOff, describe);
+      checkInvariant(
+        "a line is settled after its commit",
+        to <= world.commits.positionOf(this.file),
+        describe,
+      );
+      checkInvariant("a line is settled once", from >= this.offset && !this.#settled.has(from), describe);
       const records = this.file.linesIn(from, to).filter(({ kind }) => kind !== "filtered");
       const isTrue = records.length === lines && records.every(({ kind }) => kinds.includes(kind));
-      hold("a line is settled as what became of it", isTrue, describe);
+      checkInvariant("a line is settled as what became of it", isTrue, describe);
     });
     if (to > from) this.#settled.set(from, to);
     for (let next = this.#settled.get(this.offset); next !== undefined; next = this.#settled.get(this.offset))

@@ -5,7 +5,7 @@ import type { KafkaOptions } from "../../../logagent/outputs/kafka/producer-sett
 import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transactional-destination.ts";
 import type { Session, SessionLoss, TransactionalSink } from "../../../logagent/outputs/output.ts";
 import { TransactionSink } from "../../../logagent/outputs/transactions/transaction-sink.ts";
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 import { FIRST_PORT } from "./broker/cluster.ts";
 import { POSITIONS_TOPIC, positionKey } from "./invariants.ts";
@@ -100,7 +100,11 @@ export class SimAgent {
       this.#endTasks({ isCutOff: true });
     } while (loss.kind === "in-doubt" && !signal.aborted);
     this.isSuperseded = true;
-    hold("only a rival supersedes", this.hasHadRival || signal.aborted, () => `${this.host}: ${loss.reason}`);
+    checkInvariant(
+      "only a rival supersedes",
+      this.hasHadRival || signal.aborted,
+      () => `${this.host}: ${loss.reason}`,
+    );
   }
 
   #begin({ positions }: Session): void {
@@ -108,7 +112,7 @@ export class SimAgent {
     const found = new Map(positions.map(({ key, value }) => [`${key}`, Number(`${value}`)]));
     const describe = () => `${this.host} ${JSON.stringify([...found])}`;
     this.#world.note("session", describe);
-    hold(
+    checkInvariant(
       "a session has only the keys of its identity",
       found.keys().every((key) => key.startsWith(`${this.identity}/`)),
       describe,
@@ -122,7 +126,11 @@ export class SimAgent {
         const isCurrent = this.hasHadRival
           ? offset <= commits.positionOf(file)
           : offset === commits.positionOf(file);
-        hold("a session begins at the committed positions", isCurrent && offsets.length <= 1, describe);
+        checkInvariant(
+          "a session begins at the committed positions",
+          isCurrent && offsets.length <= 1,
+          describe,
+        );
         return this.#shipperOf(file, offset);
       });
     this.ship();

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../base/async/clock.ts";
-import { hold } from "../../support/simulation/violation.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
 import { EventHeap, type HeapEvent } from "../shared/event-heap.ts";
 
 const TURNS_MAX = 1_000;
@@ -101,7 +101,7 @@ export class ProcessTime implements Clock {
 export async function drainEventLoop(): Promise<void> {
   let turns = 0;
   do {
-    hold("the agent comes to rest", turns++ < TURNS_MAX, () => `${turns} turns in one moment`);
+    checkInvariant("the agent comes to rest", turns++ < TURNS_MAX, () => `${turns} turns in one moment`);
     await nextTurn();
   } while (process.getActiveResourcesInfo().includes("Immediate"));
 }

@@ -13,7 +13,7 @@ import {
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 
 const recipe = path.join(root, "test/support/deps/recipes/chromium");
-const OTHER_WAY = "To use a Chromium or Chrome of yours, set TEST_BROWSER to its path.";
+const BROWSER_HINT = "To use a Chromium or Chrome of yours, set TEST_BROWSER to its path.";
 
 /** Restricts Chromium to the fonts fetched with it, so that screenshots are the same on every machine. */
 const FONTS = `<?xml version="1.0"?>
@@ -42,9 +42,9 @@ export async function ensureChromium() {
   const built = await findDependency("chromium", recipe);
   if (built === undefined && !(onPath("apt-get") && onPath("dpkg")))
     throw new DependencyError(
-      `Chromium cannot be fetched: apt-get and dpkg are not on the PATH. ${OTHER_WAY}`,
+      `Chromium cannot be fetched: apt-get and dpkg are not on the PATH. ${BROWSER_HINT}`,
     );
-  const folder = built ?? (await ensureDependency("chromium", recipe, unpack).catch(withOtherWay));
+  const folder = built ?? (await ensureDependency("chromium", recipe, unpack).catch(withBrowserHint));
   const libraries = (await librariesIn(folder)).flatMap((one) => [one, path.join(one, "pulseaudio")]);
   return {
     program: path.join(folder, "usr", "lib", "chromium", "chromium-headless-shell"),
@@ -63,8 +63,8 @@ async function unpack(target) {
  * @param {unknown} error
  * @returns {never}
  */
-function withOtherWay(error) {
+function withBrowserHint(error) {
   throw error instanceof DependencyError
-    ? new DependencyError(`${error.message} ${OTHER_WAY}`, error.output)
+    ? new DependencyError(`${error.message} ${BROWSER_HINT}`, error.output)
     : error;
 }

@@ -78,7 +78,7 @@ async function runEtcdProgram(
   });
 }
 
-interface EtcdParts {
+interface EtcdProcessConfig {
   readonly programs: string;
   readonly options: EtcdOptions;
   readonly dataDir: string;
@@ -88,17 +88,17 @@ interface EtcdParts {
 
 class EtcdProcess implements EtcdServer {
   readonly endpoint: string;
-  readonly #parts: EtcdParts;
+  readonly #config: EtcdProcessConfig;
   #process: RunningProcess | undefined;
 
-  constructor(parts: EtcdParts) {
-    this.#parts = parts;
-    this.endpoint = `http://127.0.0.1:${parts.clientPort}`;
+  constructor(config: EtcdProcessConfig) {
+    this.#config = config;
+    this.endpoint = `http://127.0.0.1:${config.clientPort}`;
   }
 
   async restart(): Promise<void> {
     await this.#process?.stop();
-    const { programs, options, dataDir, peerPort } = this.#parts;
+    const { programs, options, dataDir, peerPort } = this.#config;
     const peer = `http://127.0.0.1:${peerPort}`;
     const args = [
       "--name=one",
@@ -119,8 +119,8 @@ class EtcdProcess implements EtcdServer {
 
   async stop(): Promise<void> {
     await this.#process?.stop();
-    if (this.#parts.options.dataDir === undefined)
-      rmSync(this.#parts.dataDir, { recursive: true, force: true });
+    if (this.#config.options.dataDir === undefined)
+      rmSync(this.#config.dataDir, { recursive: true, force: true });
   }
 
   async kill(): Promise<void> {

@@ -19,7 +19,7 @@ export interface DnsServer extends AsyncDisposable {
   /** Keyed by lower-case name. A test may change them at any time. */
   readonly records: Map<string, readonly SrvRecord[]>;
   /** The queried names, in order. */
-  readonly asked: readonly string[];
+  readonly queried: readonly string[];
   close(): Promise<void>;
 }
 
@@ -27,20 +27,20 @@ const HEADER_BYTES = 12;
 const TYPE_SRV = 33;
 const CLASS_INTERNET = 1;
 /** QR, AA, RD and RA. */
-const FLAGS_ANSWER = 0x8580;
-const CODE_NO_SUCH_NAME = 3;
+const FLAGS_RESPONSE = 0x8580;
+const RCODE_NXDOMAIN = 3;
 const POINTER_TO_QUESTION = 0xc000 | HEADER_BYTES;
 
 export async function startDnsServer(known: Record<string, readonly SrvRecord[]> = {}): Promise<DnsServer> {
   const records = new Map(Object.entries(known));
-  const asked: string[] = [];
+  const queried: string[] = [];
   const socket = createSocket("udp4");
   socket.on("message", (query, from) => {
     const { name, type, end } = readQuestion(query);
-    asked.push(name);
+    queried.push(name);
     const found = records.get(name);
     const answers = type === TYPE_SRV ? (found ?? []).map(encodeRecord) : [];
-    const flags = FLAGS_ANSWER | (found === undefined ? CODE_NO_SUCH_NAME : 0);
+    const flags = FLAGS_RESPONSE | (found === undefined ? RCODE_NXDOMAIN : 0);
     const header = words(query.readUInt16BE(0), flags, 1, answers.length, 0, 0);
     socket.send(
       Buffer.concat([header, query.subarray(HEADER_BYTES, end), ...answers]),
@@ -54,7 +54,7 @@ export async function startDnsServer(known: Record<string, readonly SrvRecord[]>
   const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(setUp)}` };
   let closed: Promise<void> | undefined;
   const close = (): Promise<void> => (closed ??= socket[Symbol.asyncDispose]());
-  return { address, env, records, asked, close, [Symbol.asyncDispose]: close };
+  return { address, env, records, queried, close, [Symbol.asyncDispose]: close };
 }
 
 function readQuestion(query: Buffer): { name: string; type: number; end: number } {

@@ -196,9 +196,9 @@ export class MemoryDisk implements Disk {
     return code;
   }
 
-  #folder(path: string, asked: string): MemoryFolder {
+  #folder(path: string, requested: string): MemoryFolder {
     const folder = this.#folders.get(path);
-    if (folder === undefined) throw nodeError("ENOENT", `no such file or directory, '${asked}'`);
+    if (folder === undefined) throw nodeError("ENOENT", `no such file or directory, '${requested}'`);
     return folder;
   }
 
@@ -308,9 +308,9 @@ export class MemoryFile {
 
 /** What survives a power failure: the whole change, nothing, or some sectors of a write. */
 function survivors(change: FileChange, random: Random): readonly FileChange[] {
-  const fate = random.next();
-  if (fate < 1 / 3) return [change];
-  if (fate < 2 / 3 || change.kind === "truncate") return [];
+  const roll = random.next();
+  if (roll < 1 / 3) return [change];
+  if (roll < 2 / 3 || change.kind === "truncate") return [];
   const kept: FileChange[] = [];
   const end = change.position + change.bytes.length;
   for (let at = change.position; at < end; ) {
@@ -326,16 +326,16 @@ function survivors(change: FileChange, random: Random): readonly FileChange[] {
 
 /** A growable buffer. Its capacity doubles, so that appending is not quadratic. */
 class Content {
-  #room: Buffer;
+  #buffer: Buffer;
   #length: number;
 
   constructor(bytes: Buffer = Buffer.alloc(0)) {
-    this.#room = Buffer.from(bytes);
+    this.#buffer = Buffer.from(bytes);
     this.#length = bytes.length;
   }
 
   get bytes(): Buffer {
-    return this.#room.subarray(0, this.#length);
+    return this.#buffer.subarray(0, this.#length);
   }
 
   apply(change: FileChange): void {
@@ -345,16 +345,16 @@ class Content {
     }
     const end = change.position + change.bytes.length;
     if (end > this.#length) this.#setLength(end);
-    change.bytes.copy(this.#room, change.position);
+    change.bytes.copy(this.#buffer, change.position);
   }
 
   #setLength(length: number): void {
-    if (length > this.#room.length) {
-      const room = Buffer.alloc(Math.max(length, 2 * this.#room.length));
-      this.#room.copy(room, 0, 0, this.#length);
-      this.#room = room;
+    if (length > this.#buffer.length) {
+      const grown = Buffer.alloc(Math.max(length, 2 * this.#buffer.length));
+      this.#buffer.copy(grown, 0, 0, this.#length);
+      this.#buffer = grown;
     }
-    this.#room.fill(0, Math.min(length, this.#length), Math.max(length, this.#length));
+    this.#buffer.fill(0, Math.min(length, this.#length), Math.max(length, this.#length));
     this.#length = length;
   }
 }

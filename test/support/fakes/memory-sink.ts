@@ -53,7 +53,7 @@ export class MemorySink implements Sink {
   }
 
   async deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
-    await this.#room(delivery.topic, options.signal);
+    await this.#untilOpen(delivery.topic, options.signal);
     const { file, spans, topic } = delivery;
     const lines: ArrivedLine[] = [];
     for (let i = 0; i < spans.count; i++) {
@@ -119,7 +119,7 @@ export class MemorySink implements Sink {
     return this.close();
   }
 
-  async #room(topic: string, signal: AbortSignal): Promise<void> {
+  async #untilOpen(topic: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const closed = this.#closedTopics.get(topic);
     if (closed !== undefined) await untilAborted(closed.promise, { signal });

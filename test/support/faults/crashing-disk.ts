@@ -2,7 +2,7 @@ import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 
 /** The real disk, as seen by a process that can crash. After the crash, operations never run and never settle. */
-export class MortalDisk implements Disk {
+export class CrashingDisk implements Disk {
   #pending = 0;
   readonly #open = new Set<DiskFile>();
   #operationsLeft = Number.POSITIVE_INFINITY;

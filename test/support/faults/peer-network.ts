@@ -4,13 +4,13 @@ import { FrameDecoder } from "../../../store/peer/frame.ts";
 import { decodeHello, HANDSHAKE_BYTES_MAX } from "../../../store/peer/handshake.ts";
 
 /** A one-way link between two members. */
-export interface Wire {
+export interface PeerLink {
   readonly from: string;
   readonly to: string;
 }
 
-interface Joined {
-  readonly wire: Wire;
+interface Connection {
+  readonly link: PeerLink;
   /** Both sockets, or only the dialler's if the link was already cut when it connected. */
   readonly sockets: readonly Socket[];
 }
@@ -20,16 +20,16 @@ interface Joined {
  * hello frame. A link carries the connections that `from` dialled, and therefore the messages in one direction. A cut
  * link stalls silently, as with packet loss.
  */
-export class PeerWires implements AsyncDisposable {
+export class PeerNetwork implements AsyncDisposable {
   readonly #servers = new Map<string, Server>();
   readonly #nameByUrl = new Map<string, string>();
-  readonly #joined = new Set<Joined>();
-  readonly #strangers = new Set<Socket>();
-  #cut: readonly Wire[] = [];
+  readonly #connections = new Set<Connection>();
+  readonly #unidentified = new Set<Socket>();
+  #cut: readonly PeerLink[] = [];
 
   /** Starts a proxy for the member that listens at `target`. Returns the URL to advertise. */
   async add(name: string, target: string): Promise<string> {
-    const server = createServer((socket) => this.#join(socket, name, target));
+    const server = createServer((socket) => this.#accept(socket, name, target));
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -39,13 +39,13 @@ export class PeerWires implements AsyncDisposable {
   }
 
   /** Cuts exactly these links. Stalled connections on all other links resume. */
-  cut(wires: readonly Wire[]): void {
-    this.#cut = wires;
-    for (const joined of this.#joined) {
-      const isCut = this.#isCut(joined.wire);
-      for (const socket of joined.sockets) {
+  cut(links: readonly PeerLink[]): void {
+    this.#cut = links;
+    for (const connection of this.#connections) {
+      const isCut = this.#isCut(connection.link);
+      for (const socket of connection.sockets) {
         if (isCut) socket.pause();
-        else if (joined.sockets.length === 1) socket.destroy();
+        else if (connection.sockets.length === 1) socket.destroy();
         else socket.resume();
       }
     }
@@ -56,25 +56,25 @@ export class PeerWires implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const { sockets } of this.#joined) for (const socket of sockets) socket.destroy();
-    for (const socket of this.#strangers) socket.destroy();
+    for (const { sockets } of this.#connections) for (const socket of sockets) socket.destroy();
+    for (const socket of this.#unidentified) socket.destroy();
     for (const server of this.#servers.values()) {
       server.close();
       await once(server, "close");
     }
   }
 
-  #isCut({ from, to }: Wire): boolean {
-    return this.#cut.some((wire) => wire.from === from && wire.to === to);
+  #isCut({ from, to }: PeerLink): boolean {
+    return this.#cut.some((link) => link.from === from && link.to === to);
   }
 
-  #join(dialler: Socket, to: string, target: string): void {
+  #accept(dialler: Socket, to: string, target: string): void {
     const decoder = new FrameDecoder(HANDSHAKE_BYTES_MAX);
     const head: Buffer[] = [];
-    this.#strangers.add(dialler);
+    this.#unidentified.add(dialler);
     dialler.setNoDelay(true);
     dialler.on("error", () => dialler.destroy());
-    dialler.on("close", () => this.#strangers.delete(dialler));
+    dialler.on("close", () => this.#unidentified.delete(dialler));
     dialler.on("data", (chunk) => {
       head.push(chunk);
       decoder.push(chunk);
@@ -82,19 +82,19 @@ export class PeerWires implements AsyncDisposable {
       if (frame === undefined) return;
       dialler.removeAllListeners("data");
       dialler.pause();
-      this.#strangers.delete(dialler);
+      this.#unidentified.delete(dialler);
       const { peerUrls } = decodeHello(frame);
-      const wire = { from: this.#nameByUrl.get(peerUrls[0] ?? "") ?? "", to };
-      this.#carry(dialler, { wire, target, head: Buffer.concat(head) });
+      const link = { from: this.#nameByUrl.get(peerUrls[0] ?? "") ?? "", to };
+      this.#forward(dialler, { link, target, head: Buffer.concat(head) });
     });
   }
 
-  #carry(
+  #forward(
     dialler: Socket,
-    { wire, target, head }: { readonly wire: Wire; readonly target: string; readonly head: Buffer },
+    { link, target, head }: { readonly link: PeerLink; readonly target: string; readonly head: Buffer },
   ): void {
-    if (this.#isCut(wire)) {
-      this.#add({ wire, sockets: [dialler] });
+    if (this.#isCut(link)) {
+      this.#add({ link, sockets: [dialler] });
       return;
     }
     const { hostname, port } = new URL(target);
@@ -103,18 +103,18 @@ export class PeerWires implements AsyncDisposable {
     listener.write(head);
     pass(dialler, listener);
     pass(listener, dialler);
-    this.#add({ wire, sockets: [dialler, listener] });
+    this.#add({ link, sockets: [dialler, listener] });
     dialler.resume();
   }
 
-  #add(joined: Joined): void {
-    this.#joined.add(joined);
-    for (const socket of joined.sockets) {
+  #add(connection: Connection): void {
+    this.#connections.add(connection);
+    for (const socket of connection.sockets) {
       socket.on("close", () => {
-        this.#joined.delete(joined);
+        this.#connections.delete(connection);
         // A close does not cross a cut link either.
-        if (this.#isCut(joined.wire)) return;
-        for (const other of joined.sockets) other.destroy();
+        if (this.#isCut(connection.link)) return;
+        for (const other of connection.sockets) other.destroy();
       });
     }
   }

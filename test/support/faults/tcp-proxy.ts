@@ -15,7 +15,7 @@ export class TcpProxy implements AsyncDisposable {
 
   private constructor(target: string) {
     this.#target = target;
-    this.#server = createServer((client) => this.#join(client));
+    this.#server = createServer((client) => this.#accept(client));
   }
 
   /** Listens on a free port unless one is given. `target` is a URL with host and port. */
@@ -71,7 +71,7 @@ export class TcpProxy implements AsyncDisposable {
     await once(this.#server, "close");
   }
 
-  #join(client: Socket): void {
+  #accept(client: Socket): void {
     this.#accepted += 1;
     if (this.#refusing) {
       client.destroy();

@@ -38,12 +38,12 @@ export interface KafkaOptions extends NodeOptions {
 /** Starts a broker and waits until it is ready. Uses KAFKA_BROKERS instead if that is set and `own` is not. */
 export async function startKafka(options: KafkaOptions = {}): Promise<KafkaServer> {
   const given = process.env.KAFKA_BROKERS;
-  if (given && options.own !== true) return new ForeignKafka(given, "KAFKA_BROKERS");
-  const part = await ensureKafka();
+  if (given && options.own !== true) return new ExternalKafka(given, "KAFKA_BROKERS");
+  const distribution = await ensureKafka();
   const dataDir = options.dataDir ?? temporaryFolder("kafka");
   mkdirSync(dataDir, { recursive: true });
-  const server = new OwnKafka({
-    part,
+  const server = new LocalKafka({
+    distribution,
     options,
     dataDir,
     port: options.port ?? (await freePort()),
@@ -57,15 +57,15 @@ export async function startKafka(options: KafkaOptions = {}): Promise<KafkaServe
  * Creates the JVM's class data sharing archive, which halves the start time of later brokers. This starts and stops a
  * broker once.
  */
-export async function keepClasses(): Promise<void> {
+export async function ensureClassArchive(): Promise<void> {
   if (process.env.KAFKA_BROKERS) return;
-  const part = await ensureKafka();
-  if (part.kind !== "jars" || existsSync(classArchive(part.folder))) return;
-  const making = `${classArchive(part.folder)}.making-${process.pid}`;
-  const broker = await startKafka({ classesTo: making });
+  const distribution = await ensureKafka();
+  if (distribution.kind !== "jars" || existsSync(classArchive(distribution.folder))) return;
+  const temporary = `${classArchive(distribution.folder)}.making-${process.pid}`;
+  const broker = await startKafka({ classesTo: temporary });
   await broker.stop();
   // Another run may have won the race, or this JVM may not support the archive.
-  if (existsSync(making)) renameSync(making, classArchive(part.folder));
+  if (existsSync(temporary)) renameSync(temporary, classArchive(distribution.folder));
 }
 
 /**
@@ -92,10 +92,10 @@ let uniqueTopics = 0;
 
 async function findShared(): Promise<KafkaServer> {
   const published = process.env[SHARED_BROKERS_VARIABLE];
-  return published ? new ForeignKafka(published, SHARED_BROKERS_VARIABLE) : startKafka();
+  return published ? new ExternalKafka(published, SHARED_BROKERS_VARIABLE) : startKafka();
 }
 
-class ForeignKafka implements KafkaServer {
+class ExternalKafka implements KafkaServer {
   readonly brokers: readonly string[];
   readonly #variable: string;
 
@@ -129,22 +129,22 @@ class ForeignKafka implements KafkaServer {
   }
 }
 
-interface OwnParts {
-  readonly part: KafkaDistribution;
+interface LocalKafkaConfig {
+  readonly distribution: KafkaDistribution;
   readonly options: KafkaOptions;
   readonly dataDir: string;
   readonly port: number;
   readonly controllerPort: number;
 }
 
-class OwnKafka implements KafkaServer {
+class LocalKafka implements KafkaServer {
   readonly brokers: readonly string[];
-  readonly #parts: OwnParts;
+  readonly #config: LocalKafkaConfig;
   #process: RunningProcess | undefined;
 
-  constructor(parts: OwnParts) {
-    this.#parts = parts;
-    this.brokers = [`127.0.0.1:${parts.port}`];
+  constructor(config: LocalKafkaConfig) {
+    this.#config = config;
+    this.brokers = [`127.0.0.1:${config.port}`];
   }
 
   createTopic(name: string, options: TopicOptions = {}): Promise<void> {
@@ -153,14 +153,19 @@ class OwnKafka implements KafkaServer {
 
   async restart(): Promise<void> {
     await this.#process?.stop();
-    const { dataDir, part, options } = this.#parts;
-    this.#process = await startKafkaNode({ ...options, part, dataDir, settings: properties(this.#parts) });
+    const { dataDir, distribution, options } = this.#config;
+    this.#process = await startKafkaNode({
+      ...options,
+      distribution,
+      dataDir,
+      settings: properties(this.#config),
+    });
   }
 
   async stop(): Promise<void> {
     await this.#process?.stop();
-    if (this.#parts.options.dataDir === undefined)
-      rmSync(this.#parts.dataDir, { recursive: true, force: true });
+    if (this.#config.options.dataDir === undefined)
+      rmSync(this.#config.dataDir, { recursive: true, force: true });
   }
 
   async kill(): Promise<void> {
@@ -173,7 +178,7 @@ class OwnKafka implements KafkaServer {
 }
 
 /** A combined KRaft broker and controller, with production delays minimized. */
-function properties({ port, controllerPort, options }: OwnParts): Record<string, string> {
+function properties({ port, controllerPort, options }: LocalKafkaConfig): Record<string, string> {
   return {
     "process.roles": "broker,controller",
     "node.id": "1",

@@ -5,15 +5,15 @@ import kafkajs, { type Admin } from "kafkajs";
 import type { KafkaDistribution } from "../deps/programs.js";
 import { TcpProxy } from "../faults/tcp-proxy.ts";
 import { freePort, type RunningProcess, temporaryFolder } from "../process.ts";
-import type { KafkaWires } from "./cluster-network.ts";
+import type { ClusterNetwork } from "./cluster-network.ts";
 import { CLUSTER_ID_DEFAULT, type Settings, startKafkaNode, writeProperties } from "./node.ts";
 
 const HEAP_MIB = 320;
 
 /** State shared by the brokers of one cluster. */
-export interface ClusterParts {
-  readonly part: KafkaDistribution;
-  readonly wires: KafkaWires;
+export interface ClusterContext {
+  readonly distribution: KafkaDistribution;
+  readonly network: ClusterNetwork;
   readonly settings: Settings;
 }
 
@@ -22,39 +22,39 @@ type Ports = Readonly<Record<"client" | "peer" | "peerDoor" | "direct", number>>
 /** One broker of a cluster. It has separate listeners for the client under test, its peers, and the test itself. */
 export class ClusterBroker implements AsyncDisposable {
   readonly id: number;
-  readonly #cluster: ClusterParts;
+  readonly #cluster: ClusterContext;
   readonly #ports: Ports;
   readonly #dataDir: string;
   readonly #bootstrap: TcpProxy;
   #advertised: TcpProxy;
   #process: RunningProcess | undefined;
 
-  private constructor(parts: {
+  private constructor(fields: {
     readonly id: number;
-    readonly cluster: ClusterParts;
+    readonly cluster: ClusterContext;
     readonly ports: Ports;
     readonly dataDir: string;
     readonly bootstrap: TcpProxy;
     readonly advertised: TcpProxy;
   }) {
-    this.id = parts.id;
-    this.#cluster = parts.cluster;
-    this.#ports = parts.ports;
-    this.#dataDir = parts.dataDir;
-    this.#bootstrap = parts.bootstrap;
-    this.#advertised = parts.advertised;
+    this.id = fields.id;
+    this.#cluster = fields.cluster;
+    this.#ports = fields.ports;
+    this.#dataDir = fields.dataDir;
+    this.#bootstrap = fields.bootstrap;
+    this.#advertised = fields.advertised;
   }
 
   /** Sets up the proxies and the data folder. Call restart() to start the process. */
-  static async open(id: number, cluster: ClusterParts): Promise<ClusterBroker> {
-    const { wires } = cluster;
+  static async open(id: number, cluster: ClusterContext): Promise<ClusterBroker> {
+    const { network } = cluster;
     const ports = {
       client: await freePort(),
       peer: await freePort(),
       peerDoor: await freePort(),
       direct: await freePort(),
     };
-    await wires.open({ nodeId: id, port: ports.peerDoor, targetPort: ports.peer });
+    await network.open({ nodeId: id, port: ports.peerDoor, targetPort: ports.peer });
     const advertised = await TcpProxy.start(`http://127.0.0.1:${ports.client}`, { port: await freePort() });
     const bootstrap = await TcpProxy.start(advertised.endpoint);
     const broker = new ClusterBroker({
@@ -85,7 +85,7 @@ export class ClusterBroker implements AsyncDisposable {
   }
 
   /** Runs admin requests against this broker only. kafkajs picks a random broker, so all its sockets are redirected. */
-  async ask<T>(question: (admin: Admin) => Promise<T>): Promise<T> {
+  async withAdmin<T>(work: (admin: Admin) => Promise<T>): Promise<T> {
     const admin = new kafkajs.Kafka({
       brokers: [this.directAddress],
       logLevel: kafkajs.logLevel.NOTHING,
@@ -93,7 +93,7 @@ export class ClusterBroker implements AsyncDisposable {
     }).admin();
     await admin.connect();
     try {
-      return await question(admin);
+      return await work(admin);
     } finally {
       await admin.disconnect();
     }
@@ -102,17 +102,17 @@ export class ClusterBroker implements AsyncDisposable {
   /** Starts the broker, after a SIGTERM if it is running. `settings` apply to this start only. */
   async restart(settings: Settings = {}): Promise<void> {
     await this.#process?.stop();
-    const { client, peer, peerDoor } = this.#ports;
+    const { client, peer, peerDoor: peerProxy } = this.#ports;
     const direct = `DIRECT://${this.directAddress}`;
     this.#process = await startKafkaNode({
-      part: this.#cluster.part,
+      distribution: this.#cluster.distribution,
       dataDir: this.#dataDir,
       heapMiB: HEAP_MIB,
       settings: {
         "process.roles": "broker",
         "node.id": String(this.id),
         listeners: `CLIENT://127.0.0.1:${client},PEER://127.0.0.1:${peer},${direct}`,
-        "advertised.listeners": `CLIENT://${this.address},PEER://127.0.0.1:${peerDoor},${direct}`,
+        "advertised.listeners": `CLIENT://${this.address},PEER://127.0.0.1:${peerProxy},${direct}`,
         "inter.broker.listener.name": "PEER",
         ...this.#cluster.settings,
         ...settings,
@@ -145,7 +145,7 @@ export class ClusterBroker implements AsyncDisposable {
 
   /** Partitions the broker from the controller and its peers. It keeps serving stale metadata to clients. */
   cutFromCluster(): void {
-    this.#cluster.wires.cutOff(this.id);
+    this.#cluster.network.isolate(this.id);
   }
 
   /** Restores all of the broker's links. */
@@ -154,7 +154,7 @@ export class ClusterBroker implements AsyncDisposable {
     if (this.#advertised.isMute) this.#advertised.cut();
     this.#advertised.isMute = false;
     this.#advertised.heal();
-    this.#cluster.wires.heal(this.id);
+    this.#cluster.network.heal(this.id);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -6,7 +6,7 @@ const CLIENT_ID_LENGTH_AT = 12;
 const CLIENT_ID_AT = 14;
 
 /** Node `nodeId` advertises the proxy's `port`, and listens on `targetPort`. */
-export interface Door {
+export interface Route {
   readonly nodeId: number;
   readonly port: number;
   readonly targetPort: number;
@@ -16,26 +16,26 @@ export interface Door {
  * Proxies the traffic between the nodes of a Kafka cluster. All nodes connect from 127.0.0.1, so the caller is
  * identified by the client ID of its first request: `2`, `raft-client-2` or `broker-2-fetcher-0`.
  */
-export class KafkaWires implements AsyncDisposable {
+export class ClusterNetwork implements AsyncDisposable {
   readonly #servers: Server[] = [];
   /** Maps each socket to the node IDs at both ends of its connection. */
   readonly #sockets = new Map<Socket, readonly number[]>();
-  readonly #cutOff = new Set<number>();
+  readonly #isolated = new Set<number>();
 
-  async open(door: Door): Promise<void> {
-    const server = createServer((caller) => this.#greet(caller, door));
+  async open(route: Route): Promise<void> {
+    const server = createServer((caller) => this.#accept(caller, route));
     this.#servers.push(server);
-    await once(server.listen(door.port, "127.0.0.1"), "listening");
+    await once(server.listen(route.port, "127.0.0.1"), "listening");
   }
 
   /** Silently drops all traffic to and from this node. */
-  cutOff(nodeId: number): void {
-    this.#cutOff.add(nodeId);
+  isolate(nodeId: number): void {
+    this.#isolated.add(nodeId);
   }
 
   /** Reconnects the node. Its existing connections are closed, because they have lost bytes. */
   heal(nodeId: number): void {
-    if (!this.#cutOff.delete(nodeId)) return;
+    if (!this.#isolated.delete(nodeId)) return;
     for (const [socket, ends] of this.#sockets) if (ends.includes(nodeId)) socket.destroy();
   }
 
@@ -45,25 +45,25 @@ export class KafkaWires implements AsyncDisposable {
     await Promise.all(closed);
   }
 
-  #greet(caller: Socket, door: Door): void {
-    this.#keep(caller);
+  #accept(caller: Socket, route: Route): void {
+    this.#track(caller);
     let head = Buffer.alloc(0);
     const onHead = (chunk: Buffer): void => {
       head = Buffer.concat([head, chunk]);
       const clientId = clientIdOf(head);
       if (clientId === undefined) return;
       caller.off("data", onHead);
-      const ends = [Number(/\d+/.exec(clientId)?.[0]), door.nodeId];
-      const called = connect(door.targetPort, "127.0.0.1");
-      this.#keep(called);
+      const ends = [Number(/\d+/.exec(clientId)?.[0]), route.nodeId];
+      const called = connect(route.targetPort, "127.0.0.1");
+      this.#track(called);
       this.#link({ from: caller, to: called }, ends);
       this.#link({ from: called, to: caller }, ends);
-      if (this.#isWhole(ends)) called.write(head);
+      if (this.#isConnected(ends)) called.write(head);
     };
     caller.on("data", onHead);
   }
 
-  #keep(socket: Socket): void {
+  #track(socket: Socket): void {
     this.#sockets.set(socket, []);
     socket.setNoDelay(true);
     socket.on("error", () => socket.destroy());
@@ -73,13 +73,13 @@ export class KafkaWires implements AsyncDisposable {
   #link({ from, to }: { readonly from: Socket; readonly to: Socket }, ends: readonly number[]): void {
     this.#sockets.set(from, ends);
     from.on("data", (chunk: Buffer) => {
-      if (this.#isWhole(ends)) to.write(chunk);
+      if (this.#isConnected(ends)) to.write(chunk);
     });
     from.on("close", () => to.destroy());
   }
 
-  #isWhole(ends: readonly number[]): boolean {
-    return !ends.some((nodeId) => this.#cutOff.has(nodeId));
+  #isConnected(ends: readonly number[]): boolean {
+    return !ends.some((nodeId) => this.#isolated.has(nodeId));
   }
 }
 

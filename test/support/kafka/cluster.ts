@@ -3,7 +3,7 @@ import { ensureKafka } from "../deps/programs.js";
 import { eventually, freePort, temporaryFolder } from "../process.ts";
 import { createTopic, type TopicOptions } from "./broker.ts";
 import { ClusterBroker } from "./cluster-broker.ts";
-import { KafkaWires } from "./cluster-network.ts";
+import { ClusterNetwork } from "./cluster-network.ts";
 import { READY_TIMEOUT_MS, type Settings, startKafkaNode } from "./node.ts";
 
 const CONTROLLER_ID = 100;
@@ -43,32 +43,32 @@ export interface KafkaCluster extends AsyncDisposable {
 export async function startKafkaCluster(
   options: { readonly settings?: Settings } = {},
 ): Promise<KafkaCluster> {
-  const part = await ensureKafka();
+  const distribution = await ensureKafka();
   await using stack = new AsyncDisposableStack();
-  const wires = stack.use(new KafkaWires());
+  const network = stack.use(new ClusterNetwork());
 
-  const door = { nodeId: CONTROLLER_ID, port: await freePort(), targetPort: await freePort() };
-  await wires.open(door);
+  const route = { nodeId: CONTROLLER_ID, port: await freePort(), targetPort: await freePort() };
+  await network.open(route);
   const settings = {
     ...SETTINGS,
-    "controller.quorum.voters": `${CONTROLLER_ID}@127.0.0.1:${door.port}`,
+    "controller.quorum.voters": `${CONTROLLER_ID}@127.0.0.1:${route.port}`,
     ...options.settings,
   };
   const controller = await startKafkaNode({
-    part,
+    distribution,
     dataDir: temporaryFolder("controller"),
     heapMiB: CONTROLLER_HEAP_MIB,
     settings: {
       "process.roles": "controller",
       "node.id": String(CONTROLLER_ID),
-      listeners: `CONTROLLER://127.0.0.1:${door.targetPort}`,
-      "advertised.listeners": `CONTROLLER://127.0.0.1:${door.port}`,
+      listeners: `CONTROLLER://127.0.0.1:${route.targetPort}`,
+      "advertised.listeners": `CONTROLLER://127.0.0.1:${route.port}`,
       ...settings,
     },
   });
   stack.defer(async () => void (await controller.kill()));
   const open = async (id: number): Promise<ClusterBroker> =>
-    stack.use(await ClusterBroker.open(id, { part, wires, settings }));
+    stack.use(await ClusterBroker.open(id, { distribution, network, settings }));
   const brokers = [await open(1), await open(2), await open(3)] as const;
   await Promise.all(brokers.map((broker) => broker.restart()));
   const direct = brokers.map(({ directAddress }) => directAddress);
@@ -84,8 +84,8 @@ export async function startKafkaCluster(
 }
 
 async function settled(brokers: readonly ClusterBroker[]): Promise<void> {
-  const ask = (broker: ClusterBroker): Promise<void> =>
-    broker.ask(async (admin) => {
+  const check = (broker: ClusterBroker): Promise<void> =>
+    broker.withAdmin(async (admin) => {
       assert.equal((await admin.describeCluster()).brokers.length, brokers.length, "A broker is missing");
       for (const { name, partitions } of (await admin.fetchTopicMetadata()).topics) {
         for (const { partitionId, leader, replicas, isr } of partitions) {
@@ -95,5 +95,5 @@ async function settled(brokers: readonly ClusterBroker[]): Promise<void> {
       }
     });
   // A broker that was partitioned may still have stale metadata, so check each one.
-  await eventually(() => Promise.all(brokers.map(ask)), { timeoutMs: READY_TIMEOUT_MS, intervalMs: 500 });
+  await eventually(() => Promise.all(brokers.map(check)), { timeoutMs: READY_TIMEOUT_MS, intervalMs: 500 });
 }

@@ -27,7 +27,7 @@ export interface NodeOptions {
 }
 
 export interface KafkaNode extends NodeOptions {
-  readonly part: KafkaDistribution;
+  readonly distribution: KafkaDistribution;
   /** Holds server.properties, kafka.log and the `data` folder. */
   readonly dataDir: string;
   readonly settings: Settings;
@@ -47,7 +47,7 @@ export async function startKafkaNode(node: KafkaNode): Promise<RunningProcess> {
     stopTimeoutMs: node.classesTo === undefined ? STOP_TIMEOUT_MS : READY_TIMEOUT_MS,
     logFile: path.join(node.dataDir, "kafka.log"),
     ...(node.signal === undefined ? {} : { signal: node.signal }),
-    ...(node.part.kind === "image"
+    ...(node.distribution.kind === "image"
       ? { sendKill: () => void execFileSync("docker", ["kill", named.container]) }
       : {}),
   });
@@ -77,11 +77,15 @@ async function format(node: NamedNode, file: string): Promise<void> {
 }
 
 function command(node: NamedNode, main: string, args: readonly string[]): [string, string[]] {
-  const { part, dataDir, jvm, container } = node;
+  const { distribution, dataDir, jvm, container } = node;
   const heap = `-Xmx${node.heapMiB ?? (jvm === "full" ? 1024 : 512)}m`;
-  if (part.kind === "jars") {
-    const flags = [heap, ...(jvm === "full" ? [] : QUICK_JVM), ...classes(node, { main, jars: part.folder })];
-    return ["java", [...flags, "-cp", path.join(part.folder, "*"), main, ...args]];
+  if (distribution.kind === "jars") {
+    const flags = [
+      heap,
+      ...(jvm === "full" ? [] : QUICK_JVM),
+      ...classes(node, { main, jars: distribution.folder }),
+    ];
+    return ["java", [...flags, "-cp", path.join(distribution.folder, "*"), main, ...args]];
   }
   const docker = [
     "run",
@@ -96,7 +100,7 @@ function command(node: NamedNode, main: string, args: readonly string[]): [strin
   const user =
     process.getuid === undefined ? [] : ["--user", `${process.getuid()}:${process.getgid?.() ?? 0}`];
   const java = ["--env", `KAFKA_HEAP_OPTS=${heap}`, "--env", `LOG_DIR=${dataDir}`];
-  const entry = ["--entrypoint", "/opt/kafka/bin/kafka-run-class.sh", part.image, main, ...args];
+  const entry = ["--entrypoint", "/opt/kafka/bin/kafka-run-class.sh", distribution.image, main, ...args];
   return ["docker", [...docker, ...user, ...java, ...entry]];
 }
 

@@ -48,7 +48,7 @@ export function runScript(
   const directives = parseScript(file, readFileSync(file, "utf8"));
   assert.ok(directives.length > 0, `${file} has no directives`);
   for (const directive of directives) {
-    const output = ran(directive, run);
+    const output = runDirective(directive, run);
     const actual = output === "" || output.endsWith("\n") ? output : `${output}\n`;
     if (view(actual) === view(directive.expected)) continue;
     assert.equal(view(actual), view(directive.expected), difference(directive, actual));
@@ -83,7 +83,7 @@ export function argValues(directive: Directive, key: string): readonly string[] 
   return directive.args.find((arg) => arg.key === key)?.values;
 }
 
-function ran(directive: Directive, run: (directive: Directive) => string): string {
+function runDirective(directive: Directive, run: (directive: Directive) => string): string {
   try {
     return run(directive);
   } catch (error) {

@@ -11,7 +11,7 @@ export interface ListImage {
   readonly confState: ConfState;
 }
 
-const NOBODY: ConfState = {
+const EMPTY_CONF_STATE: ConfState = {
   voters: [],
   votersOutgoing: [],
   learners: [],
@@ -19,7 +19,7 @@ const NOBODY: ConfState = {
   autoLeave: false,
 };
 
-export const EMPTY_LIST: ListImage = { index: 0, term: 0, values: [], confState: NOBODY };
+export const EMPTY_LIST: ListImage = { index: 0, term: 0, values: [], confState: EMPTY_CONF_STATE };
 
 /**
  * A minimal state machine that appends values to a list. A normal entry is an 8-byte request ID and a value. A

@@ -25,7 +25,7 @@ export interface MemberDisk {
 }
 
 /** A member's interface to the test network. */
-export interface MemberPort {
+export interface NetworkLink {
   send(message: Message): void;
   appliedEntry(member: RaftMember, entry: Entry): void;
   /** The contents of the snapshots created so far, by index. */
@@ -44,15 +44,15 @@ export class RaftMember {
   isApplyingSlow = false;
   /** Whether a snapshot is available when the core requests one. */
   hasSnapshot = true;
-  readonly #port: MemberPort;
+  readonly #network: NetworkLink;
   readonly #options: RaftOptions;
   #writes: Write[] = [];
   #committed: Entry[] = [];
 
-  constructor(id: bigint, disk: MemberDisk, options: Omit<RaftOptions, "snapshot">, port: MemberPort) {
+  constructor(id: bigint, disk: MemberDisk, options: Omit<RaftOptions, "snapshot">, network: NetworkLink) {
     this.id = id;
     this.disk = disk;
-    this.#port = port;
+    this.#network = network;
     this.#options = { ...options, snapshot: () => this.#makeSnapshot() };
     this.core = this.#start();
   }
@@ -66,7 +66,7 @@ export class RaftMember {
   }
 
   take({ messages, readStates, write, committed }: Ready): void {
-    for (const message of messages) this.#port.send(message);
+    for (const message of messages) this.#network.send(message);
     this.readStates.push(...readStates);
     if (write !== undefined) this.#writes.push(write);
     this.#committed.push(...committed);
@@ -127,12 +127,12 @@ export class RaftMember {
     const own = write.responses.filter(({ to }) => to === this.id);
     for (const message of own) this.core.step(message);
     this.core.persisted(write);
-    for (const message of write.responses) if (message.to !== this.id) this.#port.send(message);
+    for (const message of write.responses) if (message.to !== this.id) this.#network.send(message);
   }
 
   #install({ term, index, confState }: SnapshotMeta): void {
     const { disk } = this;
-    const state = this.#port.snapshots.get(index);
+    const state = this.#network.snapshots.get(index);
     if (state === undefined) throw new Error(`Cannot install snapshot ${index}: it was never made`);
     disk.compacted = { term, index };
     disk.entries = [];
@@ -149,7 +149,7 @@ export class RaftMember {
       disk.state = [...disk.state, Buffer.from(entry.data).toString()];
     }
     disk.applied = entry.index;
-    this.#port.appliedEntry(this, entry);
+    this.#network.appliedEntry(this, entry);
     this.core.applied(entry.index);
   }
 
@@ -157,7 +157,7 @@ export class RaftMember {
     const { applied: index, compacted, entries, confState, state } = this.disk;
     const term = index === compacted.index ? compacted.term : entries[index - compacted.index - 1]?.term;
     if (!this.hasSnapshot || term === undefined) return undefined;
-    this.#port.snapshots.set(index, state);
+    this.#network.snapshots.set(index, state);
     return { term, index, confState };
   }
 }

@@ -46,7 +46,7 @@ export interface RaftNetworkOptions {
 }
 
 /** "hold" delays the message until {@link RaftNetwork.release}. */
-export type Fate = "deliver" | "drop" | "hold";
+export type MessageAction = "deliver" | "drop" | "hold";
 
 /** settle() fails after this many rounds. */
 const ROUNDS_MAX = 10_000;
@@ -63,7 +63,7 @@ export class RaftNetwork {
   readonly limits: RaftLimits;
   readonly policy: RaftPolicy;
   /** Decides what happens to each message on a link that is not cut. */
-  fateOf: (message: Message) => Fate = () => "deliver";
+  actionFor: (message: Message) => MessageAction = () => "deliver";
   readonly #confState: ConfState;
   readonly #snapshots = new Map<number, readonly string[]>();
   readonly #appliedAt = new Map<number, string>();
@@ -85,7 +85,7 @@ export class RaftNetwork {
   join(id: bigint, start: DiskStart = {}): RaftMember {
     const { limits, policy } = this;
     const random = { next: () => 0.999, uint64: () => ++this.#ids };
-    const member = new RaftMember(id, diskOf(start, this.#confState), { limits, policy, random }, this.#port);
+    const member = new RaftMember(id, diskOf(start, this.#confState), { limits, policy, random }, this.#link);
     this.members.set(id, member);
     return member;
   }
@@ -157,7 +157,7 @@ export class RaftNetwork {
   /** Restores all links and resets `actionFor`. */
   heal(): void {
     this.#cut.clear();
-    this.fateOf = () => "deliver";
+    this.actionFor = () => "deliver";
   }
 
   /** Queues the held messages for the next step, and returns them. */
@@ -190,13 +190,13 @@ export class RaftNetwork {
     this.sent.length = 0;
   }
 
-  readonly #port = {
+  readonly #link = {
     snapshots: this.#snapshots,
     send: (message: Message) => {
       this.sent.push(message);
-      const fate = this.#cut.has(`${message.from} ${message.to}`) ? "drop" : this.fateOf(message);
-      if (fate === "hold") this.#held.push(message);
-      else if (fate === "deliver") this.#queue.push(message);
+      const action = this.#cut.has(`${message.from} ${message.to}`) ? "drop" : this.actionFor(message);
+      if (action === "hold") this.#held.push(message);
+      else if (action === "deliver") this.#queue.push(message);
     },
     appliedEntry: (member: RaftMember, { index, term, data }: Entry) => {
       const text = `${term} ${Buffer.from(data).toString("hex")}`;

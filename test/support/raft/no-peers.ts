@@ -23,7 +23,7 @@ export const NO_SNAPSHOTS: SnapshotStore = {
 };
 
 /** The bootstrap entries of a cluster with these voters. */
-export function firstEntries(voters: readonly bigint[]): Entry[] {
+export function bootstrapEntries(voters: readonly bigint[]): Entry[] {
   return voters.map((id, position) => ({
     term: 1,
     index: position + 1,

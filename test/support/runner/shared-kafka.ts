@@ -1,10 +1,10 @@
-import { type KafkaServer, keepClasses, publishSharedKafka, startKafka } from "../kafka/broker.ts";
+import { ensureClassArchive, type KafkaServer, publishSharedKafka, startKafka } from "../kafka/broker.ts";
 
 let kafka: KafkaServer | undefined;
 
 /** Runs once before the test files of `npm test`, in the process that starts them. */
 export async function globalSetup(): Promise<void> {
-  await keepClasses();
+  await ensureClassArchive();
   kafka = await startKafka();
   publishSharedKafka(kafka);
 }

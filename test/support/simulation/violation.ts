@@ -11,7 +11,7 @@ export class Violation extends Error {
 }
 
 /** Throws a Violation unless `holds` is true. */
-export function hold(invariant: string, holds: boolean, detail: () => string): asserts holds {
+export function checkInvariant(invariant: string, holds: boolean, detail: () => string): asserts holds {
   if (!holds) throw new Violation(invariant, detail());
 }
 

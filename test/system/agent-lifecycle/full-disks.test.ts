@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { inNamespace, must } from "../../support/namespace.ts";
+import { inNamespace, mustRun } from "../../support/namespace.ts";
 import { eventually } from "../../support/process.ts";
 import { LifeFixture, PATIENCE } from "./life-fixture.ts";
 
@@ -11,10 +11,10 @@ const LINES = Array.from({ length: 3000 }, (_, at) => `line ${at} ${"x".repeat(3
 /** Mounts a small tmpfs. Returns a function that enlarges it. */
 function smallDisk(fixture: LifeFixture, name: string, options = "size=64k"): () => void {
   mkdirSync(fixture.path(name), { recursive: true });
-  must("mount", "-t", "tmpfs", "-o", options, "none", fixture.path(name));
+  mustRun("mount", "-t", "tmpfs", "-o", options, "none", fixture.path(name));
   fixture.owned.defer(() => void spawnSync("umount", ["--lazy", fixture.path(name)]));
   return () =>
-    must("mount", "--options-mode=ignore", "-o", "remount,size=10m,nr_inodes=1000", fixture.path(name));
+    mustRun("mount", "--options-mode=ignore", "-o", "remount,size=10m,nr_inodes=1000", fixture.path(name));
 }
 
 inNamespace(import.meta.filename, () => {
@@ -69,7 +69,7 @@ inNamespace(import.meta.filename, () => {
     test("a disk can be unmounted while its files are in excludePaths, and reading resumes afterwards", async () => {
       await using fixture = await LifeFixture.open();
       for (const folder of ["disk", "log/mount"]) mkdirSync(fixture.path(folder));
-      const mount = () => must("mount", "--bind", fixture.path("disk"), fixture.path("log/mount"));
+      const mount = () => mustRun("mount", "--bind", fixture.path("disk"), fixture.path("log/mount"));
       fixture.owned.defer(() => void spawnSync("umount", ["--lazy", fixture.path("log/mount")]));
       mount();
       const entry = { topic: "t", path: "log/**/*.log" };
@@ -78,7 +78,7 @@ inNamespace(import.meta.filename, () => {
       await fixture.startAgent();
       await fixture.arrives("t", ["1"]);
       await fixture.put("web", { ...entry, excludePaths: [fixture.path("log/mount/**")] });
-      await eventually(() => must("umount", fixture.path("log/mount")), PATIENCE);
+      await eventually(() => mustRun("umount", fixture.path("log/mount")), PATIENCE);
       fixture.write("2", "disk/a.log");
       mount();
       await fixture.put("web", entry);

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { isFolderLocked } from "../../../base/fs/folder-lock.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { checkWritten } from "../../simulation/file-input/written-accounts.ts";
-import { inNamespace, must } from "../../support/namespace.ts";
+import { inNamespace, mustRun } from "../../support/namespace.ts";
 import { eventually, startProcess } from "../../support/process.ts";
 import { LifeFixture, PATIENCE } from "./life-fixture.ts";
 
@@ -22,12 +22,13 @@ async function newHost(fixture: LifeFixture): Promise<Host> {
     await startProcess("unshare", ["--net", "sh", "-c", "echo up; exec sleep 300"], { readyLine: "up" }),
   );
   const enter = ["-t", `${pid}`, "-n"];
-  must("ip", "link", "add", `h${pid}`, "type", "veth", "peer", "name", "eth0", "netns", `${pid}`);
-  must("ip", "link", "set", `h${pid}`, "master", "br0", "up");
-  for (const card of ["lo", "eth0"]) must("nsenter", ...enter, "ip", "link", "set", card, "up");
+  mustRun("ip", "link", "add", `h${pid}`, "type", "veth", "peer", "name", "eth0", "netns", `${pid}`);
+  mustRun("ip", "link", "set", `h${pid}`, "master", "br0", "up");
+  for (const card of ["lo", "eth0"]) mustRun("nsenter", ...enter, "ip", "link", "set", card, "up");
   return {
     within: ["nsenter", ...enter],
-    address: (verb, address) => must("nsenter", ...enter, "ip", "addr", verb, `${address}/24`, "dev", "eth0"),
+    address: (verb, address) =>
+      mustRun("nsenter", ...enter, "ip", "addr", verb, `${address}/24`, "dev", "eth0"),
   };
 }
 
@@ -52,9 +53,9 @@ function records(fixture: LifeFixture, topic: string, count: number): Promise<{ 
 }
 
 inNamespace(import.meta.filename, () => {
-  must("ip", "link", "add", "br0", "address", "02:00:00:00:00:01", "type", "bridge");
-  must("ip", "addr", "add", `${STORE_HOST}/24`, "dev", "br0");
-  must("ip", "link", "set", "br0", "up");
+  mustRun("ip", "link", "add", "br0", "address", "02:00:00:00:00:01", "type", "bridge");
+  mustRun("ip", "addr", "add", `${STORE_HOST}/24`, "dev", "br0");
+  mustRun("ip", "link", "set", "br0", "up");
 
   suite("agent identity", { concurrency: 3 }, () => {
     test("an agent whose address changes keeps running, reports it, and keeps its file IDs under the new config", async () => {

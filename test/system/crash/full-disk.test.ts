@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { CodedError } from "../../../base/errors.ts";
 import { LmdbBackend } from "../../../store/backend/lmdb-backend.ts";
 import { below, forSeeds, pick } from "../../simulation/fuzz/seeds.ts";
-import { inNamespace, must } from "../../support/namespace.ts";
+import { inNamespace, mustRun } from "../../support/namespace.ts";
 import { runBin, temporaryFolder } from "../../support/process.ts";
 import { BackendHistory, contentHash } from "./backend-history.ts";
 import { READY, StoreFixture } from "./store-fixture.ts";
@@ -18,7 +18,7 @@ const MIB = 1024 * KIB;
 function smallDisk(bytes: number) {
   const folder = temporaryFolder("full");
   const filler = join(folder, "filler");
-  must("mount", "-t", "tmpfs", "-o", `size=${bytes}`, "none", folder);
+  mustRun("mount", "-t", "tmpfs", "-o", `size=${bytes}`, "none", folder);
   return {
     folder,
     leave(freeBytes: number): void {

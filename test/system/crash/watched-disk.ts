@@ -1,6 +1,6 @@
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "../../support/namespace.ts";
+import { mustRun } from "../../support/namespace.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 const HEAD_BYTES = 24;
@@ -17,7 +17,7 @@ export interface DiskEvent {
 export function watchedDiskEnv(path: string): Readonly<Record<string, string>> {
   const library = join(temporaryFolder("watched-disk"), "watched-disk.so");
   const source = join(import.meta.dirname, "watched-disk.c");
-  must("cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", library, source, "-ldl");
+  mustRun("cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", library, source, "-ldl");
   return { LD_PRELOAD: library, WATCHED_PATH: path };
 }
 

@@ -15,7 +15,7 @@ import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import type { SinkOptions } from "../../../logagent/outputs/options.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { Certificates } from "../../support/certificates.ts";
-import { inNamespace, must } from "../../support/namespace.ts";
+import { inNamespace, mustRun } from "../../support/namespace.ts";
 import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { FakeCluster } from "../../unit/logagent/outputs/kafka/fake-cluster.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
@@ -36,7 +36,7 @@ inNamespace(import.meta.filename, () => {
   etc("nsswitch.conf", "hosts: files dns\n");
   etc("host.conf", "multi on\n");
   for (const name of ["resolv.conf", "hosts", "nsswitch.conf", "host.conf"])
-    must("mount", "--bind", path.join(folder, name), `/etc/${name}`);
+    mustRun("mount", "--bind", path.join(folder, name), `/etc/${name}`);
   startNameServers();
 
   test("with a silent first name server, logctl, the doctor and the sink connect by name", async () => {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { command } from "../../../logagent/diagnostics/checks/format.ts";
 import { Practice } from "../../e2e/doctor/practice.ts";
 import { startLogstore } from "../../support/harness.ts";
-import { inNamespace, must } from "../../support/namespace.ts";
+import { inNamespace, mustRun } from "../../support/namespace.ts";
 
 inNamespace(import.meta.filename, () => {
   test("logagent doctor uses the running agent's capabilities, mounts, limits and environment, not root's", async () => {
@@ -46,14 +46,14 @@ inNamespace(import.meta.filename, () => {
   test("logagent doctor detects a data folder that is read-only and short of inodes", async () => {
     const practice = new Practice("http://127.0.0.1:1");
     mkdirSync(practice.dataDir);
-    must("mount", "-t", "tmpfs", "-o", "size=200m,nr_inodes=4,ro", "none", practice.dataDir);
+    mustRun("mount", "-t", "tmpfs", "-o", "size=200m,nr_inodes=4,ro", "none", practice.dataDir);
     try {
       const report = await practice.doctor();
       report.has("data", "failed", /read-only mount/);
       await practice.sh(report.has("disk", "failed", /200 MiB and 3 inodes/).commands);
       report.has("store", "failed", /ECONNREFUSED/);
     } finally {
-      must("umount", practice.dataDir);
+      mustRun("umount", practice.dataDir);
     }
   });
 });

@@ -1,5 +1,5 @@
 import type { Checkpoint } from "../../../../logagent/state/checkpoints/checkpoint.ts";
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import type { Arrivals } from "../arrivals.ts";
 import { hasReusedNumber, isBackWithoutBirth, isRenumberedAndMoved } from "../exceptions.ts";
 import type { Facts } from "../facts.ts";
@@ -64,7 +64,7 @@ export class CommitInvariants implements LogJudge {
       this.#enter({ id: file.id, path: file.path, from, to, bytes, isUnproven: false });
     const offsets = this.#offsets(positions);
     for (const [id, to] of new Map(parcels.map(({ file, to }) => [file.id, to])))
-      hold(
+      checkInvariant(
         "lines are committed with their position",
         offsets.get(id) === to,
         () => `${id} to ${to}: ${offsets.get(id)}`,
@@ -72,13 +72,13 @@ export class CommitInvariants implements LogJudge {
     for (const [id, offset] of offsets) {
       const isSettled =
         offset === 0 || ids.contentsOf(id, world.contents).some(({ settled }) => settled.has(0, offset));
-      hold("a position says only what is committed", isSettled, () => `${id}: ${offset}`);
+      checkInvariant("a position says only what is committed", isSettled, () => `${id}: ${offset}`);
     }
     for (const commit of this.#commits) {
       const offset = offsets.get(commit.id);
       if (offset === undefined) continue;
       commit.isUnproven &&= offset < commit.to;
-      hold(
+      checkInvariant(
         "a position says all that is committed",
         commit.isUnproven || offset >= commit.to,
         () => `${commit.id} to ${commit.to}: ${offset}`,
@@ -108,7 +108,7 @@ export class CommitInvariants implements LogJudge {
       text(this.#offsets(positions)),
       text([...records].map(({ id, offset }) => [id, offset])),
     ];
-    hold("the topic has what the checkpoints have", topic === cache, () => `${topic} and ${cache}`);
+    checkInvariant("the topic has what the checkpoints have", topic === cache, () => `${topic} and ${cache}`);
   }
 
   #enter(commit: Commit): void {
@@ -122,7 +122,7 @@ export class CommitInvariants implements LogJudge {
       );
       const told = () =>
         `${id}:${begin} to ${end} after ${before.map((one) => `${one.id}:${one.from}`).join(", ")}`;
-      hold("an id has each offset once", other.id !== id, told);
+      checkInvariant("an id has each offset once", other.id !== id, told);
       const holders = this.#facts.world.contents.filter((content) => content.holds(bytes, begin));
       const isCutUnknown = before.every((one) => !(this.#cutBefore.get(id) ?? this.#cutIds).has(one.id));
       const isExcused =
@@ -137,7 +137,11 @@ export class CommitInvariants implements LogJudge {
         holders.some((one) => one.hasMoved && isRenumberedAndMoved(one)) ||
         holders.some((one) => one.isCopy && hasReusedNumber(one, this.#facts.world.contents)) ||
         (isCutUnknown && isCopyOfVanished(holders, this.#facts));
-      hold("a reader sees each line once", before.length < timesWritten(holders, end) || isExcused, told);
+      checkInvariant(
+        "a reader sees each line once",
+        before.length < timesWritten(holders, end) || isExcused,
+        told,
+      );
     }
     this.#commits.push(commit);
   }
@@ -151,7 +155,7 @@ export class CommitInvariants implements LogJudge {
         readonly file?: { readonly id: string; readonly offset: number; readonly cutBy?: string };
       };
       if (file === undefined) continue;
-      hold("a content has one position", !offsets.has(file.id), () => file.id);
+      checkInvariant("a content has one position", !offsets.has(file.id), () => file.id);
       offsets.set(file.id, file.offset);
       if (!this.#cutBefore.has(file.id)) this.#cutBefore.set(file.id, cutSoFar);
       if (file.cutBy !== undefined) this.#cutIds.add(file.id);

@@ -1,6 +1,6 @@
 import { ALONE_MS } from "../../../../logagent/state/positions/sessions.ts";
 import type { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { ProcessClock } from "../../shared/world-clock.ts";
 import type { AgentLife, ModelEntry } from "../agent-life.ts";
 import type { Content } from "../content.ts";
@@ -81,7 +81,7 @@ export class OnceLives extends Lives {
     await super.start();
     const isStandingBack = () => this.#once?.parts.producer.state.kind === "closed";
     for (let waitedMs = 0; isStandingBack(); waitedMs += WAIT_STEP_MS) {
-      hold("an agent that is alone starts anew", waitedMs <= 2 * ALONE_MS, () => `${waitedMs} ms`);
+      checkInvariant("an agent that is alone starts anew", waitedMs <= 2 * ALONE_MS, () => `${waitedMs} ms`);
       this.#options.clock.advance(WAIT_STEP_MS);
       await this.current?.rest();
     }

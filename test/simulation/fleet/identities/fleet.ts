@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Random } from "../../../../base/random.ts";
 import { seededRandom } from "../../../../base/random.ts";
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { History } from "../store/history.ts";
 import type { Server } from "./server.ts";
 import type { Environment } from "./sim-agent.ts";
@@ -57,7 +57,7 @@ export class Fleet implements Environment {
       (error) => this.failed(error),
     );
     for (let seconds = 0; this.agents.has(agent); seconds += 1) {
-      hold("an agent stops when it is told to", seconds < 15, () => agent.server.name);
+      checkInvariant("an agent stops when it is told to", seconds < 15, () => agent.server.name);
       await this.pass(1);
     }
   }
@@ -76,11 +76,11 @@ export class Fleet implements Environment {
 
   shipped({ pos, server, sender }: Parameters<Environment["shipped"]>[0]): void {
     const owner = this.#owners.get(pos) ?? server;
-    hold("a pos has one owner", owner === server, () => `${pos}: ${owner.name} and ${server.name}`);
+    checkInvariant("a pos has one owner", owner === server, () => `${pos}: ${owner.name} and ${server.name}`);
     this.#owners.set(pos, server);
     if (sender.partitionBy === "127.0.0.1" || server.hadTwoAgents || server.hasMoved) return;
     const before = this.#partitions.get(server) ?? sender.partitionBy;
-    hold(
+    checkInvariant(
       "a machine keeps its partitions",
       before === sender.partitionBy,
       () => `${server.name}: ${before}, then ${sender.partitionBy}`,

@@ -1,7 +1,7 @@
 import type { AgentReport } from "../../../../ctl/fleet/agents/report.ts";
 import { fleetReport } from "../../../../ctl/fleet/agents/report.ts";
 import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { configKey } from "./events.ts";
 import type { Fleet } from "./fleet.ts";
 import type { SimAgent } from "./sim-agent.ts";
@@ -22,7 +22,7 @@ export function runningOf({ member, tasks }: SimAgent): Running {
 export function checkSettled(fleet: Fleet): void {
   const rows = fleetReport("/logagent", fleet.store.below("/logagent/"), fleet.clock.wallMs());
   const living = rows.filter(({ status }) => status !== undefined);
-  hold("the store shows each agent once", living.length === fleet.agents.size, () =>
+  checkInvariant("the store shows each agent once", living.length === fleet.agents.size, () =>
     living.map(({ id, status }) => `${id} ${status?.instance?.host}`).join(),
   );
   for (const agent of fleet.agents) {
@@ -37,18 +37,22 @@ function checkIdentity(agent: SimAgent, fleet: Fleet): void {
   const { ip = "" } = runningOf(agent);
   const describe = () => `${server.name} at ${server.address} goes by ${ip}`;
   if (server.ip !== "auto") {
-    hold("a written identity stays", ip === server.ip, describe);
+    checkInvariant("a written identity stays", ip === server.ip, describe);
     return;
   }
   const hasConfig = topicIn(fleet, ip) !== undefined || member.session?.config.state.storeIsOlder === true;
-  hold("only a config keeps a machine from its address", ip === server.address || hasConfig, describe);
+  checkInvariant(
+    "only a config keeps a machine from its address",
+    ip === server.address || hasConfig,
+    describe,
+  );
   const hasOwnList = ![undefined, "refused"].includes(topicIn(fleet, server.address ?? ""));
-  hold(
+  checkInvariant(
     "a machine follows the config of its address",
     ip === server.address || (ip === LOOPBACK && topicIn(fleet, ip) !== undefined) || !hasOwnList,
     describe,
   );
-  hold(
+  checkInvariant(
     "a config under the loopback address is run",
     !server.hasProxy ||
       hasConfig ||
@@ -64,15 +68,15 @@ function checkList(agent: SimAgent, fleet: Fleet): void {
   const { storeIsOlder, failed } = agent.member.session?.config.state ?? NO_CONFIG;
   const named = topicIn(fleet, ip);
   const describe = () => `${agent.server.name} as ${ip} runs ${topic}, the store has ${named}`;
-  hold("a refusal is told", (named === "refused") === (failed !== undefined), describe);
+  checkInvariant("a refusal is told", (named === "refused") === (failed !== undefined), describe);
   const mayKeep =
     named === "refused" ||
     (named === undefined &&
       storeIsOlder &&
       topic !== undefined &&
       fleet.store.get(`/.logagent/seen${configKey(ip)}`) === undefined);
-  hold("a machine runs the list that the store names", topic === named || mayKeep, describe);
-  hold(
+  checkInvariant("a machine runs the list that the store names", topic === named || mayKeep, describe);
+  checkInvariant(
     "a list runs under its own identity",
     agent.tasks.every(({ entry, sender }) => sender.ip === ip && entry.topic.startsWith(`${ip}_`)),
     describe,
@@ -86,9 +90,9 @@ function checkStatus(agent: SimAgent, fleet: Fleet, rows: readonly AgentReport[]
   const flags = row?.status?.flags ?? [];
   const describe = () =>
     `${server.name} at ${server.address} as ${ip}: ${row?.state} ${row?.configState} ${flags}`;
-  hold("its status is up to date", row !== undefined && row.configState !== "waiting", describe);
+  checkInvariant("its status is up to date", row !== undefined && row.configState !== "waiting", describe);
   const isShared = [...fleet.agents].some((other) => other !== agent && runningOf(other).ip === ip);
-  hold(
+  checkInvariant(
     "all who share an identity are told, and nobody else",
     isShared === flags.some((flag) => /^identity-(contested|conflict)$/.test(flag)),
     describe,
@@ -96,7 +100,7 @@ function checkStatus(agent: SimAgent, fleet: Fleet, rows: readonly AgentReport[]
   if (server.ip !== "auto" || ip === server.address || ip === LOOPBACK) return;
   const reportsChange = ({ findings }: AgentReport) =>
     findings.some(({ problem }) => problem.includes(`is now ${server.address}. It goes on as ${ip}`));
-  hold(
+  checkInvariant(
     "both addresses show the change",
     [ip, server.address].every((id) => rows.some((one) => one.id === id && reportsChange(one))),
     describe,

@@ -1,5 +1,5 @@
 import { errorMessage } from "../../../../base/errors.ts";
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { History } from "../store/history.ts";
 import { configKey, EVENTS, fillStore, freeAddress } from "./events.ts";
 import { Fleet } from "./fleet.ts";
@@ -87,7 +87,7 @@ async function checkLossOfAllKeys(fleet: Fleet): Promise<void> {
   for (const agent of fleet.agents) {
     const { topic } = runningOf(agent);
     const expected = isDeletion ? undefined : before.get(agent.server);
-    hold(
+    checkInvariant(
       "a deletion stops the tasks, and a lost store does not",
       topic === expected,
       () => `${agent.server.name} runs ${topic}, expected ${expected}`,

@@ -9,7 +9,7 @@ import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import type { Sender } from "../../../../logagent/runtime/task.ts";
 import { NO_BYTES } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { agentView, taskStatus } from "../../../unit/logagent/control/status/task-status.ts";
 import type { History } from "../store/history.ts";
 import { StoreLink } from "../store/store-link.ts";
@@ -67,7 +67,7 @@ export class SimAgent {
     const supervisor = newSupervisor(tasks, { clock, random });
     const renewIds = checkpoints.renewIds.bind(checkpoints);
     checkpoints.renewIds = () => {
-      hold("no task runs while ids are renewed", tasks.size === 0, () => server.name);
+      checkInvariant("no task runs while ids are renewed", tasks.size === 0, () => server.name);
       renewIds();
     };
     const link = new StoreLink({
@@ -119,7 +119,7 @@ export class SimAgent {
 
   ship(): void {
     const { checkpoints, fleet, server } = this.#parts;
-    hold("a line has one task", this.tasks.length <= 1, () => server.name);
+    checkInvariant("a line has one task", this.tasks.length <= 1, () => server.name);
     const [task] = this.tasks;
     if (task === undefined) return;
     const { path, topic } = task.entry;

@@ -1,4 +1,4 @@
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import type { Commit } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
 import type { Host } from "./host.ts";
@@ -46,7 +46,7 @@ export class GateInvariants {
       store.get(key) !== undefined || (this.#goneAtMs.get(key) ?? Number.NaN) > now.atMs - READ_AGE_MS_MAX;
     const isTried = hosts.some((host) => isReached(host, to) && isAlive(`${PREFIX}/${host.ip}/status`));
     const isStale = this.#world.storeOutageEndMs > now.atMs - READ_AGE_MS_MAX;
-    hold("a step reaches a living host", isTried || isStale, () => `${to.percent}%`);
+    checkInvariant("a step reaches a living host", isTried || isStale, () => `${to.percent}%`);
     this.#stepAtMs = now.atMs;
     this.#world.count("step");
   }
@@ -63,8 +63,8 @@ export class GateInvariants {
       hosts.some((host) => this.#isDisturbed(host) || listOf(host, keysAt(now)) === REFUSED);
     this.#world.count(fault === undefined ? "good change stopped" : `gate stopped a change that is ${fault}`);
     if (fault !== undefined) this.#badStepAtMs = now.atMs;
-    hold(
-      "a good change is not taken back without a reason",
+    checkInvariant(
+      "a good change is not rolled back without a reason",
       isExplained,
       () => `at revision ${now.revision}`,
     );
@@ -84,7 +84,7 @@ export class GateInvariants {
       .filter(
         (host) => !this.#isDisturbed(host) && isBad(listOf(host, after)) && listOf(host, before) !== REFUSED,
       );
-    hold(
+    checkInvariant(
       "a bad change never passes the first step that shows it",
       showing.length <= reached.length / 100,
       () => `${showing.map(({ ip }) => ip).slice(0, 5)} at ${step.percent}% is ${fault}`,

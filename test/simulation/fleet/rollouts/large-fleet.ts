@@ -1,4 +1,4 @@
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { badList, goodList } from "./lists.ts";
 import { isSetting } from "./moments.ts";
 import { apply, paceOf, resume } from "./operator-events.ts";
@@ -27,8 +27,8 @@ export async function goodAndBadRollout(world: World): Promise<void> {
     fault: "refused",
   });
   await untilEnded(world);
-  hold(
-    "a rollout that is taken back leaves no trace",
+  checkInvariant(
+    "a rollout that is rolled back leaves no trace",
     stateOf(world) === settings,
     () => "keys or lists differ",
   );
@@ -47,7 +47,7 @@ export async function goodAndBadRollout(world: World): Promise<void> {
 
 async function untilEnded(world: World): Promise<void> {
   for (let ms = 0; world.terminals.size > 0 || world.store.get(STATE_KEY) !== undefined; ms += POLL_MS) {
-    hold("a rollout can be brought to an end", ms < ROLLOUT_MS_MAX, () => `${ms} ms`);
+    checkInvariant("a rollout can be brought to an end", ms < ROLLOUT_MS_MAX, () => `${ms} ms`);
     await world.pass(POLL_MS);
   }
 }

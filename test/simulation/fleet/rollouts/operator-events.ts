@@ -12,7 +12,7 @@ import { DEFAULT_GATES } from "../../../../ctl/fleet/rollout/gates/gates.ts";
 import type { FinishedChange } from "../../../../ctl/fleet/rollout/history/history.ts";
 import type { RolloutContext } from "../../../../ctl/fleet/rollout/storage/context.ts";
 import type { Pace } from "../../../../ctl/fleet/rollout/storage/schema.ts";
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { anySetting, type Setting, type WorldEvent } from "./fleet-events.ts";
 import { badList, FAULTS, type Fault, GROUPS, goodList, memberList } from "./lists.ts";
 import { groupKey, memberKey } from "./oracle.ts";
@@ -62,7 +62,7 @@ export const CONTROL_EVENTS: Readonly<Record<string, WorldEvent>> = {
     ),
   resume: (world) => maybeScheduleFault(world, resume(world)),
   undo: (world) => maybeScheduleFault(world, undo(world)),
-  "doom the terminals": (world) =>
+  "schedule terminal faults": (world) =>
     [...world.terminals].map((one) => scheduleFault(world, one, world.rng.below(10))).join(),
 };
 
@@ -86,7 +86,7 @@ export function apply(world: World, { settings, pace, fault }: ApplyRequest): Te
     } catch (error) {
       const isUntrue =
         errorCode(error) === "ECHANGED" && intent.outcomes.has("applied") && !world.hasLostStore;
-      hold(
+      checkInvariant(
         "logctl tells how a change has ended",
         !isUntrue,
         () => `${context.user} was applied, and refused`,
@@ -115,7 +115,11 @@ function command(
     if (ending === undefined) return "done";
     const { message, outcome, why = "" } = ending;
     const isTrue = world.intents.get(message)?.outcomes.has(outcome) === true;
-    hold("logctl tells how a change has ended", isTrue, () => `${terminal.name}: ${message} is ${outcome}`);
+    checkInvariant(
+      "logctl tells how a change has ended",
+      isTrue,
+      () => `${terminal.name}: ${message} is ${outcome}`,
+    );
     return `${message} is ${outcome} ${why}`;
   });
   return terminal;
@@ -133,7 +137,7 @@ function scheduleFault({ rng }: World, terminal: Terminal, messages: number): st
     rng.pick(Object.keys(TERMINAL_FAULTS) as (keyof typeof TERMINAL_FAULTS)[]),
     messages,
   );
-  return `as ${terminal.name}, which is doomed`;
+  return `as ${terminal.name}, with a fault scheduled`;
 }
 
 function someSettings(world: World): readonly Setting[] {

@@ -1,5 +1,5 @@
 /** Invariants on the writes of `logctl`. They inspect every revision, and share no code with the rollout engine. */
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import type { Commit } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
 import { GateInvariants } from "./gate-invariants.ts";
@@ -67,7 +67,7 @@ export class RolloutInvariants {
     const message = record?.message ?? (is ?? was)?.change.message;
     const intent = this.#world.intents.get(message ?? "");
     if (intent === undefined) {
-      hold("each write belongs to a change", settingsIn(commit).length === 0, describe);
+      checkInvariant("each write belongs to a change", settingsIn(commit).length === 0, describe);
       return;
     }
     const isDirect = record !== undefined && was?.change.message !== message;
@@ -91,7 +91,7 @@ export class RolloutInvariants {
     const [was, is] = [stateIn(before), stateIn(after)];
     const isLast = was?.phase === "stepping" && is?.phase === "settling";
     if (intent.isStepped && (isStep || isLast)) {
-      hold("a paused rollout takes no step", was?.paused === undefined, write.describe);
+      checkInvariant("a paused rollout takes no step", was?.paused === undefined, write.describe);
       this.#gates.stepped(intent, { from: switchIn(before), to: isStep ? switchIn(after) : undefined });
     }
     if (was?.phase === "stepping" && is?.phase === "sweeping" && !write.writer.startsWith("undo"))
@@ -104,22 +104,30 @@ export class RolloutInvariants {
       .below(`${PREFIX}/`)
       .map(keyOf)
       .filter((key) => key === SWITCH_KEY || key.endsWith(".next"));
-    hold(`a rollout that is ${outcome} leaves no trace`, left.length === 0, () => `${left.slice(0, 5)}`);
+    checkInvariant(
+      `a rollout that is ${outcome} leaves no trace`,
+      left.length === 0,
+      () => `${left.slice(0, 5)}`,
+    );
     const percent = switchIn(before)?.percent;
-    hold("the history says what hosts run", (outcome === "applied") === (percent === 100), describe);
+    checkInvariant(
+      "the history says what hosts run",
+      (outcome === "applied") === (percent === 100),
+      describe,
+    );
     if (outcome === "applied" && intent.fault !== undefined) this.#gates.isHarmed = true;
   }
 }
 
 function checkDirect({ commit, before, after, describe }: Write, { edits, isStepped }: Intent): void {
   const isWhole = edits.every((edit) => after(edit.key) === edit.after);
-  hold(
+  checkInvariant(
     "a change is all or nothing",
     !isStepped && isWhole && settingsIn(commit).length === edits.length,
     describe,
   );
   const isInformed = edits.every((edit) => before(edit.key) === edit.before);
-  hold("a change overwrites only what its plan has seen", isInformed, describe);
+  checkInvariant("a change overwrites only what its plan has seen", isInformed, describe);
 }
 
 /** Only `undo` may take the lock from its holder, and only `resume` may end a pause. */
@@ -129,26 +137,38 @@ function checkDriver({ writer, commit, before, after, describe }: Write): void {
   const drives =
     settingsIn(commit).length > 0 || was?.phase !== is?.phase || before(LOCK_KEY) !== after(LOCK_KEY);
   const mayTake = holderIn(before) === writer || writer.startsWith("undo");
-  hold("one terminal steers at a time", !drives || (mayTake && holderIn(after) === writer), describe);
-  hold("a rollout is not replaced", !was || !is || was.change.message === is.change.message, describe);
+  checkInvariant(
+    "one terminal drives a rollout at a time",
+    !drives || (mayTake && holderIn(after) === writer),
+    describe,
+  );
+  checkInvariant(
+    "a rollout is not replaced",
+    !was || !is || was.change.message === is.change.message,
+    describe,
+  );
   const endsPause = was?.paused !== undefined && is?.paused === undefined && is?.phase !== "sweeping";
-  hold("a pause lasts until it is ended", !endsPause || writer.startsWith("resume"), describe);
+  checkInvariant("a pause lasts until it is ended", !endsPause || writer.startsWith("resume"), describe);
 }
 
 /** A step makes all edits effective together, except for keys that someone else has overwritten meanwhile. */
 function checkStep({ commit, before, after, describe }: Write, { edits }: Intent): void {
-  hold(
+  checkInvariant(
     "a step is one small write",
     settingsIn(commit).length === 1 && commit.events.length <= STEP_KEYS_MAX,
     describe,
   );
   const rollout = switchIn(after) as Switch;
-  hold("a step takes the change from no host", rollout.percent >= (switchIn(before)?.percent ?? 0), describe);
+  checkInvariant(
+    "a step takes the change from no host",
+    rollout.percent >= (switchIn(before)?.percent ?? 0),
+    describe,
+  );
   const effective = effectiveIn(after, rollout.id);
   const missing = edits.find(
     (edit) => after(edit.key) === edit.before && (effective(edit.key)?.value ?? undefined) !== edit.after,
   );
-  hold(
+  checkInvariant(
     "a host never runs a part of a change",
     missing === undefined,
     () => `${describe()}, without ${missing?.key}`,
@@ -160,19 +180,19 @@ function checkInvisible({ commit, before, after, describe }: Write, { edits }: I
   const touched = settingsIn(commit).filter((key) => key !== SWITCH_KEY);
   const isFinal = stateIn(before)?.phase === "settling";
   const [was, is] = [switchIn(before), switchIn(after)];
-  hold(
-    "a rollout that may be taken back writes no plain key",
+  checkInvariant(
+    "a rollout that may be rolled back writes no plain key",
     isFinal || touched.every((key) => key.endsWith(".next")),
     describe,
   );
   if (!isFinal && is === undefined) return;
-  hold("a rollout settles only when it counts for all", !isFinal || was?.percent === 100, describe);
+  checkInvariant("a rollout settles only when it counts for all", !isFinal || was?.percent === 100, describe);
   const [old, next] = [effectiveIn(before, was?.id), effectiveIn(after, is?.id)];
   const keys = is === undefined ? [...touched, ...edits.map(({ key }) => key)] : touched;
   const shown = keys
     .map((key) => key.replace(/\.next$/, ""))
     .find((key) => (old(key)?.value ?? null) !== (next(key)?.value ?? null));
-  hold("only a step changes what hosts run", shown === undefined, () => `${describe()}: ${shown}`);
+  checkInvariant("only a step changes what hosts run", shown === undefined, () => `${describe()}: ${shown}`);
 }
 
 function stateIn(keys: Keys): State | undefined {

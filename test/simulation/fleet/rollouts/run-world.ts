@@ -1,4 +1,4 @@
-import { hold, Violation } from "../../../support/simulation/violation.ts";
+import { checkInvariant, Violation } from "../../../support/simulation/violation.ts";
 import { History } from "../store/history.ts";
 import { HOST_EVENTS, MANUAL_EVENTS, STORE_EVENTS, STORE_LOSSES, type WorldEvent } from "./fleet-events.ts";
 import { Host } from "./host.ts";
@@ -102,7 +102,7 @@ async function endRollouts(world: World): Promise<void> {
   world.isNetworkReliable = true;
   const isBusy = () => world.terminals.size > 0 || world.store.get(STATE_KEY) !== undefined;
   for (let ms = 0; isBusy(); ms += POLL_MS) {
-    hold(
+    checkInvariant(
       "a rollout can be brought to an end",
       ms < 2 * ROLLOUT_TIMEOUT_MS,
       () => `${world.store.get(STATE_KEY)?.value}`,

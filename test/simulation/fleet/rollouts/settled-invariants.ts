@@ -1,5 +1,5 @@
 import { listsOf, outcomeOf, readStatus } from "../../../../ctl/fleet/hosts.ts";
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import type { Host } from "./host.ts";
 import { keysAt } from "./moments.ts";
 import { listOf, PREFIX, REFUSED } from "./oracle.ts";
@@ -14,25 +14,33 @@ function checkHost(host: Host, { now, store }: World): void {
   const { ip, invariants } = host;
   const kv = store.get(`${PREFIX}/${ip}/status`);
   const status = kv && readStatus(kv);
-  hold("a living host shows its status", status !== undefined && !("unreadable" in status), () => ip);
+  checkInvariant(
+    "a living host shows its status",
+    status !== undefined && !("unreadable" in status),
+    () => ip,
+  );
   const allowed = invariants.allowedAt(now);
   const isRefusing = status.config.failed !== undefined;
   const describe = () =>
     `${ip} runs [${invariants.running}] and tells ${JSON.stringify([status.config, status.flags])}, the keys say [${allowed.join(" | ")}]`;
-  hold(
+  checkInvariant(
     "a host ends with the list that the keys say",
     allowed.includes(isRefusing ? REFUSED : invariants.running),
     describe,
   );
-  hold("a refusal leaves the last good list running", invariants.runsLastGood, describe);
+  checkInvariant("a refusal leaves the last good list running", invariants.runsLastGood, describe);
   if (status.flags.includes("store-older-than-config")) return;
   const configured = listOf(host, keysAt(now));
-  hold(
+  checkInvariant(
     "a host that keeps a lost list says so",
     configured === (isRefusing ? REFUSED : invariants.running),
     describe,
   );
   const outcome = outcomeOf({ ip, status }, listsOf({ ip, status }, { prefix: PREFIX, keys: store }));
   const expected = isRefusing ? ["refused"] : ["applied", ...(configured === "" ? ["none"] : [])];
-  hold("logctl sees what a host runs", expected.includes(outcome), () => `${outcome}: ${describe()}`);
+  checkInvariant(
+    "logctl sees what a host runs",
+    expected.includes(outcome),
+    () => `${outcome}: ${describe()}`,
+  );
 }

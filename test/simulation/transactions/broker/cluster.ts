@@ -1,4 +1,4 @@
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { Coordinator, type CoordinatorOptions, type CoordinatorResult, failure } from "./coordinator.ts";
 import { ERRORS, type ErrorName, type MessageName, type Request, type Response } from "./messages.ts";
 import { Partition } from "./partition.ts";
@@ -166,13 +166,17 @@ export class Cluster implements Handlers {
   }
 
   Produce({ id, acks, topics }: Request<"Produce">, context: RequestContext): Response<"Produce"> {
-    hold("a transaction waits for all replicas", acks === -1, () => `acks ${acks}`);
+    checkInvariant("a transaction waits for all replicas", acks === -1, () => `acks ${acks}`);
     const produce = (
       name: string,
       { index, records }: { readonly index: number; readonly records: Buffer },
     ) => {
       const batch = readBatch(records);
-      hold("each batch is in a transaction", batch.isTransactional && id !== "", () => `${name}/${index}`);
+      checkInvariant(
+        "each batch is in a transaction",
+        batch.isTransactional && id !== "",
+        () => `${name}/${index}`,
+      );
       const error = this.#produce(this.#writable(name, index), { id, batch, bytes: records.length }, context);
       const refused = error === "INVALID_RECORD" ? batch.records.filter(isPoison) : [];
       return {

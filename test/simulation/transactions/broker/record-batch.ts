@@ -1,6 +1,6 @@
 // Kafka's record batch format (magic 2), without compression.
 import { crc32c } from "@node-rs/crc32";
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import type { Cursor } from "./fields.ts";
 import { int8, int16, int32, int64, PLAIN, readVarint, take, writeVarint } from "./fields.ts";
 
@@ -38,7 +38,7 @@ export function readBatch(bytes: Buffer): RecordBatch {
     bytes.readInt32BE(AT.length) === bytes.length - AT.length - 4 &&
     bytes.readUInt32BE(AT.crc) === crc32c(bytes.subarray(AT.attributes)) &&
     (attributes & (COMPRESSION | CONTROL)) === 0;
-  hold("a batch is well formed", isValid, () => bytes.toString("hex"));
+  checkInvariant("a batch is well formed", isValid, () => bytes.toString("hex"));
   const from = { ...PLAIN, bytes, at: AT.producerId };
   return {
     producerId: int64.read(from),

@@ -1,4 +1,4 @@
-import { hold } from "../../../support/simulation/violation.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
 import type { Cluster, RequestContext } from "./cluster.ts";
 import type { Field, Layout } from "./fields.ts";
 import { int8, int16, int32, PLAIN, skipTags, string, struct, structs, writeVarint } from "./fields.ts";
@@ -37,12 +37,16 @@ export function serve(cluster: Cluster, bytes: Buffer, place: Omit<RequestContex
   }
   const name = NAMES.get(key);
   const isOffered = name !== undefined && version <= cluster.release.versions[name];
-  hold("a request is one that the broker offers", isOffered, () => `key ${key}, version ${version}`);
+  checkInvariant(
+    "a request is one that the broker offers",
+    isOffered,
+    () => `key ${key}, version ${version}`,
+  );
   const message: { flexibleFrom: number; request: Field<unknown>; response: Field<unknown> } = MESSAGES[name];
   const from = { ...head, version, isFlexible: version >= message.flexibleFrom };
   skipTags(from);
   const request = message.request.read(from);
-  hold(
+  checkInvariant(
     "a request is well formed",
     from.at === bytes.length,
     () => `${name} ${version}: ${bytes.toString("hex")}`,

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { JOURNAL_ENV, JOURNAL_TOOLS, numbered, TestJournal } from "../../../support/journal.ts";
-import { inNamespace, must } from "../../../support/namespace.ts";
+import { inNamespace, mustRun } from "../../../support/namespace.ts";
 import { startProcess, temporaryFolder } from "../../../support/process.ts";
 import { journalFixture, soon } from "./journal-fixture.ts";
 
@@ -12,7 +12,7 @@ const MACHINE = "0123456789abcdef0123456789abcdef";
 
 /** Gives journald a private /run, /var/log and /etc, and keeps it away from the kernel log. */
 function makeMachine(): void {
-  for (const folder of ["/run", "/var/log"]) must("mount", "-t", "tmpfs", "tmpfs", folder);
+  for (const folder of ["/run", "/var/log"]) mustRun("mount", "-t", "tmpfs", "tmpfs", folder);
   const etc = temporaryFolder("etc");
   mkdirSync(path.join(etc, "systemd"));
   writeFileSync(path.join(etc, "machine-id"), `${MACHINE}\n`);
@@ -20,7 +20,7 @@ function makeMachine(): void {
     path.join(etc, "systemd", "journald.conf"),
     "[Journal]\nReadKMsg=no\nAudit=\nForwardToWall=no\n",
   );
-  must("mount", "--bind", etc, "/etc");
+  mustRun("mount", "--bind", etc, "/etc");
 }
 
 function log(messages: readonly string[]): void {

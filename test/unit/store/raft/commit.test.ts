@@ -80,7 +80,7 @@ suite("Raft: commitment", () => {
     const network = new RaftNetwork({ voters: FIVE, policy: PLAIN, disks });
     network.cut(1n, 5n);
     // Drop member 1's first entry of term 4, so that only older entries are replicated.
-    network.fateOf = (message) => {
+    network.actionFor = (message) => {
       if (message.kind === "append" && message.entries.some(({ term }) => term === 4)) return "drop";
       return "deliver";
     };
@@ -131,7 +131,7 @@ suite("Raft: commitment", () => {
     network.settle();
     assert.equal(network.member(1n).core.status.commit, 1);
     network.heal();
-    network.fateOf = ({ kind }) => (kind === "append" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "append" ? "hold" : "deliver");
     network.elect(2n);
     assert.equal(network.member(2n).core.status.commit, 1);
     network.heal();

@@ -14,7 +14,7 @@ function leaderOf({ limits = {}, lost }: { limits?: Partial<RaftLimits>; lost?: 
   network.settle();
   network.forgetSent();
   const kind = lost === "appends" ? "append" : "appendResponse";
-  if (lost !== undefined) network.fateOf = (message) => (message.kind === kind ? "drop" : "deliver");
+  if (lost !== undefined) network.actionFor = (message) => (message.kind === kind ? "drop" : "deliver");
   return network;
 }
 
@@ -38,7 +38,7 @@ const ABC = ["a", "b", "c"];
 suite("Raft: flow control", () => {
   test("a new leader probes with one append, and sends more after the first response", () => {
     const network = new RaftNetwork({ voters: [1n, 2n, 3n], policy: { preVote: false } });
-    network.fateOf = ({ kind, from }) => (kind === "appendResponse" && from === 2n ? "hold" : "deliver");
+    network.actionFor = ({ kind, from }) => (kind === "appendResponse" && from === 2n ? "hold" : "deliver");
     network.elect(1n);
     proposeAll(network, ABC);
     assert.deepEqual([progressOf(network).state, progressOf(network).isPaused], ["probe", true]);

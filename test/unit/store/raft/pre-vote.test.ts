@@ -94,7 +94,7 @@ suite("Raft: pre-votes (thesis §9.6)", () => {
   test("a late pre-vote response does not count as a vote", () => {
     const network = new RaftNetwork({ voters: [1n, 2n, 3n, 4n, 5n], policy: ONLY_PRE_VOTE });
     const { core } = network.member(1n);
-    network.fateOf = ({ kind }) => (kind === "preVoteResponse" || kind === "vote" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "preVoteResponse" || kind === "vote" ? "hold" : "deliver");
     core.campaign();
     network.settle();
     for (const response of network.held.slice(0, 2)) core.step(response);
@@ -112,7 +112,7 @@ suite("Raft: pre-votes (thesis §9.6)", () => {
     member.core.campaign();
     network.settle();
     assert.equal(member.core.status.role, "candidate", "with the pre-votes of the others");
-    network.fateOf = ({ kind }) => (kind === "vote" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "vote" ? "drop" : "deliver");
     const [preVoteWrite] = member.writes;
     assert.deepEqual(
       preVoteWrite?.responses.map(({ kind, term }) => [kind, term]),

@@ -69,7 +69,7 @@ suite("Raft: proposals", () => {
 
   test("a forwarded proposal that reaches a follower is dropped", () => {
     const network = withLeader();
-    network.fateOf = ({ kind }) => (kind === "propose" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "propose" ? "hold" : "deliver");
     network.propose(3n, "x");
     network.settle();
     const [message] = network.held;
@@ -81,7 +81,7 @@ suite("Raft: proposals", () => {
 
   test("a dropped proposal is accepted if it is delivered again in the same term", () => {
     const network = withLeader();
-    network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
     network.member(1n).core.transferLeader(2n);
     network.propose(3n, "x");
     network.settle();
@@ -96,7 +96,7 @@ suite("Raft: proposals", () => {
 
   test("propose() rejects above uncommittedBytes until entries commit, but accepts one oversized proposal", () => {
     const network = withLeader({ uncommittedBytes: 100 });
-    network.fateOf = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
     assert.equal(network.propose(1n, "x".repeat(500)), "accepted");
     assert.equal(network.propose(1n, "x"), "tooManyUncommitted");
     network.settle();
@@ -132,11 +132,11 @@ suite("Raft: proposals", () => {
   test("a new leader does not count inherited entries toward uncommittedBytes", () => {
     const network = withLeader({ uncommittedBytes: 10 });
     network.isolate(3n);
-    network.fateOf = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
     network.propose(1n, "0123456789");
     network.settle();
     network.heal();
-    network.fateOf = ({ kind }) => (kind === "appendResponse" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "appendResponse" ? "hold" : "deliver");
     network.elect(2n);
     assert.equal(network.propose(2n, "ab"), "accepted");
     network.heal();
@@ -150,7 +150,7 @@ suite("Raft: proposals", () => {
 
   test("propose() is rejected during a leadership transfer", () => {
     const network = withLeader();
-    network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
     network.member(1n).core.transferLeader(2n);
     assert.equal(network.propose(1n, "x"), "transferring");
   });

@@ -31,7 +31,7 @@ suite("Raft: reads (thesis §6.4)", () => {
 
   test("readIndex() returns the commit index at the time of the request", () => {
     const network = withLeader();
-    network.fateOf = ({ kind }) => (kind === "heartbeatResponse" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "heartbeatResponse" ? "hold" : "deliver");
     network.member(1n).core.readIndex(7n);
     network.settle();
     network.propose(1n, "y");
@@ -60,7 +60,7 @@ suite("Raft: reads (thesis §6.4)", () => {
 
   test("a read from an earlier term does not complete when the same leader is re-elected", () => {
     const network = withLeader();
-    network.fateOf = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
     network.member(1n).core.readIndex(7n);
     network.elect(2n);
     network.elect(1n);
@@ -72,11 +72,11 @@ suite("Raft: reads (thesis §6.4)", () => {
 
   test("readIndex() ignores heartbeat responses sent before the request", () => {
     const network = withLeader();
-    network.fateOf = ({ kind }) => (kind === "heartbeatResponse" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "heartbeatResponse" ? "hold" : "deliver");
     network.tick(1, [1n]);
     const [early] = network.held;
     assert.ok(early);
-    network.fateOf = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
     network.member(1n).core.readIndex(7n);
     network.release();
     network.settle();
@@ -85,7 +85,7 @@ suite("Raft: reads (thesis §6.4)", () => {
 
   test("one heartbeat round confirms all pending reads", () => {
     const network = withLeader();
-    network.fateOf = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
     for (const context of [1n, 2n, 3n, 4n]) network.member(1n).core.readIndex(context);
     network.settle();
     assert.deepEqual(readsOf(network, 1n), []);
@@ -116,7 +116,7 @@ suite("Raft: reads (thesis §6.4)", () => {
 
   test("readIndex() waits until the leader has committed an entry of its term", () => {
     const network = withLeader();
-    network.fateOf = ({ kind }) => (kind === "append" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "append" ? "hold" : "deliver");
     network.elect(2n);
     assert.equal(network.member(2n).core.readIndex(7n), "accepted");
     assert.equal(network.member(3n).core.readIndex(8n), "noLeader", "member 3 has not heard the leader yet");
@@ -141,7 +141,7 @@ suite("Raft: reads (thesis §6.4)", () => {
 
   test("a follower can retry a read whose message was lost", () => {
     const network = withLeader();
-    network.fateOf = ({ kind }) => (kind === "readIndex" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "readIndex" ? "drop" : "deliver");
     assert.equal(network.member(2n).core.readIndex(1n), "accepted");
     network.settle();
     network.heal();
@@ -154,7 +154,7 @@ suite("Raft: reads (thesis §6.4)", () => {
 
   test("a follower's read that reaches a leader of a later term is dropped", () => {
     const network = withLeader();
-    network.fateOf = ({ kind }) => (kind === "readIndex" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "readIndex" ? "hold" : "deliver");
     network.member(3n).core.readIndex(7n);
     network.settle();
     network.elect(2n);
@@ -188,7 +188,7 @@ suite("Raft: reads (thesis §6.4)", () => {
   test("readIndex() rejects above pendingReads, and drops a forwarded read", () => {
     const network = new RaftNetwork({ voters: THREE, limits: { pendingReads: 2 } });
     network.elect(1n);
-    network.fateOf = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
     const { core } = network.member(1n);
     assert.deepEqual(
       [1n, 2n, 3n].map((context) => core.readIndex(context)),
@@ -226,7 +226,7 @@ suite("Raft: reads (thesis §6.4)", () => {
       changes: [{ kind: "remove", id: 2n }],
       context: Buffer.alloc(0),
     } as const;
-    network.fateOf = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "heartbeat" ? "drop" : "deliver");
     network.member(1n).core.readIndex(7n);
     network.member(1n).core.proposeConfChange(remove);
     network.settle();

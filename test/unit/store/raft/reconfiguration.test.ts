@@ -65,11 +65,11 @@ suite("Raft: one change at a time", () => {
   test("a new leader accepts no change until it has applied the inherited entries", () => {
     const network = withLeader();
     network.isolate(3n);
-    network.fateOf = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "appendResponse" ? "drop" : "deliver");
     network.member(1n).core.proposeConfChange(change("auto", add(4n)));
     network.settle();
     network.heal();
-    network.fateOf = ({ kind }) => (kind === "append" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "append" ? "hold" : "deliver");
     network.elect(2n);
     proposeChange(network, 2n, change("auto", add(5n)));
     assert.deepEqual(kindsOf(network, 2n), ["normal", "confChange", "normal", "normal"]);
@@ -331,7 +331,7 @@ suite("Raft: joint configurations (Raft §6)", () => {
     const voters = [1n, 2n, 3n, 4n, 5n];
     const network = withLeader({ voters });
     // Drop the first leader's leave-joint entry.
-    network.fateOf = (message) => {
+    network.actionFor = (message) => {
       if (message.kind !== "append") return "deliver";
       const isLeaving = message.entries.some(({ kind, data }) => kind === "confChange" && data.length === 0);
       return isLeaving ? "drop" : "deliver";
@@ -340,7 +340,7 @@ suite("Raft: joint configurations (Raft §6)", () => {
     network.tick(1, [1n]);
     for (const id of voters) assert.equal(network.member(id).core.confState.autoLeave, true);
     network.isolate(1n);
-    network.fateOf = () => "deliver";
+    network.actionFor = () => "deliver";
     network.elect(2n);
     const left = {
       voters: [1n, 2n, 3n, 4n],
@@ -357,7 +357,7 @@ suite("Raft: joint configurations (Raft §6)", () => {
 
   test("a leader leaves the joint configuration after a leadership transfer times out", () => {
     const network = withLeader();
-    network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
     network.member(1n).core.proposeConfChange(change("jointImplicit", learn(3n)));
     network.member(1n).core.transferLeader(2n);
     network.settle();

@@ -19,7 +19,7 @@ function pair(
     [3n, { terms: [], term }],
   ]);
   const network = new RaftNetwork({ voters: [1n, 2n, 3n], policy: PLAIN, disks, ...options });
-  network.fateOf = ({ kind, to }) => (kind === "append" && to === 3n ? "drop" : "deliver");
+  network.actionFor = ({ kind, to }) => (kind === "append" && to === 3n ? "drop" : "deliver");
   return network;
 }
 
@@ -122,7 +122,7 @@ suite("Raft: log convergence", () => {
       fc.property(fc.infiniteStream(fc.nat(99)), (rolls) => {
         const network = new RaftNetwork({ voters: [1n, 2n, 3n], policy: PLAIN });
         network.elect(1n);
-        network.fateOf = () => "hold";
+        network.actionFor = () => "hold";
         const next = () => rolls.next().value ?? 0;
         for (let i = 0; i < 12; i += 1) {
           network.propose(1n, `v${i}`);

@@ -32,7 +32,7 @@ function compactedLog(): RaftNetwork {
 function snapshotOnSlowDisk(network: RaftNetwork): RaftMember {
   const member = network.member(3n);
   network.heal();
-  network.fateOf = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
+  network.actionFor = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
   network.tick(1, [1n]);
   member.isDiskSlow = true;
   network.heal();
@@ -115,7 +115,7 @@ suite("Raft: sending snapshots", () => {
   test("replication to a follower pauses while its snapshot is in flight", () => {
     const network = compactedLog();
     network.heal();
-    network.fateOf = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
     network.tick(1, [1n]);
     const { state, pendingSnapshot, next, isPaused } = progressOf(network, 3n);
     assert.deepEqual(
@@ -135,7 +135,7 @@ suite("Raft: sending snapshots", () => {
   test("reportSnapshot() of a failure makes the leader retry on the next heartbeat response", () => {
     const network = compactedLog();
     network.heal();
-    network.fateOf = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
     network.tick(1, [1n]);
     network.member(1n).core.reportSnapshot(3n, "failed");
     const { state, next, pendingSnapshot, isPaused } = progressOf(network, 3n);
@@ -153,7 +153,7 @@ suite("Raft: sending snapshots", () => {
   test("reportSnapshot() of a delivery resumes after the snapshot index", () => {
     const network = compactedLog();
     network.heal();
-    network.fateOf = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
     network.tick(1, [1n]);
     network.member(1n).core.reportSnapshot(3n, "delivered");
     const { state, next, pendingSnapshot, isPaused } = progressOf(network, 3n);
@@ -178,7 +178,7 @@ suite("Raft: sending snapshots", () => {
   test("any acknowledgement that reaches the compacted index ends the snapshot state", () => {
     const network = compactedLog();
     network.heal();
-    network.fateOf = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
     network.tick(1, [1n]);
     const response = { kind: "appendResponse", from: 3n, to: 1n, term: 1, reject: false } as const;
     network.member(1n).core.step({ ...response, index: 3 });
@@ -190,7 +190,7 @@ suite("Raft: sending snapshots", () => {
   test("a rejection does not end the snapshot state", () => {
     const network = compactedLog();
     network.heal();
-    network.fateOf = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "snapshot" ? "drop" : "deliver");
     network.tick(1, [1n]);
     network.member(1n).core.step({
       kind: "appendResponse",

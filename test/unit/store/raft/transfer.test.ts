@@ -15,7 +15,7 @@ function withLeader(learners: readonly bigint[] = []): RaftNetwork {
 /** A transfer to member 3 that stays pending, because TimeoutNow is dropped. */
 function pending(): RaftNetwork {
   const network = withLeader();
-  network.fateOf = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
+  network.actionFor = ({ kind }) => (kind === "timeoutNow" ? "drop" : "deliver");
   network.member(1n).core.transferLeader(3n);
   network.settle();
   assert.equal(network.member(1n).core.status.transferee, 3n);
@@ -70,7 +70,7 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
     network.settle();
     network.member(1n).compact(2);
     network.heal();
-    network.fateOf = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
+    network.actionFor = ({ kind }) => (kind === "snapshot" ? "hold" : "deliver");
     network.member(1n).core.transferLeader(3n);
     network.tick(2, [1n]);
     assert.deepEqual([network.held.length, network.sentOf("timeoutNow").length], [1, 0]);
@@ -134,7 +134,7 @@ suite("Raft: leadership transfer (thesis §3.10)", () => {
   test("a pending transfer ends when its member is removed or made a learner", () => {
     for (const kind of ["remove", "addLearner"] as const) {
       const network = withLeader();
-      network.fateOf = (message) => (message.kind === "timeoutNow" ? "drop" : "deliver");
+      network.actionFor = (message) => (message.kind === "timeoutNow" ? "drop" : "deliver");
       const leader = network.member(1n);
       leader.isApplyingSlow = true;
       leader.core.proposeConfChange({

@@ -11,7 +11,7 @@ import type { ReplicaLimits } from "../../../../store/replica/replica-limits.ts"
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { EMPTY_LIST, type ListImage, ListState } from "../../../support/raft/list-state.ts";
-import { firstEntries } from "../../../support/raft/no-peers.ts";
+import { bootstrapEntries } from "../../../support/raft/no-peers.ts";
 import { ListSnapshots, recoverImage } from "./list-snapshots.ts";
 import { MemoryNetwork } from "./memory-network.ts";
 import { turns } from "./replica-fixture.ts";
@@ -251,7 +251,7 @@ export class Member {
       logger: pino({ level: "silent" }),
       clusterId: 0xc1n,
       memberId: id,
-      firstEntries: firstEntries(voters),
+      firstEntries: bootstrapEntries(voters),
       snapshots,
       connect: (handler) => {
         const connected = network.connect(id, handler);

@@ -4,7 +4,7 @@ import { encodeConfChange } from "../../../../store/raft/conf-change.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
 import { Wal } from "../../../../store/wal/wal.ts";
 import { ListState, proposal } from "../../../support/raft/list-state.ts";
-import { firstEntries } from "../../../support/raft/no-peers.ts";
+import { bootstrapEntries } from "../../../support/raft/no-peers.ts";
 import { FOLDER, put, ReplicaFixture } from "./replica-fixture.ts";
 
 const [A, B, C] = [0xa1n, 0xb1n, 0xc1n];
@@ -31,7 +31,7 @@ test("--force-new-cluster keeps the whole log, committed or not, and makes the m
     keep: { entries: 100, bytes: 1024 },
     segmentBytes: 8 * 1024,
   });
-  const first = firstEntries([A, B, C]);
+  const first = bootstrapEntries([A, B, C]);
   const entries = [...first, value(4, 1, "committed"), value(5, 1, "maybe"), value(6, 2, "maybe too")];
   await wal.append({ hardState: { term: 5, vote: B, commit: 4 }, entries });
   await wal.close();

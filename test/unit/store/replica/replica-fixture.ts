@@ -9,7 +9,7 @@ import type { SnapshotStore } from "../../../../store/replica/snapshot-exchange.
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { EMPTY_LIST, type ListImage, ListState, proposal } from "../../../support/raft/list-state.ts";
-import { firstEntries, NO_PEERS, NO_SNAPSHOTS } from "../../../support/raft/no-peers.ts";
+import { bootstrapEntries, NO_PEERS, NO_SNAPSHOTS } from "../../../support/raft/no-peers.ts";
 
 export const FOLDER = "/data/wal";
 
@@ -47,7 +47,7 @@ export class ReplicaFixture {
       logger: this.logger,
       clusterId: 0xc1n,
       memberId: options.memberId ?? 0xa1n,
-      firstEntries: firstEntries([options.memberId ?? 0xa1n]),
+      firstEntries: bootstrapEntries([options.memberId ?? 0xa1n]),
       snapshots: options.snapshots ?? NO_SNAPSHOTS,
       connect: () => NO_PEERS,
       state: options.state ?? new ListState(options.image ?? EMPTY_LIST),

@@ -31,7 +31,7 @@ import {
   PRUNE_INTERVAL_MS,
 } from "../../../../../logagent/state/checkpoints/pruner.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
-import { MortalDisk } from "../../../../support/faults/crashing-disk.ts";
+import { CrashingDisk } from "../../../../support/faults/crashing-disk.ts";
 
 let folder: string;
 let clock: ManualClock;
@@ -68,7 +68,7 @@ function fields(path: string, ino = 7n): Omit<Checkpoint, "id" | "account"> {
 }
 
 /** Waits until no disk operation is pending. */
-async function quiet(disk: MortalDisk): Promise<void> {
+async function quiet(disk: CrashingDisk): Promise<void> {
   do await nextTurn();
   while (disk.pending > 0);
 }
@@ -102,7 +102,7 @@ suite("checkpoints on disk", () => {
     });
 
     test("touch() writes at most once per interval", async () => {
-      const disk = new MortalDisk();
+      const disk = new CrashingDisk();
       const store = await open({ disk });
       const checkpoint = store.create(fields("/var/log/a"));
       if (!store.isDurable(checkpoint)) await store.persisted();
@@ -199,7 +199,7 @@ suite("checkpoints on disk", () => {
         const first = await open();
         const checkpoint = first.create(fields("/var/log/a"));
         await first.close();
-        const disk = new MortalDisk();
+        const disk = new CrashingDisk();
         const second = await open({ disk });
         const [same] = second.find(checkpoint);
         assert.ok(same);
@@ -215,7 +215,7 @@ suite("checkpoints on disk", () => {
 
     test("a failed write is reported, blocks nothing, and is retried", async () => {
       let isFull = true;
-      const disk = new MortalDisk();
+      const disk = new CrashingDisk();
       const full: Disk = {
         open: (path, options) =>
           isFull && options.create
@@ -245,7 +245,7 @@ suite("checkpoints on disk", () => {
     });
 
     test("recreates a folder that is removed while the agent runs", async () => {
-      const disk = new MortalDisk();
+      const disk = new CrashingDisk();
       const store = await open({ disk });
       rmSync(folder, { recursive: true });
       store.create(fields("/var/log/a"));
@@ -284,7 +284,7 @@ suite("checkpoints on disk", () => {
     });
 
     test("writes a new checkpoint immediately, because its file may be rotated while the agent is offline", async () => {
-      const disk = new MortalDisk();
+      const disk = new CrashingDisk();
       const store = await open({ disk });
       store.create(fields("/var/log/a"));
       await quiet(disk);

@@ -29,7 +29,7 @@ import {
   LossJournal,
 } from "../../../../../logagent/state/losses/loss-journal.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
-import { MortalDisk } from "../../../../support/faults/crashing-disk.ts";
+import { CrashingDisk } from "../../../../support/faults/crashing-disk.ts";
 
 let folder: string;
 let logged: { level: number; msg: string }[];
@@ -126,7 +126,7 @@ suite("the loss journal on disk", () => {
       let died = 0;
       for (let operations = 0; operations < 30; operations += 1) {
         rmSync(folder, { recursive: true });
-        const disk = new MortalDisk();
+        const disk = new CrashingDisk();
         const store = await open(disk);
         const savedCheckpoints = createCheckpoint(store, 100);
         await store.persisted();
