@@ -80,8 +80,8 @@ suite("the loss journal on disk", () => {
   suite("LossJournal", () => {
     test("open() warns that the last record is missing, and the audit balances again after the next one", async () => {
       const store = await open();
-      const savedCheckpoints = createCheckpoint(store, 100);
-      store.recordLoss(savedCheckpoints, { from: 40, to: 100, reason: "rewritten in place" });
+      const checkpoint = createCheckpoint(store, 100);
+      store.recordLoss(checkpoint, { from: 40, to: 100, reason: "rewritten in place" });
       await store.close();
       rmSync(current());
       assert.match(
@@ -128,9 +128,9 @@ suite("the loss journal on disk", () => {
         rmSync(folder, { recursive: true });
         const disk = new CrashingDisk();
         const store = await open(disk);
-        const savedCheckpoints = createCheckpoint(store, 100);
+        const checkpoint = createCheckpoint(store, 100);
         await store.persisted();
-        store.recordLoss(savedCheckpoints, { from: 40, to: 100, reason: "rewritten in place" });
+        store.recordLoss(checkpoint, { from: 40, to: 100, reason: "rewritten in place" });
         disk.dieAfter(operations);
         const written = store.persisted().then(() => true);
         const settled = async () => {
@@ -152,16 +152,16 @@ suite("the loss journal on disk", () => {
 
     test("a later run continues from the last loss that its checkpoint refers to", async () => {
       const store = await open();
-      const record = createCheckpoint(store, 100);
-      store.recordLoss(record, { from: 90, to: 100, reason: "shortened before it was read" });
+      const created = createCheckpoint(store, 100);
+      store.recordLoss(created, { from: 90, to: 100, reason: "shortened before it was read" });
       await store.close();
-      const savedCheckpoints = readFileSync(join(folder, "checkpoints"));
+      const checkpoint = readFileSync(join(folder, "checkpoints"));
       const second = await open();
       const same = [...second.all()][0] as Checkpoint;
       second.recordLoss(same, { from: 80, to: 90, reason: "shortened before it was read" });
       await second.close();
       // Simulate a crash before the second run wrote its checkpoints.
-      writeFileSync(join(folder, "checkpoints"), savedCheckpoints);
+      writeFileSync(join(folder, "checkpoints"), checkpoint);
       const third = await open();
       third.recordLoss([...third.all()][0] as Checkpoint, {
         from: 70,
@@ -184,18 +184,14 @@ suite("the loss journal on disk", () => {
 
     test("a full journal is rotated, and numbers and totals continue", async () => {
       const store = await open();
-      const savedCheckpoints = createCheckpoint(store, 10_000);
+      const checkpoint = createCheckpoint(store, 10_000);
       await store.persisted();
       const content = { files: [], entries: new Map(), losses: 0, isClosed: true };
-      const removed = { ...savedCheckpoints.account, seen: 0, files: 0 };
+      const removed = { ...checkpoint.account, seen: 0, files: 0 };
       const options = { folder, disk: nodeDisk, logger: logger(), bytesMax: 1_500 };
       const journal = await LossJournal.open(options, { ...content, removed });
       for (let seen = 9_999; seen > 9_980; seen -= 1) {
-        journal.append(
-          savedCheckpoints,
-          { from: seen, to: seen + 1, reason: "shortened before it was read" },
-          0,
-        );
+        journal.append(checkpoint, { from: seen, to: seen + 1, reason: "shortened before it was read" }, 0);
         await journal.flush();
       }
       assert.ok(readFileSync(current()).length <= 1_500);
@@ -210,12 +206,12 @@ suite("the loss journal on disk", () => {
     });
 
     test("a record appended during a flush is written by the next one", async () => {
-      const savedCheckpoints = createCheckpoint(await open(), 10_000);
-      const removed = { ...savedCheckpoints.account, seen: 0, files: 0 };
+      const checkpoint = createCheckpoint(await open(), 10_000);
+      const removed = { ...checkpoint.account, seen: 0, files: 0 };
       const nothing = { files: [], entries: new Map(), losses: 0, isClosed: true, removed };
       const journal = await LossJournal.open({ folder, disk: nodeDisk, logger: logger() }, nothing);
       const append = () =>
-        journal.append(savedCheckpoints, { from: 0, to: "unknown", reason: "gone while nobody held it" }, 0);
+        journal.append(checkpoint, { from: 0, to: "unknown", reason: "gone while nobody held it" }, 0);
       append();
       const flushed = journal.flush();
       append();
@@ -236,16 +232,12 @@ suite("the loss journal on disk", () => {
             ? Promise.reject(new Error("no space left"))
             : nodeDisk.open(path, options),
       };
-      const savedCheckpoints = createCheckpoint(await open(), 10_000);
-      const removed = { ...savedCheckpoints.account, seen: 0, files: 0 };
+      const checkpoint = createCheckpoint(await open(), 10_000);
+      const removed = { ...checkpoint.account, seen: 0, files: 0 };
       const nothing = { files: [], entries: new Map(), losses: 0, isClosed: true, removed };
       const journal = await LossJournal.open({ folder, disk, logger: logger() }, nothing);
       for (let i = 1; i <= LOSSES_PENDING_MAX + 5; i += 1) {
-        journal.append(
-          savedCheckpoints,
-          { from: 10_000 - i, to: 10_001 - i, reason: "rewritten in place" },
-          0,
-        );
+        journal.append(checkpoint, { from: 10_000 - i, to: 10_001 - i, reason: "rewritten in place" }, 0);
       }
       await assert.rejects(journal.flush(), /no space left/);
       isFull = false;
@@ -258,8 +250,8 @@ suite("the loss journal on disk", () => {
 
     test("truncates a torn last line, reports a damaged line, and rejects a newer version", async () => {
       const store = await open();
-      const savedCheckpoints = createCheckpoint(store, 100);
-      store.recordLoss(savedCheckpoints, { from: 90, to: 100, reason: "rewritten in place" });
+      const checkpoint = createCheckpoint(store, 100);
+      store.recordLoss(checkpoint, { from: 90, to: 100, reason: "rewritten in place" });
       await store.close();
       const [first] = losses();
       assert.ok(first !== undefined);
@@ -289,8 +281,8 @@ suite("the loss journal on disk", () => {
 
     test("blocks written out of order before a power loss are not damage, even if complete lines follow", async () => {
       const store = await open();
-      const savedCheckpoints = createCheckpoint(store, 100);
-      store.recordLoss(savedCheckpoints, { from: 90, to: 100, reason: "rewritten in place" });
+      const checkpoint = createCheckpoint(store, 100);
+      store.recordLoss(checkpoint, { from: 90, to: 100, reason: "rewritten in place" });
       await store.close();
       const whole = readFileSync(current());
       const [first] = losses();
@@ -333,7 +325,7 @@ suite("the loss journal on disk", () => {
 
     test("reads version 1 checkpoints as if each file had been read from its start", async () => {
       const { crc32 } = await import("node:zlib");
-      const savedCheckpoints = {
+      const checkpoint = {
         id: "a",
         path: "/a",
         dev: "1",
@@ -342,7 +334,7 @@ suite("the loss journal on disk", () => {
         offset: 7,
         seen: 9,
       };
-      const body = `{"/a":5}\n${JSON.stringify(savedCheckpoints)}\n`;
+      const body = `{"/a":5}\n${JSON.stringify(checkpoint)}\n`;
       const header = { format: "logagent checkpoints", version: 1, crc32: crc32(body), isClosed: true };
       const content = decodeCheckpoints(Buffer.from(`${JSON.stringify(header)}\n${body}`), "x");
       const { seen, acked, lost } = content.files[0]?.account ?? {};
