@@ -92,7 +92,7 @@ export const benchmark: Benchmark = async (context) => {
 
 type Costs = Record<string, Cost> & Record<"ours" | "kcat", Cost>;
 
-async function floorOf(log: LogFile, variant: Variant): Promise<NonNullable<Row["wall"]>> {
+async function floorOf(log: LogFile, variant: Variant): Promise<NonNullable<Row["floor"]>> {
   return { name: "read, codec, CRC and socket alone", figure: await measureBareShipping(log, variant) };
 }
 

@@ -49,7 +49,7 @@ export const benchmark: Benchmark = async (context) => {
   );
   const rate = { unit: "a second", better: "more" } as const;
   const cpu = { work: "the store's CPU for each of them", unit: "µs", better: "less" } as const;
-  const withFloor = (metric: keyof typeof many.ours): Pick<Row, "ours" | "peer" | "wall"> => ({
+  const withFloor = (metric: keyof typeof many.ours): Pick<Row, "ours" | "peer" | "floor"> => ({
     ...versusEtcd(many, metric),
     floor: { name: EMPTY, figure: many.empty[metric] },
   });

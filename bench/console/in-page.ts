@@ -12,8 +12,8 @@ const SCROLL_PIXELS_PER_FRAME = 120;
 /** The time from the start of navigation until the first frame with a host is painted. */
 export function firstViewMs(page: Page): Promise<number> {
   return page.evaluate(`new Promise((resolve) => {
-    const look = () => (${HOST_LINK} ? setTimeout(() => resolve(performance.now())) : requestAnimationFrame(look));
-    requestAnimationFrame(look);
+    const poll = () => (${HOST_LINK} ? setTimeout(() => resolve(performance.now())) : requestAnimationFrame(poll));
+    requestAnimationFrame(poll);
   })`);
 }
 

@@ -31,7 +31,7 @@ export async function ensurePage() {
  */
 export function inlinePage(root, sources = []) {
   return {
-    name: "page-inside",
+    name: "inline-page",
     load: {
       filter: { id: /\/console\/server\/http\/built-page\.ts$/ },
       async handler() {

@@ -7,7 +7,7 @@ const LATE_MS = 1_000;
 
 /** A TCP proxy between one shipper and the broker, used to time a kill precisely. */
 export class BrokerProxy implements Disposable {
-  state: "sound" | "answers late" | "drops requests" = "sound";
+  state: "healthy" | "delays responses" | "drops requests" = "healthy";
   droppedBytes = 0;
   /** The broker's listener for this proxy, which advertises the proxy's address. */
   readonly brokerPort: number;
@@ -44,7 +44,7 @@ export class BrokerProxy implements Disposable {
     });
     let forwarded: Promise<unknown> = Promise.resolve();
     broker.on("data", (chunk) => {
-      const due = this.state === "answers late" ? sleep(LATE_MS) : undefined;
+      const due = this.state === "delays responses" ? sleep(LATE_MS) : undefined;
       forwarded = Promise.all([forwarded, due]).then(() => shipper.write(chunk));
     });
   }

@@ -22,7 +22,7 @@ export interface Fault {
   readonly name: string;
   readonly title: string;
   /** "the machine" marks a CPU-heavy fault, which starts only after another fault has finished. */
-  readonly needs?: "a wire" | "its own broker" | "a small disk" | "the machine";
+  readonly needs?: "a proxy" | "its own broker" | "a small disk" | "the machine";
   inject(trial: Trial, context: FaultContext): Promise<void>;
 }
 
@@ -92,13 +92,13 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "kill",
     title: "`kill -9` every few seconds",
-    needs: "a wire",
+    needs: "a proxy",
     async inject(trial, { proxy }) {
       for (let round = 0; round < 3; round++) {
         for (const reach of [underLoad, arrivedButUnacked, sentButNotArrived]) {
           await reach(trial, proxy);
           await trial.shipper.kill();
-          proxy.state = "sound";
+          proxy.state = "healthy";
           trial.write(100);
           await trial.shipper.start();
           if (!(await trial.waitForLine())) return;
@@ -175,7 +175,7 @@ function underLoad(trial: Trial): Promise<void> {
 
 /** A kill at this point causes duplicates, unless the shipper asks the broker what has arrived. */
 async function arrivedButUnacked(trial: Trial, proxy: BrokerProxy): Promise<void> {
-  proxy.state = "answers late";
+  proxy.state = "delays responses";
   await trial.waitForLine(trial.write(100));
 }
 

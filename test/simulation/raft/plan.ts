@@ -84,7 +84,7 @@ export function planOf(seed: number): Plan {
   };
 }
 
-type Common = Omit<Plan, "members" | "intensity" | "operatorPauseMs" | "hasFault" | "weather">;
+type Common = Omit<Plan, "members" | "intensity" | "operatorPauseMs" | "hasFault" | "conditions">;
 
 /** Short-lived leaders, a slow network and one entry per append (Raft paper, figure 8). */
 function electionsPlan(common: Common, minutes: number): Plan {

@@ -26,7 +26,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
     seed: 2,
     install: (mock) => mock.method(ProducerEpoch.prototype, "abort", ProducerEpoch.prototype.commit),
   },
-  "lines that are acknowledged while their commit is on its way": {
+  "lines that are acknowledged while their commit is in flight": {
     seed: 1,
     install(mock) {
       const { commit } = KafkaProducer.prototype;
@@ -39,15 +39,15 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       );
     },
   },
-  "an unanswered commit that counts as aborted": {
+  "a commit without a response that is treated as aborted": {
     seed: 463,
     install: (mock) => misreportOutcome(mock, "committed", "aborted"),
   },
-  "an aborted transaction that counts as committed": {
+  "an aborted transaction that is treated as committed": {
     seed: 7,
     install: (mock) => misreportOutcome(mock, "aborted", "committed"),
   },
-  "a zombie that takes its successor for a timeout": {
+  "a zombie that mistakes being fenced for a timeout": {
     seed: 13,
     install(mock) {
       const { recover } = SessionProducers.prototype;
@@ -78,7 +78,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       );
     },
   },
-  "an epoch that goes on while an EndTxn is astray": {
+  "an epoch that is reused while a stray EndTxn is in flight": {
     seed: 99,
     install(mock) {
       const { commit } = ProducerEpoch.prototype;
@@ -92,7 +92,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       );
     },
   },
-  "a plain abort while a batch is astray": {
+  "an abort without fencing while a stray batch is in flight": {
     seed: 84,
     install: (mock) =>
       mock.method(
@@ -103,14 +103,14 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
         },
       ),
   },
-  "a reader that takes aborted positions": {
+  "a reader that accepts aborted positions": {
     seed: 7,
     install(mock) {
       const { read } = FETCH;
       mock.method(FETCH, "read", (...args: Parameters<typeof read>) => ({ ...read(...args), aborted: [] }));
     },
   },
-  "a reader that ends at the last stable offset": {
+  "a reader that stops at the last stable offset": {
     seed: 2,
     install(mock) {
       const { write } = LIST_OFFSETS;
@@ -121,7 +121,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
       });
     },
   },
-  "a task whose lines are committed after its end": {
+  "a task whose lines are committed after it has stopped": {
     seed: 14,
     install: (mock) => mock.method(Committer.prototype, "letGo", () => undefined),
   },

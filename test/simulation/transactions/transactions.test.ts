@@ -17,10 +17,10 @@ const NEEDED = [
   "aborted for a new epoch",
   "session superseded",
   "line set aside",
-  "stuck topics are mended",
+  "stuck topics are fixed",
   "request late",
   "request repeated",
-  "answer lost",
+  "response lost",
 ];
 
 suite("the transactional sink against a model of the brokers", () => {

@@ -193,8 +193,8 @@ export class KvClient {
   #hasResponse(
     result: CallResult,
     operation: WriteOperation,
-  ): result is Extract<CallResult, { kind: "answer" }> {
-    if (result.kind === "answer") return true;
+  ): result is Extract<CallResult, { kind: "response" }> {
+    if (result.kind === "response") return true;
     if (isDefiniteFailure(result.code)) this.#world.operations.endFailed(operation, result.code);
     else this.#world.operations.endUnknown(operation, result.code);
     this.#failed(result);

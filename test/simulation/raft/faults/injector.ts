@@ -71,7 +71,7 @@ export class FaultInjector {
     this.#log.note(`fault: ${label}`);
     const heal = () => {
       if (!this.#active.delete(heal)) return;
-      this.#log.note(`mended: ${label}`);
+      this.#log.note(`healed: ${label}`);
       injected.heal();
     };
     this.#active.add(heal);

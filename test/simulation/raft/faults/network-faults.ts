@@ -56,7 +56,7 @@ export function networkFaults(network: Network, targets: ClusterView, rng: Split
       },
     },
     {
-      name: "weather",
+      name: "bad network",
       weight: 3,
       inject: () => {
         const conditions = degradedLink(rng);

@@ -167,8 +167,8 @@ export class Operator {
   }
 
   #note(what: string, whom: string, result: CallResult): void {
-    if (result.kind === "answer") this.changes += 1;
-    const outcome = result.kind === "answer" ? "done" : result.code;
+    if (result.kind === "response") this.changes += 1;
+    const outcome = result.kind === "response" ? "done" : result.code;
     this.#options.log.note(`operator: ${what} ${whom}: ${outcome}`);
   }
 }

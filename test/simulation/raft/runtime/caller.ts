@@ -14,7 +14,7 @@ export interface Endpoint {
 }
 
 export type CallResult =
-  | { readonly kind: "answer"; readonly bytes: Uint8Array }
+  | { readonly kind: "response"; readonly bytes: Uint8Array }
   /** `code` is the store's error code, or "unreachable", "broken" (connection) or "deadline". */
   | { readonly kind: "error"; readonly code: string; readonly message: string };
 
@@ -64,7 +64,7 @@ export class Caller {
       };
       const timer = this.process.after(options.timeoutMs, () => end(error("deadline", "the client gave up")));
       const stream = this.open(endpoint, path, request, {
-        onMessage: (bytes) => end({ kind: "answer", bytes }),
+        onMessage: (bytes) => end({ kind: "response", bytes }),
         onEnd: (code, message) => end(error(code, message)),
       });
     });

@@ -224,7 +224,7 @@ export const MESSAGES = {
 
 export type MessageName = keyof typeof MESSAGES;
 export type Request<Name extends MessageName> = ValueOf<(typeof MESSAGES)[Name]["request"]>;
-export type Response<Name extends MessageName> = ValueOf<(typeof MESSAGES)[Name]["answer"]>;
+export type Response<Name extends MessageName> = ValueOf<(typeof MESSAGES)[Name]["response"]>;
 
 /** From `org.apache.kafka.common.protocol.Errors`. */
 export const ERRORS = {
