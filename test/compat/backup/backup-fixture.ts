@@ -16,19 +16,19 @@ export const READY = "ready to serve client requests";
 export const NEVER = { signal: new AbortController().signal };
 const PATIENT = { tryTimeoutMs: 30_000, callTimeoutMs: 60_000 };
 
-/** A place for one member, which etcd and logstore can take in turn. */
+/** The name, ports and data folder of one member. Either etcd or logstore can be started in it. */
 export interface Seat {
   readonly name: string;
   readonly dataFolder: string;
   readonly endpoint: string;
-  /** What `snapshot restore` and the servers have in common. */
+  /** Flags that both `snapshot restore` and the servers accept. */
   readonly flags: readonly string[];
   start(program: "etcd" | "logstore", more?: readonly string[]): Promise<RunningProcess>;
-  /** For `logstore` of another version, or one that is to refuse. */
+  /** For starting the server without `start()`: another version, or a start that is expected to fail. */
   readonly serverFlags: readonly string[];
 }
 
-/** The seats of one cluster. */
+/** Allocates the member slots of one cluster. */
 export async function seats(count: number): Promise<Seat[]> {
   const url = async () => `http://127.0.0.1:${await freePort()}`;
   const places: { name: string; peer: string; endpoint: string }[] = [];
@@ -64,7 +64,7 @@ export function clientOf({ endpoint }: Pick<Seat, "endpoint">): StoreClient {
   return StoreClient.create({ endpoints: [endpoint], limits: PATIENT });
 }
 
-/** Writes a history with all that a backup has to carry: versions, deletions, a compaction, leases, large and empty values. */
+/** Writes everything a backup must preserve: versions, deletions, a compaction, leases, large and empty values. */
 export async function fill(at: Seat, transactions = 3): Promise<void> {
   using client = clientOf(at);
   await client.leaseGrant(3_600, { ...NEVER, id: 0x77n });
@@ -86,7 +86,7 @@ export async function fill(at: Seat, transactions = 3): Promise<void> {
   await client.compact(header.revision, { ...NEVER, physical: true });
 }
 
-/** All that a client can tell of the state. */
+/** All state that is visible to a client. */
 export async function stateAt(at: Pick<Seat, "endpoint">) {
   using client = clientOf(at);
   const { header, kvs } = await client.range("\0", { ...NEVER, fromKey: true });
@@ -102,7 +102,7 @@ export async function stateAt(at: Pick<Seat, "endpoint">) {
 
 export type State = Awaited<ReturnType<typeof stateAt>>;
 
-/** Runs `logctl snapshot …`, requires that it succeeds, and returns its stdout. */
+/** Runs `logctl snapshot …`, asserts that it succeeds, and returns its stdout. */
 export async function snapshot(...args: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await logctl(["snapshot", ...args]);
   assert.equal(code, 0, stderr);

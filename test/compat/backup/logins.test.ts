@@ -25,7 +25,7 @@ async function requireRights({ endpoint }: Seat): Promise<void> {
   assert.match((await etcdctl(["get", "/a/1"], { endpoint })).stderr, /user name is empty/);
 }
 
-test("a snapshot with logins is never restored without them", async () => {
+test("a restored snapshot keeps auth enabled, with its users and permissions", async () => {
   const [origin, ours, back] = [await seat(), await seat(), await seat()];
   const [file, second] = [newFile(), newFile()];
   await using _origin = await origin.start("etcd", QUICK);

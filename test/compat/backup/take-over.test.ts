@@ -23,10 +23,10 @@ import {
 } from "./backup-fixture.ts";
 
 const QUICK = ["--heartbeat-interval=20", "--election-timeout=200"];
-/** etcd then writes its database only when it must: what comes later is in its log alone. */
+/** Delays etcd's backend commits, so that recent writes exist only in its WAL. */
 const LAZY = ["--backend-batch-interval=1h"];
 
-/** An etcd that was killed with five puts beyond its database. Tests work on copies. */
+/** An etcd that was killed with five puts in its WAL but not in its backend. Tests work on copies. */
 let killed: Seat;
 let expected: State;
 
@@ -39,13 +39,13 @@ before(async () => {
     await putFive(killed);
     expected = await stateAt(killed);
   });
-  // Nearly all of its 64 MB are zeros, and the tests copy it often.
+  // Drop the preallocated zeros (64 MB per file), because the tests copy this folder often.
   rmSync(path.join(killed.dataFolder, "member/wal/0.tmp"), { force: true });
   const wal = walOf(killed.dataFolder);
   writeFileSync(wal, readFileSync(wal).subarray(0, 1024 * 1024));
 });
 
-/** Starts etcd and kills it, so that what `write` did is in its log and certainly not in its database. */
+/** Runs `write` on etcd, kills it and restores the old backend, so that the writes exist only in the WAL. */
 async function killAhead(at: Seat, write: () => Promise<unknown>): Promise<void> {
   const database = path.join(at.dataFolder, "member/snap/db");
   const before = readFileSync(database);
@@ -78,7 +78,7 @@ function hashesIn(folder: string): string[] {
   return files.map(({ parentPath, name }) => `${name} ${hashOf(path.join(parentPath, name))}`).sort();
 }
 
-/** Opens the folder in this process, and returns what its keys hash to. */
+/** Opens the data folder in this process and returns its HashKV. */
 async function openedHash(dataFolder: string, disk: Disk = nodeDisk): Promise<number> {
   await using member = await openMember({ ...singleMemberOptions(dataFolder), disk });
   return runAtOnce(member.replica.state.hashKv(0)).hash;
@@ -90,7 +90,7 @@ async function refusedUntouched(dataFolder: string, message: RegExp): Promise<vo
   assert.deepEqual(hashesIn(dataFolder), files);
 }
 
-test("logstore takes over etcd's folder once, with what only the log has, and etcd's files stay as they were", async () => {
+test("logstore takes over etcd's data folder once, including WAL-only writes, and preserves etcd's files", async () => {
   const dataFolder = copyOf(killed.dataFolder);
   const here = [`--data-dir=${dataFolder}`];
   const files = hashesIn(path.join(dataFolder, "member"));
@@ -134,7 +134,7 @@ test("a crash before any step of the take-over loses nothing", async () => {
   }
 });
 
-test("a folder that can't be taken over is refused with what to do, and is not changed", async () => {
+test("a folder that cannot be taken over is rejected with advice and left unchanged", async () => {
   const cases: readonly [RegExp, (folder: string) => void][] = [
     [
       /If etcd ran with --wal-dir/,
@@ -162,7 +162,7 @@ test("a folder that can't be taken over is refused with what to do, and is not c
   }
 });
 
-test("a running etcd is refused, and so is a new role in its log until etcd has done as the message says", async () => {
+test("the take-over fails while etcd runs, and for a WAL-only auth change until etcd has stopped cleanly", async () => {
   const at = await seat();
   await using etcd = await at.start("etcd", QUICK);
   await putFive(at);
@@ -180,7 +180,7 @@ test("a running etcd is refused, and so is a new role in its log until etcd has 
   assert.equal(await openedHash(at.dataFolder), hash);
 });
 
-test("three members of etcd that ended at different entries go on as three of logstore", async () => {
+test("three etcd members that stopped at different log indexes continue as a logstore cluster", async () => {
   const members = await seats(3);
   const [one, two] = members as [Seat, Seat];
   await using running = new AsyncDisposableStack();

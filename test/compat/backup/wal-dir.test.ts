@@ -8,7 +8,7 @@ import { newFile, type Seat, seat, snapshot, stateAt, succeeded } from "./backup
 
 const diskOfLog = ({ dataFolder }: Seat) => path.dirname(realpathSync(path.join(dataFolder, "member/wal")));
 
-test("--wal-dir holds the log through a take-over from etcd, a kill, a start without the flag, and a restore", async () => {
+test("--wal-dir keeps the WAL through a take-over from etcd, a kill, a start without the flag, and a restore", async () => {
   const walDir = realpathSync(temporaryFolder("wal"));
   const flag = `--wal-dir=${walDir}`;
   const at = await seat();

@@ -32,7 +32,7 @@ suite("a snapshot of logstore", () => {
   before(async () => {
     const origin = await seat();
     await using _store = await origin.start("logstore");
-    // Enough for a tree with two levels of branches.
+    // Enough keys for a B+tree with two levels of branch pages.
     await fill(origin, 30);
     saved = await stateAt(origin);
     const said = succeeded(await etcdctl(["snapshot", "save", file], { endpoint: origin.endpoint }));
@@ -45,7 +45,7 @@ suite("a snapshot of logstore", () => {
     assert.deepEqual([revision, totalKey, version], [saved.revision, saved.keys.length, "3.7.0"]);
   });
 
-  test("is restored by etcdutl, and etcd has the same state and can delete all of it", async () => {
+  test("is restored by etcdutl into an etcd that has the same state and can delete every key", async () => {
     const target = await seat();
     succeeded(await etcdutl(["snapshot", "restore", file, ...target.flags]));
     await using _etcd = await target.start("etcd", QUICK);
@@ -62,7 +62,7 @@ suite("a snapshot of logstore", () => {
     );
   });
 
-  test("with a bumped revision gives the same state by either tool, in either server", async () => {
+  test("restores to the same state with --bump-revision, by either tool and on either server", async () => {
     const [byEtcdutl, takenOver, byLogctl] = [await seat(), await seat(), await seat()];
     for (const { flags } of [byEtcdutl, takenOver]) {
       succeeded(await etcdutl(["snapshot", "restore", file, ...flags, ...BUMP]));
@@ -112,7 +112,7 @@ suite("a snapshot of etcd", () => {
     }
   });
 
-  test("with random damage is read, or refused with EDAMAGED", async () => {
+  test("is either read or rejected with EDAMAGED after random corruption", async () => {
     const bytes = readFileSync(file);
     for (let seed = 1; seed <= 60; seed += 1) {
       await readAll(damage(bytes, seededRandom(seed))).catch((error: { code?: string }) => {

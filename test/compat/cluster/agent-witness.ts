@@ -7,7 +7,7 @@ import { AGENT_IP, CONFIG_KEY, type HarnessAgent, startAgent } from "../../suppo
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import type { OnViolation } from "./revisions.ts";
 
-/** Files whose tasks run all the time; one more comes and goes with the config. */
+/** Files that are in every config. The entry for CHANGING is added and removed in turn. */
 const STEADY = ["app", "api"];
 const CHANGING = "job";
 const TICK_MS = 10;
@@ -19,8 +19,8 @@ const WARN = 40;
 const NO_JSON = { level: Number.POSITIVE_INFINITY };
 
 /**
- * A real agent on all endpoints, with tail tasks on files that grow all the time and a file sink. It is not to notice what
- * happens to the store: its tasks go on, changes of its config arrive, it logs no error, and no line is lost.
+ * A real agent that tails growing files into a file sink. Store faults must not affect it: its tasks keep running,
+ * config changes arrive, it logs no error, and no line is lost.
  */
 export class AgentWorkload implements AsyncDisposable {
   readonly #agent: HarnessAgent;
@@ -31,7 +31,7 @@ export class AgentWorkload implements AsyncDisposable {
   readonly #lines = new Map<string, number>();
   readonly #writing: Promise<void>;
   #changes = 0;
-  /** When the status key was made, and by whose lease it is held. */
+  /** The status key's create revision and lease. Neither may change. */
   #statusKey: string | undefined;
 
   private constructor(parts: {
@@ -61,14 +61,14 @@ export class AgentWorkload implements AsyncDisposable {
     return workload;
   }
 
-  /** Changes of its config that arrived. */
+  /** Number of config changes so far. */
   get changes(): number {
     return this.#changes;
   }
 
   /**
-   * Gives it a config with one entry more, or less, and waits until its tasks are that. Resolves with the milliseconds from
-   * the acknowledged put to there.
+   * Adds or removes one config entry and waits until the agent has applied that. Resolves with the milliseconds since
+   * the put was acknowledged.
    */
   async changeConfig(): Promise<number> {
     const names = this.#changes % 2 === 0 ? [...STEADY, CHANGING] : STEADY;
@@ -87,7 +87,7 @@ export class AgentWorkload implements AsyncDisposable {
     return performance.now() - startMs;
   }
 
-  /** Ends it, once everything is delivered that was written to the steady files, and judges what it did. */
+  /** Waits until all lines of the steady files are delivered, checks the status key and the log, and stops the agent. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#writing;
@@ -100,14 +100,14 @@ export class AgentWorkload implements AsyncDisposable {
       );
     }
     for (const line of this.#agent.running().output().trim().split("\n")) {
-      // What is not JSON is Node's own: a warning, or a crash.
+      // A line that is not JSON comes from Node: a warning or a crash.
       const { level } = line.startsWith("{") ? (JSON.parse(line) as { readonly level: number }) : NO_JSON;
       if (level > WARN) this.#onViolation("agent", `it printed: ${line}`);
     }
     await this[Symbol.asyncDispose]();
   }
 
-  /** Ends it at once, whatever it still had to do. */
+  /** Stops the agent without any checks. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopping.abort();
     await this.#writing;
@@ -148,7 +148,7 @@ export class AgentWorkload implements AsyncDisposable {
     return `of revision ${kv.createRevision} under lease ${kv.lease.toString(16)}`;
   }
 
-  /** A put of the same value may come twice. */
+  /** Retries until it succeeds, which is safe because the put is idempotent. */
   async #put(value: string): Promise<void> {
     const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
     for (;;) {

@@ -6,7 +6,7 @@ import { DiskFaults, diskFaultsEnv } from "../../support/faults/disk-faults.ts";
 import { PeerNetwork } from "../../support/faults/peer-network.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
-/** Three `logstore` processes with default timeouts, whose wires can be cut and whose disks can be slow or full. */
+/** Three `logstore` processes with default timeouts, with network partitions and slow or full disks on demand. */
 export class ClusterFixture implements AsyncDisposable {
   readonly cluster: LocalCluster;
   readonly wires: PeerNetwork;
@@ -56,7 +56,7 @@ export class ClusterFixture implements AsyncDisposable {
     return disk;
   }
 
-  /** A member that ends, and is neither killed nor stopped. */
+  /** Reports a member that exits without having been killed or stopped. */
   onUnexpectedEnd(listener: (text: string) => void): void {
     for (const member of this.cluster.members) {
       member.onUnexpectedEnd = ({ exit, lastLines }) =>

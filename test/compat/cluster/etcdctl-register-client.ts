@@ -2,7 +2,7 @@ import { etcdctl } from "../../support/etcd/etcd.ts";
 import type { Reply, SeenKey } from "./history.ts";
 import type { RegisterClient, Span } from "./register-client.ts";
 
-/** The real Go etcdctl over all endpoints, a process a call. */
+/** The real etcdctl on all endpoints, with one process per call. */
 export class EtcdctlRegisterClient implements RegisterClient {
   readonly name: string;
   readonly #endpoints: string;
@@ -45,7 +45,7 @@ export class EtcdctlRegisterClient implements RegisterClient {
   }
 
   [Symbol.dispose](): void {
-    // Nothing stays open between two calls.
+    // No connection outlives a call.
   }
 
   async #run<Result>(
@@ -58,7 +58,7 @@ export class EtcdctlRegisterClient implements RegisterClient {
       { endpoint: this.#endpoints, ...(stdin === undefined ? {} : { stdin }) },
     );
     if (code === 0) return { kind: "done", ...result(parseResponse<EtcdctlResponse>(stdout)) };
-    // It prints no code, and a message of its own behind the store's: what became of it stays open.
+    // etcdctl prints no error code and wraps the store's message, so the outcome is unknown.
     return { kind: "unknown", code: stderr.trim() };
   }
 }
@@ -73,7 +73,7 @@ interface EtcdctlResponse {
   }[];
 }
 
-/** A key as `etcdctl -w json` prints it; numbers that are 0 are left out. */
+/** A key as `etcdctl -w json` prints it. Zero values are omitted. */
 export interface EtcdctlKey {
   readonly key: string;
   readonly value?: string;
@@ -83,7 +83,7 @@ export interface EtcdctlKey {
   readonly lease?: bigint;
 }
 
-/** Revisions stay below 2^53 here; a lease's id does not. */
+/** Parses lease IDs as bigint, because they can exceed 2^53. Revisions in these tests do not. */
 export function parseResponse<Shape>(json: string): Shape {
   const revive = (key: string, value: unknown, context?: { readonly source?: string }): unknown =>
     key === "lease" && context?.source !== undefined ? BigInt(context.source) : value;

@@ -5,23 +5,23 @@ import { ClientError } from "../../../store/client/client-error.ts";
 import type { PeerLink } from "../../support/faults/peer-network.ts";
 import type { ClusterFixture } from "./cluster-fixture.ts";
 
-/** Who suffers. */
+/** The members that a fault can target. */
 interface Targets {
   readonly fixture: ClusterFixture;
   readonly leader: LocalMember;
   readonly followers: readonly [LocalMember, LocalMember];
 }
 
-/** Something that goes wrong and is mended again. */
+/** A fault that is injected and later healed. */
 export interface Fault {
-  /** It is there when this resolves. */
+  /** Resolves once the fault is in effect. */
   begin(targets: Targets): Promise<void> | void;
-  /** At least; it may last until the writes flow again. */
+  /** Minimum duration. The fault also lasts until writes succeed again. */
   readonly lastsMs: number;
   end(targets: Targets): Promise<void> | void;
 }
 
-/** Longer than an election timeout, and than the longest that a member may draw. */
+/** Longer than the longest randomized election timeout. */
 const PAUSE_MS = 2_500;
 const CUT_MS = 2_500;
 const SLOW_MS = 2_000;
@@ -30,7 +30,7 @@ const FULL_ENDS_MS = 20_000;
 const FILL_BYTES = 200_000;
 const FILL_RETRY_MS = 50;
 const FILLER_LIMITS = { dialTimeoutMs: 500, tryTimeoutMs: 1_000, callTimeoutMs: 2_000, backoffMaxMs: 200 };
-/** Room for a few writes: it gets full in the middle of things. */
+/** Leaves room for a few writes, so that the disk fills up in the middle of one. */
 const FULL_BYTES = 2_000;
 
 export const FAULTS = {
@@ -55,7 +55,7 @@ export const FAULTS = {
 
 export type FaultName = keyof typeof FAULTS;
 
-/** Those that take its office from the leader: if there was no election, there was no fault. */
+/** Faults that must depose the leader. If no election follows, the injection did not work. */
 export const DEPOSING: ReadonlySet<FaultName> = new Set<FaultName>([
   "leader killed",
   "leader paused",
@@ -92,8 +92,8 @@ function cut(choose: (targets: Targets) => readonly PeerLink[]): Fault {
 }
 
 /**
- * What cannot be kept is not promised: the member ends, and is started again when there is room. Its log has zeros to
- * write over for a while; large values make the rest of its files grow.
+ * The member must exit when it cannot persist a write, and is restarted once space is free. Its WAL segment is
+ * preallocated, so large values are written to make its files grow.
  */
 function diskFull(choose: Choice): Fault {
   return {
@@ -123,7 +123,7 @@ function diskFull(choose: Choice): Fault {
   };
 }
 
-/** Whether it is acknowledged does not matter: the key is no register. */
+/** The outcome does not matter, because the key is not a register. */
 async function fill(client: StoreClient): Promise<void> {
   try {
     await client.put("fill", "x".repeat(FILL_BYTES), { signal: AbortSignal.timeout(FULL_ENDS_MS) });

@@ -1,23 +1,23 @@
 import { type KeyAt, Revisions } from "./revisions.ts";
 
-/** What came back from a call. "failed": it has not happened and never will. "unknown": nobody can tell. */
+/** The outcome of a call. "failed": it definitely had no effect. "unknown": it may have taken effect, or may still. */
 export type Reply<Result> =
   | ({ readonly kind: "done" } & Result)
   | { readonly kind: "failed"; readonly code: string }
   | { readonly kind: "unknown"; readonly code: string };
 
-/** One write under way. */
+/** A write, from its invocation on. */
 export interface Write {
   readonly what: string;
   readonly keys: readonly string[];
-  /** Unique, so that its traces are known; undefined deletes. */
+  /** Unique, so that it identifies the write in the history. Undefined for a delete. */
   readonly value: string | undefined;
   readonly invokedMs: number;
-  /** The newest revision that anybody knew of when this was begun: it comes after that. */
+  /** The highest revision that any client had observed at invocation. The write must come after it. */
   readonly floor: number;
   outcome: "pending" | "done" | "failed" | "unknown";
   code: string;
-  /** Where it is in the history. */
+  /** The revision at which a watcher saw it. */
   revision: number | undefined;
 }
 
@@ -35,14 +35,16 @@ export interface Violation {
 }
 
 const VIOLATIONS_KEPT = 20;
-/** Keys that clients use as registers begin so; a lease's keys do not. */
+/** Prefix of the keys that clients use as registers. Leased keys are outside it. */
 export const REGISTERS = "register/";
 
 /**
- * The operations of all clients, held to linearizability. Each write has its place: the revision that it made; each read: the
- * revision that it saw. They are linearizable when what has ended before another began has the lower place, and every
- * answer is what the history says at its place. Only operations of unknown outcome have to be looked for: a put by its
- * value, a deletion by what is gone and nobody else took.
+ * Checks the operations of all clients for linearizability. Revisions give the linearization order, so no search is
+ * needed: a write is placed at the revision it created, a read at the revision it saw. An operation must not be placed
+ * before one that completed before its invocation, and every response must match the history at its revision.
+ *
+ * A put of unknown outcome is identified by its unique value. A delete of unknown outcome is matched to a deletion that
+ * no other operation accounts for.
  */
 export class History {
   readonly revisions: Revisions;
@@ -50,7 +52,7 @@ export class History {
   readonly counts = { writes: 0, reads: 0, failed: 0, unknown: 0, violations: 0 };
   readonly #now: () => number;
   readonly #byValue = new Map<string, Write>();
-  /** What can be judged once the history has got so far. */
+  /** Checks that wait until the watched history reaches a revision. */
   readonly #deferredChecks = new Map<number, (() => void)[]>();
   readonly #unknownDeletes: Write[] = [];
   readonly #pendingDeletes = new Set<Write>();
@@ -73,7 +75,7 @@ export class History {
     if (this.violations.length < VIOLATIONS_KEPT) this.violations.push({ invariant, text });
   }
 
-  /** Hears of every change, when the first watcher is told. */
+  /** The listener is called once per change, when the first watcher receives it. */
   onChange(listener: (change: KeyAt, atMs: number) => void): void {
     this.#listeners.push(listener);
   }
@@ -98,7 +100,7 @@ export class History {
     return { what, floor: this.#floor };
   }
 
-  /** It was acknowledged, and made this revision. */
+  /** The write was acknowledged at this revision. */
   wrote(write: Write, revision: number): void {
     write.outcome = "done";
     this.counts.writes += 1;
@@ -113,7 +115,7 @@ export class History {
     this.#when(revision, () => this.#assertKept(write, revision));
   }
 
-  /** It has not happened: it was refused, or found nothing to do. Also for what was answered and is none. */
+  /** The write definitely had no effect: it was rejected, its comparison failed, or there was nothing to delete. */
   notWritten(write: Write, code: string): void {
     write.outcome = "failed";
     write.code = code;
@@ -124,7 +126,7 @@ export class History {
     }
   }
 
-  /** Nobody knows whether it has happened, or will. */
+  /** The write may have taken effect, or may still. */
   outcomeUnknown(write: Write, code: string): void {
     write.outcome = "unknown";
     write.code = code;
@@ -132,7 +134,7 @@ export class History {
     if (this.#pendingDeletes.delete(write)) this.#unknownDeletes.push(write);
   }
 
-  /** `read` saw these keys under `prefix` (or the one key) at this revision. `stale`: it did not ask for the newest. */
+  /** `read` returned these keys for `prefix` or `key` at this revision. `stale` marks a serializable read. */
   saw(
     read: Read,
     seen: { readonly revision: number; readonly kvs: readonly SeenKey[]; readonly stale: boolean } & (
@@ -162,7 +164,7 @@ export class History {
     });
   }
 
-  /** A compare-and-swap did, or did not, find the key last changed at `expected` (0: absent), at this revision. */
+  /** Checks the result of a compare-and-swap on the key's mod revision. `expected` is 0 for an absent key. */
   compared(
     write: Write,
     found: { readonly expected: number; readonly revision: number; readonly succeeded: boolean },
@@ -181,23 +183,23 @@ export class History {
     });
   }
 
-  /** A client knows of this revision from now on. */
+  /** Records that a client has observed this revision. */
   observed(revision: number): void {
     this.#floor = Math.max(this.#floor, revision);
   }
 
-  /** Acknowledged operations that the history has not reached yet. */
+  /** Number of revisions named in responses that the watched history has not reached yet. */
   get waiting(): number {
     return this.#deferredChecks.size;
   }
 
   /**
-   * Each register that is gone was deleted by somebody who may have done it then. To be asked when no operation is under
-   * way, and every acknowledged one has been judged.
+   * Checks that each unacknowledged deletion of a register matches an earlier delete of unknown outcome. Call it when
+   * no operation is in flight and all acknowledged ones have been checked.
    */
   assertDeletesExplained(): void {
     for (const { key, revision, atMs } of this.#deletedAt.splice(0)) {
-      // What may stand for a revision may stand for every later one: the first that fits is as good as any.
+      // Greedy matching is enough: a delete that fits this revision also fits every later one.
       const at = this.#unknownDeletes.findIndex(
         (write) => write.keys[0] === key && write.floor < revision && write.invokedMs <= atMs,
       );
@@ -264,7 +266,7 @@ export class History {
           `${write.what} was acknowledged at ${revision}, it is at ${write.revision}`,
         );
       }
-      // Should it turn up again, nobody has put it.
+      // If the value appears again, it is reported as one that nobody put.
       this.#byValue.delete(write.value);
       return;
     }

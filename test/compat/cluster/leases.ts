@@ -11,18 +11,18 @@ import type { History } from "./history.ts";
 
 const KEPT = "kept/";
 const EXPIRING = "mortal/";
-/** Long enough for a client that waits for a member that hangs, and then asks another. */
+/** Long enough for a client to time out on a hung member and fail over. */
 const KEPT_TTL_SECONDS = 15;
 const EXPIRING_TTL_SECONDS = 4;
 const EXPIRING_EVERY_MS = 2_000;
-/** A leader that is new gives each lease its whole time again: only when leaders stay is it known when leases end. */
+/** A new leader resets each lease to its full TTL, so expiry is predictable only under a stable leader. */
 const SETTLE_TIMEOUT_MS = 15_000;
 const OUTPUT_CHARACTERS = 400;
 const CALL_TIMEOUT_MS = 10_000;
 
 /**
- * Two leases that are kept, by our client and by the Go etcdctl, and must never run out; and ones that are not, and must
- * run out, but not early.
+ * Checks leases. Two are kept alive, by our client and by etcdctl, and must never expire. The others are never renewed
+ * and must expire, but not before their TTL.
  */
 export class Leases implements AsyncDisposable {
   readonly #history: History;
@@ -30,7 +30,7 @@ export class Leases implements AsyncDisposable {
   readonly #endpoints: readonly string[];
   readonly #stopping = new AbortController();
   readonly #closing: (() => Promise<unknown>)[] = [];
-  /** By key: when its lease was asked for. */
+  /** When each expiring key's lease was requested. */
   readonly #expiring = new Map<string, number>();
   #running: Promise<void> = Promise.resolve();
   #isOver = false;
@@ -54,7 +54,7 @@ export class Leases implements AsyncDisposable {
     return leases;
   }
 
-  /** Waits until what is not kept has run out, and ends the rest. */
+  /** Waits until the unrenewed leases have expired, then stops the keep-alives. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;
@@ -64,7 +64,7 @@ export class Leases implements AsyncDisposable {
     await this[Symbol.asyncDispose]();
   }
 
-  /** Ends all leases at once. Idempotent. */
+  /** Stops all lease activity without checks. Idempotent. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -128,7 +128,7 @@ export class Leases implements AsyncDisposable {
         this.#expiring.set(key, requestedMs);
         await this.#client.put(key, "mortal", { lease, signal });
       } catch (error) {
-        // Whether the key is there is not known: it is not waited for.
+        // The key may not exist, so do not wait for it to expire.
         this.#expiring.delete(key);
         if (!(error instanceof ClientError) && !signal.aborted) throw new Error(errorMessage(error));
       }

@@ -7,7 +7,7 @@ import type { FaultName } from "./faults.ts";
 import { runRound } from "./round.ts";
 import { Workload } from "./witnesses.ts";
 
-/** `rounds.ts` plays hundreds of each; here is one of each kind. */
+/** One round for each kind of fault. `rounds.ts` runs hundreds. */
 const ROUNDS: readonly FaultName[] = [
   "leader killed",
   "follower killed",
@@ -20,7 +20,7 @@ const ROUNDS: readonly FaultName[] = [
   "leader's disk slow",
 ];
 
-test("three members under load keep every promise while one after another is killed, paused, cut off, full or slow", async (t) => {
+test("three members under load keep all invariants through kills, pauses, partitions, and full or slow disks", async (t) => {
   const seed = Number(process.env.TEST_SEED ?? Math.floor(Math.random() * 2 ** 32));
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);

@@ -23,7 +23,7 @@ import {
   seenKeys,
 } from "./register-client.ts";
 
-/** Calls of the API to one member, each sent once, with a short deadline: what that member itself answers. */
+/** Plain gRPC calls to one member, with a short deadline and no retries, to observe that member's own responses. */
 export class RawRegisterClient implements RegisterClient {
   readonly name: string;
   readonly #client: RawClient;

@@ -6,12 +6,12 @@ const EVERY_MS = 50;
 const KEY = `${REGISTERS}recovery`;
 
 /**
- * Resolves with the milliseconds from now until a write that began after now is acknowledged. Each client sends one every
- * 50 ms, whatever became of those before. Throws when none is acknowledged in time.
+ * Measures the milliseconds until a new write is acknowledged. Each client sends one every 50 ms without waiting for
+ * earlier ones. A timeout is reported as a liveness violation.
  */
 export async function timeToRecover(options: {
   readonly history: History;
-  /** One for each endpoint, with short deadlines. */
+  /** One per endpoint, with short deadlines. */
   readonly clients: readonly RegisterClient[];
   readonly timeoutMs: number;
   readonly name: string;

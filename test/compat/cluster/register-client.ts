@@ -1,16 +1,16 @@
 import type { KeyValue } from "../../../store/client/types.ts";
 import type { Reply, SeenKey } from "./history.ts";
 
-/** Which keys a read asks for. */
+/** The key or prefix to read. */
 export type Span = { readonly key: string } | { readonly prefix: string };
 
-/** Registers as one kind of client uses them: whatever becomes of a call, it resolves. */
+/** Register operations through one kind of client. A failed call resolves with a Reply instead of rejecting. */
 export interface RegisterClient extends Disposable {
   readonly name: string;
-  /** One revision, however many keys. */
+  /** Writes all keys atomically, in one revision. */
   put(keys: readonly string[], value: string): Promise<Reply<{ readonly revision: number }>>;
   delete(key: string): Promise<Reply<{ readonly revision: number; readonly deleted: number }>>;
-  /** Puts if the key was last changed at `expected` (0: it is absent), else reads it. */
+  /** Puts if the key's mod revision is `expected` (0: absent), otherwise reads the key. */
   swap(
     key: string,
     expected: number,
@@ -24,7 +24,7 @@ export interface RegisterClient extends Disposable {
   ): Promise<Reply<{ readonly revision: number; readonly kvs: readonly SeenKey[] }>>;
 }
 
-/** What the store says of a write that it has not done, and will not do. */
+/** Store errors that guarantee that a write was not applied, and never will be. */
 const DEFINITE_FAILURES = new Set([
   "NoLeader",
   "TooManyRequests",
@@ -35,7 +35,6 @@ const DEFINITE_FAILURES = new Set([
   "NotSupportedForLearner",
 ]);
 
-/** Whether an answer with this code of the store's table says that nothing was written. */
 export function isDefiniteFailure(code: string | undefined): boolean {
   return code !== undefined && DEFINITE_FAILURES.has(code);
 }
@@ -51,7 +50,7 @@ export function seenKeys(kvs: readonly KeyValue[]): readonly SeenKey[] {
   }));
 }
 
-/** The end of a prefix that ends in "/": the character behind that. */
+/** The range end for a prefix that ends in "/". */
 export function endOfPrefix(prefix: string): string {
   return `${prefix.slice(0, -1)}0`;
 }

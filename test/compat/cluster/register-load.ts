@@ -6,19 +6,19 @@ import type { RegisterClient, Span } from "./register-client.ts";
 const REGISTER_COUNT = 12;
 const KEYS = Array.from({ length: REGISTER_COUNT }, (_, i) => `${REGISTERS}${String(i).padStart(2, "0")}`);
 
-/** Keeps one client at work, one call after another, and tells the history of each. */
+/** Runs random operations on one client, one at a time, and records each in the history. */
 export class RegisterLoad {
   readonly #client: RegisterClient;
   readonly #history: History;
   readonly #random: Random;
   readonly #thinkMs: number;
-  /** What it last saw of each key. */
+  /** The last mod revision that this client saw for each key. */
   readonly #seen = new Map<string, number>();
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
   #count = 0;
 
-  /** `thinkMs`: between two calls, on average. */
+  /** `thinkMs` is the mean pause between calls. */
   constructor(
     client: RegisterClient,
     options: { readonly history: History; readonly random: Random; readonly thinkMs: number },
@@ -30,7 +30,7 @@ export class RegisterLoad {
     this.#running = this.#run();
   }
 
-  /** Resolves when its last call has ended. */
+  /** Resolves when the last call has completed. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;

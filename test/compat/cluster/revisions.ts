@@ -1,8 +1,8 @@
-/** A key as it is from one revision on. */
+/** The state of a key from one revision on. */
 export interface KeyAt {
   readonly key: string;
   readonly revision: number;
-  /** Undefined: it is deleted, and the numbers below are 0. */
+  /** Undefined for a deletion. The numbers below are then 0. */
   readonly value: string | undefined;
   readonly createRevision: number;
   readonly version: number;
@@ -12,8 +12,8 @@ export interface KeyAt {
 export type OnViolation = (invariant: string, text: string) => void;
 
 /**
- * The one history of the store: what the first watcher that heard of a revision was told of it. Everybody else is held to
- * that, and so is every answer.
+ * The reference history of the store. The first watcher to receive a revision defines its events. All other watchers
+ * and all responses are checked against that.
  */
 export class Revisions {
   readonly #onViolation: OnViolation;
@@ -23,7 +23,7 @@ export class Revisions {
   #first: number;
   #last: number;
 
-  /** `start`: a revision at which the store is empty. `onRevision` hears of each later one, in order. */
+  /** `start` is a revision at which the store is empty. `onRevision` is called for each later one, in order. */
   constructor(options: {
     readonly start: number;
     readonly onViolation: OnViolation;
@@ -35,17 +35,17 @@ export class Revisions {
     this.#onRevision = options.onRevision;
   }
 
-  /** The newest that anybody was told of. */
+  /** The newest revision that any watcher has received. */
   get last(): number {
     return this.#last;
   }
 
-  /** The oldest that can be asked for. */
+  /** The oldest revision that can still be queried. */
   get first(): number {
     return this.#first;
   }
 
-  /** Somebody who watches all keys, from the revision after `after` on. */
+  /** Creates a reader for a watch on all keys that starts at revision `after + 1`. */
   reader(name: string, after: number): RevisionReader {
     return new RevisionReader(name, after, {
       record: (revision, changes) => this.#record(name, revision, changes),
@@ -57,7 +57,7 @@ export class Revisions {
     return this.#byRevision.get(revision)?.changes ?? [];
   }
 
-  /** The key as it was at a revision; undefined when it was not there. */
+  /** The key's state at a revision, or undefined if it did not exist. */
   at(key: string, revision: number): KeyAt | undefined {
     const states = this.#keys.get(key) ?? [];
     for (let i = states.length - 1; i >= 0; i -= 1) {
@@ -67,7 +67,7 @@ export class Revisions {
     return undefined;
   }
 
-  /** All keys that start so, in order, as they were at a revision. */
+  /** All keys with the prefix at a revision, sorted. */
   range(prefix: string, revision: number): readonly KeyAt[] {
     const found: KeyAt[] = [];
     for (const key of this.#keys.keys()) {
@@ -77,7 +77,7 @@ export class Revisions {
     return found.sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
-  /** Lets go of what is older; the states at `revision` stay. */
+  /** Discards older history. The state at `revision` is kept. */
   forgetBefore(revision: number): void {
     for (let old = this.#first; old < revision; old += 1) this.#byRevision.delete(old);
     this.#first = Math.max(this.#first, revision);
@@ -110,7 +110,7 @@ export class Revisions {
   }
 }
 
-/** What one watcher was told, over however many streams and members: each revision once, in order, whole. */
+/** Checks that one watcher receives each revision once, in order and complete, across streams and members. */
 export class RevisionReader {
   readonly #name: string;
   readonly #record: (revision: number, changes: readonly KeyAt[]) => void;
@@ -135,12 +135,12 @@ export class RevisionReader {
     return this.#name;
   }
 
-  /** The last revision that it has heard of. */
+  /** The last revision received. */
   get last(): number {
     return this.#last;
   }
 
-  /** Events as they came in one answer: of one revision, or of several. */
+  /** Takes the events of one watch response, which may span several revisions. */
   receive(events: readonly KeyAt[]): void {
     for (let from = 0; from < events.length; ) {
       const revision = events[from]?.revision ?? 0;
@@ -152,7 +152,7 @@ export class RevisionReader {
   }
 
   #receiveRevision(revision: number, changes: readonly KeyAt[]): void {
-    // All keys are watched, and no revision is without a change.
+    // All keys are watched and every revision has an event, so revisions must be consecutive.
     if (revision !== this.#last + 1) {
       const invariant = revision > this.#last ? "watch complete" : "watch ordered and unique";
       this.#onViolation(invariant, `${this.#name} was told of revision ${revision} after ${this.#last}`);

@@ -9,13 +9,13 @@ const RECOVERY_TIMEOUT_MS = 15_000;
 const CALM_MS = { least: 150, most: 600 };
 
 export interface RoundTimes {
-  /** From the fault until a write that began after it was acknowledged. */
+  /** From the start of the fault until a new write was acknowledged. */
   readonly recoveredMs: number;
-  /** From the acknowledged put of a config during the fault until the agent's tasks were that. */
+  /** From an acknowledged config put during the fault until the agent applied it. */
   readonly configMs: number;
 }
 
-/** One fault under load, mended, and everything judged. */
+/** Injects one fault under load, heals it, and verifies the history. */
 export async function runRound(options: {
   readonly fixture: ClusterFixture;
   readonly workload: Workload;
@@ -34,7 +34,7 @@ export async function runRound(options: {
   if (a === undefined || b === undefined) throw new Error("A round needs three members");
   const targets = { fixture, leader, followers: random.next() < 0.5 ? ([a, b] as const) : ([b, a] as const) };
   await fault.begin(targets);
-  // An agent at a member that hangs may learn of the change only once that goes on.
+  // An agent that is connected to a hung member may see the change only after the fault ends.
   const config = agent.changeConfig();
   const [recoveredMs] = await Promise.all([
     workload.timeToRecover(name, RECOVERY_TIMEOUT_MS),
@@ -51,7 +51,7 @@ export async function runRound(options: {
   return { recoveredMs, configMs };
 }
 
-/** The highest that any member tells. */
+/** The highest term that any member reports. */
 async function termOf({ cluster }: ClusterFixture): Promise<number> {
   const statuses = await Promise.all(cluster.members.map((member) => member.status()));
   return Math.max(0, ...statuses.map((status) => status?.raftTerm ?? 0));

@@ -8,11 +8,11 @@ import { runRound } from "./round.ts";
 import { Workload } from "./witnesses.ts";
 
 /**
- * Rounds of one fault (the leader's SIGKILL, if no other is named) against three processes under load:
+ * Repeats one fault (by default, SIGKILL of the leader) against three processes under load:
  *
- *     node test/compat/cluster/rounds.ts --rounds 200 --state FILE [--fault "leader paused"]
+ *     npm run soak -- cluster --rounds 200 --state FILE [--fault "leader paused"]
  *
- * FILE keeps the totals after each batch, and a later run goes on from there. Each batch has a new cluster.
+ * The totals are saved to FILE after each batch, and a later run resumes from it. Each batch uses a new cluster.
  */
 interface State {
   fault: FaultName;

@@ -5,7 +5,7 @@ import type { Operation } from "../../../store/client/types.ts";
 import type { Reply } from "./history.ts";
 import { isDefiniteFailure, type RegisterClient, type Span, seenKeys } from "./register-client.ts";
 
-/** Our own client, over all endpoints, with the retries and the failover that an agent has. */
+/** Our own client on all endpoints, with the same retries and failover as in an agent. */
 export class StoreRegisterClient implements RegisterClient {
   readonly name: string;
   readonly #client: StoreClient;
@@ -72,7 +72,7 @@ async function reply<Result>(call: (signal: AbortSignal) => Promise<Result>): Pr
     return { kind: "done", ...(await call(NEVER)) };
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    // What may be sent again was not carried out; or it is a read.
+    // A retryable error means that the request was not applied, or that it was a read.
     const isNotApplied = error.retryable || isDefiniteFailure(error.code);
     return { kind: isNotApplied ? "failed" : "unknown", code: `${error.code}: ${error.detail}` };
   }

@@ -12,13 +12,13 @@ import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { type EtcdctlKey, parseResponse, seenKey } from "./etcdctl-register-client.ts";
 import type { KeyAt, RevisionReader } from "./revisions.ts";
 
-/** Somebody who follows all keys for as long as it runs. */
+/** A watch on all keys that runs until it is stopped. */
 export interface Watcher {
   readonly reader: RevisionReader;
   stop(): Promise<void>;
 }
 
-/** Our own client's watch, which resumes by itself at the next endpoint. */
+/** Our own client's watch, which resumes on the next endpoint automatically. */
 export function watchByStoreClient(reader: RevisionReader, endpoints: readonly string[]): Watcher {
   const client = StoreClient.create({ endpoints });
   const stopping = new AbortController();
@@ -41,10 +41,7 @@ export function watchByStoreClient(reader: RevisionReader, endpoints: readonly s
 
 const RAW_RETRY_MS = 50;
 
-/**
- * The API's own stream at one member after another: it stays with one until the stream ends, or `change` is called, and
- * goes on at the next with the revision after the last one it has.
- */
+/** A raw Watch stream. When it ends or `change` is called, it resumes on the next member after the last revision received. */
 export function watchByStream(
   reader: RevisionReader,
   endpoints: readonly string[],
@@ -63,7 +60,7 @@ export function watchByStream(
           );
         }
       } catch (error) {
-        // The member is gone, or has lost its leader, and says so.
+        // A gRPC error is expected: the member is down or has lost its leader.
         if (!(error instanceof Error && "code" in error)) throw error;
       } finally {
         call.close();
@@ -81,7 +78,7 @@ export function watchByStream(
   };
 }
 
-/** What one member itself tells of (after, upTo]; throws when it is not there in time. */
+/** Reads the revisions after `reader.last` through `upTo` from one member. Throws on timeout. */
 export async function readHistory(
   reader: RevisionReader,
   endpoint: string,
@@ -105,7 +102,7 @@ export async function readHistory(
   }
 }
 
-/** The real Go etcdctl, one process for the whole time: etcd's own client decides when it goes to another member. */
+/** One long-running `etcdctl watch`. Failover is left to etcd's own client. */
 export async function watchByEtcdctl(reader: RevisionReader, endpoints: readonly string[]): Promise<Watcher> {
   const child = spawn(
     await etcdProgram("etcdctl"),
@@ -153,7 +150,7 @@ function watcher(reader: RevisionReader, running: Promise<void>, end: () => Prom
   };
 }
 
-/** One stream on a connection of its own. */
+/** Opens a Watch stream on a dedicated connection. */
 function openWatch(
   endpoint: string,
   startRevision: number,
@@ -170,7 +167,7 @@ function openWatch(
     (bytes: Buffer) => WatchResponse.decode(bytes),
     metadata,
   );
-  // Iteration throws the same; behind it, it is the answer to our own close.
+  // The iterator throws the same error. After iteration has ended, the error is our own cancellation.
   call.on("error", () => undefined);
   const all = { key: Buffer.alloc(1), rangeEnd: Buffer.alloc(1), startRevision };
   call.write(WatchRequest.fromPartial({ requestUnion: { $case: "createRequest", value: all } }));

@@ -16,12 +16,12 @@ const FIRST_REVISION = 1;
 const WATCH_TIMEOUT_MS = 30_000;
 const CALL_TIMEOUT_MS = 15_000;
 const RAW_TIMEOUT_MS = 1_000;
-/** Of the load's own client: it asks the next member before a person would notice. */
+/** Short timeouts, so that the workload's client fails over quickly. */
 const LIMITS = { dialTimeoutMs: 500, tryTimeoutMs: 1_000, callTimeoutMs: 4_000, backoffMaxMs: 500 };
 
 /**
- * Everybody who uses the store during a test, and the history that they are held to: registers by our client, by plain
- * calls to single members and by the Go etcdctl; watchers of the same three kinds; leases.
+ * All clients of a fault test, and the history that they are checked against. Register operations and watches each use
+ * three kinds of client: ours, raw gRPC to single members, and etcdctl. Leases are checked too.
  */
 export class Workload implements AsyncDisposable {
   readonly history: History;
@@ -32,7 +32,7 @@ export class Workload implements AsyncDisposable {
   readonly #watchers: Watcher[] = [];
   #changeStream: () => void = () => undefined;
   #leases: Leases | undefined;
-  /** Everything up to here was compared on every member. */
+  /** All members have been compared up to this revision. */
   #verified = FIRST_REVISION;
   #isOver = false;
 
@@ -58,7 +58,7 @@ export class Workload implements AsyncDisposable {
     ];
   }
 
-  /** Begins with the empty store: before anybody else has written. */
+  /** The store must be empty. */
   static async start(endpoints: readonly string[], random: Random): Promise<Workload> {
     const workload = new Workload(endpoints, random);
     await workload.#watch();
@@ -66,19 +66,19 @@ export class Workload implements AsyncDisposable {
     return workload;
   }
 
-  /** From now until a write that began after now is acknowledged by whichever member, in milliseconds. */
+  /** Milliseconds until any member acknowledges a new write. */
   timeToRecover(name: string, timeoutMs: number): Promise<number> {
     return timeToRecover({ history: this.history, clients: this.#probes, name, timeoutMs });
   }
 
-  /** The watcher that stays with a member for as long as it can goes to another one now. */
+  /** Moves the raw watch stream to the next member. */
   changeStream(): void {
     this.#changeStream();
   }
 
   /**
-   * Every watcher gets as far as the store is now, and every member tells the same history since the last time, by its
-   * events and by the hash of all it holds. All members must be there.
+   * Checks that every watcher reaches the current revision, and that all members have the same events since the last
+   * check and the same HashKV. All members must be up.
    */
   async verify(): Promise<void> {
     const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
@@ -104,7 +104,7 @@ export class Workload implements AsyncDisposable {
     this.#verified = upTo;
   }
 
-  /** Ends everything, and judges what can only be judged then. All members must be there. */
+  /** Stops all clients and runs the final checks. All members must be up. */
   async stop(): Promise<void> {
     await Promise.all(this.#loads.map((load) => load.stop()));
     await this.#leases?.stop();
@@ -120,7 +120,7 @@ export class Workload implements AsyncDisposable {
     await this[Symbol.asyncDispose]();
   }
 
-  /** Ends everything, and judges nothing: after a failure. Idempotent. */
+  /** Stops all clients without checks, for cleanup after a failure. Idempotent. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#isOver) return;
     this.#isOver = true;

@@ -18,7 +18,7 @@ const STORES = {
 };
 
 for (const [name, start] of Object.entries(STORES))
-  suite(`the console's logins on ${name}`, () => {
+  suite(`console authentication on ${name}`, () => {
     let store: Awaited<ReturnType<typeof start>>;
     const asRoot = async (...lines: string[]) => {
       for (const line of lines) {
@@ -26,7 +26,7 @@ for (const [name, start] of Object.entries(STORES))
         assert.equal(code, 0, `${line}: ${stderr}`);
       }
     };
-    /** Adds a user who may read the fleet, and logs in. */
+    /** Adds a user with read permission on the fleet, and logs in. */
     const reader = async (user: string, url: string) => {
       await asRoot(
         `user add ${user}:pw`,
@@ -44,7 +44,7 @@ for (const [name, start] of Object.entries(STORES))
     });
     after(() => store[Symbol.asyncDispose]());
 
-    test("users that are turned on count at once, also for a page that is open", async () => {
+    test("enabling auth takes effect immediately, also for an open page", async () => {
       await using served = await serve(store.endpoint);
       const caller = new Caller(served.url);
       using stream = await caller.follow("keys");
@@ -54,7 +54,7 @@ for (const [name, start] of Object.entries(STORES))
       assert.equal((await caller.refusal()).code, "login");
     });
 
-    test("requests without a login share one question to the store", async ({ mock }) => {
+    test("unauthenticated requests share one auth check against the store", async ({ mock }) => {
       await using served = await serve(store.endpoint);
       const [caller, created] = [new Caller(served.url), mock.method(StoreClient, "create").mock];
       for (let count = 0; count < 5; count++) assert.equal((await caller.refusal()).code, "login");
@@ -64,7 +64,7 @@ for (const [name, start] of Object.entries(STORES))
       assert.equal(created.callCount(), 2);
     });
 
-    test("a right that is taken from a token ends its page", async () => {
+    test("revoking a permission of a token's user ends its stream", async () => {
       await using first = await serve(store.endpoint);
       await reader("tom", first.url);
       const body = JSON.stringify({ name: "tom", password: "pw" });
@@ -81,7 +81,7 @@ for (const [name, start] of Object.entries(STORES))
       await again.shows(/"code":"denied"/);
     });
 
-    test("a person has the rights of the login, until the logout", async () => {
+    test("a session has its user's permissions until logout or idle timeout", async () => {
       await using served = await serve(store.endpoint);
       const [ann, root] = [await reader("ann", served.url), new Caller(served.url)];
       const { cookie } = await root.post("login", { user: "root", password: "pw" });
@@ -98,7 +98,7 @@ for (const [name, start] of Object.entries(STORES))
       assert.equal((await root.refusal()).code, "login");
     });
 
-    test("a wrong password is refused, also while that user is logged in", async () => {
+    test("a wrong password is rejected, even while that user is logged in", async () => {
       await using served = await serve(store.endpoint);
       await reader("bob", served.url);
       await asRoot("user add keyless --no-password");
@@ -111,7 +111,7 @@ for (const [name, start] of Object.entries(STORES))
       }
     });
 
-    test("a right that is taken away ends the page, and the fleet that was read is not shown again", async () => {
+    test("revoking a permission ends the stream, and the cached fleet is not served again", async () => {
       await using served = await serve(store.endpoint);
       const caller = await reader("cy", served.url);
       using stream = await caller.follow("keys");
@@ -122,7 +122,7 @@ for (const [name, start] of Object.entries(STORES))
       await again.shows(/"code":"denied"/);
     });
 
-    test("people who may not read the fleet take no room from those who may", async () => {
+    test("users without read permission do not count against the limit of cached fleets", async () => {
       await using served = await serve(store.endpoint);
       using pages = new DisposableStack();
       for (let count = 0; count <= FLEETS_MAX; count++) {
@@ -137,7 +137,7 @@ for (const [name, start] of Object.entries(STORES))
       await stream.shows(/logagent\/a/);
     });
 
-    test("a user who is deleted, or has a new password, is logged out", async () => {
+    test("deleting a user or changing its password ends the session", async () => {
       await using served = await serve(store.endpoint);
       const callers = [await reader("di", served.url), await reader("ed", served.url)];
       const streams = await Promise.all(callers.map((caller) => caller.follow("keys")));
@@ -150,7 +150,7 @@ for (const [name, start] of Object.entries(STORES))
       for (const caller of callers) assert.equal((await caller.refusal()).code, "login");
     });
 
-    test("behind a proxy a login needs TLS, and its cookie is Secure", async () => {
+    test("behind a proxy, login requires TLS and the cookie is Secure", async () => {
       await using served = await serve(store.endpoint);
       const caller = new Caller(served.url);
       const logIn = (origin: string) =>
@@ -163,7 +163,7 @@ for (const [name, start] of Object.entries(STORES))
       );
     });
 
-    test("the console's own credentials are only for who has its secret", async () => {
+    test("using the console's own credentials requires its secret", async () => {
       await using served = await serve(store.endpoint, {
         store: { credentials: { user: "root", password: "pw" } },
       });
@@ -174,7 +174,7 @@ for (const [name, start] of Object.entries(STORES))
       assert.equal((await caller.post("actions/put", { key: "k" })).user, "root");
     });
 
-    test("users that are turned off end the logins", async () => {
+    test("disabling auth ends all sessions", async () => {
       await using served = await serve(store.endpoint);
       const caller = await reader("flo", served.url);
       using stream = await caller.follow("keys");
