@@ -6,7 +6,7 @@ import { eventually, run, startProcess, temporaryFolder } from "../support/proce
 
 const RUNNER = join(import.meta.dirname, "../../bench/run.ts");
 
-for (const [args, code, says] of [
+for (const [args, code, expected] of [
   [["--help"], 0, /store-lean/],
   [["--quik"], 2, /Did you mean --quick/],
   [["store-lean", "nope", "--quick"], 2, /no benchmark "nope"/],
@@ -15,7 +15,7 @@ for (const [args, code, says] of [
   test(`npm run bench -- ${args.join(" ")} starts nothing, and says why`, async () => {
     const result = await run(process.execPath, [RUNNER, ...args]);
     assert.equal(result.code, code);
-    assert.match(result.stdout + result.stderr, says);
+    assert.match(result.stdout + result.stderr, expected);
   });
 
 test("npm run bench rejects a missing peer script before it measures anything", async () => {

@@ -30,11 +30,11 @@ test("npm start -- --keep ends with the URL of a console that matches the tour's
 
     await row.getByRole("link").click();
     for (const name of ["app", "api"]) {
-      const told = new RegExp(`The rotated ${name}\\.log holds ([1-9].*B)\\.`).exec(tour.output());
+      const printed = new RegExp(`The rotated ${name}\\.log holds ([1-9].*B)\\.`).exec(tour.output());
       const files = page.getByRole("list", { name: new RegExp(`^Files of .*/${name}\\.log$`) });
       const rotated = files.getByRole("listitem").filter({ has: page.getByText("rotated", { exact: true }) });
       await rotated
-        .getByText(`${told?.[1] ?? assert.fail(tour.output())} shipped`, { exact: true })
+        .getByText(`${printed?.[1] ?? assert.fail(tour.output())} shipped`, { exact: true })
         .waitFor();
       assert.deepEqual([await rotated.count(), await files.getByRole("listitem").count()], [1, 2]);
     }

@@ -33,9 +33,9 @@ interface Written {
   readonly tookMs: number;
 }
 
-async function writeWith(suffer: (faults: DiskFaults) => void): Promise<readonly Written[]> {
+async function writeWith(inject: (faults: DiskFaults) => void): Promise<readonly Written[]> {
   const folder = temporaryFolder("disk-faults");
-  suffer(new DiskFaults(folder));
+  inject(new DiskFaults(folder));
   const args = ["-e", PROGRAM, "--", `--data-dir=${path.join(folder, "data")}`];
   const { stdout, stderr } = await run(process.execPath, args, { env: diskFaultsEnv() });
   assert.equal(stderr, "");

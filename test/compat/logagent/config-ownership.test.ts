@@ -6,12 +6,12 @@ import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import type { HarnessStore } from "../../support/harness.ts";
 import { openClient, STORES } from "../../support/harness.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../../support/process.ts";
-import { callOptions, LifeFixture, PATIENCE } from "../../system/agent-lifecycle/life-fixture.ts";
+import { callOptions, LifecycleFixture, LONG_WAIT } from "../../system/agent-lifecycle/life-fixture.ts";
 
 /** A store behind an address that a test can give to another one. */
 async function replaceableStore(start: () => Promise<HarnessStore>) {
   const port = await freePort();
-  const fixture = new LifeFixture(`http://127.0.0.1:${port}`);
+  const fixture = new LifecycleFixture(`http://127.0.0.1:${port}`);
   let proxy: TcpProxy | undefined;
   const replace = async (fill: (client: StoreClient, endpoint: string) => Promise<unknown>) => {
     const store = fixture.owned.use(await start());
@@ -64,7 +64,7 @@ for (const [name, start] of Object.entries(STORES)) {
           assert.ok(
             (await fixture.client.get("/.logagent/seen/logagent/web/collect_config", callOptions())).kv,
           ),
-        PATIENCE,
+        LONG_WAIT,
       );
       await agent.stop();
       await fixture.client.delete("/logagent/", { prefix: true, ...callOptions() });
@@ -72,7 +72,7 @@ for (const [name, start] of Object.entries(STORES)) {
       // On a busy machine the store answers late, and the last good config runs until then.
       await (await fixture.startAgent()).waitForLine(
         /"entries":0,"origin":"store".*config applied/,
-        PATIENCE,
+        LONG_WAIT,
       );
       await fixture.shows(/^web alive none: $/);
     });

@@ -9,7 +9,7 @@ import { mustRun } from "../../support/namespace.ts";
 
 const AS_NOBODY = ["--user", "nobody"];
 
-export function fileCures(): void {
+export function fileFixes(): void {
   suite("file access as another user", () => {
     test("fixes access to a config, a folder with shell metacharacters in its name, and a symlink target", async () => {
       await using store = await startLogstore();
@@ -39,9 +39,9 @@ export function fileCures(): void {
       // The inner folder was not visible until the outer one was fixed.
       await practice.sh((await practice.doctor(...AS_NOBODY)).has("sources", "failed", /touch hit/).commands);
       practice.log(`outer/${odd}/rotated-in.log`, 0o640);
-      const mended = await practice.doctor(...AS_NOBODY);
-      mended.all("ok", "config", "data", "sources");
-      mended.has("sources", "ok", /2 files/);
+      const fixed = await practice.doctor(...AS_NOBODY);
+      fixed.all("ok", "config", "data", "sources");
+      fixed.has("sources", "ok", /2 files/);
       assert.ok(!existsSync(path.join(practice.folder, "hit")));
       assert.deepEqual(readdirSync(practice.dataDir), []);
     });

@@ -20,12 +20,12 @@ const TOOLS = {
 };
 const PLAIN_LOGIN = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 
-export function kafkaCures(): void {
+export function kafkaFixes(): void {
   suite("Kafka", () => {
     test("diagnoses TLS, SASL, ACLs, topic settings, the advertised address and the cluster ID", async () => {
       await using store = await startLogstore();
       const practice = await practiceWithTools(store.endpoint);
-      const { kafka, sink, astray } = await startGuardedKafka(practice);
+      const { kafka, sink, misadvertised } = await startSecuredKafka(practice);
       await using _kafka = kafka;
       await practice.put([{ path: practice.log("app.log"), topic: "app" }]);
       const withSink = (change: object = {}) => {
@@ -50,23 +50,23 @@ export function kafkaCures(): void {
         /Correct the login/,
       );
 
-      const cure = async (text: RegExp) =>
+      const fix = async (text: RegExp) =>
         practice.sh(
           (await eventually(async () => (await withSink()).has("topics", "failed", text), RUN)).commands,
         );
-      await cure(/User:web has no right/);
-      await cure(/does not exist/);
+      await fix(/User:web has no right/);
+      await fix(/does not exist/);
       const admin = `--bootstrap-server=${kafka.brokers} --topic=app`;
       await practice.sh([
         `kafka-acls.sh ${admin} --add --allow-principal=User:web --operation=Describe --operation=DescribeConfigs`,
         `kafka-acls.sh ${admin} --remove --force --allow-principal=User:web --operation=Write`,
         `kafka-configs.sh ${admin} --alter --add-config=cleanup.policy=compact`,
       ]);
-      await cure(/User:web may not write/);
-      await cure(/compacted/);
+      await fix(/User:web may not write/);
+      await fix(/compacted/);
       await eventually(async () => (await withSink()).all("ok", "sink", "topics", "certificates"), RUN);
 
-      const misled = await withSink({ brokers: [astray], tls: {}, sasl: {} });
+      const misled = await withSink({ brokers: [misadvertised], tls: {}, sasl: {} });
       misled.has("sink", "failed", /the address that it advertises.*ECONNREFUSED/);
       misled.has("topics", "failed", /leader of partition 0 cannot be reached/);
 
@@ -101,9 +101,9 @@ export function kafkaCures(): void {
       );
       practice.configure({ sink: { brokers: [cluster.brokers[0].bootstrapAddress] } });
       await cluster.settled();
-      const well = await practice.doctor();
-      well.all("ok", "sink", "topics");
-      for (const id of [1, 2, 3]) well.has("sink", "ok", new RegExp(`broker ${id} at`));
+      const healthy = await practice.doctor();
+      healthy.all("ok", "sink", "topics");
+      for (const id of [1, 2, 3]) healthy.has("sink", "ok", new RegExp(`broker ${id} at`));
       await cluster.brokers[2].kill();
       const shown = await eventually(async () => {
         const report = await practice.doctor();
@@ -118,20 +118,20 @@ export function kafkaCures(): void {
 
 async function practiceWithTools(endpoint: string): Promise<Practice> {
   const practice = new Practice(endpoint);
-  const part = await ensureKafka();
-  assert.equal(part.kind, "jars");
+  const distribution = await ensureKafka();
+  assert.equal(distribution.kind, "jars");
   for (const [name, main] of Object.entries(TOOLS))
-    practice.addProgram(name, ["java", ...QUICK_JVM, "-cp", `${part.folder}/*`, main]);
+    practice.addProgram(name, ["java", ...QUICK_JVM, "-cp", `${distribution.folder}/*`, main]);
   return practice;
 }
 
 /** Starts a broker with TLS, SASL and ACLs. `misadvertised` is a listener that advertises an unreachable address. */
-async function startGuardedKafka({ folder }: Practice) {
+async function startSecuredKafka({ folder }: Practice) {
   const certificates = new Certificates(folder);
   const own = certificates.sign("broker");
   const keystore = path.join(folder, "keystore.pem");
   writeFileSync(keystore, readFileSync(own.key, "utf8") + readFileSync(own.cert, "utf8"));
-  const [port, secure, astray, nowhere, controller] = [
+  const [port, secure, misadvertised, nowhere, controller] = [
     await freePort(),
     await freePort(),
     await freePort(),
@@ -146,7 +146,12 @@ async function startGuardedKafka({ folder }: Practice) {
     own: true,
     port,
     settings: {
-      listeners: listeners({ PLAINTEXT: port, SECURE: secure, ASTRAY: astray, CONTROLLER: controller }),
+      listeners: listeners({
+        PLAINTEXT: port,
+        SECURE: secure,
+        ASTRAY: misadvertised,
+        CONTROLLER: controller,
+      }),
       "advertised.listeners": listeners({ PLAINTEXT: port, SECURE: secure, ASTRAY: nowhere }),
       "controller.quorum.voters": `1@127.0.0.1:${controller}`,
       "listener.security.protocol.map":
@@ -173,5 +178,5 @@ async function startGuardedKafka({ folder }: Practice) {
     tls: { enabled: true, ca: certificates.ca.cert },
     sasl: { mechanism: "plain", username: "web", password: "a-good-secret" },
   };
-  return { kafka, sink, astray: `127.0.0.1:${astray}` };
+  return { kafka, sink, misadvertised: `127.0.0.1:${misadvertised}` };
 }

@@ -9,8 +9,8 @@ import { PROGRAMS_VARIABLE } from "../../support/process.ts";
 import { ensureDebianRoot } from "../packages/debian-root.ts";
 
 const { values } = parseArgs({ options: { match: { type: "string" } } });
-const lack = await whatLacks();
-if (lack === undefined) {
+const missing = await missingPrerequisite();
+if (missing === undefined) {
   await ensureDebianRoot();
   const matching = values.match === undefined ? [] : [`--test-name-pattern=${values.match}`];
   const node = [
@@ -24,11 +24,11 @@ if (lack === undefined) {
   process.exitCode =
     spawnSync("unshare", ["--net", "--mount", ...node], { stdio: "inherit", env }).status ?? 1;
 } else {
-  process.stderr.write(`node test/install/doctor-fixes/run.ts ${lack}.\n`);
+  process.stderr.write(`node test/install/doctor-fixes/run.ts ${missing}.\n`);
   process.exitCode = 1;
 }
 
-async function whatLacks(): Promise<string | undefined> {
+async function missingPrerequisite(): Promise<string | undefined> {
   if (process.getuid?.() !== 0) return "changes users and boots a system, and only root may do that";
   if (spawnSync("setfacl", ["--version"]).status !== 0) return "needs setfacl. Install the package acl";
   return (await ensureKafka()).kind === "jars"

@@ -8,7 +8,7 @@ import { startEtcd } from "../../support/etcd/etcd.ts";
 import { startLogstore } from "../../support/harness.ts";
 import { freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
 
-export function storeCures(): void {
+export function storeFixes(): void {
   suite("the store", () => {
     test("diagnoses an unknown CA, and a missing or expired client certificate", async () => {
       const folder = temporaryFolder("tls");
@@ -60,10 +60,10 @@ export function storeCures(): void {
       const mixedUp = await withTls({ ca, cert: agent.cert, key: old.key });
       mixedUp.has("config", "failed", /not the key of the certificate/);
       mixedUp.all("skipped", "store", "login", "certificates");
-      const well = await withTls({ ca, ...agent });
-      well.all("ok", "store", "login", "certificates");
-      well.has("clock", "ok", /clock of https:/);
-      await practice.sh([`echo [] > doctor-list.json`, ...well.has("list", "failed").commands], {
+      const healthy = await withTls({ ca, ...agent });
+      healthy.all("ok", "store", "login", "certificates");
+      healthy.has("clock", "ok", /clock of https:/);
+      await practice.sh([`echo [] > doctor-list.json`, ...healthy.has("list", "failed").commands], {
         EDITOR: "true",
       });
     });
@@ -72,7 +72,7 @@ export function storeCures(): void {
       await using store = await startLogstore();
       const other = `http://127.0.0.1:${await freePort()}`;
       await using _other = await startStore(other, ["--initial-cluster-token=other"]);
-      const [alone, away, peer, lost] = await Promise.all(
+      const [alone, offline, peer, lost] = await Promise.all(
         [1, 2, 3, 4].map(async () => `http://127.0.0.1:${await freePort()}`),
       );
       const cluster = [
@@ -84,7 +84,7 @@ export function storeCures(): void {
       await using _alone = await startStore(`${alone}`, cluster, /./);
       const practice = new Practice(store.endpoint);
       await practice.put([]);
-      practice.configure({ store: { endpoints: [away, alone, store.endpoint] } });
+      practice.configure({ store: { endpoints: [offline, alone, store.endpoint] } });
       const report = await practice.doctor("--timeout", "10");
       report.has("store", "warning", /ECONNREFUSED/);
       report.has("store", "warning", new RegExp(`^${alone}`));
@@ -136,9 +136,9 @@ export function storeCures(): void {
         (await practice.doctor()).has("list", "failed", /refuses \/logagent\/groups\/all\//).commands,
         root,
       );
-      const well = await practice.doctor();
-      well.all("ok", "store", "login", "list", "identity", "sources");
-      well.has("clock", "ok", /clock of http:/);
+      const healthy = await practice.doctor();
+      healthy.all("ok", "store", "login", "list", "identity", "sources");
+      healthy.has("clock", "ok", /clock of http:/);
       practice.configure({ store: { ...login, key: "lists-%s", statusKey: "status of %s" } });
       await practice.sh(
         (await practice.doctor()).has("login", "failed", /may not read lists-web1/).commands,

@@ -5,21 +5,21 @@ import type { Check, Status } from "../../../logagent/diagnostics/checks/finding
 import { Report } from "../../e2e/doctor/practice.ts";
 import { eventually, run } from "../../support/process.ts";
 import { collect } from "../packages/shipping.ts";
-import { PATIENCE, System } from "../packages/system.ts";
+import { LONG_WAIT, System } from "../packages/system.ts";
 
-const PACKING = path.resolve(import.meta.dirname, "../../../scripts/package/main.ts");
+const PACKAGE_SCRIPT = path.resolve(import.meta.dirname, "../../../scripts/package/main.ts");
 const DROP_INS = "/etc/systemd/system/logagent.service.d";
 
 /** Tests the installed package on a system booted with systemd. */
-export function unitCures(): void {
+export function unitFixes(): void {
   suite("under the systemd unit", () => {
     let system: System;
     before(async () => {
       system = await System.create();
       const packed = await run(
         process.execPath,
-        [PACKING, "--fast", "--format=deb", `--arch=${process.arch}`, `--out=${system.at("/opt")}`],
-        PATIENCE,
+        [PACKAGE_SCRIPT, "--fast", "--format=deb", `--arch=${process.arch}`, `--out=${system.at("/opt")}`],
+        LONG_WAIT,
       );
       assert.equal(packed.code, 0, packed.stderr);
       await system.boot();
@@ -44,10 +44,10 @@ export function unitCures(): void {
     };
     const doctor = async (prefix = "") =>
       new Report(await system.try(`${prefix} logagent doctor --json --timeout 60`));
-    const cure = async (check: Check, status: Status, text: RegExp) =>
+    const fix = async (check: Check, status: Status, text: RegExp) =>
       system.sh((await doctor()).has(check, status, text).commands.join("\n"));
-    const isWell = (...checks: readonly Check[]) =>
-      eventually(async () => (await doctor()).all("ok", ...checks), PATIENCE);
+    const untilHealthy = (...checks: readonly Check[]) =>
+      eventually(async () => (await doctor()).all("ok", ...checks), LONG_WAIT);
 
     test("finds the unit's config file, environment and capability, whether or not it is running", async () => {
       await system.sh(
@@ -59,23 +59,23 @@ export function unitCures(): void {
       stopped.has("agent", "ok", /user logagent \(groups .*; CAP_DAC_READ_SEARCH\), from logagent.service/);
       stopped.has("identity", "ok", /from-file$/);
       stopped.all("ok", "config", "data", "store", "sources", "sink");
-      await cure("agent", "warning", /is not started/);
-      await isWell("agent", "config", "data", "identity", "sources", "sink", "open-files", "inotify");
+      await fix("agent", "warning", /is not started/);
+      await untilHealthy("agent", "config", "data", "identity", "sources", "sink", "open-files", "inotify");
       (await doctor()).has("agent", "ok", /CAP_DAC_READ_SEARCH\), from process \d+, with its mounts/);
       system.write("/etc/logagent/logagent.env", "LOGAGENT_IP=other\n");
-      await cure("agent", "warning", /changed since the agent started: LOGAGENT_IP/);
-      await isWell("agent", "identity");
+      await fix("agent", "warning", /changed since the agent started: LOGAGENT_IP/);
+      await untilHealthy("agent", "identity");
       await system.sh("touch /etc/logagent/agent.yaml");
-      await cure("agent", "warning", /changed since the agent started: \/etc\/logagent\/agent.yaml/);
+      await fix("agent", "warning", /changed since the agent started: \/etc\/logagent\/agent.yaml/);
       await system.sh("systemctl mask --now logagent");
-      await cure("agent", "failed", /is masked/);
-      await isWell("agent", "identity");
-      const stranger = await doctor("setpriv --reuid=nobody --regid=nogroup --clear-groups");
+      await fix("agent", "failed", /is masked/);
+      await untilHealthy("agent", "identity");
+      const unprivileged = await doctor("setpriv --reuid=nobody --regid=nogroup --clear-groups");
       assert.match(
-        stranger.has("agent", "failed", /cannot take the rights of user logagent/).commands.join(),
+        unprivileged.has("agent", "failed", /cannot take the rights of user logagent/).commands.join(),
         /^sudo logagent doctor/,
       );
-      stranger.all("skipped", "data", "sources");
+      unprivileged.all("skipped", "data", "sources");
     });
 
     test("without the capability, fixes access to logs, the journal and a privileged port", async () => {
@@ -96,17 +96,17 @@ export function unitCures(): void {
         /may not listen below port 1024/,
       ])
         await system.sh(report.has("sources", "failed", text).commands.join("\n"));
-      await isWell("sources");
+      await untilHealthy("sources");
       await collect(system, [
         { journal: { units: ["no-such.service"] }, topic: "app" },
         { syslog: { listen: "tcp://0.0.0.0:2379" }, topic: "app" },
         { syslog: { listen: "tls://127.0.0.1:6514", bufferBytes: 1024 ** 4 }, topic: "app" },
       ]);
-      const slips = await doctor();
-      slips.has("sources", "warning", /no message in the journal passes/);
-      slips.has("sources", "failed", /has no certificate/);
-      slips.has("disk", "warning", /the buffers of syslog may take 1 TiB more/);
-      assert.match(await cure("sources", "failed", /another program has the port/), /logstore/);
+      const misconfigured = await doctor();
+      misconfigured.has("sources", "warning", /no message in the journal passes/);
+      misconfigured.has("sources", "failed", /has no certificate/);
+      misconfigured.has("disk", "warning", /the buffers of syslog may take 1 TiB more/);
+      assert.match(await fix("sources", "failed", /another program has the port/), /logstore/);
     });
 
     for (const runs of [false, true]) {
@@ -121,11 +121,11 @@ export function unitCures(): void {
         );
         configure({ sink: { type: "file", path: "/srv/the out" } });
         if (runs) await system.sh("systemctl enable --now logagent");
-        await cure("sources", "failed", /PrivateTmp= of logagent.service hides it/);
-        await cure("sources", "failed", /InaccessiblePaths= of logagent.service hides it/);
-        await cure("sink", "failed", /makes \/srv\/the out read-only/);
-        await cure("open-files", "warning", /matches 61 files, .* may open 100/);
-        await isWell("sources", "sink", "open-files");
+        await fix("sources", "failed", /PrivateTmp= of logagent.service hides it/);
+        await fix("sources", "failed", /InaccessiblePaths= of logagent.service hides it/);
+        await fix("sink", "failed", /makes \/srv\/the out read-only/);
+        await fix("open-files", "warning", /matches 61 files, .* may open 100/);
+        await untilHealthy("sources", "sink", "open-files");
         assert.equal(await system.show("logagent", "InaccessiblePaths"), "-/mnt");
       });
     }

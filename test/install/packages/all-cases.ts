@@ -3,8 +3,8 @@ import { after } from "node:test";
 import { startKafka } from "../../support/kafka/broker.ts";
 import { mustRun } from "../../support/namespace.ts";
 import { npm } from "./cases/npm.ts";
-import { otherStarts } from "./cases/other-starts.ts";
-import { packageLife } from "./cases/package-life.ts";
+import { unusualSystems } from "./cases/other-starts.ts";
+import { packageLifecycle } from "./cases/package-life.ts";
 import { rpmFrontEnds } from "./cases/rpm-front-ends.ts";
 import { tarball } from "./cases/tarball.ts";
 import { ADDRESS, units } from "./cases/units.ts";
@@ -20,8 +20,8 @@ const kafka = await startKafka({ own: true, port: 9092 });
 after(() => kafka.stop());
 
 for (const manager of [DPKG, RPM]) {
-  packageLife(manager, kafka);
-  otherStarts(manager);
+  packageLifecycle(manager, kafka);
+  unusualSystems(manager);
 }
 rpmFrontEnds();
 tarball(kafka);

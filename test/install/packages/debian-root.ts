@@ -10,7 +10,7 @@ const recipes = path.join(import.meta.dirname, "parts");
 /** A cached Debian root file system with systemd and rpm, but no Node. Copy it before making changes. */
 export async function ensureDebianRoot(): Promise<string> {
   const recipe = path.join(recipes, "debian");
-  const part = await ensureDependency(`debian-${SUITE}`, recipe, async (target) => {
+  const folder = await ensureDependency(`debian-${SUITE}`, recipe, async (target) => {
     const packages = (await readFile(path.join(recipe, "packages.txt"), "utf8")).trim().split("\n");
     await runWithProgress(`Debian ${SUITE}: making a root file system`, "unshare", [
       // A mount namespace discards mmdebstrap's mounts, even if it is killed.
@@ -24,13 +24,13 @@ export async function ensureDebianRoot(): Promise<string> {
       path.join(target, "root"),
     ]);
   });
-  return path.join(part, "root");
+  return path.join(folder, "root");
 }
 
 async function ensureMmdebstrap(): Promise<string> {
   const recipe = path.join(recipes, "mmdebstrap");
-  const part = await ensureDependency("mmdebstrap", recipe, (target) =>
+  const folder = await ensureDependency("mmdebstrap", recipe, (target) =>
     unpackPackages("mmdebstrap", recipe, target),
   );
-  return path.join(part, "usr/bin/mmdebstrap");
+  return path.join(folder, "usr/bin/mmdebstrap");
 }

@@ -1,7 +1,7 @@
 import type { System } from "./system.ts";
 
 /** Paths that the system and its package managers write to on their own. */
-const SYSTEMS_OWN =
+const SYSTEM_FILES =
   /^\/(?:home\/admin|tmp|var\/(?:tmp|log|cache|backups)|var\/lib\/(?:dpkg|apt|rpm|dbus|systemd\/(?:timers|catalog|random-seed)))(?:\/|$)|^\/etc\/(?:\.pwd\.lock|(?:passwd|group|g?shadow|sub[ug]id)-)$/;
 
 /** The files that change when a user is created. */
@@ -15,7 +15,7 @@ export async function fileTree(system: System): Promise<FileTree> {
     String.raw`find / -xdev \( -type d -printf '%p\t%M %U %G\n' \) -o -printf '%p\t%M %U %G %s %T@\n'`,
   );
   const rows = listed.split("\n").map((row) => row.split("\t") as [string, string]);
-  return new Map(rows.filter(([file]) => !SYSTEMS_OWN.test(file)));
+  return new Map(rows.filter(([file]) => !SYSTEM_FILES.test(file)));
 }
 
 /** The added, changed and removed paths. The contents of a new folder are listed only under /etc. */

@@ -21,23 +21,23 @@ export async function makePackages(folder: string): Promise<void> {
   for (const [name, make] of Object.entries({ new: makeNew, old: makeOld, npm: makeNpm })) {
     const target = path.join(folder, name);
     if (existsSync(target)) continue;
-    const making = `${target}.making`;
-    rmSync(making, { recursive: true, force: true });
-    mkdirSync(making, { recursive: true });
-    await make(making);
-    renameSync(making, target);
+    const temporary = `${target}.making`;
+    rmSync(temporary, { recursive: true, force: true });
+    mkdirSync(temporary, { recursive: true });
+    await make(temporary);
+    renameSync(temporary, target);
   }
 }
 
 function makeNew(out: string): Promise<void> {
-  return runWithProgress("Packing this tree", process.execPath, packing(out));
+  return runWithProgress("Packing this tree", process.execPath, packageArgs(out));
 }
 
 /** Packages the old programs and their units with the current packaging scripts. */
 async function makeOld(out: string): Promise<void> {
   const source = await checkOut(OLD.commit);
   const SOURCE_DATE_EPOCH = git("show", "--no-patch", "--format=%ct", OLD.commit).trim();
-  const args = [...packing(out), "--source", source, "--version", OLD.version];
+  const args = [...packageArgs(out), "--source", source, "--version", OLD.version];
   await runWithProgress(`Packing ${OLD.commit}`, process.execPath, args, {
     env: { ...process.env, SOURCE_DATE_EPOCH },
   });
@@ -52,7 +52,7 @@ async function makeNpm(out: string): Promise<void> {
   cpSync(path.resolve(npm, "../.."), path.join(out, "npm"), { recursive: true, dereference: true });
 }
 
-function packing(out: string): string[] {
+function packageArgs(out: string): string[] {
   return [path.join(root, "scripts/package/main.ts"), "--fast", "--arch", process.arch, "--out", out];
 }
 

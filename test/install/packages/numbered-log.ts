@@ -4,7 +4,7 @@ import path from "node:path";
 import { withAdmin } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
-import { PATIENCE } from "./system.ts";
+import { LONG_WAIT } from "./system.ts";
 
 /** 2,000 lines per second. */
 const TICK_MS = 20;
@@ -44,7 +44,7 @@ export class NumberedLog implements Disposable {
     await eventually(async () => {
       const [{ high = "0" } = {}] = await withAdmin(brokers, (admin) => admin.fetchTopicOffsets(topic));
       assert.ok(Number(high) >= written, `${high} of ${written} lines are in Kafka`);
-    }, PATIENCE);
+    }, LONG_WAIT);
     return written;
   }
 
@@ -56,7 +56,7 @@ export class NumberedLog implements Disposable {
     const records = await consumeAll({
       ...this.#topic,
       until: (read) => read.slice(-1).map(numberOf)[0] === written - 1,
-      timeoutMs: PATIENCE.timeoutMs,
+      timeoutMs: LONG_WAIT.timeoutMs,
     });
     const seen = new Set<number>();
     let firstTwice = Number.POSITIVE_INFINITY;

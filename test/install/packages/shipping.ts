@@ -4,13 +4,13 @@ import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { INSTALL, namedBlocks } from "./manual.ts";
 import { NumberedLog } from "./numbered-log.ts";
-import { HOME, PATIENCE, type System } from "./system.ts";
+import { HOME, LONG_WAIT, type System } from "./system.ts";
 
 const START = namedBlocks(INSTALL, "Start it", ["store", "agent", "list"]);
 export const BOTH = ["logagent", "logstore"] as const;
 
 /** Runs the "Start it" commands on a system with both programs, and checks that a line arrives. */
-export async function startAsManualSays(system: System, kafka: KafkaServer): Promise<void> {
+export async function startAsDocumented(system: System, kafka: KafkaServer): Promise<void> {
   const topic = "demo";
   if (!(await withAdmin(kafka.brokers, (admin) => admin.listTopics())).includes(topic))
     await kafka.createTopic(topic);
@@ -20,7 +20,7 @@ export async function startAsManualSays(system: System, kafka: KafkaServer): Pro
     brokers: kafka.brokers,
     topic,
     until: ({ length }) => length > before,
-    ...PATIENCE,
+    ...LONG_WAIT,
   });
   assert.deepEqual(
     records.slice(before).map(({ value }) => value.toString()),
@@ -33,7 +33,7 @@ export async function collect(system: System, entries: readonly object[]): Promi
   system.write(`${HOME}/list.json`, JSON.stringify(entries));
   await eventually(
     () => system.sh("logctl put --force /logagent/groups/all/collect_config < list.json"),
-    PATIENCE,
+    LONG_WAIT,
   );
 }
 
@@ -60,11 +60,11 @@ export async function restarts(
   update: () => Promise<string>,
 ): Promise<void> {
   const ran = await Promise.all(units.map((unit) => system.show(unit, "MainPID")));
-  const said = await update();
+  const output = await update();
   for (const [index, unit] of units.entries()) {
     if (![ran[index], "0"].includes(await system.show(unit, "MainPID"))) continue;
     assert.fail(
-      `${unit} has no new process.\n${said}\n${await system.sh(`journalctl --lines 25 --unit ${unit}`)}`,
+      `${unit} has no new process.\n${output}\n${await system.sh(`journalctl --lines 25 --unit ${unit}`)}`,
     );
   }
 }
@@ -75,5 +75,5 @@ export async function untilShown(
   property: string,
   expected: RegExp,
 ): Promise<void> {
-  await eventually(async () => assert.match(await system.show(unit, property), expected), PATIENCE);
+  await eventually(async () => assert.match(await system.show(unit, property), expected), LONG_WAIT);
 }

@@ -12,7 +12,7 @@ import {
 import { ensureDebianRoot } from "./debian-root.ts";
 
 /** The timeout for a command, a boot or a condition, allowing for a busy machine. */
-export const PATIENCE = { timeoutMs: 120_000, intervalMs: 250 } as const;
+export const LONG_WAIT = { timeoutMs: 120_000, intervalMs: 250 } as const;
 /** systemd's cgroup hierarchies: one with cgroup v2, or two in hybrid mode. */
 const CGROUPS = ["", "unified", "systemd"]
   .map((name) => path.join("/sys/fs/cgroup", name))
@@ -39,7 +39,7 @@ export class System implements AsyncDisposable {
 
   static async create(): Promise<System> {
     const root = path.join(temporaryFolder("system"), "root");
-    const copied = await run("cp", ["--archive", await ensureDebianRoot(), root], PATIENCE);
+    const copied = await run("cp", ["--archive", await ensureDebianRoot(), root], LONG_WAIT);
     assert.equal(copied.code, 0, copied.stderr);
     const system = new System(root);
     system.write("/etc/hosts", "127.0.0.1 localhost store1 kafka1\n::1 localhost\n");
@@ -62,14 +62,14 @@ export class System implements AsyncDisposable {
         ...["--boot", `--directory=${this.root}`, `--machine=${this.#name}`, "--keep-unit", "--register=no"],
         ...["--console=passive", "--link-journal=no", "--resolv-conf=off", "--timezone=off"],
       ],
-      { stopTimeoutMs: PATIENCE.timeoutMs },
+      { stopTimeoutMs: LONG_WAIT.timeoutMs },
     );
     await eventually(async () => {
       const initPid = (await run("pgrep", ["--parent", `${nspawn.pid}`, "--exact", "systemd"])).stdout.trim();
       assert.notEqual(initPid, "", `The system has not booted: ${nspawn.output()}`);
       this.#booted = { nspawn, initPid };
       assert.match((await this.try("systemctl is-system-running --wait")).stdout, /running|degraded/);
-    }, PATIENCE);
+    }, LONG_WAIT);
   }
 
   async shutDown(): Promise<void> {
@@ -89,11 +89,11 @@ export class System implements AsyncDisposable {
   try(script: string): Promise<RunResult> {
     const bash = [...CLEAN, "bash", "-e", "-o", "pipefail", "-c", `cd\n${script}`];
     if (this.#booted !== undefined)
-      return run("nsenter", ["--all", `--target=${this.#booted.initPid}`, ...bash], PATIENCE);
+      return run("nsenter", ["--all", `--target=${this.#booted.initPid}`, ...bash], LONG_WAIT);
     return run(
       "unshare",
       ["--mount", "--pid", "--fork", "--mount-proc", `--root=${this.root}`, ...bash],
-      PATIENCE,
+      LONG_WAIT,
     );
   }
 

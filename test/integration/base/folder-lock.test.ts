@@ -34,14 +34,14 @@ async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
 
 class Locker implements AsyncDisposable {
   readonly #child: ChildProcess;
-  #said = "";
+  #output = "";
 
   constructor(folder: string) {
     this.#child = spawn(process.execPath, ["--input-type=module", "-e", CHILD, LOCK_MODULE, folder], {
       stdio: ["pipe", "pipe", "inherit"],
     });
     this.#child.stdout?.on("data", (chunk: Buffer) => {
-      this.#said += chunk.toString();
+      this.#output += chunk.toString();
     });
   }
 
@@ -50,9 +50,9 @@ class Locker implements AsyncDisposable {
     return this.#child.pid;
   }
 
-  async says(pattern: RegExp): Promise<void> {
-    while (!pattern.test(this.#said)) {
-      assert.ok(this.#child.stdout !== null && this.#child.exitCode === null, `it said: ${this.#said}`);
+  async waitFor(pattern: RegExp): Promise<void> {
+    while (!pattern.test(this.#output)) {
+      assert.ok(this.#child.stdout !== null && this.#child.exitCode === null, `it said: ${this.#output}`);
       await once(this.#child.stdout, "data");
     }
   }
@@ -84,7 +84,7 @@ suite("lockFolder()", () => {
   test("refuses a second process and names the owner, until the owner is killed", () =>
     inFolder(async (folder) => {
       await using owner = new Locker(folder);
-      await owner.says(/^locked\n/);
+      await owner.waitFor(/^locked\n/);
       await assert.rejects(lockFolder(folder), {
         code: "ELOCKED",
         message: `Cannot use data folder ${folder}: process ${owner.pid} is using it, expected no other owner`,
@@ -92,7 +92,7 @@ suite("lockFolder()", () => {
       await owner.kill();
       await using lock = await lockFolder(folder);
       await using second = new Locker(folder);
-      await second.says(new RegExp(`^ELOCKED .*process ${process.pid} is using it`));
+      await second.waitFor(new RegExp(`^ELOCKED .*process ${process.pid} is using it`));
       assert.equal(lock.folder, folder);
     }));
 
@@ -105,9 +105,9 @@ suite("lockFolder()", () => {
   test("release() frees the folder while the process keeps running, and is idempotent", () =>
     inFolder(async (folder) => {
       await using owner = new Locker(folder);
-      await owner.says(/^locked\n/);
+      await owner.waitFor(/^locked\n/);
       owner.release();
-      await owner.says(/released\n/);
+      await owner.waitFor(/released\n/);
       const lock = await lockFolder(folder);
       await lock.release();
       await lock.release();
@@ -117,7 +117,7 @@ suite("lockFolder()", () => {
   test("refuses if the owner file names a live process, even if the socket is free (another network namespace)", () =>
     inFolder(async (folder) => {
       await using other = new Locker(`${folder}-other`);
-      await other.says(/^locked\n/);
+      await other.waitFor(/^locked\n/);
       const owner = await readFile(join(`${folder}-other`, "owner.json"), "utf8");
       await (await lockFolder(folder)).release();
       await writeFile(join(folder, "owner.json"), owner);
@@ -129,7 +129,7 @@ suite("lockFolder()", () => {
   test("ignores an owner file from an earlier boot, with a reused PID, or truncated by a crash", () =>
     inFolder(async (folder) => {
       await using other = new Locker(`${folder}-other`);
-      await other.says(/^locked\n/);
+      await other.waitFor(/^locked\n/);
       const owner = JSON.parse(await readFile(join(`${folder}-other`, "owner.json"), "utf8"));
       await (await lockFolder(folder)).release();
       for (const text of [
@@ -147,14 +147,14 @@ suite("lockFolder()", () => {
 test("isFolderLocked() reports whether a folder is locked, without taking the lock", () =>
   inFolder(async (folder) => {
     await using owner = new Locker(folder);
-    await owner.says(/^locked\n/);
+    await owner.waitFor(/^locked\n/);
     assert.equal(await isFolderLocked(folder), true);
     const file = join(folder, "owner.json");
     const written = await readFile(file, "utf8");
     await rm(file);
     assert.equal(await isFolderLocked(folder), true);
     owner.release();
-    await owner.says(/released\n/);
+    await owner.waitFor(/released\n/);
     assert.equal(await isFolderLocked(folder), false);
     await (await lockFolder(folder)).release();
     // As if the owner's socket were in another network namespace.

@@ -25,8 +25,8 @@ function packageWithoutDist(): string {
 suite("launch()", () => {
   for (const [command, file] of Object.entries(COMMANDS)) {
     test(`${command} says in one line which Node it needs and where to get it`, async () => {
-      const asked = ["--import", OLD_NODE, path.join(packageWithoutDist(), file), "--version"];
-      const { code, stdout, stderr } = await run(process.execPath, asked);
+      const args = ["--import", OLD_NODE, path.join(packageWithoutDist(), file), "--version"];
+      const { code, stdout, stderr } = await run(process.execPath, args);
       assert.deepEqual({ code, stdout }, { code: 1, stdout: "" });
       assert.equal(
         stderr,
@@ -36,8 +36,8 @@ suite("launch()", () => {
   }
 
   test("in a clone, points to the clone's own Node", async () => {
-    const asked = ["--import", OLD_NODE, path.join(root, COMMANDS.logctl), "--version"];
-    assert.match((await run(process.execPath, asked)).stderr, /: run `npx logctl` in the clone, .*\.\n$/);
+    const args = ["--import", OLD_NODE, path.join(root, COMMANDS.logctl), "--version"];
+    assert.match((await run(process.execPath, args)).stderr, /: run `npx logctl` in the clone, .*\.\n$/);
   });
 
   for (const [platform, system] of Object.entries({ darwin: "macOS", win32: "Windows" })) {

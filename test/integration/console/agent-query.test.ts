@@ -22,43 +22,43 @@ function harness() {
   const [client, clock] = [openClient(store.endpoint), new ManualClock()];
   const world = { clock, random: systemRandom, prefix: "/logagent", endpoints: [store.endpoint] };
   const context = { ...world, ...call, client } as Partial<RequestContext> as RequestContext;
-  const questions = async (id: string) =>
+  const storedQueries = async (id: string) =>
     (await client.range(`/logagent/${id}/questions/`, { ...call, prefix: true })).kvs;
   /** Responds as the agent would. */
-  const answer = (id: string) =>
+  const respond = (id: string) =>
     eventually(async () => {
-      const { key } = (await questions(id))[0] ?? assert.fail("nothing is asked");
+      const { key } = (await storedQueries(id))[0] ?? assert.fail("nothing is asked");
       await client.txn({ success: [{ kind: "put", key, value: "an answer", ignoreLease: true }] }, call);
     }, PATIENT);
-  return { client, clock, context, questions, answer, [Symbol.dispose]: () => client.close() };
+  return { client, clock, context, storedQueries, respond, [Symbol.dispose]: () => client.close() };
 }
 
 test("AgentQueryClient.send() resends when a response was lost, and keeps one query in the store", async () => {
   using world = harness();
-  const { clock, context, questions, answer } = world;
+  const { clock, context, storedQueries, respond } = world;
   await using queries = new AgentQueryClient(context, "a");
-  const heard: string[] = [];
+  const received: string[] = [];
   const listening = (async () => {
     for await (const value of queries.send(TASKS_QUERY, call.signal))
-      if (heard.push(String(value)) === 2) return;
+      if (received.push(String(value)) === 2) return;
   })();
   const keys = new Set<string>();
   await eventually(async () => {
-    const standing = await questions("a");
-    for (const { key } of standing) keys.add(String(key));
-    if (keys.size < 2 && standing.length > 0) clock.advance(1_000);
-    assert.deepEqual([keys.size, standing.length], [2, 1]);
+    const pending = await storedQueries("a");
+    for (const { key } of pending) keys.add(String(key));
+    if (keys.size < 2 && pending.length > 0) clock.advance(1_000);
+    assert.deepEqual([keys.size, pending.length], [2, 1]);
   }, PATIENT);
-  await answer("a");
+  await respond("a");
   await listening;
-  assert.deepEqual(heard, ["silent", "an answer"]);
+  assert.deepEqual(received, ["silent", "an answer"]);
 });
 
 test("AgentQueryClient.send() waits for a new lease, even after a renewal of the old one failed", async ({
   mock,
 }) => {
   using world = harness();
-  const { client, clock, context, answer } = world;
+  const { client, clock, context, respond } = world;
   const [grant, mayGrant] = [client.leaseGrant.bind(client), Promise.withResolvers<void>()];
   const grants = mock.method(client, "leaseGrant").mock;
   grants.mockImplementationOnce((...given) => mayGrant.promise.then(() => grant(...given)), 1);
@@ -71,34 +71,34 @@ test("AgentQueryClient.send() waits for a new lease, even after a renewal of the
     clock.advance(5_000);
     assert.equal(grants.callCount(), 2);
   }, PATIENT);
-  const answers = queries.send(TASKS_QUERY, call.signal);
-  const first = answers.next();
+  const responses = queries.send(TASKS_QUERY, call.signal);
+  const first = responses.next();
   mayGrant.resolve();
-  assert.equal(String((await Promise.all([first, answer("c")]))[0].value), "an answer");
-  await answers.return(undefined);
+  assert.equal(String((await Promise.all([first, respond("c")]))[0].value), "an answer");
+  await responses.return(undefined);
 });
 
 test("AgentQueryClient.send() refuses stats queries while half of the store's quota is used, but allows a live tail", async () => {
   using world = harness();
-  const { client, clock, context, questions, answer } = world;
+  const { client, clock, context, storedQueries, respond } = world;
   const hasRoom = (expected: boolean) =>
     eventually(() => {
       clock.advance(MEASURE_EVERY_MS);
       assert.equal(checkQuota(context, "stats") === undefined, expected);
     }, PATIENT);
-  const firstAnswer = async (question: string) => {
+  const firstResponse = async (query: string) => {
     await using queries = new AgentQueryClient(context, "b");
-    for await (const value of queries.send(question, call.signal)) return String(value);
+    for await (const value of queries.send(query, call.signal)) return String(value);
     return undefined;
   };
   for (let count = 0; count < 6; count++) await client.put("history", "x".repeat(QUOTA_BYTES / 10), call);
   await hasRoom(false);
-  await assert.rejects(firstAnswer(TASKS_QUERY), /uses [56]\d% of its quota.*--auto-compaction-retention/);
-  assert.deepEqual(await questions("b"), []);
-  assert.equal((await Promise.all([firstAnswer("a live tail"), answer("b")]))[0], "an answer");
+  await assert.rejects(firstResponse(TASKS_QUERY), /uses [56]\d% of its quota.*--auto-compaction-retention/);
+  assert.deepEqual(await storedQueries("b"), []);
+  assert.equal((await Promise.all([firstResponse("a live tail"), respond("b")]))[0], "an answer");
 
   const { header } = await client.put("history", "", call);
   await client.compact(header.revision, { ...call, physical: true });
   await hasRoom(true);
-  assert.equal((await Promise.all([firstAnswer(TASKS_QUERY), answer("b")]))[0], "an answer");
+  assert.equal((await Promise.all([firstResponse(TASKS_QUERY), respond("b")]))[0], "an answer");
 });

@@ -28,8 +28,8 @@ test("a host is shown by its machineName, and an entry with variables is one row
   await client.put(`${PREFIX}/web/collect_config`, JSON.stringify(list), call);
 
   const { feeds = {}, agentEndpoints = {} } = hostModule(new FleetCaches());
-  using door = await serve((request, response) => void agentEndpoints.lines?.(request, response));
-  const as = { client, advertisedUrl: door.url };
+  using server = await serve((request, response) => void agentEndpoints.lines?.(request, response));
+  const as = { client, advertisedUrl: server.url };
   await using host = new Viewer<HostView>(feeds.host ?? assert.fail(), as, "web");
   const paths = [
     `${logs}/k1.log`,

@@ -114,7 +114,7 @@ test("checkConfig() gives the same result as the agent for each config", () => {
   ];
   paths.push(...["env", "dots", "star", "long", "none"].map((name) => `/run/${variable(name)}/x`));
   const topics = ["t", ...["ENV", "space", "long", "none"].map((name) => `t-${variable(name)}`)];
-  const said = (read: () => unknown) => {
+  const errorOf = (read: () => unknown) => {
     try {
       read();
       return "";
@@ -131,8 +131,8 @@ test("checkConfig() gives the same result as the agent for each config", () => {
             { path: "/run/prod/x", topic: "t" },
           ]),
         );
-        const byAgent = said(() => readLists(ownList(value), config, { ip: "w" }));
-        const byPut = said(() => checkConfig(value, accepts));
+        const byAgent = errorOf(() => readLists(ownList(value), config, { ip: "w" }));
+        const byPut = errorOf(() => checkConfig(value, accepts));
         // A value that the status omits is left for the agent to check.
         if (!value.includes(variable("long"))) assert.equal(byPut, byAgent);
         else if (byAgent === "") assert.equal(byPut, "");

@@ -24,7 +24,7 @@ function newFleet() {
   const fixture = new Fixture(client);
   const run = (words: string, stdin = "") =>
     logctl([...words.split(" "), "--prefix", fixture.prefix], { endpoint: store.endpoint, stdin });
-  const says = async (words: string, [code, pattern]: readonly [number, RegExp], stdin = "") => {
+  const prints = async (words: string, [code, pattern]: readonly [number, RegExp], stdin = "") => {
     const result = await run(words, stdin);
     const text = String(result.stdout) + result.stderr;
     assert.match(text, pattern);
@@ -32,7 +32,7 @@ function newFleet() {
   };
   const json = async (words: string, stdin = "") =>
     JSON.parse(String((await run(`${words} -w json`, stdin)).stdout));
-  return { fixture, says, json };
+  return { fixture, says: prints, json };
 }
 
 function file(topic: string, revision?: number): string {
@@ -40,23 +40,23 @@ function file(topic: string, revision?: number): string {
 }
 
 test("plan and apply both refuse to overwrite a manual put, and their advice works", async () => {
-  const { fixture, says } = newFleet();
-  await says("apply -f -", [0, /is applied/], file("a"));
+  const { fixture, says: prints } = newFleet();
+  await prints("apply -f -", [0, /is applied/], file("a"));
   const hand = await fixture.put(WEB, list("hand"));
   const advice = new RegExp(`by hand.*"revision: ${hand}"`);
-  await says("plan -f - --ask 0", [1, advice], file("b"));
-  await says("apply -f - --force", [1, advice], file("b"));
-  await says("apply -f -", [1, /the store is only at.*by hand/s], file("b", hand + 1000));
-  await says("plan -f - --ask 0 --overwrite", [0, /1 to change/], file("b"));
-  await says("apply -f -", [0, /is applied/], file("b", hand));
+  await prints("plan -f - --ask 0", [1, advice], file("b"));
+  await prints("apply -f - --force", [1, advice], file("b"));
+  await prints("apply -f -", [1, /the store is only at.*by hand/s], file("b", hand + 1000));
+  await prints("plan -f - --ask 0 --overwrite", [0, /1 to change/], file("b"));
+  await prints("apply -f -", [0, /is applied/], file("b", hand));
 });
 
 test("plan and apply warn when an export predates another user's change", async () => {
-  const { fixture, says, json } = newFleet();
+  const { fixture, says: prints, json } = newFleet();
   const { revision } = await json("apply -f -", file("a"));
   await applyChanges(fixture.context(), await fixture.request({ [WEB]: list("ann") }));
   for (const verb of ["plan --ask 0", "apply"])
-    await says(`${verb} -f -`, [0, /Warning: .*applied later: revision \d+ of ann/], file("b", revision));
+    await prints(`${verb} -f -`, [0, /Warning: .*applied later: revision \d+ of ann/], file("b", revision));
   assert.deepEqual((await json("plan -f - --ask 0", file("c", revision))).warnings, []);
 });
 
@@ -78,27 +78,27 @@ test("-w json prints one object with the outcome, even for a failed change", asy
 });
 
 test("during a rollout, plan reports the conflict, and each rollout command accepts a group", async () => {
-  const { fixture, says, json } = newFleet();
+  const { fixture, says: prints, json } = newFleet();
   await json("apply -f -", file("a"));
   await fixture.put("groups/eu/collect_config", "[]");
   const request = await fixture.request({ [WEB]: list("b") }, { pace: paceOf([1, 100], HOUR_MS) });
   const rolling = applyChanges(fixture.context(), request).catch(() => undefined);
   await fixture.waitForOutput(/Step 1/);
   for (const topic of ["a", "c"])
-    await says("plan -f - --ask 0", [1, /Refused: rollout \w+ of ann runs/], file(topic));
-  await says("plan -f - --ask 0", [0, /1 key to add/], "groups: {db: {collect: []}}");
-  await says("rollout status web", [0, /ann has been driving it/]);
-  await says("rollout status eu", [0, /No rollout of group eu/]);
-  await says("rollout pause eu", [1, /no rollout of group eu/]);
-  await says("rollout history web", [0, /Note: rollout \w+ of ann is changing group web/]);
-  await says("rollout undo web", [1, /^Error: nothing is changed.*without a group/]);
+    await prints("plan -f - --ask 0", [1, /Refused: rollout \w+ of ann runs/], file(topic));
+  await prints("plan -f - --ask 0", [0, /1 key to add/], "groups: {db: {collect: []}}");
+  await prints("rollout status web", [0, /ann has been driving it/]);
+  await prints("rollout status eu", [0, /No rollout of group eu/]);
+  await prints("rollout pause eu", [1, /no rollout of group eu/]);
+  await prints("rollout history web", [0, /Note: rollout \w+ of ann is changing group web/]);
+  await prints("rollout undo web", [1, /^Error: nothing is changed.*without a group/]);
   assert.equal((await json("rollout pause web")).outcome, "paused");
   assert.equal((await json("rollout undo")).outcome, "taken back");
   await rolling;
 });
 
 test("a command-line mistake changes nothing, and a misspelled name gets a hint", async () => {
-  const { fixture, says, json } = newFleet();
+  const { fixture, says: prints, json } = newFleet();
   await json("apply -f -", file("a"));
   await fixture.put("2001:db8::7/groups", "web");
   for (const [words, ...expected] of [
@@ -114,8 +114,8 @@ test("a command-line mistake changes nothing, and a misspelled name gets a hint"
     ["explain web", 1, /web is a group/],
     ["explain [2001:DB8:0::7]", 1, /did you mean 2001:db8::7\?/],
   ] as const)
-    await says(words, expected, file("b"));
-  await says(
+    await prints(words, expected, file("b"));
+  await prints(
     "plan -f - --ask 0",
     [0, /write 2001:db8::7 for 2001:db8:0::7/],
     "groups: {eu: {members: ['2001:db8:0::7']}}",
@@ -135,16 +135,16 @@ test("put warns about group keys that reach no host", async () => {
 });
 
 test("agents escapes the control characters of an identity", async () => {
-  const { fixture, says } = newFleet();
+  const { fixture, says: prints } = newFleet();
   await fixture.put("a\x1b[2Jb/collect_config", "[]");
-  await says("agents", [0, /a\\u001b\[2Jb/]);
-  await says("agents --check", [1, /a\\u001b\[2Jb/]);
-  await says("agents a\x1b[2Jb", [0, /a\\u001b\[2Jb/]);
+  await prints("agents", [0, /a\\u001b\[2Jb/]);
+  await prints("agents --check", [1, /a\\u001b\[2Jb/]);
+  await prints("agents a\x1b[2Jb", [0, /a\\u001b\[2Jb/]);
 });
 
 // Must be the last test, because it enables authentication.
 test("a user without enough permissions is told which are needed, and no rollout is mentioned", async () => {
-  const { fixture, says } = newFleet();
+  const { fixture, says: prints } = newFleet();
   const reader = (name: string, folder: string) => [
     `user add ${name}:secret`,
     `role add ${name}`,
@@ -158,14 +158,14 @@ test("a user without enough permissions is told which are needed, and no rollout
     "auth enable",
   ])
     assert.equal((await logctl(words.split(" "), { endpoint: store.endpoint })).code, 0);
-  await says(
+  await prints(
     "plan -f - --ask 0 --user=fleet:secret",
     [0, /Warning: this login may not read \/\.logagent/],
     file("a"),
   );
-  await says("rollout history --user=fleet:secret", [
+  await prints("rollout history --user=fleet:secret", [
     1,
     /may read \/fleet-\d+\/ and \/\.logagent\/rollouts\/fleet-\d+\//,
   ]);
-  await says("apply -f - --user=all:secret", [1, /away\.\nError: .*may read and write/], file("a"));
+  await prints("apply -f - --user=all:secret", [1, /away\.\nError: .*may read and write/], file("a"));
 });

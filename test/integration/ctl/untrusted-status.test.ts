@@ -79,10 +79,10 @@ test("the general limits apply to fields without their own, and to query respons
   });
   for (const added of [{ a: [-1e300] }, [Array(1_001).fill(0)], JSON.parse("[".repeat(99) + "]".repeat(99))])
     assert.ok("problem" in read(added));
-  const answer = (notes: readonly string[]) =>
+  const response = (notes: readonly string[]) =>
     bytesOf({ matches: [{ files: 0, bytes: 0, names: [], notes }] });
-  assert.notEqual(readMatchResponse(answer(["a"])), undefined);
-  assert.equal(readMatchResponse(answer(Array(1_001).fill("a"))), undefined);
+  assert.notEqual(readMatchResponse(response(["a"])), undefined);
+  assert.equal(readMatchResponse(response(Array(1_001).fill("a"))), undefined);
 });
 
 test("an allow pattern and a variable that force backtracking do not hang the check", () => {

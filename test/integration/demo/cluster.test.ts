@@ -51,9 +51,9 @@ suite("LocalCluster", () => {
     member.onUnexpectedEnd = ended.resolve;
     await assert.rejects(member.start(), /it ended without "ready to serve.*\n.*unknown flag --no-such-flag/);
     const lastLines = ["logstore: Cannot read command line: unknown flag --no-such-flag"];
-    const told = (await ended.promise) as { exit: unknown; lastLines: string[] };
-    assert.deepEqual(told.exit, { code: 2, signal: null });
-    assert.ok(told.lastLines.join("\n").startsWith(lastLines.join("\n")), told.lastLines.join("\n"));
+    const reported = (await ended.promise) as { exit: unknown; lastLines: string[] };
+    assert.deepEqual(reported.exit, { code: 2, signal: null });
+    assert.ok(reported.lastLines.join("\n").startsWith(lastLines.join("\n")), reported.lastLines.join("\n"));
     await cluster.close();
   });
 });
@@ -79,7 +79,7 @@ suite("npm run cluster", () => {
     await tool.line(/^m2 is paused/m);
     tool.type("stop m2");
     await tool.line(/^m2 has stopped \(exit code 0\)/m);
-    for (const [typed, answer] of [
+    for (const [typed, expected] of [
       ["kil m1", /^Unknown command "kil", did you mean "kill"\?$/m],
       ["kill", /^kill needs a member: m1, m2, m3, or leader$/m],
       ["kill m9", /^There is no member "m9"; the members are m1, m2, m3$/m],
@@ -87,7 +87,7 @@ suite("npm run cluster", () => {
       ["resume m1", /^m1 is running, not paused$/m],
     ] as const) {
       tool.type(typed);
-      await tool.line(answer);
+      await tool.line(expected);
     }
 
     // Kill a member without going through the tool.

@@ -21,7 +21,7 @@ async function check(entries: readonly object[], config = CONFIG) {
   const { code, stderr } = await runBin("logagent", ["check", "--config", config, "--collect", "-"], {
     stdin: JSON.stringify(list),
   });
-  return { code, said: stderr.trimEnd().split("\n").filter(Boolean) };
+  return { code, messages: stderr.trimEnd().split("\n").filter(Boolean) };
 }
 
 suite("logagent check of a collect config", () => {
@@ -36,35 +36,41 @@ suite("logagent check of a collect config", () => {
       format: "json",
       fields,
     };
-    const { code, said } = await check([entry], config);
-    assert.equal(code, 0, said.join("\n"));
-    assert.equal(said.length, 1, said.join("\n"));
-    assert.ok(said[0]?.includes(`"fields.other" has the unknown variable ${variable("nosuch")}`), said[0]);
+    const { code, messages } = await check([entry], config);
+    assert.equal(code, 0, messages.join("\n"));
+    assert.equal(messages.length, 1, messages.join("\n"));
+    assert.ok(
+      messages[0]?.includes(`"fields.other" has the unknown variable ${variable("nosuch")}`),
+      messages[0],
+    );
   });
 
   test("rejects an unknown variable in a path or topic, and names it", async () => {
-    const { code, said } = await check([
+    const { code, messages } = await check([
       { path: `/srv/${variable("HOSTNAM")}/a.log` },
       { path: "/srv/b.log", topic: `logs-${variable("region")}` },
     ]);
     assert.equal(code, 1);
     assert.ok(
-      said.join().includes(`"path" has the unknown variable ${variable("HOSTNAM")}, known are`),
-      said[0],
+      messages.join().includes(`"path" has the unknown variable ${variable("HOSTNAM")}, known are`),
+      messages[0],
     );
-    assert.ok(said.join().includes(`"topic" has the unknown variable ${variable("region")}`), said[0]);
+    assert.ok(
+      messages.join().includes(`"topic" has the unknown variable ${variable("region")}`),
+      messages[0],
+    );
   });
 
   test("warns about a path that ends with a space", async () => {
-    const { code, said } = await check([{ path: "/srv/a.log " }]);
+    const { code, messages } = await check([{ path: "/srv/a.log " }]);
     assert.equal(code, 0);
-    assert.match(said.join(), /entry 1 .*: the path ends with " "/);
+    assert.match(messages.join(), /entry 1 .*: the path ends with " "/);
   });
 
   test("explains how to allow everything in a folder", async () => {
     const config = configFile("folder.yaml", ["allow: [/var/log]"]);
-    const { code, said } = await check([{ path: "/var/log/app.log" }], config);
+    const { code, messages } = await check([{ path: "/var/log/app.log" }], config);
     assert.equal(code, 1);
-    assert.match(said.join(), /not inside allow, .*write "\/var\/log\/\*\*" in allow/);
+    assert.match(messages.join(), /not inside allow, .*write "\/var\/log\/\*\*" in allow/);
   });
 });

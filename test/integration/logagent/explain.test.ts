@@ -104,14 +104,14 @@ suite("logagent explain and audit", () => {
     assert.match((await run("explain", fixture.path("*.log"))).stdout, /^\S+app.log goes to topic t/);
   });
 
-  for (const pack of ["", ".gz"]) {
-    test(`find app.log.1${pack}, which the agent missed`, async () => {
+  for (const suffix of ["", ".gz"]) {
+    test(`find app.log.1${suffix}, which the agent missed`, async () => {
       const { fixture, run } = await rotatedLog((fixture) =>
         writeFileSync(join(fixture.folder, "elsewhere"), "second\n"),
       );
       await using _ = fixture;
       renameSync(join(fixture.folder, "elsewhere"), fixture.path("app.log.1"));
-      if (pack !== "") compress(fixture.path("app.log.1"), "gz");
+      if (suffix !== "") compress(fixture.path("app.log.1"), "gz");
       const { code, stderr } = await run("audit");
       assert.equal(code, 1);
       assert.match(stderr, /Not shipped: \S+app.log.1\S* is a rotated \S+ that the agent has missed/);

@@ -42,7 +42,7 @@ const losses = (fixture: SourceFixture) =>
   );
 
 /** Simulates inode reuse: stat reports one file with another's inode number. */
-class OtherNumber implements Disposable {
+class ReusedInode implements Disposable {
   constructor(real: bigint, shown: bigint) {
     watchFs({
       looked: (stats) => {
@@ -314,7 +314,7 @@ suite("TailSource with fewer descriptors than files", () => {
     await kernelTick();
     writeFileSync(fixture.path("last"), "a3\n");
     unlinkSync(fixture.path("a.log"));
-    using _ = new OtherNumber(statSync(fixture.path("next"), { bigint: true }).ino, ino);
+    using _ = new ReusedInode(statSync(fixture.path("next"), { bigint: true }).ino, ino);
     renameSync(fixture.path("next"), fixture.path("a.log.1"));
     renameSync(fixture.path("last"), fixture.path("a.log"));
     await fixture.run(running, 2 * SEARCH_MS);

@@ -5,11 +5,11 @@ import { createServer } from "node:net";
 import { suite, test } from "node:test";
 import { isFolderLocked } from "../../../base/fs/folder-lock.ts";
 import { eventually, freePort } from "../../support/process.ts";
-import { LifeFixture, PATIENCE } from "../../system/agent-lifecycle/life-fixture.ts";
+import { LifecycleFixture, LONG_WAIT } from "../../system/agent-lifecycle/life-fixture.ts";
 
 suite("the agent's own files and resources", { concurrency: 3 }, () => {
   test("an agent does not read its own output, log or data, even through a symlink or after a topic change", async () => {
-    await using fixture = await LifeFixture.open();
+    await using fixture = await LifecycleFixture.open();
     symlinkSync(fixture.path("out/t.log"), fixture.path("log/link.log"));
     await fixture.put("web", { topic: "t", path: "{log/*,*.log,data/checkpoints/checkpoints}" });
     fixture.write("1");
@@ -31,7 +31,7 @@ suite("the agent's own files and resources", { concurrency: 3 }, () => {
   });
 
   test("other logs in the file sink's folder are shipped", async () => {
-    await using fixture = await LifeFixture.open();
+    await using fixture = await LifecycleFixture.open();
     await fixture.put("web", { topic: "t", path: "log/*.log" });
     fixture.write("1", "log/t-2026-01-01.log");
     await fixture.startAgent({ config: { sink: { type: "file", path: fixture.path("log") } } });
@@ -40,7 +40,7 @@ suite("the agent's own files and resources", { concurrency: 3 }, () => {
   });
 
   test("one agent can ship another's output, but a loop is refused", async () => {
-    await using fixture = await LifeFixture.open();
+    await using fixture = await LifecycleFixture.open();
     await fixture.put("web", { topic: "t" });
     await fixture.put("next", { topic: "u", path: "out/*.log" });
     fixture.write("1");
@@ -69,7 +69,7 @@ suite("the agent's own files and resources", { concurrency: 3 }, () => {
   });
 
   test("a second agent waits for an output file that the first one is writing", async () => {
-    await using fixture = await LifeFixture.open();
+    await using fixture = await LifecycleFixture.open();
     await fixture.put("web", { topic: "t" });
     await fixture.put("next", { topic: "t", path: "log/b.log" });
     fixture.write("a");
@@ -83,7 +83,7 @@ suite("the agent's own files and resources", { concurrency: 3 }, () => {
   });
 
   test("an HTTP port in use does not stop shipping, and is bound as soon as it is free", async () => {
-    await using fixture = await LifeFixture.open();
+    await using fixture = await LifecycleFixture.open();
     const port = await freePort();
     const other = createServer().listen(port, "127.0.0.1").unref();
     await once(other, "listening");
@@ -93,12 +93,12 @@ suite("the agent's own files and resources", { concurrency: 3 }, () => {
     await fixture.arrives("t", ["1"]);
     await fixture.shows(/the port is in use/);
     other.close();
-    await agent.waitForLine('"http is served', PATIENCE);
+    await agent.waitForLine('"http is served', LONG_WAIT);
     assert.equal((await fetch(`http://127.0.0.1:${port}/readyz`)).status, 200);
   });
 
   test("an unwritable agent log does not stop shipping", async () => {
-    await using fixture = await LifeFixture.open();
+    await using fixture = await LifecycleFixture.open();
     await fixture.put("web", { topic: "t" });
     fixture.write("1");
     const agent = await fixture.startAgent({ within: ["sh", "-c", 'exec "$@" 2>/dev/full', "sh"] });
@@ -107,10 +107,10 @@ suite("the agent's own files and resources", { concurrency: 3 }, () => {
   });
 
   test("a data folder that was removed is locked again", async () => {
-    await using fixture = await LifeFixture.open();
+    await using fixture = await LifecycleFixture.open();
     await fixture.startAgent();
     await fixture.shows(/^web alive/);
     renameSync(fixture.path("data"), fixture.path("gone"));
-    await eventually(async () => assert.equal(await isFolderLocked(fixture.path("data")), true), PATIENCE);
+    await eventually(async () => assert.equal(await isFolderLocked(fixture.path("data")), true), LONG_WAIT);
   });
 });

@@ -16,17 +16,21 @@ import {
   whileDown,
 } from "../../unit/logagent/inputs/file/reported-bugs/tail-case.ts";
 
-const ENDINGS = { bzip2: "bz2", lz4: "lz4", lzma: "lzma", xz: "xz" } as const;
+const EXTENSIONS = { bzip2: "bz2", lz4: "lz4", lzma: "lzma", xz: "xz" } as const;
 
 /** Rotates to a date suffix in December, and compresses the file as `program` would. */
-async function rotateOut(fixture: SourceFixture, program: keyof typeof ENDINGS, day: number): Promise<void> {
+async function rotateOut(
+  fixture: SourceFixture,
+  program: keyof typeof EXTENSIONS,
+  day: number,
+): Promise<void> {
   await kernelTick();
   const path = fixture.path(`app.log-202612${day}`);
   renameSync(fixture.path("app.log"), path);
   const { atime, mtime } = statSync(path);
   await kernelTick();
-  writeFileSync(`${path}.${ENDINGS[program]}`, Buffer.from(WRITTEN_BY[program], "hex"));
-  utimesSync(`${path}.${ENDINGS[program]}`, atime, mtime);
+  writeFileSync(`${path}.${EXTENSIONS[program]}`, Buffer.from(WRITTEN_BY[program], "hex"));
+  utimesSync(`${path}.${EXTENSIONS[program]}`, atime, mtime);
   unlinkSync(path);
   await kernelTick();
 }

@@ -10,26 +10,26 @@ suite("an agent whose store goes offline", () => {
     const { endpoint } = store;
     const more = { store: { endpoints: [endpoint, elsewhere] } };
     await using agent = await startAgent({ endpoint, sink: { type: "stdout" }, more });
-    const ask = async (path: string) => {
+    const get = async (path: string) => {
       const response = await fetch(`http://${agent.http}${path}`);
       return { status: response.status, text: await response.text() };
     };
-    const awaySeconds = async () =>
-      Number(/^logagent_store_unreachable_seconds (.*)$/m.exec((await ask("/metrics")).text)?.[1]);
-    assert.deepEqual(await ask("/readyz"), { status: 200, text: "ok\n" });
-    assert.equal(await awaySeconds(), 0);
+    const offlineSeconds = async () =>
+      Number(/^logagent_store_unreachable_seconds (.*)$/m.exec((await get("/metrics")).text)?.[1]);
+    assert.deepEqual(await get("/readyz"), { status: 200, text: "ok\n" });
+    assert.equal(await offlineSeconds(), 0);
 
     await store.kill();
     await eventually(async () => {
-      const { status, text } = await ask("/readyz");
+      const { status, text } = await get("/readyz");
       assert.equal(status, 200);
       assert.match(text, /^ok\nstore not reached since \d{4}-.*Z, revision \d+ runs on: .*ECONNREFUSED/);
     });
-    assert.ok((await awaySeconds()) > 0);
+    assert.ok((await offlineSeconds()) > 0);
 
     await store.restart();
-    await eventually(async () => assert.deepEqual(await ask("/readyz"), { status: 200, text: "ok\n" }));
-    assert.equal(await awaySeconds(), 0);
+    await eventually(async () => assert.deepEqual(await get("/readyz"), { status: 200, text: "ok\n" }));
+    assert.equal(await offlineSeconds(), 0);
     const output = agent.running().output();
     assert.equal(output.split("store not reached, trying again").length - 1, 1, output);
     assert.equal(output.split("store reached again").length - 1, 1, output);

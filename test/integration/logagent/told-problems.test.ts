@@ -12,7 +12,7 @@ import {
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
-const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
+const LONG_WAIT = { timeoutMs: 60_000, intervalMs: 250 };
 const BRACKETS = "[shop][sql server].log";
 
 suite("problems reported for an entry that ships nothing", () => {
@@ -41,7 +41,7 @@ suite("problems reported for an entry that ships nothing", () => {
     eventually(async () => {
       const { stdout } = await logctl(["agents"], { endpoint: store.endpoint });
       for (const problem of problems) assert.match(stdout.toString(), problem);
-    }, PATIENCE);
+    }, LONG_WAIT);
 
   test("put and agents warn about a trailing space in a path, and about brackets that miss the literal file name", async () => {
     const list = [
@@ -73,7 +73,7 @@ suite("problems reported for an entry that ships nothing", () => {
     const { pathPattern: _, ...plain } = entry;
     assert.equal((await put(JSON.stringify([{ ...plain, topic: "all" }]))).code, 0);
     const lines = (topic: string) => readFileSync(path.join(out, `${topic}.log`), "utf8");
-    await eventually(() => assert.equal(lines("all"), "my shop\n"), PATIENCE);
+    await eventually(() => assert.equal(lines("all"), "my shop\n"), LONG_WAIT);
     assert.equal(lines("logs-shop"), "shop\n");
   });
 
@@ -81,6 +81,6 @@ suite("problems reported for an entry that ships nothing", () => {
     const list = [{ path: write("marked.log", "marked\n"), topic: "marked" }];
     const { code, stderr } = await put(`\ufeff${JSON.stringify(list)}\r\n`);
     assert.deepEqual([code, stderr], [0, ""]);
-    await eventually(async () => assert.match(await agent.tasks(), /"topic":"marked"/), PATIENCE);
+    await eventually(async () => assert.match(await agent.tasks(), /"topic":"marked"/), LONG_WAIT);
   });
 });

@@ -113,9 +113,9 @@ test("invalid bodies get a response that names the problem, and no error is logg
     ["watch", large, 429, /1050576 bytes at most/],
     ["watch", '{"create_request":{"key":"!"}}', 400, /^\{"error":.*WatchCreateRequest.key/],
   ] as const) {
-    const answer = await send(at(path), body, { headers: { connection: "keep-alive" } });
-    assert.equal(answer.status, status, answer.body);
-    assert.match(answer.body, problem);
+    const response = await send(at(path), body, { headers: { connection: "keep-alive" } });
+    assert.equal(response.status, status, response.body);
+    assert.match(response.body, problem);
   }
   for (const path of ["kv/put", "watch"]) {
     using broken = new StreamingRequest(at(path));

@@ -25,13 +25,16 @@ for (const { title, entry, clients } of CASES) {
         const output = await outputOf(program, topic, records.length);
         if (name !== "Connect") return assertSameLines(output, printed(records));
         // Connect's file sink prints only values, as text.
-        assertSameLines(withOneMark(output), withOneMark(fileOf(records.map(({ value }) => value))));
+        assertSameLines(
+          collapseReplacementChars(output),
+          collapseReplacementChars(fileOf(records.map(({ value }) => value))),
+        );
       });
     }
   });
 }
 
 /** Java and Node decode the same invalid bytes to different numbers of U+FFFD. */
-function withOneMark(bytes: Buffer): Buffer {
+function collapseReplacementChars(bytes: Buffer): Buffer {
   return Buffer.from(bytes.toString().replaceAll(/\uFFFD+/g, "\uFFFD"));
 }

@@ -2,12 +2,16 @@ import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { ensureGoProgram } from "../../support/deps/language-packages.js";
 import { type RunningProcess, startProcess, temporaryFolder } from "../../support/process.ts";
-import { type Place, pointedAt, snippet } from "./page.ts";
+import { pointedAt, snippet, type TopicRef } from "./page.ts";
 import { here } from "./programs.ts";
-import { PATIENCE } from "./topics.ts";
+import { LONG_WAIT } from "./topics.ts";
 
 /** Starts the OpenTelemetry Collector with the config under `heading` in the docs, exporting to local `port`. */
-export async function startCollector(heading: string, place: Place, port: number): Promise<RunningProcess> {
+export async function startCollector(
+  heading: string,
+  place: TopicRef,
+  port: number,
+): Promise<RunningProcess> {
   const folder = temporaryFolder("collector");
   const config = pointedAt(snippet(heading), place).replace(
     /(?<=http:\/\/)localhost:\d+/,
@@ -22,7 +26,7 @@ export async function startCollector(heading: string, place: Place, port: number
     {
       cwd: folder,
       readyLine: "Everything is ready",
-      readyTimeoutMs: PATIENCE.timeoutMs,
+      readyTimeoutMs: LONG_WAIT.timeoutMs,
     },
   );
 }

@@ -5,7 +5,7 @@ import { uniqueTopic } from "../../support/kafka/broker.ts";
 
 const PAGE = path.resolve(import.meta.dirname, "../../../docs/read-the-topics.md");
 
-export interface Place {
+export interface TopicRef {
   readonly brokers: readonly string[];
   readonly topic: string;
 }
@@ -18,7 +18,7 @@ export function snippet(heading: string): string {
 }
 
 /** Substitutes the broker, topic and consumer group in a program, as a user would. */
-export function pointedAt(program: string, { brokers, topic }: Place): string {
+export function pointedAt(program: string, { brokers, topic }: TopicRef): string {
   return program
     .replaceAll("localhost:9092", brokers[0] ?? assert.fail("There is no broker"))
     .replaceAll(/(?<=["'=])app\b/g, topic)

@@ -4,14 +4,14 @@ import path from "node:path";
 import { root } from "../../../scripts/build/dependency-cache.js";
 import { ensureJavaProgram, ensurePythonPackages } from "../../support/deps/language-packages.js";
 import { eventually, run, startProcess, temporaryFolder } from "../../support/process.ts";
-import { type Place, pointedAt, snippet } from "./page.ts";
-import { PATIENCE } from "./topics.ts";
+import { pointedAt, snippet, type TopicRef } from "./page.ts";
+import { LONG_WAIT } from "./topics.ts";
 
 const BUILD_MS = 600_000;
 const JAVA = ["java", "-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8"];
 
 /** Fetches a consumer's dependencies, writes its files to `folder`, and returns the command to run there. */
-export type Program = (job: Place & { readonly folder: string }) => Promise<readonly string[]>;
+export type Program = (job: TopicRef & { readonly folder: string }) => Promise<readonly string[]>;
 
 /** Eight clients. Four programs come from the docs, and four from the folders here. */
 export const CLIENTS = {
@@ -49,28 +49,28 @@ export const FLINK = java(["flink"], FLINK_JOB);
 export const ZSTD_FLINK = java(["flink", "flink-zstd"], FLINK_JOB);
 
 /** Runs a consumer until it has printed `lines` lines, and returns its output. */
-export async function outputOf(program: Program, place: Place, lines: number): Promise<Buffer> {
+export async function outputOf(program: Program, place: TopicRef, lines: number): Promise<Buffer> {
   const folder = temporaryFolder("reader");
   const command = await program({ ...place, folder });
   const output = path.join(folder, "output");
   writeFileSync(output, "");
   // Keep the client's log, on stderr, out of the records.
-  await using reader = await startProcess("sh", ["-c", 'exec "$@" > output', "sh", ...command], {
+  await using consumer = await startProcess("sh", ["-c", 'exec "$@" > output', "sh", ...command], {
     cwd: folder,
   });
   let ended = false;
-  void reader.exited.then(() => {
+  void consumer.exited.then(() => {
     ended = true;
   });
   const assertAllRead = () => {
     const count = readFileSync(output, "latin1").split("\n").length - 1;
     assert.ok(
       count >= lines,
-      `The reader printed ${count} of ${lines} lines. It said:\n${reader.output().slice(-4_000)}`,
+      `The reader printed ${count} of ${lines} lines. It said:\n${consumer.output().slice(-4_000)}`,
     );
   };
-  await eventually(() => ended || assertAllRead(), { ...PATIENCE, intervalMs: 200 });
-  await reader.stop();
+  await eventually(() => ended || assertAllRead(), { ...LONG_WAIT, intervalMs: 200 });
+  await consumer.stop();
   assertAllRead();
   return readFileSync(output);
 }

@@ -8,7 +8,7 @@ import type { ConsumedRecord } from "../../support/kafka/consume.ts";
 import { freePort, startProcess, temporaryFolder } from "../../support/process.ts";
 import { checkOutRelease, RELEASED } from "../../support/release.ts";
 import { assertSameLines, fileOf, LINES } from "./lines.ts";
-import { type Entry, newTopic, PATIENCE, recordsOf, sinkOf } from "./topics.ts";
+import { type Entry, LONG_WAIT, newTopic, recordsOf, sinkOf } from "./topics.ts";
 
 const ENTRIES: readonly Entry[] = [
   {},
@@ -56,7 +56,7 @@ async function shippedBy({ project, logs }: { project: string; logs: string }): 
   await using store = await startLogstore();
   await using client = openClient(store.endpoint);
   const list = places.map(({ topic }, n) => ({ ...ENTRIES[n], path: `${logs}/${n}.log`, topic }));
-  await client.put(CONFIG_KEY, JSON.stringify(list), { signal: AbortSignal.timeout(PATIENCE.timeoutMs) });
+  await client.put(CONFIG_KEY, JSON.stringify(list), { signal: AbortSignal.timeout(LONG_WAIT.timeoutMs) });
   const folder = temporaryFolder("agent");
   const config = {
     ip: AGENT_IP,

@@ -30,7 +30,7 @@ const FITS_ECS_TYPE: Readonly<Record<string, (value: unknown) => boolean>> = {
   date: (value) => isText(value) && /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3,9}Z$/.test(value),
 };
 /** ECS allows custom fields. `log.offset` is the name that Filebeat uses. */
-const BESIDE_ECS: Readonly<Record<string, string>> = { "log.offset": "long", "logagent.part": "keyword" };
+const CUSTOM_FIELDS: Readonly<Record<string, string>> = { "log.offset": "long", "logagent.part": "keyword" };
 
 test("schema: otel passes the OpenTelemetry Collector's parser, which rejects unknown fields", async () => {
   const parser = await ensureGoProgram(here("otel"));
@@ -77,7 +77,7 @@ test("schema: ecs has the names and types that Elastic publishes", async () => {
     for (const [name, value] of Object.entries(event)) {
       const type = /^labels\.[^.]+$/.test(name)
         ? EcsFlat.labels?.object_type
-        : (EcsFlat[name]?.type ?? BESIDE_ECS[name]);
+        : (EcsFlat[name]?.type ?? CUSTOM_FIELDS[name]);
       assert.ok(type, `ECS has no field ${name}`);
       assert.ok(FITS_ECS_TYPE[type]?.(value), `${name} is no ${type}: ${value}`);
     }

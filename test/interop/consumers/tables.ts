@@ -7,7 +7,7 @@ import { run, temporaryFolder } from "../../support/process.ts";
 import { assertSameLines, asText, fileOf, joined, LINES, printed } from "./lines.ts";
 import { pointedAt, snippet } from "./page.ts";
 import { FLINK, here, ONLY_ONCE, outputOf, type Program, ZSTD_FLINK } from "./programs.ts";
-import { PATIENCE, ship, shipWithRepeats, type Topic, type TopicWithRepeats } from "./topics.ts";
+import { LONG_WAIT, ship, shipWithRepeats, type Topic, type TopicWithRepeats } from "./topics.ts";
 
 type Row = Readonly<Record<"pos" | "time" | "host" | "part" | "line", string>>;
 
@@ -49,7 +49,7 @@ async function clickHouseRows(topic: Topic): Promise<Row[]> {
     "python3",
     ["-S", here("clickhouse/fill.py"), `${order.at(-1)}`],
     {
-      ...PATIENCE,
+      ...LONG_WAIT,
       cwd: temporaryFolder("clickhouse"),
       env: { PYTHONPATH: await ensurePythonPackages(here("clickhouse")) },
       stdin: pointedAt(snippet("ClickHouse"), topic),

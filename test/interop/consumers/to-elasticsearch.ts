@@ -4,7 +4,7 @@ import { eventually, freePort } from "../../support/process.ts";
 import { startCollector } from "./collector.ts";
 import { startElasticsearch } from "./elasticsearch.ts";
 import { assertSameLines, DATED_LINE, joined } from "./lines.ts";
-import { PATIENCE, shipWithRepeats } from "./topics.ts";
+import { LONG_WAIT, shipWithRepeats } from "./topics.ts";
 
 interface Hit {
   readonly _id: string;
@@ -28,7 +28,7 @@ test("Elasticsearch indexes each line once, even if it starts after the Collecto
         `${length} of ${order.length} records came:\n${collector.output().slice(-4_000)}`,
       );
     },
-    { ...PATIENCE, intervalMs: 500 },
+    { ...LONG_WAIT, intervalMs: 500 },
   );
   // The Collector flushes its queue on shutdown, so no duplicate can arrive later.
   await collector.stop();
@@ -52,12 +52,12 @@ test("Elasticsearch indexes each line once, even if it starts after the Collecto
 
 async function search(index: string, query: object): Promise<Hit[]> {
   await (await fetch(`${index}/_refresh`, { method: "POST" })).text();
-  const answer = await fetch(`${index}/_search?ignore_unavailable=true`, {
+  const response = await fetch(`${index}/_search?ignore_unavailable=true`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ query, size: 10_000 }),
   });
-  const text = await answer.text();
-  assert.ok(answer.ok, text);
+  const text = await response.text();
+  assert.ok(response.ok, text);
   return (JSON.parse(text) as { hits: { hits: Hit[] } }).hits.hits;
 }

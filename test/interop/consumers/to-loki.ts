@@ -11,12 +11,12 @@ import { EmptySchema } from "@bufbuild/protobuf/wkt";
 import { eventually, freePort } from "../../support/process.ts";
 import { startCollector } from "./collector.ts";
 import { assertSameLines, joined } from "./lines.ts";
-import { PATIENCE, shipWithRepeats } from "./topics.ts";
+import { LONG_WAIT, shipWithRepeats } from "./topics.ts";
 
 const LOKI_ROUTE = "/otlp/v1/logs";
 const LOKI_LINE_BYTES_MAX = 256_000;
 /** Paths of protobuf field numbers in an OTLP logs request. */
-const WAY_TO = {
+const FIELD_PATHS = {
   resourceLogs: [1],
   resourceAttributes: [1, 1],
   logRecords: [2, 2],
@@ -39,7 +39,7 @@ test("a fake Loki receives every record in order, even after rejecting the first
   });
   const logs: Log[] = [];
   const port = await freePort();
-  await using server = standIn(logs).listen(port, "127.0.0.1");
+  await using server = fakeLoki(logs).listen(port, "127.0.0.1");
   await once(server, "listening");
   await using collector = await startCollector("Loki", topic, port);
   const order = topic.records.map(({ headers }) => headers.pos);
@@ -49,7 +49,7 @@ test("a fake Loki receives every record in order, even after rejecting the first
         logs.length >= order.length,
         `${logs.length} of ${order.length} records came:\n${collector.output().slice(-4_000)}`,
       ),
-    PATIENCE,
+    LONG_WAIT,
   );
 
   assert.deepEqual(
@@ -68,7 +68,7 @@ test("a fake Loki receives every record in order, even after rejecting the first
 });
 
 /** Appends what it receives to `logs`. It rate-limits the first request. */
-function standIn(logs: Log[]): Server {
+function fakeLoki(logs: Log[]): Server {
   let requests = 0;
   return createServer(async (request, response) => {
     const body = await buffer(request);
@@ -80,24 +80,24 @@ function standIn(logs: Log[]): Server {
 }
 
 function logsOf(request: Uint8Array): Log[] {
-  return fieldsAt(request, WAY_TO.resourceLogs).flatMap((resource) =>
-    fieldsAt(resource, WAY_TO.logRecords).map((record) => {
+  return fieldsAt(request, FIELD_PATHS.resourceLogs).flatMap((resource) =>
+    fieldsAt(resource, FIELD_PATHS.logRecords).map((record) => {
       const pairs = [
-        ...fieldsAt(resource, WAY_TO.resourceAttributes),
-        ...fieldsAt(record, WAY_TO.attributes),
+        ...fieldsAt(resource, FIELD_PATHS.resourceAttributes),
+        ...fieldsAt(record, FIELD_PATHS.attributes),
       ];
       return {
-        text: textAt(record, WAY_TO.body),
+        text: textAt(record, FIELD_PATHS.body),
         attributes: Object.fromEntries(
-          pairs.map((pair) => [textAt(pair, WAY_TO.key), textAt(pair, WAY_TO.value)]),
+          pairs.map((pair) => [textAt(pair, FIELD_PATHS.key), textAt(pair, FIELD_PATHS.value)]),
         ),
       };
     }),
   );
 }
 
-function textAt(message: Uint8Array, way: readonly number[]): string {
-  return Buffer.concat(fieldsAt(message, way)).toString();
+function textAt(message: Uint8Array, fieldPath: readonly number[]): string {
+  return Buffer.concat(fieldsAt(message, fieldPath)).toString();
 }
 
 function fieldsAt(message: Uint8Array, [wanted, ...further]: readonly number[]): Uint8Array[] {

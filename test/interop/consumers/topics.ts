@@ -6,21 +6,21 @@ import { sharedKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.
 import { type ConsumedRecord, consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { assertSameLines, asText, fileOf, joined, LAST_LINE, LINES } from "./lines.ts";
-import type { Place } from "./page.ts";
+import type { TopicRef } from "./page.ts";
 
 /** Allows for a busy machine. */
-export const PATIENCE = { timeoutMs: 120_000 };
+export const LONG_WAIT = { timeoutMs: 120_000 };
 const KILLS_MAX = 20;
 
 /** An entry of a collect config, without `path` and `topic`. */
 export type Entry = Readonly<Record<string, unknown>>;
 
-export interface Topic extends Place {
+export interface Topic extends TopicRef {
   readonly records: readonly ConsumedRecord[];
 }
 
 /** Creates a topic with one partition, so that all consumers see the same order. It accepts a 1 MiB line unsplit. */
-export async function newTopic(): Promise<Place> {
+export async function newTopic(): Promise<TopicRef> {
   const kafka = await sharedKafka();
   const topic = uniqueTopic("readers");
   await kafka.createTopic(topic, { configs: { "max.message.bytes": "4194304" } });
@@ -40,10 +40,10 @@ export async function ship(entries: readonly Entry[]): Promise<Topic> {
 }
 
 /** Waits until the last lines of `files` files have arrived. */
-export function recordsOf(place: Place, files: number): Promise<ConsumedRecord[]> {
+export function recordsOf(place: TopicRef, files: number): Promise<ConsumedRecord[]> {
   const until = (records: readonly ConsumedRecord[]) =>
     records.filter(({ value }) => value.includes(LAST_LINE)).length >= files;
-  return consumeAll({ ...place, ...PATIENCE, until });
+  return consumeAll({ ...place, ...LONG_WAIT, until });
 }
 
 /** Ships LINES four ways (raw and split, raw and unsplit, as text, as JSON), and verifies the records. */
@@ -97,7 +97,7 @@ export async function shipWithRepeats(entry: Entry): Promise<TopicWithRepeats> {
     write([last]);
     records = await consumeAll({
       ...place,
-      ...PATIENCE,
+      ...LONG_WAIT,
       until: (all) => all.some(({ value }) => value.includes(last)),
     });
     const firsts = [...Map.groupBy(records, ({ headers }) => headers.pos).values()].flatMap((all) =>
@@ -109,14 +109,14 @@ export async function shipWithRepeats(entry: Entry): Promise<TopicWithRepeats> {
   return assert.fail(`${KILLS_MAX} kills left no repeat in the topic`);
 }
 
-export function sinkOf({ brokers }: Place): Entry {
+export function sinkOf({ brokers }: TopicRef): Entry {
   return { type: "kafka", brokers };
 }
 
-function growthBeyond({ brokers, topic }: Place, count: number): Promise<void> {
+function growthBeyond({ brokers, topic }: TopicRef, count: number): Promise<void> {
   return withAdmin(brokers, (admin) =>
     eventually(async () => assert.ok(Number((await admin.fetchTopicOffsets(topic))[0]?.high) > count), {
-      ...PATIENCE,
+      ...LONG_WAIT,
       intervalMs: 2,
     }),
   );

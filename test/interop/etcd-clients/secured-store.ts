@@ -43,10 +43,10 @@ export async function startSecuredStore(name: StoreName, login: Login): Promise<
     const { code, stderr } = await etcdctl(command.split(" "), { endpoint, env });
     assert.equal(code, 0, stderr);
   }
-  const proof =
+  const credentials =
     login === "password" ? { STORE_PASSWORD: PASSWORD } : { STORE_CERT: app.cert, STORE_KEY: app.key };
   return {
-    variables: { STORE_PORT: port, STORE_CA: certificates.ca.cert, ...proof },
+    variables: { STORE_PORT: port, STORE_CA: certificates.ca.cert, ...credentials },
     [Symbol.asyncDispose]: () => running[Symbol.asyncDispose](),
   };
 }

@@ -16,29 +16,29 @@ const TEXT_SHOWN = 60;
 
 export const HEADING = row(COLUMNS);
 
-export function isRight(outcome: Outcome): boolean {
-  return figuresOf(outcome).every((figure) => figure === 0);
+export function isPassing(outcome: Outcome): boolean {
+  return errorCounts(outcome).every((count) => count === 0);
 }
 
 /** A table row, followed by the first example of each kind of failure. */
 export function describe(outcome: Outcome): string {
-  const { writer, entry, account, complaints, auditFailure } = outcome;
+  const { writer, entry, account, warnings, auditFailure } = outcome;
   const { missing, twice, late, strange } = account;
-  const lines = [row([writer, entry, account.written, ...figuresOf(outcome)])];
+  const lines = [row([writer, entry, account.written, ...errorCounts(outcome)])];
   if (missing.length > 0) lines.push(`missing: ${rangesOf(missing)}`);
-  if (twice.length > 0) lines.push(`first twice: ${place(twice[0])}`);
-  if (late.length > 0) lines.push(`first out of order: ${place(late[0])}`);
-  if (strange.length > 0) lines.push(`first that is not a line: ${place(strange[0])}`);
-  if (complaints.length > 0) lines.push(`first report: ${complaints[0]}`);
+  if (twice.length > 0) lines.push(`first twice: ${describeArrival(twice[0])}`);
+  if (late.length > 0) lines.push(`first out of order: ${describeArrival(late[0])}`);
+  if (strange.length > 0) lines.push(`first that is not a line: ${describeArrival(strange[0])}`);
+  if (warnings.length > 0) lines.push(`first report: ${warnings[0]}`);
   if (auditFailure !== undefined) lines.push(auditFailure);
   else if (missing.length > 0) lines.push("logagent audit ended with 0, although lines are missing");
   return lines.join("\n    ");
 }
 
 /** A warning or audit failure counts as a false report if no line is missing. */
-function figuresOf({ account, complaints, auditFailure }: Outcome): readonly number[] {
+function errorCounts({ account, warnings, auditFailure }: Outcome): readonly number[] {
   const { missing, twice, late, strange } = account;
-  const reports = complaints.length + (auditFailure === undefined ? 0 : 1);
+  const reports = warnings.length + (auditFailure === undefined ? 0 : 1);
   const falseReports = missing.length === 0 ? reports : 0;
   return [missing.length, twice.length, late.length, strange.length, falseReports];
 }
@@ -51,7 +51,7 @@ function row(cells: readonly (string | number)[]): string {
   return padded.join(" ");
 }
 
-function place(arrival: Arrival | undefined): string {
+function describeArrival(arrival: Arrival | undefined): string {
   if (arrival === undefined) return "";
   const text = JSON.stringify(arrival.text.slice(0, TEXT_SHOWN));
   return `${text} from ${arrival.path}, byte ${arrival.offset}, run ${arrival.run + 1} of the agent`;

@@ -3,9 +3,9 @@ import { parseArgs } from "node:util";
 import { DependencyError } from "../../../scripts/build/dependency-cache.js";
 import { openClient } from "../../support/harness.ts";
 import { freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { describe, HEADING, isRight } from "./report.ts";
+import { describe, HEADING, isPassing } from "./report.ts";
 import { commandOf } from "./runtimes.ts";
-import { type Place, tryWriter } from "./trial.ts";
+import { type TrialContext, tryWriter } from "./trial.ts";
 import { WRITERS } from "./writers.ts";
 
 /**
@@ -50,10 +50,10 @@ async function runAll(): Promise<number> {
   try {
     console.log(HEADING);
     for (const writer of chosen) {
-      const place: Place = { folder: path.join(folder, writer.name), client, endpoint, ports };
+      const context: TrialContext = { folder: path.join(folder, writer.name), client, endpoint, ports };
       try {
-        for (const outcome of await tryWriter(writer, await commandOf(writer), place)) {
-          counts[isRight(outcome) ? "right" : "wrong"] += 1;
+        for (const outcome of await tryWriter(writer, await commandOf(writer), context)) {
+          counts[isPassing(outcome) ? "right" : "wrong"] += 1;
           console.log(describe(outcome));
         }
       } catch (error) {

@@ -15,13 +15,13 @@ const ROTATE_BYTES = 5_000;
 const KEPT = 20;
 
 /** Lines written while the agents are running, offline and starting. Together they fit in the kept files. */
-const LINES = { running: 300, away: 150, starting: 250 };
+const LINES = { running: 300, offline: 150, starting: 250 };
 const PUT_MS = 15_000;
 /** Stop waiting after this long without new lines. It exceeds the agent's 10 s rescan interval. */
 const QUIET_MS = 12_000;
 const POLL_MS = 100;
 
-export interface Place {
+export interface TrialContext {
   /** Holds everything that the trial writes. */
   readonly folder: string;
   readonly client: StoreClient;
@@ -35,7 +35,7 @@ export interface Outcome {
   readonly entry: string;
   readonly account: Account;
   /** Warnings and errors in the agent's log. */
-  readonly complaints: readonly string[];
+  readonly warnings: readonly string[];
   /** Why `logagent audit` failed, or undefined if it passed. */
   readonly auditFailure: string | undefined;
 }
@@ -44,19 +44,23 @@ export interface Outcome {
  * Runs a writer once, with one agent per entry on the same files. The agents are stopped, and later killed, while the
  * writer continues.
  */
-export async function tryWriter(writer: Writer, command: Command, place: Place): Promise<readonly Outcome[]> {
+export async function tryWriter(
+  writer: Writer,
+  command: Command,
+  context: TrialContext,
+): Promise<readonly Outcome[]> {
   const format = writer.format ?? PLAIN;
-  const logs = path.join(place.folder, "logs");
+  const logs = path.join(context.folder, "logs");
   mkdirSync(logs, { recursive: true });
   const entries = [writer.live, writer.pattern];
   const agents = await Promise.all(
-    entries.map((entry, index) => newAgent({ writer, entry, index, logs, place })),
+    entries.map((entry, index) => newAgent({ writer, entry, index, logs, context })),
   );
   const env = { ...command.env, LOGS: logs, KEEP: `${KEPT}`, BYTES: `${ROTATE_BYTES}` };
   let running: WriterProcess | undefined;
   try {
     await all(agents, (agent) => agent.start());
-    const logFile = path.join(place.folder, "writer.log");
+    const logFile = path.join(context.folder, "writer.log");
     running = await WriterProcess.start({ ...command, env }, { logs, logFile });
     await running.write(LINES.running);
     await writeWithout(agents, running, (agent) => agent.stop());
@@ -80,7 +84,7 @@ export async function tryWriter(writer: Writer, command: Command, place: Place):
     writer: writer.name,
     entry: entries[index] ?? "",
     account: accountOf(written, agent.arrivals(), { format, mayRepeat: mayRepeat(agent.killed, format) }),
-    complaints: agent.complaints(),
+    warnings: agent.warnings(),
     auditFailure: await agent.auditFailure(),
   }));
 }
@@ -90,18 +94,18 @@ async function newAgent(options: {
   readonly entry: string;
   readonly index: number;
   readonly logs: string;
-  readonly place: Place;
+  readonly context: TrialContext;
 }): Promise<WatchedAgent> {
-  const { writer, entry, index, logs, place } = options;
+  const { writer, entry, index, logs, context } = options;
   const ip = `${writer.name}-${index}`;
-  await place.client.put(
+  await context.client.put(
     `/logagent/${ip}/collect_config`,
     WatchedAgent.listOf(path.join(logs, entry), writer.fields),
     {
       signal: AbortSignal.timeout(PUT_MS),
     },
   );
-  const { endpoint, ports, folder } = place;
+  const { endpoint, ports, folder } = context;
   return new WatchedAgent({ ip, folder: path.join(folder, ip), logs, endpoint, port: ports[index] ?? 0 });
 }
 
@@ -112,7 +116,7 @@ async function writeWithout(
   end: (agent: WatchedAgent) => Promise<void>,
 ): Promise<void> {
   await all(agents, end);
-  await running.write(LINES.away);
+  await running.write(LINES.offline);
   await Promise.all([running.write(LINES.starting), all(agents, (agent) => agent.start())]);
 }
 

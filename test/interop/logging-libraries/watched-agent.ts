@@ -93,9 +93,9 @@ export class WatchedAgent {
   }
 
   /** The warnings and errors logged by all runs. */
-  complaints(): readonly string[] {
+  warnings(): readonly string[] {
     const lines = this.#runs.flatMap((run) => run.output().split("\n"));
-    return lines.flatMap(complaintIn);
+    return lines.flatMap(warningsIn);
   }
 
   /** The error output of `logagent audit`, if it fails. The agent must be stopped. */
@@ -129,7 +129,7 @@ interface LogLine {
 }
 
 /** Summarizes a warning or error. A line that is not JSON is crash output. */
-function complaintIn(line: string): readonly string[] {
+function warningsIn(line: string): readonly string[] {
   if (!line.startsWith("{")) return line === "" ? [] : [line];
   const { level, msg, problem, loss } = JSON.parse(line) as LogLine;
   if (level < WARN) return [];

@@ -15,7 +15,7 @@ export async function startRsyslog({
   readonly input: string;
   readonly rules: string;
 }): Promise<RunningProcess> {
-  const { root, libraries, env, folder, config } = await place();
+  const { root, libraries, env, folder, config } = await prepare();
   const reading = `module(load="imfile")\ninput(type="imfile" file="${input}" tag="shop:" severity="err")`;
   writeFileSync(config, `global(workDirectory="${folder}")\n${reading}\n${rules}\n`);
   const modules = libraries.map((library) => `${library}/rsyslog`).join(":");
@@ -34,7 +34,7 @@ export async function startSyslogNg({
   readonly input: string;
   readonly destination: string;
 }): Promise<RunningProcess> {
-  const { root, env, folder, config } = await place();
+  const { root, env, folder, config } = await prepare();
   const source = `file("${input}" flags(no-parse) program-override("shop") default-priority(err))`;
   writeFileSync(
     config,
@@ -48,7 +48,7 @@ export async function startSyslogNg({
   );
 }
 
-async function place() {
+async function prepare() {
   const root = await ensureDependency(NAME, RECIPE, (target) => unpackPackages(NAME, RECIPE, target));
   const libraries = await librariesIn(root);
   const folder = temporaryFolder("daemon");

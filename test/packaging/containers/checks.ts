@@ -5,7 +5,7 @@ import path from "node:path";
 import type { KafkaServer } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
-import { type Container, PATIENCE } from "./container.ts";
+import { type Container, LONG_WAIT } from "./container.ts";
 import type { Image } from "./image.ts";
 import type { Pod } from "./kubelet.ts";
 import type { ProbeName } from "./manifests.ts";
@@ -26,7 +26,7 @@ export async function shipped(topic: string, count: number): Promise<Record<stri
     brokers: [BROKER],
     topic,
     until: (all) => new Set(all.map(({ headers }) => headers.pos)).size >= count,
-    timeoutMs: PATIENCE.timeoutMs,
+    timeoutMs: LONG_WAIT.timeoutMs,
   });
   return records.map(({ value }) => JSON.parse(String(value)));
 }
@@ -41,11 +41,11 @@ export async function succeeds(
   return stdout;
 }
 
-export async function answers(pod: Pod, probe: ProbeName, expected: RegExp): Promise<void> {
+export async function untilProbeMatches(pod: Pod, probe: ProbeName, expected: RegExp): Promise<void> {
   await eventually(async () => {
-    const answer = await pod.probe(probe).catch(String);
-    assert.match(answer, expected, `${probe}: ${answer}\n${pod.output()}`);
-  }, PATIENCE);
+    const response = await pod.probe(probe).catch(String);
+    assert.match(response, expected, `${probe}: ${response}\n${pod.output()}`);
+  }, LONG_WAIT);
 }
 
 /** Asserts that Node is PID 1, runs as `uid` without capabilities, and has a read-only root file system. */

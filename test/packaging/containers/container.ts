@@ -38,7 +38,7 @@ export interface Container {
   end(signal?: "SIGTERM" | "SIGKILL"): Promise<Exit>;
 }
 
-export const PATIENCE = { timeoutMs: 120_000, intervalMs: 100 };
+export const LONG_WAIT = { timeoutMs: 120_000, intervalMs: 100 };
 
 /** The command runs as PID 1 of its namespace. */
 export async function startContainer(spec: ContainerSpec): Promise<Container> {
@@ -49,7 +49,7 @@ export async function startContainer(spec: ContainerSpec): Promise<Container> {
     );
     assert.notEqual(child, "");
     return Number(child);
-  }, PATIENCE);
+  }, LONG_WAIT);
   const enter = [`--target=${pid}`, "--mount", "--net", "--pid", "--uts", "--root", "--wd"];
   return {
     pid,
@@ -58,7 +58,7 @@ export async function startContainer(spec: ContainerSpec): Promise<Container> {
     end: (signal) => {
       if (signal !== undefined) process.kill(pid, signal);
       // The child's handle is unreferenced, so keep the event loop alive.
-      const alive = setInterval(() => undefined, PATIENCE.intervalMs);
+      const alive = setInterval(() => undefined, LONG_WAIT.intervalMs);
       return running.exited.finally(() => clearInterval(alive));
     },
   };

@@ -7,7 +7,7 @@ import { temporaryFolder } from "../../support/process.ts";
 import { root, type Service } from "../deploy/deployed-files.ts";
 import { type Harness, succeeds } from "./checks.ts";
 import { type Container, type ContainerSpec, type Mount, startContainer } from "./container.ts";
-import type { Call, StandIn } from "./shell.ts";
+import type { Call, FakeCommand } from "./shell.ts";
 
 const RUN_FLAGS = {
   detach: { type: "boolean" },
@@ -22,7 +22,7 @@ const RUN_FLAGS = {
   env: { type: "string", multiple: true },
 } as const;
 
-export class Docker implements StandIn {
+export class Docker implements FakeCommand {
   readonly name = "docker";
   /** Acts as the host's `/`. */
   readonly hostRoot: string = temporaryFolder("host");
@@ -35,7 +35,7 @@ export class Docker implements StandIn {
     this.#harness = harness;
   }
 
-  async answer({ args: [verb, ...args], cwd }: Call): Promise<string> {
+  async handle({ args: [verb, ...args], cwd }: Call): Promise<string> {
     const [name = "", ...rest] = args;
     if (verb === "build") return this.#build(args, cwd);
     if (verb === "run") return this.#run(args);

@@ -6,7 +6,7 @@ import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { compose, read, type Service } from "../deploy/deployed-files.ts";
 import { assertConfined, BROKER, type Harness, STOPPED, succeeds } from "./checks.ts";
-import { type Container, PATIENCE, runContainer, startContainer } from "./container.ts";
+import { type Container, LONG_WAIT, runContainer, startContainer } from "./container.ts";
 import { Docker } from "./docker.ts";
 
 export function testImage(harness: () => Harness): void {
@@ -34,7 +34,7 @@ export function testImage(harness: () => Harness): void {
       "--listen-console-urls=http://127.0.0.1:2382",
     ];
     const store = await startContainer(specOf("console", { command }));
-    await eventually(() => assert.match(store.output(), /ready to serve/), PATIENCE);
+    await eventually(() => assert.match(store.output(), /ready to serve/), LONG_WAIT);
     const script = "fetch('http://127.0.0.1:2382/page.js').then((answer) => process.exit(answer.ok ? 0 : 1))";
     await succeeds(store, ["node", "-e", script]);
     assert.deepEqual(await store.end("SIGTERM"), STOPPED);
@@ -51,14 +51,17 @@ export function testImage(harness: () => Harness): void {
     const running = new Map<string, Container>();
     for (const [name, service] of services) running.set(name, await startContainer(specOf(name, service)));
     const inside = (name: string) => running.get(name) ?? assert.fail(name);
-    await eventually(() => assert.match(inside("store1").output(), /ready to serve/), PATIENCE);
+    await eventually(() => assert.match(inside("store1").output(), /ready to serve/), LONG_WAIT);
     const [, list = ""] = /collect_config '(.*)'/.exec(read("docker-compose.yml")) ?? [];
     await succeeds(inside("store1"), ["logctl", "put", "/logagent/demo/collect_config", list]);
     const until = (records: readonly unknown[]) => records.length > 0;
-    const [first] = await eventually(() => consumeAll({ brokers: [BROKER], topic: "demo", until }), PATIENCE);
+    const [first] = await eventually(
+      () => consumeAll({ brokers: [BROKER], topic: "demo", until }),
+      LONG_WAIT,
+    );
     assert.match(String(first?.value), / line 1$/);
     for (const [name, { healthcheck }] of services)
-      await eventually(() => succeeds(inside(name), healthcheck.test.slice(1)), PATIENCE);
+      await eventually(() => succeeds(inside(name), healthcheck.test.slice(1)), LONG_WAIT);
     assertConfined(inside("agent"), 999);
     assertConfined(inside("store1"), 999);
     for (const name of ["writer", "agent"]) {

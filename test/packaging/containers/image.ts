@@ -70,7 +70,7 @@ export function runLastStage({ base, built }: { readonly base: string; readonly 
   for (const step of LAST_STAGE) {
     const { verb, text } = step;
     const [, ofBuild] = /^--from=build (.*)/.exec(text) ?? [];
-    if (verb === "FROM" && text === "debian:bookworm-slim") layBase(base, image.root);
+    if (verb === "FROM" && text === "debian:bookworm-slim") installBase(base, image.root);
     else if (verb === "RUN")
       mustRun("chroot", image.root, "/usr/bin/env", "-i", `PATH=${ENV.PATH}`, "sh", "-c", text);
     else if (verb === "COPY")
@@ -88,7 +88,7 @@ export function runLastStage({ base, built }: { readonly base: string; readonly 
 }
 
 /** Adds the files that maintainer scripts and a runtime would create. Host names resolve only through /etc/hosts. */
-function layBase(base: string, folder: string): void {
+function installBase(base: string, folder: string): void {
   mustRun("cp", "-dR", "--preserve=mode", `${base}/.`, folder);
   fs.chmodSync(folder, 0o755);
   for (const name of ["passwd", "group"])

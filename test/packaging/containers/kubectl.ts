@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import { parseArgs } from "node:util";
-import { answers, succeeds } from "./checks.ts";
+import { succeeds, untilProbeMatches } from "./checks.ts";
 import type { Kubelet, Pod } from "./kubelet.ts";
 import { type Resource, render, resourcesIn } from "./manifests.ts";
-import type { Call, StandIn } from "./shell.ts";
+import type { Call, FakeCommand } from "./shell.ts";
 
 const FLAGS = {
   namespace: { type: "string" },
@@ -22,7 +22,7 @@ const FLAGS_OF_VERBS: Readonly<Record<string, readonly string[]>> = {
 };
 const WITHOUT_NAMESPACE = ["Namespace", "PriorityClass"];
 
-export class Kubectl implements StandIn {
+export class Kubectl implements FakeCommand {
   readonly name = "kubectl";
   readonly #kubelet: Kubelet;
   readonly #pushedImage: string;
@@ -35,7 +35,7 @@ export class Kubectl implements StandIn {
     this.#pushedImage = pushedImage;
   }
 
-  async answer({ args, cwd, stdin }: Call): Promise<string> {
+  async handle({ args, cwd, stdin }: Call): Promise<string> {
     const end = args.includes("--") ? args.indexOf("--") : args.length;
     const parsed = parseArgs({ args: args.slice(0, end), options: FLAGS, allowPositionals: true });
     const { namespace = "default", kustomize, filename, container, stdin: hasStdin } = parsed.values;
@@ -51,7 +51,7 @@ export class Kubectl implements StandIn {
     const target = `${namespace}/${words.at(-1)}`;
     if (verb === "rollout") {
       assert.deepEqual(words.slice(0, -1), ["status"]);
-      for (const pod of this.#podsOf(target)) await answers(pod, "readinessProbe", /^200/);
+      for (const pod of this.#podsOf(target)) await untilProbeMatches(pod, "readinessProbe", /^200/);
       return "";
     }
     assert.equal(words.length, 1);

@@ -66,7 +66,7 @@ export class Kubelet {
       ...container,
       address: host.address,
       containerName: main.name,
-      probe: (probe) => ask(main, probe, host),
+      probe: (probe) => httpProbe(main, probe, host),
     };
   }
 
@@ -122,9 +122,9 @@ export class Kubelet {
     fs.chmodSync(folder, emptyDir === undefined ? 0o755 : 0o777);
     if (emptyDir !== undefined) return folder;
     const source = secret === undefined ? `ConfigMap/${configMap?.name}` : `Secret/${secret.secretName}`;
-    const rights = { mode: secret?.defaultMode ?? 0o644, gid: spec.securityContext.fsGroup ?? 0 };
-    this.#projections.set(`${pod}/${name}`, () => project(this.#get(source), folder, rights));
-    project(this.#get(source), folder, rights);
+    const permissions = { mode: secret?.defaultMode ?? 0o644, gid: spec.securityContext.fsGroup ?? 0 };
+    this.#projections.set(`${pod}/${name}`, () => project(this.#get(source), folder, permissions));
+    project(this.#get(source), folder, permissions);
     return folder;
   }
 
@@ -145,15 +145,19 @@ export class Kubelet {
 }
 
 /** Imitates the kubelet's atomic writer: each file is a symlink into `..data`, a symlink that one rename replaces. */
-function project({ kind, data = {} }: Resource, folder: string, rights: { mode: number; gid: number }): void {
+function project(
+  { kind, data = {} }: Resource,
+  folder: string,
+  permissions: { mode: number; gid: number },
+): void {
   const files = fs.mkdtempSync(path.join(folder, "..2030_"));
   const current = path.join(folder, "..data");
   const before = fs.existsSync(current) ? fs.realpathSync(current) : undefined;
   fs.chmodSync(files, 0o755);
   for (const [name, text] of Object.entries(data)) {
     fs.writeFileSync(path.join(files, name), text, kind === "Secret" ? "base64" : "utf8");
-    fs.chownSync(path.join(files, name), 0, rights.gid);
-    fs.chmodSync(path.join(files, name), rights.mode);
+    fs.chownSync(path.join(files, name), 0, permissions.gid);
+    fs.chmodSync(path.join(files, name), permissions.mode);
     if (before === undefined) fs.symlinkSync(`..data/${name}`, path.join(folder, name));
   }
   fs.symlinkSync(path.basename(files), `${current}_tmp`);
@@ -161,10 +165,10 @@ function project({ kind, data = {} }: Resource, folder: string, rights: { mode: 
   if (before !== undefined) fs.rmSync(before, { recursive: true });
 }
 
-async function ask(container: PodContainer, name: ProbeName, { address }: Host): Promise<string> {
+async function httpProbe(container: PodContainer, name: ProbeName, { address }: Host): Promise<string> {
   const { httpGet } = container[name] ?? assert.fail(`no ${name}`);
   const port =
     container.ports?.find((one) => one.name === httpGet.port) ?? assert.fail(`no port ${httpGet.port}`);
-  const answer = await fetch(`http://${address}:${port.containerPort}${httpGet.path}`);
-  return `${answer.status} ${await answer.text()}`;
+  const response = await fetch(`http://${address}:${port.containerPort}${httpGet.path}`);
+  return `${response.status} ${await response.text()}`;
 }

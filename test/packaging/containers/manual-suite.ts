@@ -10,13 +10,13 @@ import { mustRun } from "../../support/namespace.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "../deploy/deployed-files.ts";
 import { assertConfined, BROKER, type Harness, shipped, succeeds } from "./checks.ts";
-import { type Container, PATIENCE, startContainer } from "./container.ts";
+import { type Container, LONG_WAIT, startContainer } from "./container.ts";
 import { Docker } from "./docker.ts";
 import { Kubectl } from "./kubectl.ts";
 import { Kubelet, NODE_NAME } from "./kubelet.ts";
 import { BRIDGE_ADDRESS } from "./network.ts";
 import { PodLog } from "./pod-log.ts";
-import { type StandIn, typeInto } from "./shell.ts";
+import { type FakeCommand, typeInto } from "./shell.ts";
 
 const KUBERNETES_MANUAL = "docs/kubernetes.md";
 const PUSHED = { name: "localhost:5000/ops/logagent", tag: "first" };
@@ -56,7 +56,7 @@ export function testContainerSection(harness: () => Harness): void {
     const list = JSON.stringify([{ path: "/var/log/app.log", topic: "machine", format: "json" }]);
     await eventually(
       () => succeeds(store, ["logctl", "put", "/logagent/groups/all/collect_config", list]),
-      PATIENCE,
+      LONG_WAIT,
     );
   });
   after(() => Promise.all([store, docker.container("logagent")].map((one) => one.end("SIGKILL"))));
@@ -76,7 +76,7 @@ export function testContainerSection(harness: () => Harness): void {
     await type("docker stop logagent && docker rm logagent");
     write("while the broker is wrong");
     await type(replaced(block, { [BROKER]: `${BRIDGE_ADDRESS}:1` }));
-    await eventually(() => assert.match(docker.container("logagent").output(), /ECONNREFUSED/), PATIENCE);
+    await eventually(() => assert.match(docker.container("logagent").output(), /ECONNREFUSED/), LONG_WAIT);
     await type("docker stop logagent && docker rm logagent");
     fs.renameSync(logFile(), `${logFile()}.1`);
     mustRun("install", "-m", "640", "-g", "adm", "/dev/null", logFile());
@@ -126,7 +126,7 @@ export function testKubernetesSection(harness: () => Harness): void {
       brokers: [BROKER],
       topic: "kubernetes",
       until: (all) => all.some(isOurs),
-      timeoutMs: PATIENCE.timeoutMs,
+      timeoutMs: LONG_WAIT.timeoutMs,
     });
     const { host, namespace, pod, container } = JSON.parse(String(records.find(isOurs)?.value));
     assert.deepEqual([host, namespace, pod, container], [NODE_NAME, "blog", "php-0", "fpm"]);
@@ -139,7 +139,7 @@ export function testKubernetesSection(harness: () => Harness): void {
 
   test("the doctor in an agent's pod checks the config of that pod", async () => {
     const { doctor } = namedBlocks(KUBERNETES_MANUAL, "If no line arrives", ["doctor"]);
-    const report = await eventually(() => type(doctor), PATIENCE);
+    const report = await eventually(() => type(doctor), LONG_WAIT);
     assert.match(report, /^ok +config +\/etc\/logagent\/config\/agent.yaml /m);
     assert.match(report, /^ok +topics +kubernetes: /m);
   });
@@ -151,8 +151,8 @@ export function testKubernetesSection(harness: () => Harness): void {
   });
 }
 
-async function typed(text: string, standIn: StandIn, cwd: string): Promise<string> {
-  const { code, stdout, stderr } = await typeInto(text, standIn, cwd);
+async function typed(text: string, fake: FakeCommand, cwd: string): Promise<string> {
+  const { code, stdout, stderr } = await typeInto(text, fake, cwd);
   assert.equal(code, 0, stdout + stderr);
   return stdout;
 }

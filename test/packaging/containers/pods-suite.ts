@@ -7,8 +7,8 @@ import { after, before, test } from "node:test";
 import { connect } from "node:tls";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { read } from "../deploy/deployed-files.ts";
-import { answers, assertConfined, type Harness, STOPPED, shipped, succeeds } from "./checks.ts";
-import { PATIENCE } from "./container.ts";
+import { assertConfined, type Harness, STOPPED, shipped, succeeds, untilProbeMatches } from "./checks.ts";
+import { LONG_WAIT } from "./container.ts";
 import { Kubelet, NODE_NAME, type Pod } from "./kubelet.ts";
 import { KUBERNETES, type Resource, render, renderSecrets, renderWith, resourcesIn } from "./manifests.ts";
 import { PodLog } from "./pod-log.ts";
@@ -24,7 +24,7 @@ export function testPods(harness: () => Harness): void {
   };
   const startAgent = async (name: string) => {
     agent = await kubelet.startPod("DaemonSet/logagent", name);
-    await answers(agent, "startupProbe", /^200/);
+    await untilProbeMatches(agent, "startupProbe", /^200/);
   };
   const written: string[] = [];
   const write = (line: string) => {
@@ -56,11 +56,11 @@ export function testPods(harness: () => Harness): void {
   test("a single member is live but not ready, and three members become ready", async () => {
     assert.equal(manifests.find(({ kind }) => kind === "StatefulSet")?.spec?.replicas, 3);
     await startMember(0);
-    await answers(member(0), "startupProbe", /^200/);
-    await answers(member(0), "livenessProbe", /^200/);
-    await answers(member(0), "readinessProbe", /^503/);
+    await untilProbeMatches(member(0), "startupProbe", /^200/);
+    await untilProbeMatches(member(0), "livenessProbe", /^200/);
+    await untilProbeMatches(member(0), "readinessProbe", /^503/);
     for (const number of [1, 2]) await startMember(number);
-    for (const pod of members) await answers(pod, "readinessProbe", /^200/);
+    for (const pod of members) await untilProbeMatches(pod, "readinessProbe", /^200/);
     assertConfined(member(0), 65532);
   });
 
@@ -78,7 +78,8 @@ export function testPods(harness: () => Harness): void {
       [ip, host, namespace, pod, container, stream],
       [NODE_NAME, NODE_NAME, "shop", "web-7d9f-x2", "nginx", "stdout"],
     );
-    for (const probe of ["livenessProbe", "readinessProbe"] as const) await answers(agent, probe, /^200/);
+    for (const probe of ["livenessProbe", "readinessProbe"] as const)
+      await untilProbeMatches(agent, probe, /^200/);
     assert.ok((await logctl(["agents"])).includes(NODE_NAME));
     assertConfined(agent, 65532);
     for (const one of [agent, ...members]) assert.doesNotMatch(one.output(), /unknown|EROFS|EACCES/);
@@ -104,19 +105,19 @@ export function testPods(harness: () => Harness): void {
   test("without a quorum, the liveness probe still passes and lines are still shipped", async () => {
     assert.deepEqual(await member(1).end("SIGTERM"), STOPPED);
     await member(2).end("SIGKILL");
-    await answers(member(0), "readinessProbe", /^503/);
-    await answers(member(0), "livenessProbe", /^200/);
-    await answers(agent, "readinessProbe", /^200/);
+    await untilProbeMatches(member(0), "readinessProbe", /^503/);
+    await untilProbeMatches(member(0), "livenessProbe", /^200/);
+    await untilProbeMatches(agent, "readinessProbe", /^200/);
     write("no quorum");
     await allArrive();
   });
 
   test("members rejoin with their volumes at new addresses, even before DNS is updated", async () => {
     await startMember(1, { isNameLate: true });
-    await answers(member(0), "readinessProbe", /^200/);
+    await untilProbeMatches(member(0), "readinessProbe", /^200/);
     harness().network.publish("logstore-1.logstore", member(1).address);
     await startMember(2);
-    for (const pod of members) await answers(pod, "readinessProbe", /^200/);
+    for (const pod of members) await untilProbeMatches(pod, "readinessProbe", /^200/);
   });
 
   test("a member that lost its volume can be replaced as documented", async () => {
@@ -131,7 +132,7 @@ export function testPods(harness: () => Harness): void {
       assert.match(member(2).output(), reason);
     };
     await isRefused(/has already been bootstrapped/);
-    const slowly = { ...PATIENCE, intervalMs: 2_000 };
+    const slowly = { ...LONG_WAIT, intervalMs: 2_000 };
     await eventually(() => logctl(["member", "remove", id]), slowly);
     await isRefused(/member count is unequal/);
     await eventually(
@@ -139,7 +140,7 @@ export function testPods(harness: () => Harness): void {
       slowly,
     );
     await startMember(2);
-    await answers(member(2), "readinessProbe", /^200/);
+    await untilProbeMatches(member(2), "readinessProbe", /^200/);
   });
 
   test("a renewed Secret takes effect without a restart", async () => {
@@ -166,7 +167,7 @@ export function testPods(harness: () => Harness): void {
     await eventually(async () => {
       const tasks = await (await fetch(`http://${agent.address}:2381/tasks`)).text();
       assert.match(tasks, /bank_api-0_.*(EACCES|ermission)/);
-    }, PATIENCE);
+    }, LONG_WAIT);
     assert.deepEqual(await agent.end("SIGTERM"), STOPPED);
     kubelet.apply(resourcesIn(await renderWith("root-reader")));
     await startAgent("logagent-ccccc");
@@ -201,7 +202,7 @@ export function testPods(harness: () => Harness): void {
         await (await fetch(`http://${agent.address}:2381/tasks`)).text(),
         /\/var\/log\/pods/,
       );
-    }, PATIENCE);
+    }, LONG_WAIT);
     const mail = new PodLog(kubelet.nodeRoot, { namespace: "mail", pod: "smtp-1", container: "side-car" });
     mail.write("1");
     await shipped("logs-mail", 1);

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import path from "node:path";
 import { json } from "node:stream/consumers";
 import { type RunResult, run, temporaryFolder } from "../../support/process.ts";
-import { PATIENCE } from "./container.ts";
+import { LONG_WAIT } from "./container.ts";
 
 export interface Call {
   readonly args: readonly string[];
@@ -14,28 +14,28 @@ export interface Call {
   readonly stdin: string;
 }
 
-export interface StandIn {
+export interface FakeCommand {
   readonly name: string;
   /** Returns the command's stdout. If it throws, the command exits with 1. */
-  answer(call: Call): Promise<string>;
+  handle(call: Call): Promise<string>;
 }
 
 /** The shell stops at the first failed command, including in a pipeline. */
-export async function typeInto(text: string, standIn: StandIn, cwd: string): Promise<RunResult> {
+export async function typeInto(text: string, fake: FakeCommand, cwd: string): Promise<RunResult> {
   await using server = createServer((request, response) => {
     json(request)
-      .then((call) => standIn.answer(call as Call))
+      .then((call) => fake.handle(call as Call))
       .then(
         (stdout) => response.end(stdout),
-        (error) => response.writeHead(500).end(`${standIn.name}: ${error}\n`),
+        (error) => response.writeHead(500).end(`${fake.name}: ${error}\n`),
       );
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const folder = temporaryFolder("bin");
   const { port } = server.address() as AddressInfo;
-  writeFileSync(path.join(folder, standIn.name), clientOf(port), { mode: 0o755 });
+  writeFileSync(path.join(folder, fake.name), clientOf(port), { mode: 0o755 });
   const env = { PATH: `${folder}:${process.env.PATH}` };
-  return await run("bash", ["-euo", "pipefail", "-c", text], { cwd, env, timeoutMs: PATIENCE.timeoutMs });
+  return await run("bash", ["-euo", "pipefail", "-c", text], { cwd, env, timeoutMs: LONG_WAIT.timeoutMs });
 }
 
 function clientOf(port: number): string {

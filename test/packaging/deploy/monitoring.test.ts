@@ -120,7 +120,7 @@ suite("the scrape of a real agent", () => {
   let scrape: Scrape;
 
   before(async () => {
-    scrape = await scrapeOfTroubledAgent();
+    scrape = await scrapeOfFailingAgent();
   });
 
   test("reports its groups and lists, and keeps the host's totals after a task ends", () => {
@@ -174,7 +174,7 @@ suite("the scrape of a real agent", () => {
 });
 
 /** Includes the series that appear only on errors. One topic is blocked by a folder in place of its output file. */
-async function scrapeOfTroubledAgent(): Promise<Scrape> {
+async function scrapeOfFailingAgent(): Promise<Scrape> {
   await using store = await startLogstore();
   using client = openClient(store.endpoint);
   const out = temporaryFolder("out");

@@ -6,7 +6,7 @@ import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { checkWritten } from "../../simulation/file-input/written-accounts.ts";
 import { inNamespace, mustRun } from "../../support/namespace.ts";
 import { eventually, startProcess } from "../../support/process.ts";
-import { LifeFixture, PATIENCE } from "./life-fixture.ts";
+import { LifecycleFixture, LONG_WAIT } from "./life-fixture.ts";
 
 const STORE_HOST = "10.9.0.1";
 const AUTO = { ip: "auto" };
@@ -17,14 +17,14 @@ interface Host {
 }
 
 /** A network namespace with an interface on the store's bridge, and no address yet. */
-async function newHost(fixture: LifeFixture): Promise<Host> {
+async function newHost(fixture: LifecycleFixture): Promise<Host> {
   const { pid } = fixture.owned.use(
     await startProcess("unshare", ["--net", "sh", "-c", "echo up; exec sleep 300"], { readyLine: "up" }),
   );
   const enter = ["-t", `${pid}`, "-n"];
   mustRun("ip", "link", "add", `h${pid}`, "type", "veth", "peer", "name", "eth0", "netns", `${pid}`);
   mustRun("ip", "link", "set", `h${pid}`, "master", "br0", "up");
-  for (const card of ["lo", "eth0"]) mustRun("nsenter", ...enter, "ip", "link", "set", card, "up");
+  for (const device of ["lo", "eth0"]) mustRun("nsenter", ...enter, "ip", "link", "set", device, "up");
   return {
     within: ["nsenter", ...enter],
     address: (verb, address) =>
@@ -44,12 +44,16 @@ function withMachineId(id: string): readonly string[] {
   ];
 }
 
-function records(fixture: LifeFixture, topic: string, count: number): Promise<{ ip: string; id: string }[]> {
+function records(
+  fixture: LifecycleFixture,
+  topic: string,
+  count: number,
+): Promise<{ ip: string; id: string }[]> {
   return eventually(() => {
     const all = fixture.lines(topic).map((line) => JSON.parse(line) as { ip: string; pos: string });
     assert.equal(all.length, count);
     return all.map(({ ip, pos }) => ({ ip, id: pos.split(":")[0] ?? "" }));
-  }, PATIENCE);
+  }, LONG_WAIT);
 }
 
 inNamespace(import.meta.filename, () => {
@@ -59,13 +63,13 @@ inNamespace(import.meta.filename, () => {
 
   suite("agent identity", { concurrency: 3 }, () => {
     test("an agent whose address changes keeps running, reports it, and keeps its file IDs under the new config", async () => {
-      await using fixture = await LifeFixture.open(STORE_HOST);
+      await using fixture = await LifecycleFixture.open(STORE_HOST);
       const host = await newHost(fixture);
       host.address("add", "10.9.0.7");
       await fixture.put("10.9.0.7", { topic: "t", format: "json" });
       fixture.write("1");
       const agent = await fixture.startAgent({ ...host, config: AUTO });
-      assert.match(await agent.waitForLine("agent started", PATIENCE), /"ip":"10.9.0.7"/);
+      assert.match(await agent.waitForLine("agent started", LONG_WAIT), /"ip":"10.9.0.7"/);
       const [first] = await records(fixture, "t", 1);
       host.address("del", "10.9.0.7");
       host.address("add", "10.9.0.8");
@@ -81,14 +85,14 @@ inNamespace(import.meta.filename, () => {
 
     for (const [at, kept] of [undefined, "0.0.0.0"].entries()) {
       test(`an agent without a network waits for an address (stored identity: ${kept ?? "none"})`, async () => {
-        await using fixture = await LifeFixture.open(STORE_HOST);
+        await using fixture = await LifecycleFixture.open(STORE_HOST);
         const host = await newHost(fixture);
         mkdirSync(fixture.path("data"));
         if (kept) writeFileSync(fixture.path("data/identity.json"), JSON.stringify({ version: 1, ip: kept }));
         await fixture.put(`10.9.0.2${at}`, { topic: "t" });
         fixture.write("1");
         const agent = await fixture.startAgent({ ...host, config: AUTO });
-        await agent.waitForLine("Cannot find this machine's address", PATIENCE);
+        await agent.waitForLine("Cannot find this machine's address", LONG_WAIT);
         host.address("add", `10.9.0.2${at}`);
         await fixture.arrives("t", ["1"]);
         await fixture.shows(/^10.9.0.2. alive applied: $/);
@@ -96,7 +100,7 @@ inNamespace(import.meta.filename, () => {
     }
 
     test("a loopback store does not make the identity 127.0.0.1 until a config is put for it", async () => {
-      await using fixture = await LifeFixture.open();
+      await using fixture = await LifecycleFixture.open();
       // A bridge counts as an interface only while it has a port.
       await newHost(fixture);
       await fixture.startAgent({ config: AUTO });
@@ -108,7 +112,7 @@ inNamespace(import.meta.filename, () => {
     });
 
     test("a cloned machine resumes at the same offset with a new file ID, and its ledger balances", async () => {
-      await using fixture = await LifeFixture.open();
+      await using fixture = await LifecycleFixture.open();
       await fixture.put("web", { topic: "a", format: "json" });
       await fixture.put("clone", { topic: "b", format: "json" });
       fixture.write("1");
@@ -133,19 +137,19 @@ inNamespace(import.meta.filename, () => {
     });
 
     test("a second container is refused the data folder, and gets it when the first is killed", async () => {
-      await using fixture = await LifeFixture.open();
+      await using fixture = await LifecycleFixture.open();
       const within = ["unshare", "--net", "--pid", "--fork", "--mount-proc", "--kill-child"];
       const first = await fixture.startAgent({ within });
-      await first.waitForLine("agent started", PATIENCE);
+      await first.waitForLine("agent started", LONG_WAIT);
       assert.equal(await isFolderLocked(fixture.path("data")), true);
       const second = await fixture.startAgent({ within });
       assert.match(
-        await second.waitForLine(/agent started|is using it/, PATIENCE),
+        await second.waitForLine(/agent started|is using it/, LONG_WAIT),
         /a process in another container is using it/,
       );
       assert.equal((await second.exited).code, 1);
       await first.kill();
-      await (await fixture.startAgent({ within })).waitForLine("agent started", PATIENCE);
+      await (await fixture.startAgent({ within })).waitForLine("agent started", LONG_WAIT);
     });
   });
 });

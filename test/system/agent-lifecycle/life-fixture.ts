@@ -9,7 +9,7 @@ import type { RunningProcess } from "../../support/process.ts";
 import { eventually, PROGRAMS, startProcess, temporaryFolder } from "../../support/process.ts";
 
 /** Dead connections, leases and status flags each take several seconds. */
-export const PATIENCE = { timeoutMs: 90_000, intervalMs: 200 };
+export const LONG_WAIT = { timeoutMs: 90_000, intervalMs: 200 };
 
 /** `LIFE_AGENT=folder` runs these tests against the agent of another checkout. */
 const AGENT = join(process.env.LIFE_AGENT ?? PROGRAMS, "logagent/bin.js");
@@ -23,7 +23,7 @@ export interface AgentOptions {
 }
 
 /** A store, a folder of logs, and agents with the file sink. */
-export class LifeFixture implements AsyncDisposable {
+export class LifecycleFixture implements AsyncDisposable {
   readonly folder = temporaryFolder("life");
   readonly client: StoreClient;
   readonly owned = new AsyncDisposableStack();
@@ -35,9 +35,9 @@ export class LifeFixture implements AsyncDisposable {
     mkdirSync(this.path("log"));
   }
 
-  static async open(host = "127.0.0.1"): Promise<LifeFixture> {
+  static async open(host = "127.0.0.1"): Promise<LifecycleFixture> {
     const store = await startLogstore(host);
-    const fixture = new LifeFixture(store.endpoint);
+    const fixture = new LifecycleFixture(store.endpoint);
     fixture.owned.use(store);
     return fixture;
   }
@@ -89,7 +89,7 @@ export class LifeFixture implements AsyncDisposable {
   }
 
   arrives(topic: string, lines: readonly string[], folder = "out"): Promise<void> {
-    return eventually(() => assert.deepEqual(this.lines(topic, folder), lines), PATIENCE);
+    return eventually(() => assert.deepEqual(this.lines(topic, folder), lines), LONG_WAIT);
   }
 
   /** Waits until the rows of `logctl agents` match. A row is "identity state config: problem; problem". */
@@ -106,7 +106,7 @@ export class LifeFixture implements AsyncDisposable {
           `${id} ${state} ${configState}: ${findings.map(({ problem }) => problem).join("; ")}`,
       );
       assert.match(rows.join("\n"), expected);
-    }, PATIENCE);
+    }, LONG_WAIT);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

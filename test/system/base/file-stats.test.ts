@@ -22,7 +22,7 @@ suite("btime", () => {
   const folder = temporaryFolder("file-stats");
   const launcher = path.join(folder, "no-statx");
   const file = path.join(folder, "app.log");
-  const births = () => {
+  const btimes = () => {
     const node = [process.execPath, "--input-type=module", "-e", PROGRAM, file];
     return execFileSync(launcher, node, { encoding: "utf8" }).trim().split(" ");
   };
@@ -33,9 +33,9 @@ suite("btime", () => {
   });
 
   test("is 0 if the kernel refuses statx, although Node.js substitutes the ctime", () => {
-    const [before] = births();
+    const [before] = btimes();
     appendFileSync(file, "2\n");
-    const [after, byPath, ofOpenFile] = births();
+    const [after, byPath, ofOpenFile] = btimes();
     assert.notEqual(after, before);
     assert.deepEqual([byPath, ofOpenFile], ["0", "0"]);
   });

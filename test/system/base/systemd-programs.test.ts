@@ -90,6 +90,6 @@ test("a process whose I/O threads are all stuck sends no watchdog ping until one
     env: { ...systemd.env, UV_THREADPOOL_SIZE: "1" },
   });
   await systemd.waitForLine("WATCHDOG=1");
-  const said = systemd.output().match(/(?<=says ).*/g);
-  assert.deepEqual(said?.slice(0, 4), ["READY=1", "STATUS=stuck", "STATUS=free", "WATCHDOG=1"]);
+  const messages = systemd.output().match(/(?<=says ).*/g);
+  assert.deepEqual(messages?.slice(0, 4), ["READY=1", "STATUS=stuck", "STATUS=free", "WATCHDOG=1"]);
 });

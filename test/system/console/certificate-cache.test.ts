@@ -17,12 +17,12 @@ test("CertificateCache.at() lists a certificate once for all its addresses, even
     [first, second].map((one) => listenOn(one, { host: "127.0.0.1", port: 0 })),
   );
   const urls = [...ports, await freePort()].map((port) => `https://127.0.0.1:${port}`);
-  const [own, authority, ...more] = await new CertificateCache(new ManualClock()).at(
+  const [own, ca, ...more] = await new CertificateCache(new ManualClock()).at(
     urls,
     new AbortController().signal,
   );
   assert.deepEqual([own?.name, own?.urls, more], ["CN=logstore-member", urls.slice(0, 2), []]);
-  assert.ok(authority !== undefined && authority.toMs > Date.now());
+  assert.ok(ca !== undefined && ca.toMs > Date.now());
 });
 
 test("CertificateCache.at() keeps the last result when a probe times out, and retries a silent address sooner", async () => {

@@ -40,11 +40,11 @@ const LINES: Permission = {
 async function addUser(
   admin: StoreClient,
   user: string,
-  rights: readonly Permission[],
+  permissions: readonly Permission[],
 ): Promise<StoreClient> {
   await admin.auth.userAdd(user, { ...call, password });
   await admin.auth.roleAdd(user, call);
-  for (const right of rights) await admin.auth.roleGrantPermission(user, right, call);
+  for (const permission of permissions) await admin.auth.roleGrantPermission(user, permission, call);
   await admin.auth.userGrantRole({ user, role: user }, call);
   return stack.use(StoreClient.create({ endpoints: [endpoint], credentials: { user, password } }));
 }
@@ -116,7 +116,7 @@ const textsOf = (viewer: Viewer<TailMessage>) =>
 const isLive = ({ state }: TailMessage) => assert.deepEqual(state, { kind: "live" });
 const isStuck = (words: RegExp) => (message: TailMessage) =>
   assert.match(JSON.stringify(message.state), words);
-const questions = async () =>
+const storedQueries = async () =>
   (await root.range(hostKeys(PREFIX, "web").queries, { ...call, prefix: true })).kvs;
 
 suite("hostFeed()", { concurrency: true }, () => {
@@ -158,10 +158,10 @@ suite("hostFeed()", { concurrency: true }, () => {
   test("reports that an older agent does not respond, as does the live tail", async () => {
     await using viewer = host("old");
     await using lines = tail("old", slow);
-    await using away = tail("away", slow);
+    await using offline = tail("away", slow);
     await viewer.until(({ notes }) => assert.match(notes.join(), /older than this console/));
     await lines.until(isStuck(/too old for live tail/));
-    await away.until(isStuck(/No agent runs/));
+    await offline.until(isStuck(/No agent runs/));
   });
 
   test("reports a host as gone when its only key is deleted while it is being viewed", async () => {
@@ -219,7 +219,7 @@ suite("tailFeed()", () => {
     await ofFile.until(() => assert.deepEqual(textsOf(ofFile), ["paid card=***"]));
     await ofJournal.until(() => assert.deepEqual(textsOf(ofJournal), ["ran card=***"]));
     await ofPort.until(() => assert.match(textsOf(ofPort).join(), /^[^4]*sent card=\*\*\*$/));
-    const stored = (await questions()).map(({ value, version }) => [
+    const stored = (await storedQueries()).map(({ value, version }) => [
       version,
       Object.keys(JSON.parse(String(value))),
     ]);
@@ -227,7 +227,7 @@ suite("tailFeed()", () => {
   });
 
   test("leaves no query behind, and the agent stops sending", async () => {
-    assert.deepEqual(await questions(), []);
+    assert.deepEqual(await storedQueries(), []);
     await eventually(
       () =>
         assert.equal(
@@ -264,15 +264,15 @@ suite("tailFeed()", () => {
   });
 
   test("needs permission to read lines and to send queries, and ends when one is revoked", async () => {
-    await using mayNotAsk = tail("web", app, as(reader));
-    await mayNotAsk.fails(/may not ask.*readwrite \/logagent\/web\/questions\//);
+    await using mayNotQuery = tail("web", app, as(reader));
+    await mayNotQuery.fails(/may not ask.*readwrite \/logagent\/web\/questions\//);
     await using otherHost = tail("db", slow, as(operator));
     await otherHost.fails(/may not see the lines of db.*read \/\.logagent\/lines\/logagent\/db/);
     await using viewer = tail("web", app, as(operator));
     await viewer.until(isLive);
     await root.auth.roleRevokePermission("operator", LINES, call);
     await viewer.fails(/may not see the lines of web/);
-    assert.deepEqual(await questions(), []);
+    assert.deepEqual(await storedQueries(), []);
   });
 
   test("continues across a task replacement, a rotation and an agent restart", async () => {

@@ -97,8 +97,8 @@ suite("a console for a store without users", () => {
 
   test("shares one fleet cache, and drops it after it has been unused for a while", async () => {
     const kept: (RequestContext & Disposable)[] = [];
-    const part: ConsoleModule = { actions: { keep: async (context) => kept.push(context.detach()) } };
-    await using served = await serve(store.endpoint, { modules: [part] });
+    const module: ConsoleModule = { actions: { keep: async (context) => kept.push(context.detach()) } };
+    await using served = await serve(store.endpoint, { modules: [module] });
     for (const _ of [1, 2]) await new Caller(served.url).post("actions/keep", {});
     const [fleet, other] = await Promise.all(kept.map((context) => context.fleet()));
     assert.equal(fleet, other);
@@ -141,9 +141,9 @@ suite("a console for a store without users", () => {
 
   test("cancels the store request of a login whose client has disconnected", async ({ mock }) => {
     await using served = await serve(store.endpoint);
-    const asked = Promise.withResolvers<AbortSignal>();
+    const requested = Promise.withResolvers<AbortSignal>();
     mock.method(StoreClient.prototype, "get", async (_key: string, { signal }: { signal: AbortSignal }) => {
-      asked.resolve(signal);
+      requested.resolve(signal);
       await once(signal, "abort");
       throw signal.reason;
     });
@@ -154,7 +154,7 @@ suite("a console for a store without users", () => {
       body: JSON.stringify({ user: "ann", password: "pw" }),
       signal: person.signal,
     });
-    const signal = await asked.promise;
+    const signal = await requested.promise;
     person.abort();
     await assert.rejects(login);
     await eventually(() => assert.ok(signal.aborted), PATIENT);

@@ -10,12 +10,12 @@ import { logctl } from "../../unit/ctl/run-logctl.ts";
 suite("logctl --discovery-srv", () => {
   let names: DnsServer;
   let store: AsyncDisposable;
-  let [plain, secure, away, cacert] = ["", "", "", ""];
+  let [plain, secure, offline, cacert] = ["", "", "", ""];
 
   before(async () => {
     const [plainPort, securePort] = [await freePort(), await freePort()];
     [plain, secure] = [`http://127.0.0.1:${plainPort}`, `https://127.0.0.1:${securePort}`];
-    away = `127.0.0.1:${await freePort()}`;
+    offline = `127.0.0.1:${await freePort()}`;
     const folder = temporaryFolder("discovery");
     const certificates = new Certificates(folder);
     const { cert, key } = certificates.sign("server");
@@ -32,7 +32,7 @@ suite("logctl --discovery-srv", () => {
   after(() => Promise.all([store[Symbol.asyncDispose](), names.close()]));
 
   /** Runs `endpoint health`, and returns the healthy endpoints. */
-  async function healthy(flags: readonly string[], endpoint = away) {
+  async function healthy(flags: readonly string[], endpoint = offline) {
     const { code, stdout, stderr } = await logctl(["endpoint", "health", "--command-timeout=60s", ...flags], {
       endpoint,
     });
@@ -49,7 +49,7 @@ suite("logctl --discovery-srv", () => {
 
   test("reads the domain and the service name from the environment", async () => {
     const env = { ...names.env, ETCDCTL_DISCOVERY_SRV: "example.test", ETCDCTL_DISCOVERY_SRV_NAME: "blue" };
-    const result = await runBin("logctl", ["put", "a", "1", `--endpoints=${away}`], { env });
+    const result = await runBin("logctl", ["put", "a", "1", `--endpoints=${offline}`], { env });
     assert.deepEqual(result, { code: 0, stdout: "OK\n", stderr: "" });
   });
 

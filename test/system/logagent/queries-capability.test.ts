@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { readMatchResponse } from "../../../conf/fleet/query.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 
-const ASK = `
+const PROGRAM = `
 const { systemClock: clock } = await import("./base/async/clock.ts");
 const { matchFiles } = await import("./logagent/control/queries/match-files.ts");
 const query = Buffer.from(JSON.stringify({ match: [{ path: process.argv[1] }] }));
@@ -17,7 +17,7 @@ test("matchFiles() counts a file that the agent can read only through a capabili
   const file = path.join(temporaryFolder("logs"), "closed.log");
   writeFileSync(file, "12345", { mode: 0 });
   const filesWith = async (...flags: readonly string[]) => {
-    const node = [process.execPath, "--input-type=module", "--eval", ASK, file];
+    const node = [process.execPath, "--input-type=module", "--eval", PROGRAM, file];
     const cwd = path.resolve(import.meta.dirname, "../../..");
     const { code, stdout, stderr } = await run(
       "unshare",

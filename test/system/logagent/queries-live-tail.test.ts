@@ -94,37 +94,37 @@ test("tailTarget() allows only hosts from the agent's config, and no plain HTTP 
 });
 
 suite("handleTailQuery()", () => {
-  function look(url: string, { store = {}, clock = systemClock, taps = new Taps() } = {}) {
+  function startTail(url: string, { store = {}, clock = systemClock, taps = new Taps() } = {}) {
     const deps = {
       config: agentConfigSchema.parse({ store }),
       log: pino({ level: "silent" }),
       hasTask: () => true,
     };
-    const answer = handleTailQuery({ path, url, id: "1f" }, { ...deps, taps, clock });
+    const response = handleTailQuery({ path, url, id: "1f" }, { ...deps, taps, clock });
     const gone = new AbortController();
     return {
       taps,
       gone,
-      ended: Promise.resolve(typeof answer === "string" ? answer : answer.run(gone.signal)),
+      ended: Promise.resolve(typeof response === "string" ? response : response.run(gone.signal)),
     };
   }
 
   test("does not follow redirects", async () => {
-    const asked: unknown[] = [];
+    const requested: unknown[] = [];
     using server = await serve((request, response) => {
-      asked.push(request.url);
+      requested.push(request.url);
       response.writeHead(307, { location: "/elsewhere" }).end();
     });
-    const { ended, taps } = look(server.url);
+    const { ended, taps } = startTail(server.url);
     assert.match(String(await ended), /unreachable.*status 307/);
-    assert.deepEqual([asked, taps.size], [["/agents/lines/1f"], 0]);
+    assert.deepEqual([requested, taps.size], [["/agents/lines/1f"], 0]);
   });
 
   test("refuses a live tail over the limit", async () => {
     const taps = new Taps();
     for (let count = 0; count < TAILS_MAX; count++) taps.add(path, () => undefined);
     using server = await serve(() => assert.fail("it has called"));
-    assert.match(String(await look(server.url, { taps }).ended), /"busy"/);
+    assert.match(String(await startTail(server.url, { taps }).ended), /"busy"/);
   });
 
   test("trusts a console only through the store's CA", async () => {
@@ -139,8 +139,8 @@ suite("handleTailQuery()", () => {
     await once(server.listen(0, "127.0.0.1"), "listening");
     const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const trusting = ({ ca }: Certificates) => ({ store: { endpoints: [url], tls: { ca: ca.cert } } });
-    assert.match(String(await look(url, trusting(other)).ended), /unreachable.*certificate/);
-    assert.equal(await look(url, trusting(ours)).ended, undefined);
+    assert.match(String(await startTail(url, trusting(other)).ended), /unreachable.*certificate/);
+    assert.equal(await startTail(url, trusting(ours)).ended, undefined);
   });
 
   test("does not block deliveries for a console that stops reading, and later reports what was skipped", async () => {
@@ -151,7 +151,7 @@ suite("handleTailQuery()", () => {
     });
     let nowMs = 0;
     const clock: Clock = { ...systemClock, monotonicMs: () => nowMs, sleep: () => nextTurn() };
-    const { taps, gone, ended } = look(server.url, { clock });
+    const { taps, gone, ended } = startTail(server.url, { clock });
     const request = await called.promise;
     // Each 64 kB delivery is within the limits. Together they far exceed the kernel's socket buffers.
     const [delivery, deliveries] = [deliveryOf(Array(8).fill("x".repeat(8000))), 1000];

@@ -46,10 +46,10 @@ test("a TLS port loads renewed files without dropping connections, and keeps the
 test("with syslog.tls.ca, only senders with a certificate from that CA are accepted", async () => {
   await using fixture = await SyslogFixture.open({ tls: { ...first, ca: certificates.ca.cert } });
   await fixture.apply(fixture.entry("tls"));
-  const stranger = new Certificates(temporaryFolder("syslog-tls")).ca;
+  const untrusted = new Certificates(temporaryFolder("syslog-tls")).ca;
   (await fixture.connect()).end();
   (await fixture.connect()).end("<13>plain text\n");
-  for (const own of [undefined, stranger, second])
+  for (const own of [undefined, untrusted, second])
     (await dial(fixture, own)).write(`<13>${own === second}\n`);
   const refusals = () => fixture.logged.lines.filter(({ msg }) => /handshake/.test(msg));
   await eventually(() => assert.equal(refusals().length, 3), SLOW);

@@ -7,7 +7,7 @@ import type { KafkaServer } from "../../../support/kafka/broker.ts";
 import { differences, fileTree, USERS } from "../file-tree.ts";
 import { INSTALL, namedBlocks } from "../manual.ts";
 import { download, packagesFolder } from "../packages.ts";
-import { restarts, startAsManualSays, startLoad } from "../shipping.ts";
+import { restarts, startAsDocumented, startLoad } from "../shipping.ts";
 import { HOME, System } from "../system.ts";
 
 /** Installs the agent with npm, which has no maintainer scripts. The store comes from its deb package. */
@@ -21,7 +21,7 @@ export function npm(kafka: KafkaServer): void {
     await system.sh("dpkg --install logstore_*.deb && systemctl enable --now logstore");
     const before = await fileTree(system);
     await system.sh(manual.install);
-    await startAsManualSays(system, kafka);
+    await startAsDocumented(system, kafka);
     using log = await startLoad(system, kafka);
     await restarts(system, ["logagent"], () => system.sh(manual.update));
     assert.equal(await system.show("logagent", "Type"), "notify");

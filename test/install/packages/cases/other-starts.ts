@@ -9,7 +9,7 @@ import { download } from "../packages.ts";
 import { BOTH, processIds, restarts, untilShown } from "../shipping.ts";
 
 /** Installs on systems that are not booted, or that have earlier manual changes. */
-export function otherStarts({ ending, manual, drop, createSystem }: PackageManager): void {
+export function unusualSystems({ ending, manual, drop, createSystem }: PackageManager): void {
   suite(`the ${format} packages`, () => {
     test("install, update and uninstall in a chroot; the image boots with both, and one can be removed alone", async () => {
       await using system = await createSystem();

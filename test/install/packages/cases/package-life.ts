@@ -7,12 +7,12 @@ import { eventually } from "../../../support/process.ts";
 import { differences, type FileTree, fileTree, USERS } from "../file-tree.ts";
 import type { PackageManager } from "../package-managers.ts";
 import { download, OLD } from "../packages.ts";
-import { BOTH, processIds, restarts, startAsManualSays, startLoad, untilShown } from "../shipping.ts";
+import { BOTH, processIds, restarts, startAsDocumented, startLoad, untilShown } from "../shipping.ts";
 import { steps } from "../steps.ts";
-import { HOME, PATIENCE, type System } from "../system.ts";
+import { HOME, LONG_WAIT, type System } from "../system.ts";
 
 /** Takes one booted system from the first install to the purge. Each test builds on the previous one. */
-export function packageLife(
+export function packageLifecycle(
   { ending, manual, leftByRemove, createSystem }: PackageManager,
   kafka: KafkaServer,
 ): void {
@@ -52,7 +52,7 @@ export function packageLife(
     });
 
     step("two edited lines later a log is in Kafka, and no port is open beyond the loopback", async () => {
-      await startAsManualSays(system, kafka);
+      await startAsDocumented(system, kafka);
       const rows = (await system.sh("ss --listening --tcp --udp --numeric --processes --no-header")).split(
         "\n",
       );
@@ -78,7 +78,10 @@ export function packageLife(
             version === "old" ? OLD.version : packageVersion(),
           );
           await log.flows();
-          const keys = await eventually(() => system.sh("logctl get --prefix --keys-only /round/"), PATIENCE);
+          const keys = await eventually(
+            () => system.sh("logctl get --prefix --keys-only /round/"),
+            LONG_WAIT,
+          );
           assert.equal(keys.split(/\n+/).length, round + 1);
         }
         const { written, lost, twice } = await log.account();

@@ -6,7 +6,7 @@ import { differences, type FileTree, fileTree, USERS } from "../file-tree.ts";
 import { INSTALL, namedBlocks } from "../manual.ts";
 import { DEBIAN_MANUAL } from "../package-managers.ts";
 import { download, OLD } from "../packages.ts";
-import { BOTH, processIds, restarts, startAsManualSays, startLoad, untilShown } from "../shipping.ts";
+import { BOTH, processIds, restarts, startAsDocumented, startLoad, untilShown } from "../shipping.ts";
 import { steps } from "../steps.ts";
 import { System } from "../system.ts";
 
@@ -73,7 +73,7 @@ export function tarball(kafka: KafkaServer): void {
           "640 root:logagent\n640 root:logstore\n700 logagent:logagent\n700 logstore:logstore",
         );
         await refuses("/usr/local/lib/logagent/install", /not in an unpacked tarball/);
-        await startAsManualSays(system, kafka);
+        await startAsDocumented(system, kafka);
       },
     );
 
@@ -116,9 +116,9 @@ export function tarball(kafka: KafkaServer): void {
     step("a package says that a tarball hides it, and its advice mends that", async () => {
       await install("new");
       await system.sh("systemctl enable --now logagent");
-      const said = await system.sh(DEBIAN_MANUAL.install);
-      const [, advice] = said.match(/logagent in \/usr\/local is used.* To change that: (.*)/) ?? [];
-      assert.ok(advice, said);
+      const output = await system.sh(DEBIAN_MANUAL.install);
+      const [, advice] = output.match(/logagent in \/usr\/local is used.* To change that: (.*)/) ?? [];
+      assert.ok(advice, output);
       await system.sh(advice);
       const [agent] = await processIds(system);
       assert.equal(await system.sh(`readlink /proc/${agent}/exe`), "/usr/lib/logagent/node");

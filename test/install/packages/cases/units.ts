@@ -9,7 +9,7 @@ import { namedBlocks, SYSTEMD } from "../manual.ts";
 import { DPKG } from "../package-managers.ts";
 import { download } from "../packages.ts";
 import { collect, startLoad, untilShown } from "../shipping.ts";
-import { PATIENCE, System } from "../system.ts";
+import { LONG_WAIT, System } from "../system.ts";
 
 const DROP_INS = namedBlocks(SYSTEMD, "Drop-ins", ["lowPort", "writable", "noCapability"]);
 /** The only non-loopback address in this network namespace. */
@@ -49,7 +49,7 @@ export function units(kafka: KafkaServer): void {
           brokers: kafka.brokers,
           topic,
           until: (records) => texts.every((text) => records.some(({ value }) => value.includes(text))),
-          ...PATIENCE,
+          ...LONG_WAIT,
         });
     };
 
@@ -80,7 +80,7 @@ export function units(kafka: KafkaServer): void {
       await system.sh(follow);
       const store = await system.show("logstore", "MainPID");
       await system.sh(`kill -9 $(ss -Hltnp 'sport = 2382' | grep -Po '(?<=pid=)\\d+')`);
-      await eventually(() => system.sh(follow), PATIENCE);
+      await eventually(() => system.sh(follow), LONG_WAIT);
       assert.equal(await system.show("logstore", "MainPID"), store);
       system.write("/etc/logagent/logstore.env", "");
       await system.sh("systemctl restart logstore");
@@ -123,10 +123,10 @@ export function units(kafka: KafkaServer): void {
       );
       const send = (port: number) =>
         system.sh(`logger --tcp --server 127.0.0.1 --port ${port} "by port ${port}"`);
-      await eventually(() => send(5514), PATIENCE);
+      await eventually(() => send(5514), LONG_WAIT);
       await untilShown(system, "logagent", "StatusText", /:514\b/);
       await system.sh(DROP_INS.lowPort);
-      await eventually(() => send(514), PATIENCE);
+      await eventually(() => send(514), LONG_WAIT);
       await arrives("by port 5514", "by port 514");
     });
 
@@ -136,7 +136,7 @@ export function units(kafka: KafkaServer): void {
       await system.sh(DROP_INS.writable);
       for (const [index, path] of ["/var/lib/logagent/out", "/srv/logs"].entries()) {
         await configure({ sink: { type: "file", path }, dataDir: `/var/lib/logagent/${index}` });
-        await eventually(() => assert.equal(system.read(`${path}/files.log`), "into a file\n"), PATIENCE);
+        await eventually(() => assert.equal(system.read(`${path}/files.log`), "into a file\n"), LONG_WAIT);
       }
     });
 
@@ -151,10 +151,10 @@ export function units(kafka: KafkaServer): void {
       try {
         await system.sh("systemctl stop logstore && seq 1000 >> /var/log/backlog.log");
         await untilShown(system, "logagent", "StatusText", /sink not reachable.*store not reached/);
-        const signOfLife = async () =>
+        const lastPingSeconds = async () =>
           Number(await system.show("logagent", "WatchdogTimestampMonotonic")) / 1e6;
-        const untilSeconds = (await signOfLife()) + 2 * WATCHDOG_SECONDS;
-        await eventually(async () => assert.ok((await signOfLife()) > untilSeconds), PATIENCE);
+        const untilSeconds = (await lastPingSeconds()) + 2 * WATCHDOG_SECONDS;
+        await eventually(async () => assert.ok((await lastPingSeconds()) > untilSeconds), LONG_WAIT);
         assert.equal(await system.show("logagent", "MainPID"), ran);
         await system.sh("systemctl stop logagent");
         assert.equal(await system.show("logagent", "Result"), "success");
@@ -190,8 +190,8 @@ export function units(kafka: KafkaServer): void {
 
     test("ip: auto finds the address, and both programs use TLS keys that only their own group can read", async () => {
       mkdirSync(system.at("/etc/tls"));
-      const authority = new Certificates(system.at("/etc/tls"));
-      for (const name of ["logagent", "logstore"]) authority.sign(name);
+      const ca = new Certificates(system.at("/etc/tls"));
+      for (const name of ["logagent", "logstore"]) ca.sign(name);
       await system.sh(
         "cd /etc/tls; for name in logagent logstore; do chgrp $name $name.key; chmod 640 $name.key; done",
       );

@@ -15,7 +15,7 @@ import { setJournalctl, TestJournal } from "../../../support/journal.ts";
 import { eventually, temporaryFolder } from "../../../support/process.ts";
 
 const NEVER = new AbortController().signal;
-const PATIENCE = { timeoutMs: 60_000 };
+const LONG_WAIT = { timeoutMs: 60_000 };
 
 /** A journal, a data folder and their tasks. Only `later()` advances time. A null `directory` reads the host's journal. */
 export function journalFixture(
@@ -75,11 +75,11 @@ export function journalFixture(
           clock.advance(SCAN_EVERY_MS);
           return assertion();
         },
-        { ...PATIENCE, intervalMs: 50 },
+        { ...LONG_WAIT, intervalMs: 50 },
       ),
   };
 }
 
 export function soon<T>(assertion: () => T | Promise<T>): Promise<T> {
-  return eventually(assertion, PATIENCE);
+  return eventually(assertion, LONG_WAIT);
 }

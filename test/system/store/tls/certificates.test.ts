@@ -9,11 +9,11 @@ import { TestCa } from "../../../support/store-tls.ts";
 
 suite("deploy/certificates", () => {
   test("issues more certificates from the same CA, even from a list saved on Windows", async () => {
-    const authority = await TestCa.make();
-    const before = readFileSync(authority.ca);
-    const list = join(authority.folder, "agents.txt");
+    const ca = await TestCa.make();
+    const before = readFileSync(ca.ca);
+    const list = join(ca.folder, "agents.txt");
     writeFileSync(list, "\ufeff10.0.0.7\r\n\r\n# the shop\r\nfd00::8\r\n");
-    await authority.issue([
+    await ca.issue([
       "--agents",
       list,
       "--member",
@@ -21,12 +21,12 @@ suite("deploy/certificates", () => {
       "--proxy",
       "p1=10.0.1.20",
     ]);
-    const certificateOf = (holder: string) => new X509Certificate(readFileSync(authority.pair(holder).cert));
+    const certificateOf = (holder: string) => new X509Certificate(readFileSync(ca.pair(holder).cert));
 
-    assert.deepEqual(readFileSync(authority.ca), before);
+    assert.deepEqual(readFileSync(ca.ca), before);
     for (const holder of ["agents/10.0.0.7", "agents/fd00::8", "members/m4"]) {
       assert.ok(certificateOf(holder).verify(new X509Certificate(before).publicKey), holder);
-      assert.equal(statSync(authority.pair(holder).key).mode & 0o777, 0o600);
+      assert.equal(statSync(ca.pair(holder).key).mode & 0o777, 0o600);
     }
     const member = certificateOf("members/m4");
     assert.ok(member.checkIP("fd00::4") && member.checkHost("store4.example.com"));

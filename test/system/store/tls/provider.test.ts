@@ -18,13 +18,13 @@ const HOST = "127.0.0.1";
 const named = (path: string) => ({ path, flag: "flag" });
 
 /** `advance` moves this side's clock. */
-async function sideOf(authority: TestCa, holder: string, more: Partial<TlsSettings> = {}) {
-  const { cert, key } = authority.pair(holder);
+async function sideOf(ca: TestCa, holder: string, more: Partial<TlsSettings> = {}) {
+  const { cert, key } = ca.pair(holder);
   const own = { cert: named(cert), key: named(key) };
   const settings: TlsSettings = {
     own,
     dialing: own,
-    ca: named(authority.ca),
+    ca: named(ca.ca),
     crl: undefined,
     requiresCertificate: true,
     allowedNames: [],
@@ -75,39 +75,39 @@ async function serve(side: TlsProvider) {
 }
 
 /** Revokes these certificates and rewrites the CRL. */
-async function revoke(authority: TestCa, holders: readonly string[]) {
-  for (const holder of holders) await authority.opensslCa(["-revoke", `${holder}.pem`]);
-  await authority.opensslCa(["-gencrl", "-out", "list.pem"]);
-  return { crl: named(join(authority.folder, "list.pem")) };
+async function revoke(ca: TestCa, holders: readonly string[]) {
+  for (const holder of holders) await ca.opensslCa(["-revoke", `${holder}.pem`]);
+  await ca.opensslCa(["-gencrl", "-out", "list.pem"]);
+  return { crl: named(join(ca.folder, "list.pem")) };
 }
 
 test("TlsDialer.secure() ends its connection when the other member's certificate is revoked", async () => {
-  const authority = await TestCa.make();
-  const dialing = await sideOf(authority, "members/m1", await revoke(authority, []));
-  using second = await serve(await sideOf(authority, "members/m2"));
-  using third = await serve(await sideOf(authority, "members/m3"));
+  const ca = await TestCa.make();
+  const dialing = await sideOf(ca, "members/m1", await revoke(ca, []));
+  using second = await serve(await sideOf(ca, "members/m2"));
+  using third = await serve(await sideOf(ca, "members/m3"));
   const [revokedSocket, good] = [await second.dial(dialing), await third.dial(dialing)];
-  await revoke(authority, ["members/m2"]);
+  await revoke(ca, ["members/m2"]);
   await eventually(() => assert.ok(revokedSocket.destroyed));
   assert.equal(good.destroyed, false);
 });
 
 test("revoking a certificate with the root's serial number does not lock out others", async () => {
-  const authority = await TestCa.make();
-  const { serialNumber } = new X509Certificate(authority.contents("members/m3").cert);
+  const ca = await TestCa.make();
+  const { serialNumber } = new X509Certificate(ca.contents("members/m3").cert);
   const signAgain = `x509 -in ca.pem -signkey ca.key -set_serial 0x${serialNumber} -out same.pem`;
-  await authority.openssl(signAgain.split(" "));
-  copyFileSync(join(authority.folder, "same.pem"), authority.ca);
-  using port = await serve(await sideOf(authority, "members/m1", await revoke(authority, ["members/m3"])));
-  await port.dial(await sideOf(authority, "members/m2"));
-  await assert.rejects(port.dial(await sideOf(authority, "members/m3")), /refused/);
+  await ca.openssl(signAgain.split(" "));
+  copyFileSync(join(ca.folder, "same.pem"), ca.ca);
+  using port = await serve(await sideOf(ca, "members/m1", await revoke(ca, ["members/m3"])));
+  await port.dial(await sideOf(ca, "members/m2"));
+  await assert.rejects(port.dial(await sideOf(ca, "members/m3")), /refused/);
 });
 
 test("TlsAcceptor.accept() logs the address of a client whose certificate is not trusted", async () => {
-  const [authority, foreign] = await Promise.all([TestCa.make(), TestCa.make()]);
-  const serving = await sideOf(authority, "members/m1");
+  const [ca, foreign] = await Promise.all([TestCa.make(), TestCa.make()]);
+  const serving = await sideOf(ca, "members/m1");
   using port = await serve(serving);
-  await assert.rejects(port.dial(await sideOf(foreign, "root", { ca: named(authority.ca) })));
+  await assert.rejects(port.dial(await sideOf(foreign, "root", { ca: named(ca.ca) })));
   await eventually(() => assert.equal(serving.logs.length, 1));
   assert.partialDeepStrictEqual(serving.logs[0], {
     remote: HOST,
@@ -116,11 +116,11 @@ test("TlsAcceptor.accept() logs the address of a client whose certificate is not
 });
 
 test("a changed file is read again if the first read failed with EMFILE", async (t) => {
-  const authority = await TestCa.make();
-  const dialing = await sideOf(authority, "members/m2");
-  const serving = await sideOf(authority, "members/m1", await revoke(authority, []));
+  const ca = await TestCa.make();
+  const dialing = await sideOf(ca, "members/m2");
+  const serving = await sideOf(ca, "members/m1", await revoke(ca, []));
   using port = await serve(serving);
-  await revoke(authority, ["members/m2"]);
+  await revoke(ca, ["members/m2"]);
   const failing = t.mock.method(files, "readFile", () =>
     Promise.reject(Object.assign(new Error("too many open files"), { code: "EMFILE" })),
   );
