@@ -19,5 +19,5 @@ if (
     .status !== 0
 )
   process.exit(1);
-const main = [...node, join(__dirname, "rig/main.ts"), ...process.argv.slice(2)];
+const main = [...node, join(__dirname, "harness/main.ts"), ...process.argv.slice(2)];
 process.exit(spawnSync("unshare", [...unshare, ...main], { stdio: "inherit" }).status ?? 1);
