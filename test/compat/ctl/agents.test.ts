@@ -53,7 +53,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.match(own.status.version, /^\d+\.\d+\.\d+$/);
     });
 
-    test("a config that was put is applied, and the files show", async () => {
+    test("a new config is applied and its task is reported", async () => {
       mkdirSync(agent.logs, { recursive: true });
       writeFileSync(path.join(agent.logs, "a.log"), "one\ntwo\n");
       const value = JSON.stringify([{ path: `${agent.logs}/*.log`, topic: "t" }]);
@@ -69,7 +69,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.match(stdout.toString(), new RegExp(`│ ${AGENT_IP} │ alive │ .* │ +${revision} applied │`));
     });
 
-    test("agents AGENT shows its tasks, and --check that all is well", async () => {
+    test("agents AGENT shows the tasks, and --check passes", async () => {
       const page = await logctl(["agents", AGENT_IP], { endpoint });
       assert.deepEqual([page.code, page.stderr], [0, ""]);
       const text = page.stdout.toString();
@@ -79,7 +79,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.deepEqual([check.code, check.stdout.toString().split(":")[0]], [0, "OK"]);
     });
 
-    test("a slip in a config that runs is something to act on", async () => {
+    test("a warning about the running config is shown as a problem", async () => {
       const before = (await client.get(CONFIG_KEY, { signal })).kv?.value.toString() ?? "";
       const fields = { zone: "$".concat("{zone}") };
       const entry = { path: `${agent.logs}/b`, topic: "t", format: "json", fields };
@@ -93,7 +93,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await client.put(CONFIG_KEY, before, { signal });
     });
 
-    test("put refuses a config that the agent would refuse, and --force does not", async () => {
+    test("put rejects a config that the agent would reject, unless --force is given", async () => {
       const before = (await client.get(CONFIG_KEY, { signal })).kv?.modRevision;
       const refused = await logctl(["put", CONFIG_KEY, '[{"path": "/a", "topik": "t"}]'], { endpoint });
       assert.equal(refused.code, 1);
@@ -124,7 +124,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.ok(page.stdout.toString().includes(`${agent.logs}/*.log`), "the list that runs is shown");
     });
 
-    test("put refuses a field that the target does not know, though we do", async () => {
+    test("put rejects a field that the target agent's version does not know", async () => {
       const key = "/logagent/elder/collect_config";
       const { kv } = await client.get(STATUS_KEY, { signal });
       const status = JSON.parse(kv?.value.toString() ?? "");
@@ -150,7 +150,7 @@ for (const [name, start] of Object.entries(STORES)) {
       );
     });
 
-    test("an agent that nobody knows is an error, and so is a check of none at all", async () => {
+    test("an unknown agent is an error, and so is --check without any agents", async () => {
       const unknown = await logctl(["agents", "10.0.0.99"], { endpoint });
       assert.equal(unknown.code, 1);
       assert.match(unknown.stderr, /^Error: no agent 10\.0\.0\.99 under \/logagent\/: /);
@@ -159,12 +159,12 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.match(none.stdout.toString(), /^FAILED: no agents under \/other\/: .*\n$/);
     });
 
-    test("another prefix is another fleet", async () => {
+    test("--prefix selects a separate fleet", async () => {
       const { stdout, stderr } = await logctl(["agents", "--prefix", "/other/", "-w", "json"], { endpoint });
       assert.deepEqual([stdout.toString(), stderr], ["[]\n", "No agents under /other/\n"]);
     });
 
-    test("a fleet larger than a page is read whole", async () => {
+    test("a fleet larger than one page is read completely", async () => {
       const operations = Array.from({ length: 1_150 }, (_, i) => ({
         kind: "put" as const,
         key: `/large/agent-${String(i).padStart(4, "0")}/collect_config`,

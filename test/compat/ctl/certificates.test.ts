@@ -9,7 +9,7 @@ import { startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 for (const { name, start } of STORES) {
-  test(`logctl logs in to ${name} by a certificate: as root, as an enrolled agent, and at a mirror's destination`, async () => {
+  test(`logctl authenticates to ${name} with a certificate: as root, as an enrolled agent, and at a mirror destination`, async () => {
     const certificates = new Certificates(temporaryFolder("certificates"));
     const server = certificates.sign("server");
     const root = certificates.sign("root");
@@ -32,7 +32,7 @@ for (const { name, start } of STORES) {
       const { stdout, stderr } = await logctl([...line.split(" "), ...flags(who)], { endpoint: address });
       return `${stdout}${stderr}`;
     };
-    // As a process: Node's own warnings would show on its stderr.
+    // Run as a process, so that any Node warning shows up on stderr.
     const added = await runBin("logctl", [
       "user",
       "add",
@@ -46,7 +46,7 @@ for (const { name, start } of STORES) {
     assert.ok((await said(root, "defrag")).startsWith(`Finished defragmenting etcd member[${address}]. `));
 
     assert.ok((await said(root, "endpoint health")).startsWith(`${address} is healthy`));
-    // For `check datascale`. etcdctl asks for the page without TLS here, and fails (etcd issue 16699).
+    // Used by `check datascale`. etcdctl fetches /metrics without TLS here and fails (etcd#16699).
     const options = {
       endpoints: [address],
       tlsByDefault: true,

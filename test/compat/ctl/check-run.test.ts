@@ -1,4 +1,4 @@
-// The checks with loads that are smaller than any of `--load`.
+// Runs `logctl check` with loads smaller than any `--load` preset.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -18,7 +18,7 @@ import { STORES } from "../../support/etcd/stores.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { type Logstore, startLogstore } from "../etcd/logstore.ts";
 
-/** The runner limits the time of each test. */
+/** Never aborted: the test runner enforces the timeout. */
 const { signal } = new AbortController();
 const LOAD: Load = { clients: 4, writesPerSecond: 50, seconds: 1, keys: 100 };
 const FLAGS = { prefix: "check/", autoCompact: false, autoDefrag: false };
@@ -64,7 +64,7 @@ suite("logctl check", () => {
     return { ...said, code: session.exitCode };
   }
 
-  test("perf ends by itself, keeps to its rate, and gives the space back (etcd issue 9326)", async () => {
+  test("perf terminates, respects its rate limit, and releases the space (etcd issue 9326)", async () => {
     const before = await all();
     const flags = { ...FLAGS, autoCompact: true, autoDefrag: true };
     const { code, stdout, stderr } = await run((session) => checkPerf(session, LOAD, flags));
@@ -76,7 +76,7 @@ suite("logctl check", () => {
     assert.match(stderr, /\r1 \/ 1 \[={40}\]\n/);
   });
 
-  test("datascale prints on both servers what a whole run of etcdctl prints on logstore", async () => {
+  test("datascale prints, on both servers, what a full etcdctl run prints on logstore", async () => {
     const same = (text: string, endpoint: string) =>
       text.replaceAll(endpoint, "ENDPOINT").replaceAll(/revision \d+|-?\d+\.\d\d MB/g, "NUMBER");
     const small = loadOf("s");
@@ -99,7 +99,7 @@ suite("logctl check", () => {
     }
   });
 
-  test("datascale leaves no key when a signal ends it, and gives no verdict", async () => {
+  test("datascale deletes its keys and prints no result when it is interrupted", async () => {
     const ending = new AbortController();
     const running = run((session) => checkDatascale(session, { ...LOAD, keys: 10 ** 9 }, FLAGS), {
       ending: ending.signal,
@@ -110,7 +110,7 @@ suite("logctl check", () => {
     assert.equal((await all()).count, 1);
   });
 
-  test("datascale fails when the store is full, and leaves no key", async () => {
+  test("datascale fails and deletes its keys when the store is full", async () => {
     const { code, stdout } = await run((session) =>
       checkDatascale(session, { ...LOAD, clients: 20, keys: QUOTA_BYTES / 800 }, FLAGS),
     );
@@ -122,7 +122,7 @@ suite("logctl check", () => {
   });
 });
 
-test("residentBytes() reads Prometheus's numbers, and says what is wrong with a page", async () => {
+test("residentBytes() parses Prometheus numbers, and reports a missing metric or a bad status", async () => {
   let page = {
     status: 200,
     text: "# HELP process_resident_memory_bytes x\nprocess_resident_memory_bytes 3.5e+08\n",

@@ -12,7 +12,7 @@ const signal = AbortSignal.timeout(240_000);
 const WAIT = { timeoutMs: 60_000 };
 
 for (const { name, start } of STORES) {
-  suite(`logctl fleet enroll, with ${name} asking for logins`, () => {
+  suite(`logctl fleet enroll, on ${name} with auth enabled`, () => {
     let store: RunningStore;
     let root: StoreClient;
 
@@ -45,7 +45,7 @@ for (const { name, start } of STORES) {
       await store[Symbol.asyncDispose]();
     });
 
-    test("real agents do all their work with what it prints", async () => {
+    test("real agents have all the permissions they need with the printed config", async () => {
       const { stdout, stderr } = await enroll("--ip", "fd00::7", "--prefix", "/fleet/");
       assert.equal(stderr, "");
       const folder = temporaryFolder("enrolled");
@@ -79,11 +79,11 @@ for (const { name, start } of STORES) {
 
       await second.stop();
       await first.stop();
-      // An agent logs each call that fails, also the one that gives its lease back.
+      // An agent logs every failed call, including the revocation of its lease.
       assert.doesNotMatch(first.output() + second.output(), /permission denied/);
     });
 
-    test("the user can do nothing else", async () => {
+    test("the enrolled user has no other permissions", async () => {
       using agent = clientOf((await enroll("--ip", "10.0.0.1")).stdout);
       const { id: lease } = await agent.leaseGrant(600, { signal });
       await agent.put("/logagent/10.0.0.1/status", "{}", { lease, signal });
@@ -102,7 +102,7 @@ for (const { name, start } of STORES) {
       }
     });
 
-    test("a second run changes nothing, and the first password holds", async () => {
+    test("a second run changes nothing, and the first password stays valid", async () => {
       const first = await enroll("--ip=twice");
       const { authRevision } = await root.auth.status({ signal });
       const second = await enroll("--ip=twice");
@@ -113,7 +113,7 @@ for (const { name, start } of STORES) {
       await agent.get("/logagent/twice/collect_config", { signal });
     });
 
-    test("a role from before groups gets the new rights, and no warning", async () => {
+    test("a role that predates groups gets the new permissions without a warning", async () => {
       await asRoot("role", "add", "logagent-older");
       await asRoot("role", "grant-permission", "logagent-older", "read", "/logagent/older/collect_config");
       const { stdout, stderr } = await enroll("--ip=older");
@@ -122,7 +122,7 @@ for (const { name, start } of STORES) {
       assert.equal((await agent.get("/logagent/groups/web/collect_config", { signal })).kv, undefined);
     });
 
-    test("it mends what is missing, and names what is too much", async () => {
+    test("restores missing permissions, and warns about extra ones", async () => {
       await enroll("--ip=mended");
       const whole = (await asRoot("user", "get", "logagent-mended", "--detail")).stdout;
       await asRoot("role", "revoke-permission", "logagent-mended", "/logagent/mended/status");
@@ -145,7 +145,7 @@ for (const { name, start } of STORES) {
       );
     });
 
-    test("--new-password replaces the password, also of a user that had none", async () => {
+    test("--new-password replaces the password, or sets one for a user without", async () => {
       const without = await enroll("--ip=renewed", "--name=web1", "--no-password");
       assert.doesNotMatch(without.stdout, /username|password/);
       assert.match(without.stderr, /common name web1\n$/);
@@ -159,7 +159,7 @@ for (const { name, start } of STORES) {
       });
     });
 
-    test("a prompt stays out of what it prints", async () => {
+    test("the password prompt goes to stderr, not into the printed config", async () => {
       const { stdout, stderr } = await logctl(["fleet", "enroll", "--ip=007", "--user=root"], {
         endpoint: store.endpoint,
         stdin: "secret\n",
@@ -167,7 +167,7 @@ for (const { name, start } of STORES) {
       assert.deepEqual([parse(stdout.toString()).ip, stderr], ["007", "Password: \n"]);
     });
 
-    test("wrong usage makes no user and no role", async () => {
+    test("a usage error creates no user and no role", async () => {
       const { authRevision } = await root.auth.status({ signal });
       for (const line of [
         "",

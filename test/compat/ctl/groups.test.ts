@@ -32,7 +32,7 @@ for (const [name, start] of Object.entries(STORES)) {
       return { code, stdout: stdout.toString(), stderr };
     };
 
-    /** Host a is in web by its key and in eu by its file, and turns one entry off. Host b is in web. */
+    /** Host a is in web by its key and in eu by its config file, and turns one entry off. Host b is in web. */
     const harness = async () => {
       const fleet = fakeFleet(client, signal);
       const revisions = {
@@ -54,7 +54,7 @@ for (const [name, start] of Object.entries(STORES)) {
       return { ...fleet, revisions, ask, text, json, ids, set };
     };
 
-    test("agents names conflicts, groups without a list, agents that are too old, and hosts that have only groups", async () => {
+    test("agents reports conflicts, groups without a list, outdated agents, and hosts that have only groups", async () => {
       const fleet = await harness();
       await fleet.put("away/groups", "wbe");
       await fleet.put("old/groups", "web");
@@ -135,7 +135,7 @@ for (const [name, start] of Object.entries(STORES)) {
         assert.equal((await fleet.ask("agents", ...wrong.split(" "))).code, 2, wrong);
     });
 
-    test("agents --watch prints what changes, also that an agent no longer matches", async () => {
+    test("agents --watch prints changes, including an agent that no longer matches", async () => {
       const fleet = await harness();
       const args = ["agents", "--watch", "--group", "web", "--prefix", fleet.prefix];
       await using watching = startLogctl(args, store.endpoint);
@@ -151,7 +151,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal(await watching.stop(), 0);
     });
 
-    test("explain has the key and revision of each entry, and says who hides what", async () => {
+    test("explain shows the key and revision of each entry, and which entry overrides which", async () => {
       const { json, text, revisions } = await harness();
       const { running, groups, next } = await json("explain", "a");
       assert.deepEqual(
@@ -179,7 +179,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.match(page, /^conflicts:\n {2}groups eu and web disagree/m);
     });
 
-    test("explain shows what runs after a refusal, until that is compacted, and of a host that is away what the keys say", async () => {
+    test("explain shows the running config after a rejection until it is compacted, and the keys of an offline host", async () => {
       const fleet = await harness();
       await fleet.put(WEB, [...listOf("one", "two"), { path: "/etc/\x1b[2J", topic: "t" }]);
       const revision = await fleet.refuse("b", "not inside allow");
@@ -199,7 +199,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal((await fleet.ask("explain", "nobody")).code, 1);
     });
 
-    test("explain follows a rollout, and put says that it overtakes one", async () => {
+    test("explain follows a rollout, and put warns when it overrides one", async () => {
       const fleet = await harness();
       const replaces = digestOf(JSON.stringify(listOf("one", "two", "three")));
       const value = JSON.stringify(listOf("one"));
@@ -222,7 +222,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.deepEqual([overtaken.running.entries.length, overtaken.next.entries], [1, []]);
     });
 
-    test("put holds a group's list against its living members", async () => {
+    test("put validates a group's list against its online members", async () => {
       const fleet = await harness();
       const outside = [{ path: "/etc/passwd", topic: "t" }];
       assert.match(
@@ -261,7 +261,7 @@ for (const [name, start] of Object.entries(STORES)) {
       );
     });
 
-    test("put checks the names of a host's groups, and leaves other keys of that name alone", async () => {
+    test("put validates a host's group names, and ignores unrelated keys named groups", async () => {
       const fleet = await harness();
       assert.match(
         (await fleet.set("b/groups", '["web"')).stderr,
@@ -281,7 +281,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.deepEqual(await run("put", "/users/ann/groups", "{}"), { code: 0, stdout: "OK\n", stderr: "" });
     });
 
-    test("agents --watch draws a terminal again, and says while the store is away", async () => {
+    test("agents --watch redraws the terminal, and reports when the store is unavailable", async () => {
       const fleet = await harness();
       const ending = new AbortController();
       let output = "";
@@ -307,7 +307,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal((await watching).code, 0);
     });
 
-    test("a login that may read one host alone gets its page, and may put its list", async () => {
+    test("a user with access to one host only can view that host and put its list", async () => {
       const fleet = await harness();
       for (const line of [
         "role add one",

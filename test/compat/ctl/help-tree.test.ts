@@ -13,13 +13,13 @@ import { type Flag, helpTree, type Verb } from "./help-tree.ts";
 import { EVERY_VERB } from "./parity/every-verb.ts";
 import { inFull } from "./parity/steps.ts";
 
-suite("logctl has all that the help of etcdctl names", () => {
+suite("logctl supports everything in etcdctl's help", () => {
   let verbs: Verb[];
   before(async () => {
     verbs = await helpTree();
   });
 
-  test("the walk finds verbs and flags of each kind", () => {
+  test("helpTree() finds commands and flags of each kind", () => {
     const flagsOf = (name: string) => verbs.find(({ path }) => path.join(" ") === name)?.flags ?? [];
     assert.ok(verbs.length > 60 && verbs.flatMap(({ flags }) => flags).length > 150);
     for (const [name, flag] of [
@@ -34,7 +34,7 @@ suite("logctl has all that the help of etcdctl names", () => {
     }
   });
 
-  test("each verb by its name, its aliases, and the fewest letters that etcdctl takes", async () => {
+  test("each command by its name, its aliases, and the shortest prefix that etcdctl accepts", async () => {
     for (const { path, aliases } of verbs.slice(1)) {
       const [above, name = ""] = [path.slice(0, -1), path.at(-1)];
       const others = verbs
@@ -50,7 +50,7 @@ suite("logctl has all that the help of etcdctl names", () => {
     }
   });
 
-  test("each verb is in the tour, in each format", () => {
+  test("the parity tests cover each command in each format", () => {
     const names = verbs.filter(({ below }) => below.length === 0).map(({ path }) => path.join(" "));
     const steps = Object.values(EVERY_VERB).flat().map(inFull);
     const missing = FORMATS.flatMap((format) => names.map((name) => `-w ${format} ${name} `)).filter(
@@ -59,7 +59,7 @@ suite("logctl has all that the help of etcdctl names", () => {
     assert.deepEqual(missing, []);
   });
 
-  test("each flag, with its letter and its default", async () => {
+  test("each flag, with its short form and its default", async () => {
     for (const { path, flags } of verbs) {
       const { command } = splitVerbs(await newProgram(), path);
       for (const flag of flags.filter(({ long }) => long !== "--help"))
@@ -67,7 +67,7 @@ suite("logctl has all that the help of etcdctl names", () => {
     }
   });
 
-  test("each flag without a value takes =true and =false", async () => {
+  test("each boolean flag accepts =true and =false", async () => {
     for (const { path, flags } of verbs) {
       for (const { long } of flags.filter((flag) => !flag.takesValue && flag.long !== "--help")) {
         for (const value of [true, false]) {
@@ -83,7 +83,7 @@ suite("logctl has all that the help of etcdctl names", () => {
   });
 });
 
-/** With all its verbs. Nothing runs them. */
+/** Builds the program with all commands loaded, for inspection only. */
 async function newProgram(): Promise<Command> {
   const { signal } = new AbortController();
   const io = {

@@ -12,7 +12,7 @@ import { logctl } from "../../unit/ctl/run-logctl.ts";
 const signal = AbortSignal.timeout(240_000);
 
 for (const { name, start } of STORES) {
-  suite(`logctl lock and elect, beside etcdctl on ${name}`, () => {
+  suite(`logctl lock and elect, together with etcdctl on ${name}`, () => {
     let store: RunningStore;
     let client: StoreClient;
     let endpoint: string;
@@ -27,7 +27,7 @@ for (const { name, start } of STORES) {
       await store[Symbol.asyncDispose]();
     });
 
-    /** Waits until the queue has so many keys, and returns them from the oldest on. */
+    /** Waits until the queue has `count` keys, and returns them oldest first. */
     const queued = (queue: string, count: number) =>
       eventually(
         async () => {
@@ -48,7 +48,7 @@ for (const { name, start } of STORES) {
       text.replace(/"(key|lease)":[^,}]+/g, '"$1":ID').replace(/revision":\d+/g, 'revision":R');
 
     for (const [verb, ...proposal] of [["lock"], ["elect", "me"]] as const) {
-      test(`${verb}: each waits for the other tool, in the order in which they came`, async () => {
+      test(`${verb}: logctl and etcdctl wait for each other in FIFO order`, async () => {
         const args = [verb, verb, ...proposal];
         await using first = await startEtcdctl(args, endpoint);
         await queued(verb, 1);
@@ -72,7 +72,7 @@ for (const { name, start } of STORES) {
         await queued(verb, 0);
       });
 
-      test(`${verb} -w json is etcdctl's, and so is the time of its lease`, async () => {
+      test(`${verb} -w json has the same output and lease TTL as etcdctl`, async () => {
         const seen = [];
         for (const startTool of [startEtcdctl, startLogctl]) {
           await using tool = await startTool([verb, "json", ...proposal, "-w", "json"], endpoint);
@@ -116,8 +116,8 @@ for (const { name, start } of STORES) {
       assert.equal(readFileSync(file, "utf8"), "in\nout\n".repeat(6));
     });
 
-    // etcd issue 9921: a waiter whose lease has run out believed that it held the lock.
-    test("one whose lease ends while it waits does not get its turn", async () => {
+    // etcd#9921: a waiter whose lease had expired believed that it held the lock.
+    test("a waiter whose lease is revoked fails instead of being elected", async () => {
       await client.put("late/holder", "", { signal });
       await using waiter = startLogctl(["elect", "late", "me"], endpoint);
       const [, own] = await queued("late", 2);
@@ -127,10 +127,10 @@ for (const { name, start } of STORES) {
       assert.deepEqual([code, stdout.toString(), stderr], [1, "", "Error: elect: session expired\n"]);
     });
 
-    // The rest is about logctl and its command, whichever store it has.
+    // The remaining tests do not depend on the server.
     if (name !== "logstore") return;
 
-    test("a command's output, failure and variables are passed on as by etcdctl", async () => {
+    test("a command's output, exit code and environment are handled as in etcdctl", async () => {
       const env = { ETCDCTL_ENDPOINTS: endpoint };
       const shown = 'echo "$ETCD_LOCK_KEY $ETCD_LOCK_REV" | tr -s 0-9a-f x; echo problem >&2; cat; exit 7';
       const args = ["lock", "run", "--", "sh", "-c", shown];
@@ -150,7 +150,7 @@ for (const { name, start } of STORES) {
       await queued("run", 0);
     });
 
-    test("a signal to logctl does not free the lock before the command has ended", async () => {
+    test("a signal to logctl does not release the lock until the command has exited", async () => {
       const go = path.join(temporaryFolder("lock"), "go");
       const script = 'echo started; until [ -e "$0" ]; do sleep 0.02; done; exit 3';
       await using holder = await spawnBin("logctl", ["lock", "held", "--", "sh", "-c", script, go], {
@@ -166,7 +166,7 @@ for (const { name, start } of STORES) {
       await eventually(() => assert.match(next.output(), /^held\//));
     });
 
-    test("a holder that loses its lease says so, and ends its command", async () => {
+    test("a holder that loses its lease reports it and terminates its command", async () => {
       const started = path.join(temporaryFolder("lock"), "started");
       await using plain = startLogctl(["lock", "lost/plain"], endpoint);
       await using running = startLogctl(

@@ -19,7 +19,7 @@ suite("logctl", () => {
   });
   after(() => startedStore[Symbol.asyncDispose]());
 
-  test("is a command of its own: exit code, stdin and stdout, as processes have them", async () => {
+  test("uses exit code, stdin and stdout correctly as a process", async () => {
     const options = { env: { ETCDCTL_ENDPOINTS: store().endpoint } };
     const put = await runBin("logctl", ["put", "process"], { ...options, stdin: "from stdin" });
     assert.deepEqual(put, { code: 0, stdout: "OK\n", stderr: "" });
@@ -31,7 +31,7 @@ suite("logctl", () => {
     assert.deepEqual([wrong.code, wrong.stdout], [2, ""]);
   });
 
-  test("watch ends with 0 on SIGTERM", async () => {
+  test("watch exits with 0 on SIGTERM", async () => {
     await using watching = await spawnBin("logctl", ["watch", "term", "--rev", "1"], {
       env: { ETCDCTL_ENDPOINTS: store().endpoint },
     });
@@ -42,7 +42,7 @@ suite("logctl", () => {
     assert.equal(watching.output(), "PUT\nterm\nvalue\n");
   });
 
-  test("txn ends when it has read what it needs, though its input stays open", async () => {
+  test("txn exits after reading the transaction, even if stdin stays open", async () => {
     const child = spawn(process.execPath, [path.resolve(import.meta.dirname, "../../../ctl/bin.js"), "txn"], {
       env: { ...process.env, ETCDCTL_ENDPOINTS: store().endpoint },
       stdio: ["pipe", "ignore", "inherit"],
@@ -53,7 +53,7 @@ suite("logctl", () => {
     child.stdin.destroy();
   });
 
-  test("a reader that went away is no error", async () => {
+  test("a closed stdout pipe is not an error", async () => {
     using client = StoreClient.create({ endpoints: [store().endpoint] });
     for (const key of ["pipe/1", "pipe/2", "pipe/3"])
       await client.put(key, Buffer.alloc(900_000, "x"), { signal });
@@ -72,7 +72,7 @@ suite("logctl", () => {
     assert.deepEqual([code, Buffer.concat(errors).toString()], [0, ""]);
   });
 
-  test("keeps bytes of values that are no text", async () => {
+  test("preserves binary values", async () => {
     const { endpoint } = store();
     const value = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
     assert.equal((await logctl(["put", "bytes"], { endpoint, stdin: value })).code, 0);
@@ -87,7 +87,7 @@ suite("logctl", () => {
     );
   });
 
-  test("an unreachable store fails in etcdctl's words, with our reason behind", async () => {
+  test("an unreachable store gives etcdctl's error, followed by the cause", async () => {
     const endpoint = `127.0.0.1:${await freePort()}`;
     const { code, stderr } = await logctl(["get", "a", "--command-timeout=2s"], { endpoint });
     assert.equal(code, 1);
@@ -97,7 +97,7 @@ suite("logctl", () => {
     );
   });
 
-  test("endpoint status and health tell of each endpoint, also of one that is away", async () => {
+  test("endpoint status and health report every endpoint, including an unreachable one", async () => {
     const away = `127.0.0.1:${await freePort()}`;
     const args = [`--endpoints=${store().endpoint},${away}`, "--command-timeout=300ms"];
     const status = await logctl(["endpoint", "status", ...args]);
@@ -126,14 +126,14 @@ suite("logctl", () => {
     );
   });
 
-  test("--cluster asks the endpoints of the member list", async () => {
+  test("--cluster uses the endpoints from the member list", async () => {
     const { endpoint } = store();
     const { code, stdout } = await logctl(["endpoint", "health", "--cluster"], { endpoint });
     assert.equal(code, 0);
     assert.ok(stdout.toString().startsWith(`${endpoint} is healthy`));
   });
 
-  test("flags win over the environment, and the environment over defaults", async () => {
+  test("flags override the environment, which overrides defaults", async () => {
     const { endpoint } = store();
     const env = { ETCDCTL_ENDPOINTS: "127.0.0.1:1", ETCDCTL_WRITE_OUT: "json", ETCDCTL_HEX: "true" };
     const { code, stdout } = await logctl(["member", "list", `--endpoints=${endpoint}`], { env });
@@ -174,14 +174,14 @@ suite("logctl", () => {
     [["get", "a", "--key", "package.json"], /^Error: --cert and --key go together, got only --key\n$/],
   ];
   for (const [args, message] of WRONG) {
-    test(`wrong usage ends with 2 and says why: ${args.join(" ")}`, async () => {
+    test(`a usage error exits with 2 and gives the reason: ${args.join(" ")}`, async () => {
       const { code, stdout, stderr } = await logctl(args);
       assert.match(stderr, message);
       assert.deepEqual([code, stdout.length], [2, 0]);
     });
   }
 
-  test("compares by lease, and operators that etcdctl ends with a panic on", async () => {
+  test("txn compares leases, and rejects operators on which etcdctl panics", async () => {
     const { endpoint } = store();
     const grant = await logctl(["lease", "grant", "60"], { endpoint });
     const id = /lease ([0-9a-f]+) granted/.exec(grant.stdout.toString())?.[1] ?? "";
@@ -204,7 +204,7 @@ suite("logctl", () => {
 });
 
 suite("logctl --help and --version", () => {
-  test("print the verbs, and what `version` prints", async () => {
+  test("print the commands, and the output of `version`", async () => {
     const help = await logctl(["--help"]);
     assert.equal(help.code, 0);
     for (const verb of ["put", "get", "del", "txn", "watch", "lease", "member", "endpoint", "agents"]) {
@@ -215,7 +215,7 @@ suite("logctl --help and --version", () => {
     assert.deepEqual(await logctl(["--version"]), version);
   });
 
-  test("the help names no default that is false, empty or null", async () => {
+  test("the help omits defaults that are false, empty or null", async () => {
     for (const args of [["--help"], ["get", "--help"], ["put", "--help"], ["watch", "--help"]]) {
       const { stdout } = await logctl(args);
       assert.doesNotMatch(stdout.toString(), /default:\s+(false|null|""|0)/);

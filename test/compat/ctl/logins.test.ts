@@ -11,7 +11,7 @@ import { logctlOnTerminal } from "../../unit/ctl/on-terminal.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 for (const { name, start } of STORES) {
-  suite(`logctl reaches ${name}, and logs in`, () => {
+  suite(`logctl connection options and authentication on ${name}`, () => {
     let store: RunningStore;
     let endpoint: string;
 
@@ -26,7 +26,7 @@ for (const { name, start } of STORES) {
     });
     after(() => store[Symbol.asyncDispose]());
 
-    test("within the sizes that the flags name", async () => {
+    test("--max-request-bytes and --max-recv-bytes limit the message size", async () => {
       assert.match(
         await said("put", "large", "x".repeat(200), "--max-request-bytes=100"),
         /^1 Error: .*larger than/,
@@ -35,7 +35,7 @@ for (const { name, start } of STORES) {
       assert.match(await said("get", "large", "--max-recv-bytes=100"), /^1 Error: .*larger than/);
     });
 
-    test("defrag asks each member, also after one that is away", async () => {
+    test("defrag continues with the next member after an unreachable one", async () => {
       assert.match(
         await said("defrag", "--cluster"),
         new RegExp(`^0 Finished defragmenting etcd member\\[${endpoint}\\]. took \\S+\n$`),
@@ -50,7 +50,7 @@ for (const { name, start } of STORES) {
       );
     });
 
-    test("a terminal does not show a password, and lets a person mend it", async () => {
+    test("a password prompt does not echo, and supports backspace", async () => {
       const { code, output } = await logctlOnTerminal(
         ["user", "add", "root", `--endpoints=${endpoint}`],
         { ready: "Password of root: ", keys: "secrez\x7ft\r" },
@@ -63,7 +63,7 @@ for (const { name, start } of STORES) {
       assert.equal(await said("auth", "enable"), "0 Authentication Enabled\n");
     });
 
-    test("a terminal shows what is typed after the password", async () => {
+    test("terminal echo is restored after a password prompt", async () => {
       const { code, output } = await logctlOnTerminal(
         ["txn", "-i", "--user=root", `--endpoints=${endpoint}`],
         { ready: "Password: ", keys: "secret\r" },
@@ -73,7 +73,7 @@ for (const { name, start } of STORES) {
       assert.match(output, /^Password: \r\ncompares:.*get a.*SUCCESS/s);
     });
 
-    test("Ctrl-C ends a prompt", async () => {
+    test("Ctrl-C cancels a prompt", async () => {
       const { code } = await logctlOnTerminal(["get", "a", "--user=root", `--endpoints=${endpoint}`], {
         ready: "Password: ",
         keys: "se\x03",
@@ -81,7 +81,7 @@ for (const { name, start } of STORES) {
       assert.equal(code, 130);
     });
 
-    test("a password is asked for once, however many members are asked", async () => {
+    test("defrag --cluster prompts for the password only once", async () => {
       const { code, stdout } = await logctl(["defrag", "--cluster", "--user=root"], {
         endpoint,
         stdin: "secret\n",
@@ -90,12 +90,12 @@ for (const { name, start } of STORES) {
       assert.match(stdout.toString(), /^Password: \nFinished .*\n$/);
     });
 
-    test("a prompt without an answer is wrong usage", async () => {
+    test("a prompt without input is a usage error", async () => {
       const message = "Error: --user root has no password, expected --user root:PASSWORD or --password\n";
       assert.equal(await said("get", "a", "--user=root"), `2 Password: \n${message}`);
     });
 
-    test("with a token that somebody else has fetched", async () => {
+    test("--auth-jwt-token uses a token that was obtained elsewhere", async () => {
       const connection = new Connection(parseEndpoint(endpoint), { limits: clientLimits({}), tls: {} });
       const call = { timeoutMs: 30_000, signal: AbortSignal.timeout(60_000), metadata: new Metadata() };
       await connection.settled(call);

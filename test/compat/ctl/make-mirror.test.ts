@@ -32,7 +32,7 @@ suite("logctl make-mirror", () => {
     }
   });
 
-  /** The keys below a prefix, without it, and their values. */
+  /** The keys and values under a prefix, with the prefix removed. */
   async function content({ client }: Side, prefix: string): Promise<Record<string, string>> {
     const { kvs } = await client.range(prefix, { prefix: true, signal });
     return Object.fromEntries(
@@ -51,7 +51,7 @@ suite("logctl make-mirror", () => {
   };
 
   for (const [from, { name }] of STORES.entries()) {
-    test(`from ${name} to the other store, it makes what etcdctl makes`, async () => {
+    test(`from ${name} to the other store, it produces the same copy as etcdctl`, async () => {
       const [source, destination] = [side(from), side(1 - from)];
       const prefix = `${name}/`;
       const { id: lease } = await source.client.leaseGrant(600, { signal });
@@ -78,17 +78,17 @@ suite("logctl make-mirror", () => {
       await putMany(source, `${prefix}many/`, 200);
       await bothFollow();
       const { kvs } = await destination.client.range("ours/", { prefix: true, signal });
-      // One revision for the first key, and one for each transaction of the source.
+      // One revision for the first key, and one for each source transaction.
       assert.equal(new Set(kvs.map((kv) => kv.modRevision)).size, 3);
       assert.ok(kvs.every((kv) => kv.lease === 0n));
-      // etcd pull request 14340: one revision has more events than a transaction may have operations.
+      // etcd#14340: one revision has more events than a transaction may have operations.
       await source.client.delete(`${prefix}many/`, { prefix: true, signal });
       await bothFollow();
       assert.equal(await ours.stop(), 0);
     });
   }
 
-  test("copies more keys than one page has, and --no-dest-prefix leaves the prefix out", async () => {
+  test("copies more than one page of keys, and --no-dest-prefix strips the prefix", async () => {
     await putMany(side(1), "pages/copy/", 1001);
     await using _mirror = startLogctl(
       ["make-mirror", side(0).store.endpoint, "--prefix=pages/", "--no-dest-prefix"],
@@ -114,7 +114,7 @@ suite("logctl make-mirror", () => {
     assert.deepEqual(await content(side(0), "large/"), await content(side(1), "large/"));
   });
 
-  // etcd issue 22421: with --rev etcdctl drops the prefix, and so overwrites other keys.
+  // etcd#22421: with --rev, etcdctl drops the prefix and overwrites unrelated keys.
   test("--rev copies only later changes, and keeps the prefix", async () => {
     await side(1).client.put("app/before", "1", { signal });
     const { header } = await side(1).client.put("app/key", "2", { signal });
@@ -125,7 +125,7 @@ suite("logctl make-mirror", () => {
     await holds(side(0), "app/", { key: "2" });
   });
 
-  test("waits for a destination that is away", async () => {
+  test("waits for an unavailable destination", async () => {
     await side(0).store.kill();
     await side(1).client.put("away/key", "1", { signal });
     await using _mirror = startLogctl(
@@ -136,8 +136,8 @@ suite("logctl make-mirror", () => {
     await holds(side(0), "away/", { key: "1" });
   });
 
-  // etcd issue 13511: the mirror ended with "Error: <nil>".
-  test("says why it ends when the changes are compacted", async () => {
+  // etcd#13511: the mirror exited with "Error: <nil>".
+  test("reports the error when the start revision is compacted", async () => {
     const { header } = await side(1).client.put("compacted", "1", { signal });
     await side(1).client.compact(header.revision, { signal });
     const { code, stderr } = await logctl(["make-mirror", side(0).store.endpoint, "--rev=2"], {
@@ -146,7 +146,7 @@ suite("logctl make-mirror", () => {
     assert.deepEqual([code, stderr], [1, "Error: etcdserver: mvcc: required revision has been compacted\n"]);
   });
 
-  test("logs in at the destination only as --dest-user", async () => {
+  test("authenticates to the destination only with --dest-user", async () => {
     const { endpoint } = side(0).store;
     for (const args of [
       ["user", "add", "root:secret"],

@@ -33,10 +33,11 @@ suite("nearMiss()", () => {
     "http://127.0.0.1:2379/logagent/10.0.0.7/collect_config",
   ];
   for (const key of MISSED) {
-    test(`${JSON.stringify(key)} was to be the agent's key`, () => assert.equal(nearMiss(key)?.meant, KEY));
+    test(`${JSON.stringify(key)} is a near miss of the agent's key`, () =>
+      assert.equal(nearMiss(key)?.meant, KEY));
   }
 
-  test("a key without the agent's name, as an empty variable of a shell leaves it, is told what belongs there", () => {
+  test("a key without the agent's name, as an empty shell variable produces, gets an <ip> placeholder", () => {
     for (const key of [
       "/logagent//collect_config",
       "/logagent/collect_config",
@@ -47,7 +48,7 @@ suite("nearMiss()", () => {
     }
   });
 
-  test("the keys of groups have near misses too", () => {
+  test("group keys have near misses too", () => {
     const meant = {
       "/logagent/groups/web/collect_config": [
         "/logagent/group/web/collect_config",
@@ -97,26 +98,26 @@ suite("nearMiss()", () => {
     "/",
   ];
   for (const key of OTHERS) {
-    test(`${JSON.stringify(key)} is somebody's own`, () => assert.equal(nearMiss(key), undefined));
+    test(`${JSON.stringify(key)} is not a near miss`, () => assert.equal(nearMiss(key), undefined));
   }
 });
 
 suite("nearMissOfConfig()", () => {
   const meant = (key: string, value = VALUE) => nearMissOfConfig(key, Buffer.from(value))?.meant;
 
-  test("a collect config under an agent's folder was to be under the agent's key", () => {
+  test("a collect config put at an agent's key prefix is a near miss of its config key", () => {
     for (const key of ["/logagent/10.0.0.7", "/logagent/10.0.0.7/", "logagent/10.0.0.7", "/logagnt/10.0.0.7"])
       assert.equal(meant(key), KEY, key);
     for (const key of ["/logagent", "/logagent/", "/logagent/%s"])
       assert.equal(meant(key), "/logagent/<ip>/collect_config", key);
   });
 
-  test("a list without entries is one, and so is one with a mistake", () => {
+  test("an empty or invalid list still counts as a collect config", () => {
     for (const value of ["[]\n", '[{"path": "/a.log" "topic": "t"}]', '[\n  {"topic": "t"}]'])
       assert.equal(meant("/logagent/10.0.0.7", value), KEY, value);
   });
 
-  test("other values and other keys are somebody's own", () => {
+  test("other values and other keys are not near misses", () => {
     for (const value of ["", "web server", '{"path": "/a.log"}', '["path"]', '[{"owner": "ann"}]'])
       assert.equal(meant("/logagent/10.0.0.7", value), undefined, value);
     for (const key of ["/logagent/10.0.0.7/notes", "/app/10.0.0.7", "", KEY])
@@ -135,7 +136,7 @@ suite("a near miss of an agent's key", () => {
     return { code, stdout: stdout.toString(), stderr };
   };
 
-  test("put does not write it, says which key was meant, and --force puts it", async () => {
+  test("put rejects it and suggests the intended key, unless --force is given", async () => {
     const key = "logagent/10.0.0.7/collect_config";
     const refused = await run(["put", key, VALUE]);
     assert.deepEqual([refused.code, refused.stdout], [1, ""]);
@@ -144,7 +145,7 @@ suite("a near miss of an agent's key", () => {
     assert.deepEqual(await run(["put", "--force", key, VALUE]), { code: 0, stdout: "OK\n", stderr: "" });
   });
 
-  test("neither put nor txn writes a collect config where an agent has its folder", async () => {
+  test("put and txn reject a collect config at an agent's key prefix", async () => {
     const key = "/logagent/10.0.0.7";
     const told =
       /^Error: refused to put \/logagent\/10\.0\.0\.7: .* did you mean \/logagent\/10\.0\.0\.7\/collect_config\?/;
@@ -159,21 +160,21 @@ suite("a near miss of an agent's key", () => {
     await run(["del", key]);
   });
 
-  test("put goes on, with a warning, where the store has keys of this form: a fleet may name its keys", async () => {
+  test("put only warns if the store already has keys of that form, since a fleet may use custom keys", async () => {
     await run(["put", "--force", "/logagent/10.0.0.1/config", VALUE]);
     const put = await run(["put", "/logagent/10.0.0.2/config", VALUE]);
     assert.deepEqual([put.code, put.stdout], [0, "OK\n"]);
     assert.match(put.stderr, /^Warning: .*did you mean \/logagent\/10\.0\.0\.2\/collect_config\?\n$/);
   });
 
-  test("put shows what a config most likely does not mean, and goes on", async () => {
+  test("put warns about a likely mistake in a config, and writes it", async () => {
     const value = JSON.stringify([{ path: "/logs\new.log", topic: "t" }]);
     const { code, stdout, stderr } = await run(["put", KEY, value]);
     assert.deepEqual([code, stdout], [0, "OK\n"]);
     assert.match(stderr, /^Warning: entry 1 .*"path" has a control character.*\n$/);
   });
 
-  test("txn does not write it, and --force does", async () => {
+  test("txn rejects it, unless --force is given", async () => {
     const stdin = "\nput /logagnt/10.0.0.7/collect_config x\n\n\n";
     const refused = await run(["txn"], stdin);
     assert.deepEqual([refused.code, refused.stdout], [1, ""]);
@@ -185,7 +186,7 @@ suite("a near miss of an agent's key", () => {
     });
   });
 
-  test("get and del that found nothing say which key was meant", async () => {
+  test("get and del suggest the intended key when they find nothing", async () => {
     for (const [verb, stdout] of [
       ["get", ""],
       ["del", "0\n"],

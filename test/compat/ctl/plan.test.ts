@@ -11,7 +11,7 @@ import { logctl } from "../../unit/ctl/run-logctl.ts";
 const PATIENT = ["--ask-timeout", "50s"];
 
 for (const [name, start] of Object.entries(STORES)) {
-  suite(`logctl plan and export with a real agent that has the least rights, against ${name}`, () => {
+  suite(`logctl plan and export with a real least-privilege agent, against ${name}`, () => {
     let store: HarnessStore;
     let agent: HarnessAgent;
     let login: string[] = [];
@@ -50,7 +50,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await store[Symbol.asyncDispose]();
     });
 
-    test("the agent tells which files match, ships none of them, and no key stays", async () => {
+    test("the agent reports matching files without shipping them, and no key is left behind", async () => {
       const { code, stdout } = await run(["plan", "-f", "-", ...PATIENT], fileOf(AGENT_IP));
       assert.equal(code, 0);
       assert.ok(
@@ -64,7 +64,7 @@ for (const [name, start] of Object.entries(STORES)) {
       );
     });
 
-    test("a refusal is exit code 1, and is in the JSON with the agent's answer", async () => {
+    test("a rejection exits with 1 and appears in the JSON with the agent's response", async () => {
       const { code, stdout } = await run(
         ["plan", "-f", "-", "-w", "json", ...PATIENT],
         fileOf(AGENT_IP, "/srv/*"),
@@ -83,7 +83,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.deepEqual(matches.entries[0].answers[0].notes, ["the agent would refuse this entry"]);
     });
 
-    test("a login that may only read gets the plan without answers", async () => {
+    test("a read-only user gets the plan without file matches", async () => {
       const { code, stdout } = await run(
         ["plan", "-f", "-", "--user", "reader:reader", ...PATIENT],
         fileOf(AGENT_IP),
@@ -95,7 +95,7 @@ for (const [name, start] of Object.entries(STORES)) {
       );
     });
 
-    test("a host that does not answer is named, and drift is exit code 1 on demand", async () => {
+    test("an unresponsive host is named, and --exit-code exits with 1 on drift", async () => {
       await must("put", "/mute/a/status", JSON.stringify(alive("a")["a/status"]));
       const args = ["plan", "-f", "-", "--prefix", "/mute/", "--ask-timeout", "50ms", "--exit-code"];
       const { code, stdout } = await run(args, fileOf("a", "/var/log/a"));
@@ -103,7 +103,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.match(stdout, /No answer in time from 1 host \(a\)/);
     });
 
-    test("an export has no changes", async () => {
+    test("planning an exported file shows no changes", async () => {
       await must("put", "/mute/groups/db/collect_config", '[ { "topic": "db", "path": "/var/log/db" } ]');
       await must("put", "/mute/a/groups", "eu db");
       const file = path.join(agent.logs, "fleet.yaml");
@@ -116,7 +116,7 @@ for (const [name, start] of Object.entries(STORES)) {
   });
 }
 
-test("logctl plan names a file that it cannot read, and wrong usage, without a store", async () => {
+test("logctl plan reports unreadable files and usage errors without a store", async () => {
   const told = async (args: readonly string[], stdin: string | Buffer = "") => {
     const { code, stderr } = await logctl(["plan", ...args], { stdin });
     return `${code} ${stderr}`;

@@ -25,7 +25,7 @@ const ownLists = (count: number, topic: string) =>
   Object.fromEntries(hosts(count).map((ip) => [`${ip}/collect_config`, list(topic)]));
 
 for (const [name, start] of Object.entries(STORES)) {
-  suite(`the engine of rollouts, on ${name}`, () => {
+  suite(`the rollout engine, on ${name}`, () => {
     const stack = new AsyncDisposableStack();
     let client: StoreClient;
     before(async () => {
@@ -33,7 +33,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
     after(() => stack.disposeAsync());
 
-    /** One living host, and a rollout of `all` from "old" to "new" that bakes its first step for an hour. */
+    /** One online host, and a rollout of `all` from "old" to "new" that bakes its first step for an hour. */
     async function baking(pace = paceOf([50, 100], HOUR_MS)) {
       const fixture = new Fixture(client);
       await fixture.put(ALL, list("old"));
@@ -54,7 +54,7 @@ for (const [name, start] of Object.entries(STORES)) {
       return { fixture, ending, interrupt };
     }
 
-    test("a small change is one transaction with its record", async () => {
+    test("a small change and its history entry are one transaction", async () => {
       const fixture = new Fixture(client);
       await fixture.put(WEB, list("old"));
       const request = await fixture.request(
@@ -73,7 +73,7 @@ for (const [name, start] of Object.entries(STORES)) {
       });
     });
 
-    test("10,000 keys change together", async () => {
+    test("10,000 keys change atomically", async () => {
       const fixture = new Fixture(client);
       const ending = await applyChanges(fixture.context(), await fixture.request(ownLists(10_000, "new")));
       assert.equal(ending.outcome, "applied");
@@ -81,7 +81,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal((await readHistory(fixture.context())).changes[0]?.edits.length, 10_000);
     });
 
-    test("lists that are too large for one request change together, and one that is too large for any changes nothing", async () => {
+    test("lists that exceed one request change atomically, and a single oversized list changes nothing", async () => {
       const fixture = new Fixture(client);
       const large = ownLists(3, "x".repeat(600_000));
       assert.equal((await applyChanges(fixture.context(), await fixture.request(large))).outcome, "applied");
@@ -94,7 +94,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.assertOnlyHistoryIsLeft();
     });
 
-    test("a key that changes between the read and the write stops the whole change", async () => {
+    test("a key that changes between read and write aborts the whole change", async () => {
       const fixture = new Fixture(client);
       const [small, large] = [
         await fixture.request(ownLists(2, "new")),
@@ -108,7 +108,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.assertOnlyHistoryIsLeft();
     });
 
-    test("after a death at any write, hosts run all or nothing, and the next terminal ends it", async () => {
+    test("after a crash at any write, hosts run all or none of the change, and the next driver completes it", async () => {
       const outcomes = new Set<string | undefined>();
       for (let dying = 1; ; dying += 1) {
         const fixture = new Fixture(client);
@@ -136,7 +136,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.deepEqual([...outcomes], ["taken back", "applied"]);
     });
 
-    test("a write whose answer is lost is done once, and told as done", async () => {
+    test("a write whose response is lost is applied once and reported as applied", async () => {
       for (const count of [1, 130]) {
         const fixture = new Fixture(client);
         const lossy = fixture.intercepted(async (send) => {
@@ -155,7 +155,7 @@ for (const [name, start] of Object.entries(STORES)) {
       }
     });
 
-    test("a put while the values move into the plain keys stays", async () => {
+    test("a manual put while the staged values are promoted is preserved", async () => {
       const fixture = new Fixture(client);
       let hasPut = false;
       const raced = fixture.intercepted(async (send, _, { success = [] }) => {
@@ -176,7 +176,7 @@ for (const [name, start] of Object.entries(STORES)) {
       });
     });
 
-    test("an undo while the values move into the plain keys is too late, and disturbs nothing", async () => {
+    test("an undo while the staged values are promoted fails as too late and has no effect", async () => {
       const fixture = new Fixture(client);
       let undo: Promise<unknown> | undefined;
       const slow = fixture.intercepted(async (send) => {
@@ -194,7 +194,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal(await undo, "ETOOLATE");
     });
 
-    test("what was put or deleted by hand is overwritten only by who has seen it", async () => {
+    test("a manual put or delete is overwritten only by a change that has seen it", async () => {
       const fixture = new Fixture(client);
       const apply = async (topic: string, more = {}) =>
         applyChanges(fixture.context(), await fixture.request({ [WEB]: list(topic) }, more));
@@ -215,7 +215,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await apply("e", { overwrite: true });
     });
 
-    test("the history drops its oldest changes, and outlives a compaction", async () => {
+    test("the history drops its oldest changes, and survives a compaction", async () => {
       const fixture = new Fixture(client);
       const oldest = await applyChanges(fixture.context(), await fixture.request({ [WEB]: list("a") }));
       const records = hosts(HISTORY_CHANGES_MAX - 1).map((id) =>
@@ -232,7 +232,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.assertOnlyHistoryIsLeft();
     });
 
-    test("a step waits for a living host that reads staged keys, and older agents get their key at the end", async () => {
+    test("a step waits for an online host that supports staged keys, and older agents are updated at the end", async () => {
       const fixture = new Fixture(client);
       await fixture.put("h0/status", JSON.stringify(statusOf({ ip: "h0" })));
       const ending = applyChanges(
@@ -250,7 +250,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.assertOnlyHistoryIsLeft();
     });
 
-    test("a put in the middle of a rollout rolls it back, and stays", async () => {
+    test("a manual put during a rollout rolls it back and is preserved", async () => {
       const { fixture, ending } = await baking();
       const revision = await fixture.put(ALL, list("hand"));
       assert.match(
@@ -261,14 +261,14 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.assertOnlyHistoryIsLeft();
     });
 
-    test("a put of the old value takes a rollout back too", async () => {
+    test("a put of the old value also rolls a rollout back", async () => {
       const { fixture, ending } = await baking();
       await fixture.put(ALL, list("old"));
       assert.equal((await ending).outcome, "taken back");
       assert.deepEqual(await fixture.values(), { [ALL]: list("old") });
     });
 
-    test("an undo takes the hosts back although the store is full", async () => {
+    test("an undo rolls the hosts back even if the store is full", async () => {
       const { fixture, interrupt } = await baking();
       await interrupt();
       const full = fixture.intercepted(async (send, _, { success = [] }) => {
@@ -281,7 +281,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.assertOnlyHistoryIsLeft();
     });
 
-    test("a switch that is deleted by hand causes a rollback", async () => {
+    test("deleting the switch manually causes a rollback", async () => {
       const { fixture, ending } = await baking();
       await fixture.delete("groups/all/rollout");
       assert.match((await ending).why ?? "", /deleted or replaced .*all\/rollout/);
@@ -307,7 +307,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.assertOnlyHistoryIsLeft();
     });
 
-    test("who has lost the lease writes nothing, and takes the lock again only if it is free", async () => {
+    test("a driver that lost its lease cannot write, and reacquires the lock only if it is free", async () => {
       const { fixture, interrupt } = await baking();
       await interrupt();
       const seatOf = async (user: string) => {
@@ -329,7 +329,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal((await fixture.values())[ALL], list("old"));
     });
 
-    /** The rollout's terminal ends while it waits for the host. */
+    /** Interrupts the driver while it waits for the host. */
     async function abandoned() {
       const fixture = new Fixture(client);
       await fixture.reportApplied("one");
@@ -342,7 +342,7 @@ for (const [name, start] of Object.entries(STORES)) {
       return fixture;
     }
 
-    test("the next terminal sees what went wrong while nobody was driving", async () => {
+    test("the next driver detects failures that occurred while the rollout was abandoned", async () => {
       const fixture = await abandoned();
       await fixture.reportApplied("one", { totals: { ...statusOf().totals, bytesLost: 5_000 } });
       assert.match(
@@ -353,7 +353,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.assertOnlyHistoryIsLeft();
     });
 
-    test("after a compaction the gates go on without the earlier statuses", async () => {
+    test("after a compaction, the gates work without the earlier statuses", async () => {
       const fixture = await abandoned();
       await fixture.reportApplied("one", { flags: ["topic-waiting:new"] });
       await client.compact(await fixture.put("other", ""), { signal });

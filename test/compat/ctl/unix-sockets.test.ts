@@ -9,10 +9,10 @@ import { type EtcdServer, etcdctl, startEtcd } from "../../support/etcd/etcd.ts"
 import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
-suite("logctl and the agent reach an etcd by Unix sockets", () => {
+suite("logctl and the agent connect to etcd over Unix sockets", () => {
   const folder = temporaryFolder("socket");
   const plain = path.join(folder, "plain:0");
-  /** The certificate names `localhost`. */
+  /** The file name must match the certificate, which is for `localhost`. */
   const secure = path.join(folder, "localhost:0");
   let cacert: string;
   let etcd: EtcdServer;
@@ -31,14 +31,14 @@ suite("logctl and the agent reach an etcd by Unix sockets", () => {
   });
   after(() => etcd.stop());
 
-  test("in each spelling that etcdctl takes", async () => {
+  test("with every endpoint syntax that etcdctl accepts", async () => {
     for (const [endpoint, ...flags] of [
       [`unix://${plain}`],
       [`unix:${plain}`],
       [`unix://${path.relative(".", plain)}`],
       [`unixs://${secure}`, `--cacert=${cacert}`],
       [`unixs:${path.relative(".", secure)}`, `--cacert=${cacert}`],
-      // A flag about TLS turns it on.
+      // Any TLS flag enables TLS.
       [`unix://${secure}`, `--cacert=${cacert}`],
       [`unix://${secure}`, "--insecure-skip-tls-verify"],
     ]) {
@@ -52,7 +52,7 @@ suite("logctl and the agent reach an etcd by Unix sockets", () => {
     }
   });
 
-  test("the certificate must have the name of the socket's file", async () => {
+  test("the certificate must match the socket's file name", async () => {
     const other = path.join(folder, "other.sock");
     symlinkSync(secure, other);
     const args = ["get", "a", `--endpoints=unixs://${other}`, `--cacert=${cacert}`, "--command-timeout=1s"];
@@ -62,7 +62,7 @@ suite("logctl and the agent reach an etcd by Unix sockets", () => {
     );
   });
 
-  test("check datascale finds the member's memory there", async () => {
+  test("check datascale reads the member's memory usage over the socket", async () => {
     const tls = await readNamedTlsFiles({ ca: cacert }, (problem) => new Error(problem.path));
     for (const endpoint of [`unix://${plain}`, `unixs://${secure}`]) {
       const bytes = await residentBytes(
@@ -73,7 +73,7 @@ suite("logctl and the agent reach an etcd by Unix sockets", () => {
     }
   });
 
-  test("an agent works with what fleet enroll prints for a socket", async () => {
+  test("an agent works with the config that fleet enroll prints for a socket", async () => {
     const flags = [`--endpoints=unix://${path.relative(".", secure)}`, `--cacert=${cacert}`];
     const { stdout } = await logctl(["fleet", "enroll", "--ip=a", ...flags]);
     assert.ok(stdout.includes(`- unixs://${secure}\n`), stdout.toString());

@@ -44,7 +44,7 @@ for (const [name, start] of Object.entries(STORES)) {
       return { ...fleet, clock, lines, wait, seen, [Symbol.asyncDispose]: () => live[Symbol.asyncDispose]() };
     };
 
-    test("waits for hosts that come back or die meanwhile", async () => {
+    test("handles hosts that come online or go offline during the wait", async () => {
       await using fleet = await harness();
       for (const ip of ["a", "b", "dies"]) await fleet.apply(ip);
       const revision = await fleet.put("groups/all/collect_config", listOf("one"));
@@ -65,7 +65,7 @@ for (const [name, start] of Object.entries(STORES)) {
       );
     });
 
-    test("takes a host whose last key is deleted for late, until it says so", async () => {
+    test("treats a host whose last key was deleted as late until it reports the deletion", async () => {
       await using fleet = await harness();
       const applied = await fleet.put("groups/all/collect_config", listOf("one"));
       for (const ip of ["a", "slow"]) await fleet.apply(ip);
@@ -78,7 +78,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.deepEqual(await waiting, { ...NOBODY, applied: ["a", "old-idle"], late: ["slow", "old"] });
     });
 
-    test("names an agent that is too old for its group", async () => {
+    test("reports an agent that is too old for its group", async () => {
       await using fleet = await harness();
       await fleet.put("groups/web/collect_config", listOf("one"));
       await fleet.put("old/groups", "web");
@@ -92,7 +92,7 @@ for (const [name, start] of Object.entries(STORES)) {
       });
     });
 
-    test("throws the reason of its signal", async () => {
+    test("rejects with the signal's reason", async () => {
       await using fleet = await harness();
       const ending = new AbortController();
       const waiting = fleet.wait(["a"], 0, ending.signal);
@@ -102,7 +102,7 @@ for (const [name, start] of Object.entries(STORES)) {
   });
 }
 
-test("WaitView draws a table again at a terminal, and names only some of many hosts", () => {
+test("WaitView redraws its table on a terminal, and truncates long host lists", () => {
   const chunks: string[] = [];
   const view = new WaitView({ out: (text) => void chunks.push(String(text)), isTerminal: true });
   const ips = Array.from({ length: 10_000 }, (_, index) => `h${index}`);

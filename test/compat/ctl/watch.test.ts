@@ -7,7 +7,7 @@ import { eventually, startProcess } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const signal = AbortSignal.timeout(120_000);
-/** The value of the last event: when it was printed, all was. */
+/** The value of the last event. Once it is printed, the output is complete. */
 const LAST = "the-last-value";
 const LAST_JSON = Buffer.from(LAST).toString("base64");
 
@@ -32,7 +32,7 @@ for (const { name, start } of STORES) {
       await store[Symbol.asyncDispose]();
     });
 
-    /** What a command printed by the time that it had printed `until`. */
+    /** Runs a command until it has printed `until`, and returns its output. */
     async function untilPrinted(args: readonly string[], until: string, stdin = ""): Promise<string> {
       const enough = new AbortController();
       const onOut = (soFar: string) => {
@@ -55,12 +55,12 @@ for (const { name, start } of STORES) {
       });
     }
 
-    test("prints what happens from now on", async () => {
+    test("prints new events", async () => {
       let done = false;
       const printed = untilPrinted(["watch", "now", "--prev-kv"], "DELETE\nnow\nlater\n").finally(() => {
         done = true;
       });
-      // The watch begins when the store has it: what is written before is not for it.
+      // Writes before the watch is created are missed, so keep writing.
       while (!done) {
         await client.put("now", "later", { signal });
         await client.delete("now", { signal });
@@ -75,7 +75,7 @@ for (const { name, start } of STORES) {
       assert.match(printed, new RegExp(`^PUT\nh/3\n${LAST}\n"PUT" "h/3" "${LAST}" \\d+\n$`));
     });
 
-    test("takes the key from the environment, and refuses two of them", async () => {
+    test("takes the key from the environment, and rejects a conflicting argument", async () => {
       const env = { ETCDCTL_WATCH_KEY: "h/3" };
       const enough = new AbortController();
       const onOut = (soFar: string) => soFar.includes(LAST) && enough.abort();
@@ -88,9 +88,9 @@ for (const { name, start } of STORES) {
       assert.match(alone.stderr, /ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END="b"/);
     });
 
-    test("-i answers the line `progress` for its watches", async () => {
+    test("-i handles the `progress` command", async () => {
       const enough = new AbortController();
-      // A watch that is not up to date yet gets no answer, so the line is said again.
+      // The store ignores a progress request while a watch is unsynced, so repeat it.
       async function* input(): AsyncGenerator<Uint8Array> {
         yield Buffer.from("watch quiet\n");
         for (;;) {
@@ -108,7 +108,7 @@ for (const { name, start } of STORES) {
       assert.ok(stdout.toString().startsWith(`progress notify: ${header.revision}\n`), stdout.toString());
     });
 
-    test("-i watches what each line of the input says, and ends with the input", async () => {
+    test("-i starts a watch for each input line, and exits at EOF", async () => {
       const stdin = "watch --rev 2 h/3\nfrob\nwatch 'h/1' --rev=2 --prev-kv\n";
       const { code, stderr } = await logctl(["watch", "-i"], { endpoint, stdin });
       assert.equal(code, 1);

@@ -3,14 +3,14 @@ import { type FullStep, inFull, type Parts, type Step } from "./steps.ts";
 
 const signal = new AbortController().signal;
 
-/** A lock or a leader prints its key, and holds it. In JSON the key is base64, and has the id of the lease in it. */
+/** `lock` and `elect` print their key and then block. In JSON the key is base64 and contains the lease ID. */
 const HOLDS: Omit<FullStep, "line"> = {
   until: ({ stdout }) => stdout !== "",
   revokesLeases: true,
   same: (text) => text.replace(/"key":"cXVldWUv[^"]+"(.*"lease":)\d+/, '"key":"<key>"$1<id>'),
 };
 
-/** The same round in each format; help-tree.test.ts fails if it lacks a verb. `-w` comes first, so that it is not behind a `--`. */
+/** Every command in every format, as help-tree.test.ts checks. `-w` comes first, so that it never follows a `--`. */
 export const EVERY_VERB: Parts = Object.fromEntries(
   FORMATS.map((format, index) => [
     `every verb as ${format}`,
@@ -38,7 +38,7 @@ function keys(format: FormatName): Step[] {
     "lease list",
     "lease timetolive $LEASE --keys",
     "lease keep-alive $LEASE --once",
-    // etcdctl revokes the lease, and then fails with a dump of Go's.
+    // etcdctl revokes the lease, then fails and prints a Go struct.
     format === "protobuf"
       ? { line: "lease revoke $LEASE", differs: "tools", same: (text) => text.replace(/ \(&\{.*/, "") }
       : "lease revoke $LEASE",
@@ -51,7 +51,7 @@ function keys(format: FormatName): Step[] {
   ];
 }
 
-/** A member's id comes from its URL and the second, and a removed id is never taken again. So each round has its own URLs. */
+/** A member ID derives from the URL and the time in seconds, and cannot be reused. So each round uses its own URL. */
 function cluster(round: number): Step[] {
   return [
     "endpoint health",
@@ -67,7 +67,7 @@ function cluster(round: number): Step[] {
     "member update $ADDED --peer-urls $PEER6",
     "member promote $ADDED",
     "member remove $ADDED",
-    // logstore has no older version.
+    // logstore has no older version to downgrade to.
     { line: "downgrade validate 3.6", differs: "servers" },
     "downgrade enable 3.5",
     "downgrade cancel",

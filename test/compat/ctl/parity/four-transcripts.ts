@@ -1,4 +1,4 @@
-// Both tools go through the same lines on both servers. The four transcripts must be equal but for ids and times.
+// Runs the same commands with both tools on both servers. The four transcripts must match except for IDs and times.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -9,11 +9,11 @@ import { type FullStep, inFull, type Parts } from "./steps.ts";
 
 const PEER_URLS = 10;
 
-/** Declares a test for each part. All parts share four stores. */
+/** Declares one test per part. All parts share the same four stores. */
 export function tour(name: string, parts: Parts): void {
   suite(name, () => {
     const sides: Side[] = [];
-    /** Where the stores look for the members that are added. Nobody answers there. */
+    /** Peer URLs for added members. Each closes connections immediately. */
     const peers: Server[] = Array.from({ length: PEER_URLS }, () =>
       createServer((socket) => socket.destroy()),
     );
@@ -33,7 +33,7 @@ export function tour(name: string, parts: Parts): void {
   });
 }
 
-/** Each side is compared with the first: etcdctl on etcd. */
+/** Compares each side with the reference, which is etcdctl on etcd unless the step sets `differs`. */
 async function compare(sides: readonly Side[], steps: readonly FullStep[]): Promise<void> {
   const expected = [];
   const actual = [];

@@ -3,7 +3,7 @@ import { inFormats, inHex, type Parts, type Step, wrong } from "./steps.ts";
 
 const txn = (stdin: string, flags = ""): Step => ({ line: `txn ${flags}`, stdin });
 
-/** For stores that are empty. */
+/** Requires empty stores. */
 const KEYS: Parts = {
   put: [
     "put a 1",
@@ -53,14 +53,14 @@ const KEYS: Parts = {
     txn("\n\nput twice 1\ndel twice\n\n"),
     txn(`\n\n${Array.from({ length: 129 }, (_, n) => `put many${n} 1\n`).join("")}\n`),
     txn("\nput with-lease 1 --lease=123\n\n\n"),
-    // logctl goes on to say what is missing.
+    // logctl also explains what is missing.
     { line: "txn", stdin: "\nput a 1\n", same: (text) => text.replace(/^The input ended .*\n/m, "") },
     txn('foo("a") > "0"\n\n\n\n'),
     txn('mod("a") > "q"\n\n\n\n'),
     txn("no comparison\n\n\n\n"),
     txn("\nput\n\n\n"),
   ],
-  // Before any lease: ids that the stores chose are part of what is hashed.
+  // Must run before any lease is granted, because server-chosen lease IDs affect the hash.
   compaction: [
     "compaction 4",
     "compaction 3",
@@ -71,7 +71,7 @@ const KEYS: Parts = {
     "endpoint hashkv -w json",
     "endpoint hashkv --rev 9 -w fields",
     "endpoint hashkv --rev 5",
-    // What the compaction hashed, which both remember.
+    // Both servers keep the hash that was computed during the compaction.
     "endpoint hashkv --rev 8 -w json",
   ],
   watch: [
@@ -163,8 +163,8 @@ const KEYS: Parts = {
     "check perf --load huge",
     "check datascale --load S",
   ),
-  // These come last. How many keys `check perf` writes is a matter of time, and so is when the short lease ends.
-  // A whole run of `check datascale` on each side takes too long. check-run.test.ts compares it.
+  // These run last, because the number of keys that `check perf` writes and the short lease's expiry depend on timing.
+  // A full `check datascale` on each side is too slow, so check-run.test.ts compares it.
   check: [
     "lease grant 0",
     {

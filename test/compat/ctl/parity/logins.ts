@@ -2,7 +2,7 @@ import { inFormats, type Parts, wrong } from "./steps.ts";
 
 const ROOT = "--user root:secret";
 
-/** For stores without users and roles. */
+/** Requires stores without users and roles. */
 export const LOGINS: Parts = {
   "an empty store": [
     ...inFormats("auth status", ["simple", "json"]),
@@ -20,7 +20,7 @@ export const LOGINS: Parts = {
     "role grant-permission simple WRITE b d -w json",
     "role grant-permission simple readwrite p/ --prefix -w fields",
     "role grant-permission simple read x --from-key",
-    // The end of this prefix is no UTF-8.
+    // The range end of this prefix is not valid UTF-8.
     "role grant-permission simple read ÿ --prefix",
     "role grant-permission simple read '' --prefix",
     "role grant-permission simple write ''",

@@ -1,7 +1,7 @@
 import { FIRST_PEER_URL } from "./side.ts";
 import { inFormats, inHex, type Parts, wrong } from "./steps.ts";
 
-/** These leave the stores without a quorum. */
+/** These steps leave the stores without a quorum, so they must run last. */
 export const MEMBERS: Parts = {
   members: [
     "member add two --peer-urls=$PEER7,$PEER8 --learner",
@@ -39,7 +39,7 @@ export const MEMBERS: Parts = {
       "move-leader zz",
     ],
   ),
-  // etcd changes the cluster's version a moment later.
+  // etcd changes the cluster version asynchronously.
   "a downgrade, which only etcd has": ["downgrade enable 3.6", "downgrade cancel"].map((line) => ({
     line,
     differs: "servers",

@@ -1,23 +1,23 @@
-// Takes out of an output what differs between two runs of one tool on one server too: ids, times, addresses, sizes of files.
+// Masks the output that differs even between identical runs: IDs, times, addresses and file sizes.
 
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 
 export interface Own {
-  /** Texts such as the endpoint, by the word that stands for them. */
+  /** Values such as the endpoint, keyed by their placeholder. */
   readonly texts: Readonly<Record<string, string>>;
-  /** Of leases and added members, in the order in which the store chose them. */
+  /** IDs of leases and added members, in the order in which the store assigned them. */
   readonly ids: readonly bigint[];
 }
 
 const DURATION = String.raw`[\d.]+(?:ns|\xc2?\xb5s|ms|s)\b`;
 const SIZE = String.raw`[\d.]+ [kMG]?B`;
-/** Between two cells of a row, in `simple` and in `table`. */
+/** The cell separator of the `simple` and `table` formats. */
 const CELL = String.raw`(?:,| \xe2\x94\x82) +`;
 
 const RULES: readonly (readonly [RegExp, string])[] = [
   [new RegExp(`(took |took = |"took":"|"Took" : |true${CELL})${DURATION}`, "g"), "$1<time>"],
   [/(remaining\(|"ttl":|"TTL" : (?=\d+\n"GrantedTTL"))\d+/g, "$1<time>"],
-  // etcd begins in its second term, and its log begins with entries about itself.
+  // etcd starts in term 2, and its log starts with internal entries.
   [/("(?:raft_?term|raftIndex|raftAppliedIndex)" ?: ?)\d+/gi, "$1<raft>"],
   [/(1:\d{16,} 2:\d+(?: 3:\d+)? 4:)\d+/g, "$1<raft>"],
   [new RegExp(String.raw`(false${CELL})\d+${CELL}\d+${CELL}\d+`, "g"), "$1<raft>"],
@@ -31,18 +31,18 @@ export function sameText(text: string, { texts, ids }: Own): string {
   let same = text;
   for (const [word, own] of Object.entries(texts)) same = same.replaceAll(own, word);
   for (const [index, id] of ids.entries()) {
-    // An id with fewer digits has a zero or a blank before it.
+    // A shorter ID is padded with zeros or spaces.
     same = same
       .replaceAll(new RegExp(`0*${id.toString(16)}|${id}`, "g"), `<id ${index}>`)
       .replace(/ +<id/g, " <id");
   }
   for (const [pattern, replacement] of RULES) same = same.replaceAll(pattern, replacement);
-  // A table is as wide as what is in it.
+  // Column widths depend on the masked values.
   const isWidthOwn = same.startsWith("\xe2\x94") && /<(?:id|time|size)/.test(same);
   return isWidthOwn ? same.replace(/(?:\xe2\x94\x80| )+/g, " ") : same;
 }
 
-/** Each field of a protobuf message with its number, in the order of the bytes. What is no message stays as it is. */
+/** Renders a protobuf message as numbered fields in wire order. Other input is returned unchanged. */
 export function protobufText(bytes: string): string {
   if (/^[ -~]*$/.test(bytes) || /^[A-Za-z][ -~]{8}/.test(bytes)) return bytes;
   const reader = new BinaryReader(Buffer.from(bytes, "latin1"));

@@ -9,9 +9,9 @@ import { protobufText, sameText } from "./same-text.ts";
 import type { FullStep } from "./steps.ts";
 import { type Output, TOOLS } from "./tools.ts";
 
-/** The same on all sides, so that ids are too. Nobody connects to it. */
+/** The same on all sides, so that member and cluster IDs match. It is never dialed. */
 export const FIRST_PEER_URL = "http://store.example:2380";
-/** With it the first member's id is so small that it stands before any that is added. So lists have one order. */
+/** Chosen to give the first member a very small ID, so that it always sorts first in member lists. */
 const TOKEN = "tour-984834";
 const FIRST_ID = memberId([FIRST_PEER_URL], TOKEN);
 const FLAGS = [
@@ -26,15 +26,15 @@ const CALL = { signal: new AbortController().signal };
 export interface SideOptions {
   readonly tool: keyof typeof TOOLS;
   readonly server: "etcd" | "logstore";
-  /** `$PEER1` is the first. */
+  /** Substituted for `$PEER1`, `$PEER2` and so on. */
   readonly peerUrls: readonly string[];
 }
 
-/** One tool on a store of its own. */
+/** One tool with its own store. */
 export class Side implements AsyncDisposable {
   readonly options: SideOptions;
   readonly #store: RunningStore;
-  /** The tour's own look at the store. */
+  /** For inspecting the store independently of the tool. */
   readonly #client: StoreClient;
   readonly #file = path.join(temporaryFolder("tour"), "file");
   readonly #ids: bigint[] = [];
@@ -55,7 +55,7 @@ export class Side implements AsyncDisposable {
     );
   }
 
-  /** What the step prints, without ids and times. */
+  /** Runs the step and returns its output, with IDs and times masked. */
   async run(step: FullStep): Promise<Output> {
     const output = await this.#runInAnyFormat(step);
     await this.#learnIds(step, output);
@@ -81,8 +81,8 @@ export class Side implements AsyncDisposable {
   }
 
   /**
-   * logctl refuses a format before it asks the store, and etcdctl after. So logctl runs the line again in `simple`, to keep the
-   * stores alike. If that fails, its failure is the one that etcdctl has met.
+   * logctl rejects an unsupported format before it sends the request, etcdctl afterwards. To keep the stores in sync,
+   * logctl repeats the command with `-w simple`. If that fails, etcdctl has hit the same error.
    */
   async #runInAnyFormat(step: FullStep): Promise<Output> {
     const output = await this.#runOnce(step);
@@ -100,7 +100,7 @@ export class Side implements AsyncDisposable {
       args: splitWords(await this.#filled(line)),
       stdin: await this.#filled(stdin),
       env: {
-        // etcdctl refuses a variable beside its flag.
+        // etcdctl rejects a variable that is also set by a flag.
         ...(line.includes("--endpoints") ? {} : { ETCDCTL_ENDPOINTS: this.#store.endpoint }),
         ETCDCTL_COMMAND_TIMEOUT: "60s",
         ETCDCTL_DIAL_TIMEOUT: "60s",
@@ -132,7 +132,7 @@ export class Side implements AsyncDisposable {
       .replaceAll(/\$PEER(\d+)/g, (word, number) => this.options.peerUrls[number - 1] ?? assert.fail(word));
   }
 
-  /** Some formats do not print a new id, so the store is asked. The lease of a lock is gone by now, and is read from its key. */
+  /** Some formats omit a new ID, so it is read from the store. A lock's lease is already gone and is parsed from its key. */
   async #learnIds({ line }: FullStep, { stdout }: Output): Promise<void> {
     const learn = (kind: "lease" | "member", ids: readonly bigint[]): void => {
       for (const id of ids.filter((one) => one !== FIRST_ID && !this.#ids.includes(one))) {

@@ -4,7 +4,7 @@ import { Interrupted } from "../../../../ctl/errors.ts";
 import { etcdProgram } from "../../../support/etcd/etcd.ts";
 import { logctl } from "../../../unit/ctl/run-logctl.ts";
 
-/** `stdout` has a character for each byte. */
+/** `stdout` is decoded as latin1, one character per byte. */
 export interface Output {
   readonly code: number | null;
   readonly stdout: string;
@@ -15,20 +15,20 @@ export interface Call {
   readonly args: readonly string[];
   readonly stdin: string;
   readonly env: Readonly<Record<string, string>>;
-  /** Aborted: the command gets SIGINT. */
+  /** Aborting it sends SIGINT to the command. */
   readonly interrupt: AbortSignal;
   readonly onOut: (soFar: string) => void;
 }
 
 const RUN_MS_MAX = 240_000;
-/** logctl's exit code for each of etcdctl's. It has 1 for a failure, and 2 for wrong usage. */
+/** Maps etcdctl's exit codes to logctl's, which are 1 for a failure and 2 for a usage error. */
 const EXIT_CODES: Readonly<Record<number, number>> = { 2: 1, 3: 2, 4: 2, 5: 1, 128: 2 };
 
-/** The two tools. Exit codes are those of logctl. */
+/** Both runners return logctl's exit codes. */
 export const TOOLS = { etcdctl: runEtcdctl, logctl: runLogctl } as const;
 
 async function runEtcdctl({ args, stdin, env, interrupt, onOut }: Call): Promise<Output> {
-  // With one thread it starts faster.
+  // etcdctl starts faster with one thread.
   const options = {
     env: { ...process.env, GOMAXPROCS: "1", ...env },
     timeout: RUN_MS_MAX,
@@ -43,15 +43,15 @@ async function runEtcdctl({ args, stdin, env, interrupt, onOut }: Call): Promise
   child.stderr.setEncoding("utf8").on("data", (text: string) => {
     stderr += text;
   });
-  // A command that does not read its input closes the pipe.
+  // Ignore EPIPE from a command that does not read stdin.
   child.stdin.on("error", () => undefined).end(stdin);
   interrupt.addEventListener("abort", () => child.kill("SIGINT"));
   const [code, signal] = await once(child, "close");
   return {
-    // A verb without an end of its own dies of the signal. logctl ends it with 0.
+    // etcdctl dies of SIGINT in some blocking commands, where logctl exits with 0.
     code: signal === "SIGINT" ? 0 : (EXIT_CODES[code] ?? code),
     stdout,
-    // etcdctl logs as JSON, lets stty complain of an input that is no terminal, and draws a bar into a pipe too.
+    // Drop etcdctl's progress bar, its JSON logs, and stty's complaint that stdin is not a terminal.
     stderr: stderr.replace(/\r?\d+ \/ \d+ \[.*?(?:\n|$)/gs, "").replace(/^(?:\{.*\}|stty: .*)\n/gm, ""),
   };
 }
