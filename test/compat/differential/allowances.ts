@@ -20,9 +20,9 @@ import type { Both } from "./stores.ts";
 
 export interface CallContext {
   readonly method: Method;
-  /** Its fields. Undefined for bytes that are no message, and for several requests. */
+  /** The request's fields. Undefined for a malformed request, and for a stream of requests. */
   readonly request: object | undefined;
-  /** How far apart the two stores may have done the same thing. */
+  /** How far apart in time the two stores may have handled the same request. */
   readonly skewSeconds: number;
   readonly hasExtendedLeases: () => boolean;
   readonly note: (name: Explained) => void;
@@ -30,7 +30,7 @@ export interface CallContext {
 
 const NO_MESSAGE = "grpc: error unmarshalling request";
 const TOO_LARGE = /^(?:grpc: r|R)eceived message larger than max \((\d+) vs\.? (\d+)\)$/;
-/** What a new etcd says until it has written down its version. */
+/** What a new etcd reports until it has persisted its storage version. */
 const EARLY_STORAGE_VERSIONS: ReadonlySet<string> = new Set(["", "3.5.0", "3.6.0"]);
 const textsOf = (...errors: (readonly [number, string])[]) => new Set(errors.map(([, text]) => text));
 const CALLER_ERRORS = textsOf(
@@ -38,7 +38,7 @@ const CALLER_ERRORS = textsOf(
   AUTH_ERRORS.InvalidAuthToken,
   AUTH_ERRORS.PermissionDenied,
 );
-/** What etcd finds before it looks at the caller. */
+/** Errors that etcd detects before it authenticates the caller. */
 const EARLY_ERRORS = textsOf(
   STORE_ERRORS.EmptyKey,
   STORE_ERRORS.ValueProvided,
@@ -56,7 +56,7 @@ const EARLY_ERRORS = textsOf(
   [0, "RangeStream does not support revision filters"],
 );
 
-/** Gives the two answers without what explained.ts lets differ. */
+/** Normalizes both results by removing the differences that explained.ts allows. */
 export function comparable(results: Both<CallResult>, context: CallContext): Both<CallResult> {
   const { method, note, skewSeconds } = context;
   const [etcd, ours] = [normalized(results[0], context), normalized(results[1], context)];
@@ -90,7 +90,7 @@ const NORMALIZED_AS: Partial<Record<Method, Explained>> = {
 };
 const KEY_METHODS: ReadonlySet<Method> = new Set(["Range", "RangeStream", "Put", "DeleteRange", "Txn"]);
 
-/** Why only our store has refused a call, or has refused it for another reason. Nothing was written in either. */
+/** Explains why only logstore rejected a call, or gave a different error. Neither store has written anything. */
 function explainRejection(
   [etcd, ours]: Both<CallResult>,
   { method, request }: CallContext,
@@ -100,12 +100,12 @@ function explainRejection(
     const isRead = method === "Range" || method === "RangeStream" || (txn !== undefined && isReadOnly(txn));
     return isRead ? "reads under CORRUPT" : undefined;
   }
-  // The rights to keys are checked as late as in etcd.
+  // Key permissions are checked at the same point as in etcd.
   const isAboutKeys = ours.text === AUTH_ERRORS.PermissionDenied[1] && KEY_METHODS.has(method);
   if (isAboutKeys && etcd.text === STORE_ERRORS.Corrupt[1] && txn !== undefined && isReadOnly(txn))
     return "nested read";
   if (!CALLER_ERRORS.has(ours.text) || isAboutKeys) return undefined;
-  // etcd lets each caller ask for its own user, and the name of a stranger is empty.
+  // etcd lets any caller get its own user, and an unauthenticated caller's name is empty.
   const isEmptyUser = method === "UserGet" && Reflect.get(request ?? {}, "name") === "";
   const needsNoPermission = isEmptyUser || (txn !== undefined && namesNoKey(txn));
   return EARLY_ERRORS.has(etcd.text) || needsNoPermission ? "login first" : undefined;
@@ -116,7 +116,7 @@ function namesNoKey({ compare, success, failure }: TxnRequest): boolean {
   return compare.length === 0 && success.every(isEmpty) && failure.every(isEmpty);
 }
 
-/** Of the term, only its presence is compared. */
+/** Terms differ between runs, so compare only whether one is set. */
 export function normalizeTerm({ header }: { readonly header?: ResponseHeader | undefined }): void {
   if (header !== undefined) header.raftTerm = Math.sign(header.raftTerm);
 }
@@ -155,7 +155,7 @@ function normalizedMessage(message: object, { method, request }: CallContext): o
       const { dbSize, dbSizeInUse, raftIndex, raftAppliedIndex, raftTerm, ...rest } =
         message as StatusResponse;
       const own = [dbSize, dbSizeInUse, raftIndex, raftAppliedIndex, raftTerm].map(Math.sign);
-      // Go's protobuf library puts one or two spaces between fields, by a hash of the program.
+      // Go's protobuf library prints one or two spaces between fields, depending on a hash of the binary.
       return { ...rest, own, errors: rest.errors.map((text) => text.replaceAll("  ", " ")).sort() };
     }
     default:
@@ -163,7 +163,7 @@ function normalizedMessage(message: object, { method, request }: CallContext): o
   }
 }
 
-/** A piece before the last one must have keys and nothing else. If it has more, the pieces are compared as they are. */
+/** Merges the chunks of a range stream. If any but the last has more than keys, they are compared unmerged. */
 function joined(pieces: readonly RangeStreamResponse[]): object[] {
   const ranges = pieces.map(({ rangeResponse }) => rangeResponse);
   const isPlain = ranges

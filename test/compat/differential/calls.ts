@@ -15,7 +15,7 @@ export const LARGE_VALUE_BYTES = 10_000;
 const NO_TOKENS: Tokens = [undefined, undefined];
 const NEVER_ISSUED: Tokens = ["unknown.1", "unknown.1"];
 
-/** The fields of requests that tell what has become of logins and history. */
+/** The request fields that are needed to track auth state and history. */
 interface KnownFields {
   readonly name?: string;
   readonly password?: string;
@@ -24,16 +24,16 @@ interface KnownFields {
   readonly value?: Buffer;
 }
 
-/** Makes each call on both stores at once and compares the answers. It knows what a client would: revisions, passwords, tokens. */
+/** Sends each call to both stores and compares the results. Tracks revisions, passwords and tokens as a client would. */
 export class Calls implements Revisions {
   readonly stores: Stores;
   readonly tally: Tally;
   revision = 1;
   compactRevision = -1;
-  /** Of the last put of a large value. */
+  /** Revision of the last put of a large value. */
   largeValueRevision = 0;
   isAuthEnabled = false;
-  /** Of the slowest operation so far. */
+  /** Duration of the slowest operation so far. */
   slowestMs = 0;
   readonly #passwords = new Map<string, string>();
   readonly #withoutPassword = new Set<string>();
@@ -47,7 +47,7 @@ export class Calls implements Revisions {
 
   readonly note = (name: Explained): void => count(this.tally.explained, name);
 
-  /** Throws Difference. A refusal that both give is an answer. */
+  /** Throws Difference on a mismatch. An error that both stores return is a normal result. */
   async call<Message>(as: Caller, method: Method, request: object): Promise<Both<CallResult<Message>>> {
     const results = await this.send(as, method, [encodeRequest(method, request)], request);
     if (results[0].code === GRPC_CODE.ok) this.#learn(method, request, results);
@@ -87,7 +87,7 @@ export class Calls implements Revisions {
     ]);
   }
 
-  /** Logs the caller in if that is needed, and if its password is known. */
+  /** Authenticates the caller first, if that is required and its password is known. */
   async tokensOf(as: Caller): Promise<Tokens> {
     if (as === "stale") return this.#staleTokens;
     const password = this.#passwords.get(as);
@@ -96,7 +96,7 @@ export class Calls implements Revisions {
     return this.#tokens.get(as) ?? NO_TOKENS;
   }
 
-  /** Whether a token outlives a kill depends on how much of the log a store reads again. */
+  /** Whether a token survives a kill depends on how much of its log a store replays. */
   forgetTokens(): void {
     this.#tokens.clear();
     this.#staleTokens = NEVER_ISSUED;

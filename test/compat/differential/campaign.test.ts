@@ -6,13 +6,13 @@ import type { Operation } from "./operations.ts";
 import { shrink } from "./shrink.ts";
 import { emptyTally, operationsIn } from "./tally.ts";
 
-test("generate() gives the same operations for the same seed and round, and others for others", () => {
+test("generate() is deterministic for a seed and round, and varies with both", () => {
   const of = (seed: number, round: number, count = 50) => JSON.stringify(generate({ seed, round, count }));
   assert.equal(of(1, 0), JSON.stringify(generate({ seed: 1, round: 0, count: 80 }).slice(0, 50)));
   assert.equal(new Set([of(1, 0), of(1, 1), of(2, 0)]).size, 3);
 });
 
-test("playRounds() stops at a failure, and goes on from saved progress with the rounds that are missing", async () => {
+test("runRounds() stops at a failure, and resumes the missing rounds from saved progress", async () => {
   const roundSizes: number[] = [];
   const run = async (operations: readonly Operation[]) => {
     roundSizes.push(operations.length);

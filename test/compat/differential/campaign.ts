@@ -7,11 +7,11 @@ import { type Failure, runRound } from "./round.ts";
 import { shrink } from "./shrink.ts";
 import { addTally, emptyTally, type Tally } from "./tally.ts";
 
-/** Where the progress of a long run and the cases of failures are kept. */
+/** Holds the progress of long runs and the shrunk failing cases. */
 export const FOLDER = path.resolve(import.meta.dirname, "../../../.cache/differential");
 const SHOWN_OPERATIONS_MAX = 12;
 
-/** How far a run is. It is plain JSON. */
+/** The progress of a run, as plain JSON. */
 export interface Progress {
   readonly seed: number;
   readonly operations: number;
@@ -22,7 +22,7 @@ export interface Progress {
 export interface FailedRound {
   readonly seed: number;
   readonly round: number;
-  /** Up to the one at which the failure showed. */
+  /** Up to and including the one that failed. */
   readonly operations: readonly Operation[];
   readonly failure: Failure;
 }
@@ -32,8 +32,8 @@ export function initialProgress(options: Pick<Progress, "seed" | "operations">):
 }
 
 /**
- * Plays the rounds that `progress` does not have yet, and enters each that passes. Several run at one time, because each waits
- * much. After a failure no further one begins.
+ * Runs the rounds that are missing from `progress`, and records each that passes. Rounds mostly wait, so several run in
+ * parallel. No new round starts after a failure.
  */
 export async function runRounds(
   progress: Progress,
@@ -77,7 +77,7 @@ export function failureText({ seed, round, failure, operations }: FailedRound): 
   ].join("\n");
 }
 
-/** Shrinks a failure, and writes the operations that are left into a file in `folder`. */
+/** Shrinks a failure and writes the remaining operations to a file in `folder`. */
 export async function shrinkToFile(
   { seed, round, failure, operations }: FailedRound,
   options: { readonly triesMax: number; readonly folder: string; readonly fault?: Fault },

@@ -7,7 +7,7 @@ import { decodeResponse, type Method, pathOf } from "./methods.ts";
 const PREFIX_BYTES = 5;
 const NO_STATUS = { code: GRPC_CODE.unavailable, text: "the stream or the connection broke" };
 
-/** All that a call gives. */
+/** The status and all response messages of a call. */
 export interface CallResult<Message = object> {
   code: number;
   text: string;
@@ -15,25 +15,25 @@ export interface CallResult<Message = object> {
 }
 
 export interface OpenCall {
-  /** Never rejects: a lost connection is an answer too. */
+  /** Never rejects: a lost connection resolves as UNAVAILABLE. */
   readonly ended: Promise<Pick<CallResult, "code" | "text">>;
   send(message: Buffer): void;
-  /** Sends the last messages, one at least. */
+  /** Sends the last messages and half-closes the stream. `messages` must not be empty. */
   end(messages: readonly Buffer[]): void;
   cancel(): void;
 }
 
-/** A deliberate fault, for the tests of the comparison. It changes what our store gets, or what it has answered. */
+/** Tampers with logstore's requests or responses, to test that the comparison detects it. */
 export interface Fault {
   readonly request?: (method: Method, bytes: Buffer) => Buffer;
   readonly response?: (method: Method, message: object) => void;
 }
 
-/** Calls of gRPC to one store, without retries. */
+/** gRPC calls to one store, without retries. */
 export class Connection {
   readonly #client: Http2Client;
   readonly #fault: Fault;
-  /** Packed, by method and token. */
+  /** HPACK-encoded header blocks, by method and token. */
   readonly #headers = new Map<string, Buffer>();
 
   constructor(endpoint: string, fault: Fault = {}) {

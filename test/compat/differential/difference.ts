@@ -1,10 +1,10 @@
 import { inspect } from "node:util";
 import type { Both } from "./stores.ts";
 
-/** The two stores did not do the same. */
+/** The two stores behaved differently. */
 export class Difference extends Error {
   override readonly name = "Difference";
-  /** The call and the field, without positions in lists. Shrinking keeps it. */
+  /** The call and the field path, without array indexes. Shrinking preserves it. */
   readonly signature: string;
 
   constructor(signature: string, [etcd, ours]: Both<unknown>) {
@@ -13,13 +13,13 @@ export class Difference extends Error {
   }
 }
 
-/** Compares every field, and throws Difference. */
+/** Compares deeply, and throws Difference on a mismatch. */
 export function assertSame(what: string, both: Both<unknown>): void {
   const path = pathOfDifference(...both);
   if (path !== undefined) throw new Difference(what + path, both);
 }
 
-/** Undefined: they are the same. */
+/** Returns undefined if the values are equal. */
 export function pathOfDifference(a: unknown, b: unknown): string | undefined {
   if (a === b) return undefined;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return "";
@@ -33,7 +33,7 @@ export function pathOfDifference(a: unknown, b: unknown): string | undefined {
   return undefined;
 }
 
-/** Fields with their default are left out, as on the wire. */
+/** Omits fields with default values, as protobuf does on the wire. */
 function shown(value: unknown): string {
   const plain = (one: unknown): unknown => {
     if (Buffer.isBuffer(one)) return one.toString("latin1");

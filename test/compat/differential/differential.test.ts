@@ -5,11 +5,11 @@ import { FOLDER, failureText, initialProgress, runRounds, shrinkToFile } from ".
 import { operationsIn, tallyText } from "./tally.ts";
 
 const OPERATIONS = 20_000;
-/** Always the same, so that a failure comes from a change. The long run tries others. */
+/** Fixed, so that a new failure points to a code change. The soak run tries other seeds. */
 const SEED = Number(process.env.TEST_SEED ?? 1);
 const SHRINK_TRIES_MAX = 25;
 
-/** A part of the text of each. */
+/** Substrings of the errors that the run must trigger. */
 const ERRORS = [
   "key is not provided",
   "key not found",
@@ -45,11 +45,11 @@ const SEEN = [
   "start after a kill",
 ];
 
-test(`our store and etcd give the same answers, events and hashes in ${OPERATIONS} operations`, async (t) => {
+test(`logstore and etcd return the same responses, events and hashes for ${OPERATIONS} operations`, async (t) => {
   const progress = initialProgress({ seed: SEED, operations: OPERATIONS });
   const [failed] = await runRounds(progress, { parallel: 1 });
   if (failed !== undefined) {
-    // Shrinking may take longer than a test is allowed to.
+    // Print first, because shrinking may exceed the test timeout.
     console.error(failureText(failed));
     const { text } = await shrinkToFile(failed, { triesMax: SHRINK_TRIES_MAX, folder: FOLDER });
     assert.fail(`${failureText(failed)}\n${text}`);

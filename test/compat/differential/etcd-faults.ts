@@ -1,10 +1,10 @@
 import type { PutRequest, RangeRequest, TxnRequest } from "../../../store/proto/gen/rpc.ts";
 
-// Requests for which etcd can't be the judge. explained.ts has the reasons.
+// Detects requests for which etcd is not a usable oracle. See explained.ts for the reasons.
 
 /**
- * etcd's check for keys that are written twice overlooks a delete without an end. A put of such a key crashes etcd
- * if it keeps value or lease. Otherwise a compaction at that revision loses its record, and the next read crashes.
+ * etcd's duplicate-key check misses an open-ended delete. A put inside that range crashes etcd if it uses ignore_value
+ * or ignore_lease. Otherwise a compaction at that revision drops the put, and the next read crashes.
  */
 export function mayCrashEtcd(txn: Partial<TxnRequest>): boolean {
   const parts = partsOf(txn) as { $case?: string; value?: unknown }[];
@@ -15,7 +15,7 @@ export function mayCrashEtcd(txn: Partial<TxnRequest>): boolean {
   );
 }
 
-/** A target without an order passes etcd's check, and is sorted all the same. */
+/** A sort target without an order passes etcd's validation, but the result is sorted anyway. */
 export function hasSortTargetWithoutOrder({ sortOrder = 0, sortTarget = 0 }: Partial<RangeRequest>): boolean {
   return sortOrder === 0 && sortTarget !== 0;
 }
@@ -35,7 +35,7 @@ function isOpenEnd(rangeEnd: Buffer | undefined): boolean {
   return rangeEnd?.length === 1 && rangeEnd[0] === 0;
 }
 
-/** A message, and all messages and lists in it. */
+/** A message and, recursively, all messages and arrays in it. */
 function partsOf(value: unknown): object[] {
   if (typeof value !== "object" || value === null || Buffer.isBuffer(value)) return [];
   return [value, ...Object.values(value).flatMap(partsOf)];

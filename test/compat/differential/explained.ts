@@ -1,6 +1,6 @@
 /**
- * The one table of the differences that stay, each with its reason. The code that lets one pass counts it under its name, so a
- * search for the name finds that code.
+ * All accepted differences between logstore and etcd, each with its reason. Search for a name to find the code that
+ * tolerates and counts the difference.
  */
 export const EXPLAINED = {
   "own numbers":

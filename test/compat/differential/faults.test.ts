@@ -12,7 +12,7 @@ import { runRound } from "./round.ts";
 
 const call = (method: Method, request: object): Operation => ({ kind: "call", as: "root", method, request });
 
-test("playRound() finds a wrong value that no answer shows, by the hash", async () => {
+test("runRound() detects by HashKV a wrong value that no response shows", async () => {
   const fault: Fault = {
     request: (method, bytes) =>
       method === "Put"
@@ -24,7 +24,7 @@ test("playRound() finds a wrong value that no answer shows, by the hash", async 
   assert.equal(failure?.signature, "HashKV.messages.hash");
 });
 
-test("playRound() finds a watch that loses the last event of a revision", async () => {
+test("runRound() detects a watch that drops the last event of a revision", async () => {
   const fault: Fault = {
     response: (method, message) => {
       if (method === "Watch" && (message as WatchResponse).events.length > 1)
@@ -35,7 +35,7 @@ test("playRound() finds a watch that loses the last event of a revision", async 
   assert.equal(failure?.signature, "Watch.events.length");
 });
 
-test("a wrong field is named with its seed, and shrinks into a file", async () => {
+test("a wrong field is reported with its seed, and the case is shrunk into a file", async () => {
   const fault: Fault = {
     response: (method, message) => {
       if (method === "Range") for (const kv of (message as RangeResponse).kvs) kv.version += 1;

@@ -6,10 +6,10 @@ import { mostly, weighted } from "./weights.ts";
 
 type Steps = fc.Arbitrary<readonly Operation[]>;
 
-/** A longer round makes a failure dearer to shrink. A shorter one spends more time on starting the stores. */
+/** Longer rounds are slower to shrink. Shorter ones spend more of their time starting stores. */
 export const ROUND_OPERATIONS = 20_000;
 
-/** The operations of one round. The same arguments give the same ones, and a smaller `count` gives their beginning. */
+/** Generates the operations of one round. It is deterministic, and a smaller `count` gives a prefix. */
 export function generate(options: {
   readonly seed: number;
   readonly round: number;
@@ -25,7 +25,7 @@ export function generate(options: {
   return operations.slice(0, count);
 }
 
-/** Each round has both kinds. They are close together, because a new process of ours is slow until V8 has compiled it. */
+/** Each round has one restart and one kill, close together because logstore is slow until V8 has warmed up. */
 const RESTARTS = fc.record({
   at: fc.integer({ min: 1, max: ROUND_OPERATIONS - 300 }),
   gap: fc.integer({ min: 1, max: 200 }),
@@ -51,7 +51,7 @@ const one = (operation: fc.Arbitrary<Operation>): Steps => operation.map((step) 
 const watch = (request: fc.Arbitrary<object>) =>
   fc.record({ kind: fc.constant("watch"), as: watcher, request });
 
-/** What an operator does to require logins. Single operations seldom get there, and the users would have no rights. */
+/** The steps to enable auth. Random operations rarely get there, and would leave the users without permissions. */
 const ENABLE_AUTH: readonly Operation[] = [
   ...["root", "alice", "bob"].map((name) => asRoot("UserAdd", { name, password: "one" })),
   ...["left", "right"].map((name) => asRoot("RoleAdd", { name })),
@@ -62,7 +62,7 @@ const ENABLE_AUTH: readonly Operation[] = [
   asRoot("AuthEnable", {}),
 ];
 
-/** One revision whose events are larger than a response, with a watcher that takes fragments and one that does not. */
+/** One revision whose events exceed the response size, watched with and without fragmentation. */
 const LARGE_REVISION: readonly Operation[] = [
   ...[true, false].map(
     (fragment): Operation => ({
@@ -90,7 +90,7 @@ const malformed = fc.record({
 
 const { user, role } = requests;
 
-/** Of about 10,000 steps. Those that make a store wait are rare: a wrong password, a watch from the past. */
+/** Weights add up to about 10,000. Slow steps are rare: a wrong password, or a watch from a past revision. */
 const STEPS: Steps = weighted<readonly Operation[]>(
   [1900, call("Range", requests.range)],
   [400, call("RangeStream", requests.streamedRange)],

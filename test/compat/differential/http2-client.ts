@@ -17,7 +17,7 @@ import { cancel, frame, grow, open, setting } from "../../unit/store/http2/clien
 
 export interface StreamListener {
   onData(bytes: Buffer): void;
-  /** With the last headers. It has none if the stream or the connection broke. */
+  /** The trailers are empty if the stream was reset or the connection broke. */
   onEnd(trailers: ReadonlyMap<string, string>): void;
 }
 
@@ -25,13 +25,13 @@ interface Stream {
   readonly listener: StreamListener;
   unsent: Buffer;
   endsAfterUnsent: boolean;
-  /** What it may send beyond the server's initial window. */
+  /** The stream's send window, relative to the server's initial window size. */
   creditBytes: number;
 }
 
 /**
- * As much of HTTP/2 as the comparison needs. With `node:http2` the client takes more CPU time than both stores together.
- * Its windows are opened once, and no round receives that much. It answers no ping, or etcd would send one for each call.
+ * A minimal HTTP/2 client, because `node:http2` would use more CPU than both stores together. The receive windows are
+ * opened once to the maximum, which no round reaches. PINGs are not acknowledged, or etcd would send one per call.
  */
 export class Http2Client {
   readonly #socket: Socket;
@@ -45,7 +45,7 @@ export class Http2Client {
     const { hostname, port } = new URL(endpoint);
     const reader = new FrameReader();
     const handler = { onFrame: (one: Frame) => this.#take(one) };
-    // The reader is a server's, and expects this first.
+    // FrameReader is the server-side parser, so it expects the client preface first.
     reader.read(PREFACE, handler);
     this.#socket = connect({ host: hostname, port: Number(port), noDelay: true });
     this.#socket.on("data", (chunk: Buffer) => reader.read(chunk, handler));
@@ -59,7 +59,7 @@ export class Http2Client {
     this.#queue(grow(0, WINDOW_BYTES_MAX - DEFAULT_WINDOW_BYTES));
   }
 
-  /** Gives the id of a new stream. `headers` are packed. */
+  /** Opens a stream and returns its ID. `headers` is an HPACK block. */
   open(headers: Buffer, listener: StreamListener): number {
     const id = this.#nextId;
     this.#nextId += 2;
@@ -69,7 +69,7 @@ export class Http2Client {
     return id;
   }
 
-  /** `bytes` are not empty. */
+  /** `bytes` must not be empty. */
   send(id: number, bytes: Buffer, options: { readonly isLast: boolean }): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
@@ -103,7 +103,7 @@ export class Http2Client {
     }
   }
 
-  /** All frames of one turn leave in one write. */
+  /** Coalesces the frames of one event loop turn into one write. */
   #queue(bytes: Buffer): void {
     if (this.#outgoing.push(bytes) > 1) return;
     setImmediate(() => {
@@ -140,7 +140,7 @@ export class Http2Client {
   }
 }
 
-/** HPACK without a dynamic table, which the settings have turned off (RFC 7541 §6). */
+/** Decodes HPACK without a dynamic table, which our SETTINGS disable (RFC 7541 §6). */
 function decodeHeaders(block: Buffer): Map<string, string> {
   let at = 0;
   const integer = (bits: number) => {

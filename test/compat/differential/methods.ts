@@ -18,7 +18,7 @@ const SERVICES = [
 
 type NamesOf<Service> = Service extends { methods: Record<string, { name: infer Name }> } ? Name : never;
 
-/** "Put". No two services have a method of the same name. */
+/** For example "Put". Method names are unique across the services. */
 export type Method = NamesOf<(typeof SERVICES)[number]>;
 
 interface MessageType {
@@ -46,7 +46,7 @@ export function pathOf(method: Method): string {
   return METHODS[method].path;
 }
 
-/** Fields that are left out have their defaults. */
+/** Omitted fields get their defaults. */
 export function encodeRequest(method: Method, fields: object): Buffer {
   const { requestType } = METHODS[method];
   return requestType.encode(requestType.fromPartial(fields as never) as never).finish();

@@ -1,32 +1,32 @@
 import type { Method } from "./methods.ts";
 
-/** `stale` has the last token that ended, or one that never was. `nobody` has none. */
+/** `stale` sends the last invalidated token, or one that was never issued. `nobody` sends no token. */
 export type Caller = "root" | "alice" | "bob" | "nobody" | "stale";
 
 /**
- * One step of a round. It is plain JSON and names no absolute revision, so any part of a round can be played by itself.
- * Texts in a request stand for what JSON does not have: see {@link resolve}.
+ * One step of a round. It is plain JSON with only relative revisions, so any subset of a round can be replayed. Values
+ * that JSON cannot express are encoded as strings: see {@link resolve}.
  */
 export type Operation =
   | { readonly kind: "call"; readonly as: Caller; readonly method: Method; readonly request: object }
-  /** The bytes are latin1, and no message. */
+  /** `bytes` is invalid protobuf, as latin1. */
   | { readonly kind: "malformed"; readonly as: Caller; readonly method: Method; readonly bytes: string }
   | { readonly kind: "keepAlive"; readonly as: Caller; readonly requests: readonly object[] }
   | { readonly kind: "watch"; readonly as: Caller; readonly request: object }
-  /** `nth` counts the open watches of the caller's stream. Beyond them it is an id that the stream does not have. */
+  /** `nth` indexes the open watches of the caller's stream. If it is out of range, an unknown ID is sent. */
   | { readonly kind: "cancel"; readonly as: Caller; readonly nth: number }
   | { readonly kind: "progress" | "closeStream"; readonly as: Caller }
   | { readonly kind: "disarm" | "restart" | "kill" };
 
 export interface Revisions {
   readonly revision: number;
-  /** -1: there was no compaction. */
+  /** -1 before the first compaction. */
   readonly compactRevision: number;
 }
 
 /**
- * Puts values in the place of these texts:
- * `b:ab` bytes (latin1), `x:900` so many bytes, `i:7` a bigint, `r:-2` from the newest revision, `c:1` from the compacted one.
+ * Replaces placeholder strings with values: `b:ab` is bytes (latin1), `x:900` is 900 filler bytes, `i:7` is a bigint,
+ * `r:-2` is relative to the current revision, and `c:1` is relative to the compacted revision.
  */
 export function resolve(value: unknown, at: Revisions): unknown {
   if (typeof value === "string") return value[1] === ":" ? resolveText(value, at) : value;

@@ -10,7 +10,7 @@ const QUOTA_BYTES = 2 * 1024 * 1024;
 const FULL = "etcdserver: mvcc: database space exceeded";
 const key = Buffer.from("key");
 
-/** "Space quota" of etcd's guide to maintenance, and the short cuts that operators try. Gives what they see. */
+/** Follows "Space quota" in etcd's maintenance guide, and common shortcuts. Returns what an operator would see. */
 async function fillAndRecover(connection: Connection, limited: "dbSize" | "dbSizeInUse") {
   const call = (method: Method, request: object = {}) =>
     connection.call(method, [encodeRequest(method, request)], undefined);
@@ -24,7 +24,7 @@ async function fillAndRecover(connection: Connection, limited: "dbSize" | "dbSiz
   const compact = async () =>
     outcome("Compact", { revision: (await status()).header?.revision, physical: true });
   const fill = async () => {
-    // Our store counts what waits for its next commit too. So one alarm does not tell that the file is full.
+    // logstore also counts uncommitted backend writes, so the first alarm does not mean that the file is full.
     await eventually(
       async () => {
         await disarm();
@@ -80,7 +80,7 @@ test("a full store recovers as etcd does, and also without defrag", async () => 
     disarmAlone: [FULL, 1],
     guide: ["ok", "ok", true, FULL, "ok", true],
   };
-  // This is "quota" in explained.ts.
+  // See "quota" in explained.ts.
   assert.deepEqual(etcd, { ...same, withoutDefrag: FULL });
   assert.deepEqual(ours, { ...same, withoutDefrag: "ok" });
 });

@@ -1,16 +1,16 @@
 import fc from "fast-check";
 import { mostly, seldom, weighted } from "./weights.ts";
 
-// The requests of the generator. `resolve()` in operations.ts says what texts such as "b:a" stand for.
+// Request generators. See `resolve()` in operations.ts for placeholders such as "b:a".
 
 export const REQUEST_BYTES_MAX = 100_000;
 export const TXN_OPS_MAX = 12;
-/** A lease with at least this TTL outlives its round. */
+/** A lease with at least this TTL does not expire during a round. */
 export const LASTING_TTL_SECONDS = 50_000;
 
 const bytes = (...texts: string[]) => texts.map((text) => `b:${text}`);
 
-/** Twelve at most: Go's sort keeps the order of equal elements only up to that number. */
+/** At most twelve, because Go's sort is stable only up to that length. */
 export const KEYS = bytes(
   "\0",
   "a",
@@ -30,7 +30,7 @@ export const key = mostly(fc.constantFrom(...KEYS), "b:", 150);
 const value = fc.constantFrom(...bytes("", "1", "2", "10", "\0", "\xff"), "x:200");
 const flag = fc.boolean();
 
-/** One key, a prefix, all keys, or any two ends: those may be equal, or in the wrong order. */
+/** One key, a prefix, all keys, or an arbitrary range, which may be empty or reversed. */
 const span = weighted<object>(
   [8, fc.record({ key })],
   [2, { key: "b:a", rangeEnd: "b:b" }],
@@ -77,7 +77,7 @@ function rangeWith(rareTimes: number): fc.Arbitrary<object> {
 }
 
 export const range = rangeWith(1);
-/** A stream refuses sorting and bounds, so it gets few of them. */
+/** RangeStream rejects sorting and revision filters, so they are rare here. */
 export const streamedRange = rangeWith(6);
 
 export const put = weighted<object>(
@@ -97,7 +97,7 @@ const OPERANDS: readonly (readonly [name: string, fc.Arbitrary<unknown>])[] = [
   ["lease", mostly(lease, "i:0", 1)],
 ];
 
-/** Now and then the operand is missing or of another target, or target or result are none that etcd knows. */
+/** Occasionally the operand is missing or mismatched, or the target or result is an unknown enum value. */
 const compare = fc.oneof(
   ...OPERANDS.map(([name, operand], target) =>
     spanWith({
@@ -158,7 +158,7 @@ function watchFrom(startRevision: fc.Arbitrary<unknown>): fc.Arbitrary<object> {
 export const watchFromNow = watchFrom(weighted<string | number>([14, 0], [5, fromNewest(1, 4)], [1, -1]));
 export const watchFromThePast = watchFrom(mostly(fromNewest(-15, 0), nearCompacted, 1));
 
-/** No unknown action: see "ends etcd" in explained.ts. */
+/** Only known actions: see "ends etcd" in explained.ts. */
 export const alarm = fc.record({
   action: fc.nat(2),
   memberID: fc.constantFrom("i:0", "i:7", "i:18446744073709551615"),
@@ -170,7 +170,7 @@ export const role = weighted([1, "root"], [5, "left"], [5, "right"], [1, "Ünuse
 export const password = fc.constantFrom("one", "two");
 const newPassword = mostly(password, "p".repeat(73), 10);
 
-/** Root always has a password, or a round would be locked out. */
+/** Root always keeps a password, or the round would lock itself out. */
 const otherUser = user.filter((name) => name !== "root");
 
 export const userAdd = mostly<object>(
@@ -185,7 +185,7 @@ export const passwordChange = mostly<object>(
   4,
 );
 
-/** Ranges that touch, overlap and have the same start. Twelve valid ones at most, for the same reason as the keys. */
+/** Adjacent and overlapping ranges, and ranges with the same start. At most twelve valid ones, as for KEYS. */
 const permissionRange = fc.constantFrom(
   ...[
     ["a", ""],

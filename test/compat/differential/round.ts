@@ -20,7 +20,7 @@ import { count, emptyTally, type Tally } from "./tally.ts";
 import { Watches } from "./watches.ts";
 
 const OPERATION_MS_MAX = 90_000;
-/** etcd holds 128 responses for a stream. Beyond them it joins revisions as time has it. */
+/** etcd buffers 128 responses per watch stream. Beyond that, how it batches revisions depends on timing. */
 const WRITES_BETWEEN_COMPARISONS_MAX = 25;
 
 const WRITES: ReadonlySet<Method> = new Set(["Put", "DeleteRange", "Txn", "LeaseRevoke"]);
@@ -31,9 +31,9 @@ const REVOKES_PERMISSIONS: ReadonlySet<Method> = new Set([
 ]);
 
 export interface Failure {
-  /** Of the operation at which it showed. */
+  /** Index of the operation that failed. */
   readonly index: number;
-  /** The same for the same kind of failure. */
+  /** Equal for failures of the same kind. */
   readonly signature: string;
   readonly message: string;
 }
@@ -43,7 +43,7 @@ export interface Outcome {
   readonly failure?: Failure;
 }
 
-/** Plays operations on two new stores, up to the first difference. At the end it compares all keys and their history. */
+/** Runs operations on two new stores until the first difference. Finally compares all keys and their history. */
 export async function runRound(operations: readonly Operation[], fault?: Fault): Promise<Outcome> {
   await using stores = await Stores.start({ fault });
   const tally = emptyTally();
@@ -78,12 +78,12 @@ export async function runRound(operations: readonly Operation[], fault?: Fault):
   }
 }
 
-/** Carries out operations so that nothing in their answers depends on time. */
+/** Sequences the operations so that no response depends on timing. */
 class Round {
   readonly #calls: Calls;
   readonly #watches: Watches;
   #writes = 0;
-  /** The last compaction was answered before its end. `running`: nobody has seen that end yet. */
+  /** A non-physical compaction is acknowledged early. It is `running` until both stores are seen to finish it. */
   #compaction: "physical" | "running" | "finished" = "physical";
 
   constructor(calls: Calls) {
@@ -164,7 +164,7 @@ class Round {
       await this.#watches.catchUp();
       this.#writes += 1;
     }
-    // etcd looks up the value before an event when it sends the event. A compaction may have taken it by then.
+    // etcd looks up prev_kv when it sends an event, and a compaction may have removed it by then.
     if (
       method === "Compact" ||
       REVOKES_PERMISSIONS.has(method) ||
@@ -176,7 +176,7 @@ class Round {
     if (method === "Compact" || method === "HashKV") await this.#finishCompaction();
   }
 
-  /** A store tells the hash that a compaction has made as soon as that compaction has ended. */
+  /** Polls HashKV, which returns the hash computed by a compaction once that compaction has finished. */
   async #finishCompaction(): Promise<void> {
     if (this.#compaction !== "running") return;
     const revision = this.#calls.compactRevision;
@@ -191,7 +191,7 @@ class Round {
     this.#compaction = "finished";
   }
 
-  /** A lease that would run out in the round, or that has another id in each store, goes at once. It has no keys yet. */
+  /** Revokes a new lease that would expire during the round, or whose ID differs between the stores. */
   async #revokeIfTransient(request: object, [etcd, ours]: readonly [CallResult, CallResult]): Promise<void> {
     const leaseOf = ({ messages }: CallResult) => messages[0] as LeaseGrantResponse;
     if (Reflect.get(request, "ID") !== 0n && leaseOf(etcd).TTL >= LASTING_TTL_SECONDS) return;
@@ -199,7 +199,7 @@ class Round {
     await this.#calls.uncompared("root", "LeaseRevoke", [revocation(etcd), revocation(ours)]);
   }
 
-  /** etcd looks only at the first permission that has the same start. */
+  /** etcd checks only the first existing permission with the same start key. */
   async #etcdWouldKeepBoth(request: { name?: string; perm?: Permission }): Promise<boolean> {
     const { name, perm } = request;
     if (perm === undefined) return false;
@@ -208,7 +208,7 @@ class Round {
     return sameStart.findIndex(({ rangeEnd }) => rangeEnd.equals(perm.rangeEnd)) > 0;
   }
 
-  /** As `etcdctl alarm disarm` does it. */
+  /** Equivalent to `etcdctl alarm disarm`. */
   async #disarm(): Promise<void> {
     const [{ messages }] = await this.#calls.call<AlarmResponse>("root", "Alarm", {});
     for (const raised of messages[0]?.alarms ?? [])
@@ -219,7 +219,7 @@ class Round {
     await this.#watches.closeAll();
     await this.#finishCompaction();
     const how = kind === "kill" ? "kill" : "stop";
-    // After a kill our store would do such a compaction again from its log, and remember its hash. Defragment writes it down.
+    // After a kill, logstore would replay the compaction from its WAL and keep its hash. Defragment persists it first.
     if (how === "kill" && this.#compaction !== "physical") await this.#calls.call("root", "Defragment", {});
     await this.#calls.stores.restart(how);
     count(this.#calls.tally.seen, `start after a ${how}`);

@@ -16,7 +16,7 @@ import type { Operation } from "./operations.ts";
 import { runRound } from "./round.ts";
 import { operationsIn, tallyText } from "./tally.ts";
 
-// `npm run soak -- differential`. README.md has the flags.
+// `npm run soak -- differential`. See README.md for the flags.
 const { values } = parseArgs({
   options: {
     operations: { type: "string", default: "100000" },
@@ -28,7 +28,7 @@ const { values } = parseArgs({
   },
 });
 
-// The handlers of "exit" end the stores and remove their folders.
+// The "exit" handlers stop the stores and remove their folders.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 
 const seed = numberOf("seed");

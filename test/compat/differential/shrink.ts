@@ -1,6 +1,6 @@
 /**
- * Gives a part of `steps` that still fails, as short as `triesMax` tries can make it. A try costs the start of two stores, so it
- * takes out long stretches first. fast-check's own shrinking would go through thousands of steps one by one.
+ * Returns the shortest failing subsequence of `steps` that it finds in `triesMax` tries. Each try starts two stores, so
+ * it removes large chunks first. fast-check's shrinker would try thousands of steps one by one.
  */
 export async function shrink<Step>(
   steps: readonly Step[],
@@ -15,7 +15,7 @@ export async function shrink<Step>(
     if (isFailing) shortest = candidate;
     return isFailing;
   };
-  // The cause is most often shortly before the failure.
+  // The cause is usually just before the failure, so try suffixes first.
   for (let length = 1; length < shortest.length && tries < triesMax; length *= 4)
     await isBetter(shortest.slice(-length));
   for (let length = shortest.length; length > 1; ) {

@@ -12,10 +12,10 @@ export type Both<T> = readonly [etcd: T, ours: T];
 
 const CRASH_REPORT_CHARACTERS = 2_000;
 const MEMORY_FOLDER = "/dev/shm";
-/** Each store takes two files of 64 MiB for its log, and a container often has 64 MiB in all. */
+/** Each store preallocates two 64 MiB WAL files, and a container's /dev/shm often has only 64 MiB. */
 const MEMORY_BYTES_MIN = 4 * 1024 ** 3;
 
-/** The URLs make the ids of cluster and member the same on both. Nobody connects to them. */
+/** Equal URLs give both stores the same cluster and member IDs. They are never dialed. */
 const FLAGS = [
   `--initial-advertise-peer-urls=${PEER_URL}`,
   `--initial-cluster=one=${PEER_URL}`,
@@ -28,13 +28,13 @@ const FLAGS = [
   "--auth-token-ttl=86400",
 ];
 
-// etcd inherits these. With one client, its idle threads and its collector would take much of the CPU time.
+// Inherited by etcd. With a single client, its idle threads and GC would waste much of the CPU time.
 process.env.GOMAXPROCS ??= "1";
 process.env.GOGC ??= "400";
 
 interface StoresOptions {
   readonly fault?: Fault | undefined;
-  /** Further ones, for both. */
+  /** Extra flags for both stores. */
   readonly flags?: readonly string[];
 }
 
@@ -44,7 +44,7 @@ interface Server {
   kill(): Promise<unknown>;
 }
 
-/** The real etcd and a logstore. Both begin empty. */
+/** A real etcd and a logstore, both initially empty. */
 export class Stores implements AsyncDisposable {
   readonly #folder: string;
   readonly #options: StoresOptions;
@@ -75,10 +75,10 @@ export class Stores implements AsyncDisposable {
     return this.#connections;
   }
 
-  /** Our store does that when the machine has held it up. */
+  /** logstore extends its leases after its process has stalled. */
   readonly hasExtendedLeases = (): boolean => this.#ourLog().includes("leases are extended");
 
-  /** If etcd has crashed, the beginning of its report. Otherwise it is empty. */
+  /** The start of etcd's panic output, or an empty string if it has not crashed. */
   etcdCrash(): string {
     const log = readFileSync(path.join(this.#folder, "etcd", "etcd.log"), "utf8");
     const at = log.search(/^(?:panic:|fatal error:|\{"level":"(?:panic|fatal)")/m);
@@ -116,7 +116,7 @@ export class Stores implements AsyncDisposable {
         );
       }),
     ] as const;
-    // If one fails, the other one must be known before it can be ended.
+    // Wait for both, so that if one fails the other is registered for cleanup.
     await Promise.allSettled(starts);
     this.#connections = await Promise.all(starts);
   }
@@ -128,7 +128,7 @@ export class Stores implements AsyncDisposable {
   }
 }
 
-/** Our store has no flag that turns its syncs off. In memory they cost nothing. */
+/** logstore has no flag to disable fsync, so use tmpfs if it is large enough. */
 function fastFolder(): string {
   if (!existsSync(MEMORY_FOLDER)) return os.tmpdir();
   const { bavail, bsize } = statfsSync(MEMORY_FOLDER);

@@ -8,7 +8,7 @@ const SECTIONS = {
 
 export type Section = keyof typeof SECTIONS;
 
-/** How often each thing happened. It is plain JSON. */
+/** Counters by section and name, as plain JSON. */
 export type Tally = Record<Section, Record<string, number>>;
 
 export function emptyTally(): Tally {

@@ -7,11 +7,11 @@ const WHOLE_STREAM = -1;
 const watchRequest = ($case: string, value: object) =>
   encodeRequest("Watch", { requestUnion: { $case, value } });
 
-/** One watch stream to one store. It sorts what arrives, because etcd keeps no order between the kinds. */
+/** A watch stream to one store. Responses are queued by kind, because etcd does not order the kinds. */
 export class WatchStream {
-  /** Events, and the notice of a compaction. Whoever has compared them takes them out. */
+  /** Events and compaction notices by watch ID. The caller removes them after comparing. */
   readonly deliveries = new Map<number, WatchResponse[]>();
-  /** Watches that the store has ended with a reason. */
+  /** Watches that the store has canceled with a reason. */
   readonly ended: WatchResponse[] = [];
   readonly #call: OpenCall;
   readonly #replies: WatchResponse[] = [];
@@ -32,13 +32,13 @@ export class WatchStream {
     return this.until(() => this.#replies.shift());
   }
 
-  /** For a watch that the stream has. */
+  /** The watch must exist on this stream. */
   cancel(watchId: number): Promise<WatchResponse> {
     this.#call.send(watchRequest("cancelRequest", { watchId }));
     return this.until(() => this.#replies.shift());
   }
 
-  /** Sends a request that should get no answer, and gives what came all the same. A refused watch marks the end of the wait. */
+  /** Sends a request that should be ignored, and returns any response. Rejected creates act as barriers. */
   async expectNoResponse($case: string, value: object): Promise<(WatchResponse | undefined)[]> {
     await this.create({ startRevision: -1 });
     this.#progress = undefined;
@@ -46,7 +46,7 @@ export class WatchStream {
     return [await this.create({ startRevision: -1 }), this.#progress];
   }
 
-  /** Asks for progress until the store has reached `revision`. All events up to there have then arrived. */
+  /** Requests progress until the store reports `revision`. All events up to it have then arrived. */
   async progress(revision: number, options: { readonly againAfterMs: number }): Promise<WatchResponse> {
     const requestProgress = () => this.#call.send(watchRequest("progressRequest", {}));
     this.#progress = undefined;
@@ -61,7 +61,7 @@ export class WatchStream {
     }
   }
 
-  /** The round's limit for one operation ends a wait in vain. */
+  /** Has no timeout: the round limits the duration of each operation. */
   async until<T>(find: () => T | undefined): Promise<T> {
     for (;;) {
       const found = find();
@@ -83,7 +83,7 @@ export class WatchStream {
     if (created || (canceled && compactRevision === 0 && cancelReason === "")) this.#replies.push(response);
     else if (cancelReason !== "") this.ended.push(response);
     else if (watchId === WHOLE_STREAM) this.#progress = response;
-    // A notice of progress for one watch comes by the clock, and only in a round that takes ten minutes.
+    // Ignore per-watch progress notifications. They are periodic, and occur only if a round takes ten minutes.
     else if (response.events.length > 0 || canceled)
       this.deliveries.set(watchId, [...(this.deliveries.get(watchId) ?? []), response]);
     this.#onChange?.();

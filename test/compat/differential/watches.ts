@@ -8,13 +8,13 @@ import type { Both } from "./stores.ts";
 import { count } from "./tally.ts";
 import { WatchStream } from "./watch-stream.ts";
 
-/** Of one stream. A further one takes the place of the oldest. */
+/** Per stream. A new watch replaces the oldest. */
 const WATCHES_MAX = 4;
-/** etcd looks after watches from the past ten times a second. */
+/** etcd syncs its unsynced watchers every 100 ms. */
 const CATCH_UP = { againAfterMs: 20 };
-/** etcd drops a request for progress while its queue for the stream is full. */
+/** etcd drops a progress request while the stream's queue is full. */
 const IN_STEP = { againAfterMs: 2_000 };
-/** Our store reads a history in steps of 500 changes or 1 MiB, of whatever keys. */
+/** logstore reads history in batches of 500 changes or 1 MiB, counted over all keys. */
 const LONG_HISTORY_REVISIONS = 100;
 const UNKNOWN_ID = 99_999;
 
@@ -23,7 +23,7 @@ type WatchRequest = Partial<WatchCreateRequest>;
 interface Watch {
   readonly request: WatchRequest;
   readonly isCompacted: boolean;
-  /** Until its first deliveries are compared. `long`: it began far back, or before a large value. */
+  /** Set until the first events are compared. `long`: it starts far back, or before a large value. */
   history: "short" | "long" | undefined;
 }
 
@@ -33,7 +33,7 @@ interface Streams {
   readonly watches: Map<number, Watch>;
 }
 
-/** The watches of a round: one stream to each store for each caller. */
+/** The watches of a round. Each caller has one stream to each store. */
 export class Watches {
   readonly #calls: Calls;
   readonly #streams = new Map<Caller, Streams>();
@@ -51,7 +51,7 @@ export class Watches {
     );
     if (canceled) {
       count(this.#calls.tally.errors, `watch: ${cancelReason}`);
-      // A client whose token has ended opens a new stream.
+      // A client whose token was invalidated opens a new stream.
       if (streams.tokens !== (await this.#calls.tokensOf(as))) await this.closeStream(as);
       return;
     }
@@ -79,7 +79,7 @@ export class Watches {
     if (streams.watches.has(watchId)) await this.#cancel(streams, watchId);
   }
 
-  /** A store answers only if the stream has watches, and each of them has all events up to the newest revision. */
+  /** A store responds only if the stream has watches and all of them are synced to the current revision. */
   async progress(as: Caller): Promise<void> {
     const streams = await this.#streamsOf(as);
     await this.catchUp();
@@ -102,14 +102,14 @@ export class Watches {
     for (const as of this.#streams.keys()) await this.closeStream(as);
   }
 
-  /** Waits for all events so far, and compares them. */
+  /** Waits for all pending events and compares them. */
   async compareAll(): Promise<void> {
     for (const streams of this.#streams.values()) await this.#compare(streams);
   }
 
   /**
-   * Waits until the watches from the past have their history. A write before that would make the responses depend on time.
-   * A younger watch on a stream of its own tells when that is: late answers to its many requests for progress do no harm.
+   * Waits until all watches from past revisions are synced, because an earlier write would make the responses depend on
+   * timing. It polls with a newer watch on a separate stream, where late progress responses are harmless.
    */
   async catchUp(): Promise<void> {
     if (!this.#isBehind) return;
@@ -124,8 +124,8 @@ export class Watches {
   }
 
   /**
-   * To be called after a change of rights. A watch that our store has ended is cancelled in etcd too. etcd must agree that its
-   * user may not read there, unless the change has ended the user's token.
+   * Call after a permission change. Each watch that logstore has canceled is canceled in etcd too. etcd must agree that
+   * the user cannot read the range, unless the change invalidated the user's token.
    */
   async syncRevokedWatches(options: { readonly invalidatesTokens: boolean }): Promise<void> {
     for (const { sides, tokens, watches } of this.#streams.values()) {
@@ -192,7 +192,7 @@ export class Watches {
     }
   }
 
-  /** Watches that are compacted or begin later. They have no events, and no request for progress is answered beside them. */
+  /** Watches that are compacted or start in the future. They have no events and block progress responses. */
   #blockingProgress({ watches }: Streams): [number, Watch][] {
     const { revision } = this.#calls;
     return [...watches].filter(

@@ -2,7 +2,7 @@ import fc from "fast-check";
 
 type Choice<T> = T | fc.Arbitrary<T>;
 
-/** One of the choices, each as often as its weight says. */
+/** Picks a choice with a probability proportional to its weight. */
 export function weighted<T>(...choices: (readonly [weight: number, choice: Choice<T>])[]): fc.Arbitrary<T> {
   return fc.oneof(
     ...choices.map(([weight, choice]) => ({
@@ -12,12 +12,12 @@ export function weighted<T>(...choices: (readonly [weight: number, choice: Choic
   );
 }
 
-/** The usual one comes `times` as often as the rare one. */
+/** Picks `usual` `times` times as often as `rare`. */
 export function mostly<T>(usual: Choice<T>, rare: Choice<T>, times: number): fc.Arbitrary<T> {
   return weighted([times, usual], [1, rare]);
 }
 
-/** A field that is left out `times` as often as it is there. */
+/** An optional field that is absent `times` times as often as it is present. */
 export function seldom<T>(choice: Choice<T>, times: number): fc.Arbitrary<T | undefined> {
   return mostly<T | undefined>(undefined, choice, times);
 }

@@ -16,7 +16,7 @@ const SETUP = [
 ];
 
 for (const transport of ["own", "grpc-js"]) {
-  test(`etcdctl is the user of its certificate, and its watch ends with its right (${transport})`, async () => {
+  test(`etcdctl authenticates by its certificate, and its watch ends when the role is revoked (${transport})`, async () => {
     const [authority, place] = await Promise.all([TestCa.make(), memberSpec("m1", "http")]);
     await using member = await startMember(place, [
       ...authority.memberFlags("m1", ""),

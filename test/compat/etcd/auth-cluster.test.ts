@@ -15,7 +15,7 @@ import { TokenClient } from "./token-client.ts";
 const CHEAP = "--bcrypt-cost=4";
 const PATIENT = { timeoutMs: 60_000, intervalMs: 100 };
 
-/** A call with a connection of its own: a member that was away is asked at once. */
+/** Uses a new connection, so that a restarted member is reached without reconnect backoff. */
 async function callOnce(
   endpoint: string,
   name: string,
@@ -31,7 +31,7 @@ async function asRoot(endpoint: string, name: string, request: object = {}): Pro
   return await client.call(name, request, await client.logIn("root", "secret"));
 }
 
-test("a token counts at each member, a member that was away gets the users, and no disk has a secret", async () => {
+test("a token is valid on every member, an offline member catches up on users, and no secret is on disk", async () => {
   const folder = temporaryFolder("cluster");
   await using cluster = await LocalCluster.start({ folder, args: [CHEAP, "--snapshot-count=1"] });
   const [first = "", second = ""] = cluster.endpoints;
@@ -43,7 +43,7 @@ test("a token counts at each member, a member that was away gets the users, and 
   await client.enable();
   const token = await client.logIn("root", "secret");
   await callOnce(second, "Range", { ...keys("a"), serializable: true }, token);
-  // It gets them by the log, or by a snapshot if the log has been cut by then.
+  // It catches up from the log, or from a snapshot if the log has been compacted.
   await offline.start();
   await assert.rejects(callOnce(offline.clientUrl, "Range", keys("a")), {
     details: "etcdserver: user name is empty",
@@ -61,7 +61,7 @@ test("a token counts at each member, a member that was away gets the users, and 
   }
 });
 
-test("the first user is refused beside a member of the release, until that one is upgraded", async () => {
+test("users and roles are rejected until every member of the previous release is upgraded", async () => {
   const folder = temporaryFolder("mixed");
   const addresses = await localAddresses({ size: 2, preferDefaults: false });
   await using cluster = new LocalCluster({ folder, addresses, args: [CHEAP] });
@@ -104,7 +104,7 @@ test("the first user is refused beside a member of the release, until that one i
   assert.match((await run(process.execPath, release)).stderr, /format version 3, expected 2 or less/);
 });
 
-test("an agent with the least rights goes on when logins begin, when its token ends and when the store restarts", async () => {
+test("a least-privilege agent keeps working when auth is enabled, its token expires, and the store restarts", async () => {
   const start = STORES.find(({ name }) => name === "logstore")?.start ?? assert.fail();
   await using store = await start([CHEAP, "--auth-token-ttl=1"]);
   const { endpoint } = store;
@@ -124,7 +124,7 @@ test("an agent with the least rights goes on when logins begin, when its token e
   await using agent = await startAgent({ endpoint, sink: { type: "stdout" }, more });
 
   const root = (name: string, request: object) => eventually(() => asRoot(endpoint, name, request), PATIENT);
-  /** The agent takes a new config, ships a line by it, and says so in its status. */
+  /** Checks that the agent applies a new config, ships a line, and reports the revision in its status. */
   async function assertWorks(topic: string): Promise<void> {
     const file = path.join(agent.logs, `${topic}.log`);
     writeFileSync(file, `a line of ${topic}\n`);
@@ -142,7 +142,7 @@ test("an agent with the least rights goes on when logins begin, when its token e
 
   await client.enable();
   await assertWorks("enabled");
-  // This token is unused for longer than it lives. The agent's has ended by then too, unless the agent has used it.
+  // Poll less often than the TTL, so that this token expires. The agent's has then expired too, unless it was used.
   const token = await client.logIn("agent", "pw");
   await eventually(() => assert.rejects(client.call("Status", {}, token), { code: 16 }), {
     ...PATIENT,

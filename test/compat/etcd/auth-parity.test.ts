@@ -60,7 +60,7 @@ auth status
 get /web/b --user=ann:pw
 user add long:${"x".repeat(73)}`;
 
-test("etcdctl says the same of users, roles and logins on etcd and on logstore", async () => {
+test("etcdctl's auth, user and role commands print the same on etcd and logstore", async () => {
   await using both = await BothStores.start([CHEAP]);
   for (const line of TOUR.trim().split("\n"))
     await both.compare({ args: [...line.split(" "), "--dial-timeout=30s", "--command-timeout=30s"] });
@@ -68,18 +68,18 @@ test("etcdctl says the same of users, roles and logins on etcd and on logstore",
 
 type Call = readonly [method: string, request: object];
 
-/** Random calls among few names and keys, so that they meet. */
+/** Generates random calls over few names and keys, so that they interact. */
 function randomCalls(seed: number) {
   const random = seededRandom(seed);
   const pick = <T>(...items: readonly T[]) => items[Math.floor(random.next() * items.length)] as T;
   const user = () => pick("ann", "ann", "bob", "bob", "root", "éva", "");
   const role = () => pick("r1", "r1", "r2", "r2", "root", "");
-  // No range ends before it starts. Whether etcd allows that depends on the shape of its tree of permissions.
+  // No reversed ranges: whether etcd permits one depends on the shape of its permission interval tree.
   const range = () => {
     const key = pick("a", "b", "c", "d");
     return keys(key, pick("", "", "", "\0", ...["b", "c", "e"].filter((end) => end > key)));
   };
-  // One end for each start: etcd keeps a second grant beside the first, if the role has another range with that start.
+  // One end per start key: etcd duplicates a repeated grant if the role has another range with that start.
   const granted = () =>
     pick(keys("a", "c"), keys("b"), keys("c", "e"), keys("d", "\0"), keys("e", "a"), keys(""));
   const ID = () => pick(1n, 2n);
@@ -166,7 +166,7 @@ function randomCalls(seed: number) {
   };
 }
 
-/** The answer as text, without the term, the seconds that a lease has left, and orders that etcd leaves open. */
+/** The response as text, without the term, remaining lease TTLs, and unspecified orders. */
 async function outcome(response: Promise<Message>): Promise<string> {
   const same = (name: string, value: unknown) => {
     if (name === "raftTerm") return undefined;
@@ -191,7 +191,7 @@ function jwtFlag(): string {
 }
 
 for (const kind of ["simple", "jwt"]) {
-  test(`random calls with ${kind} tokens get the same answers, codes and texts from etcd and logstore`, async () => {
+  test(`random calls with ${kind} tokens get the same responses and errors from etcd and logstore`, async () => {
     await using both = await BothStores.start(kind === "jwt" ? [CHEAP, jwtFlag()] : [CHEAP]);
     using etcd = new TokenClient(both.endpoints[0]);
     using ours = new TokenClient(both.endpoints[1]);
@@ -216,7 +216,7 @@ for (const kind of ["simple", "jwt"]) {
         const token = await etcd.logIn(caller, "secret").catch(() => undefined);
         if (token !== undefined) {
           const pair = [token, await ours.logIn(caller, "secret")];
-          // A JWT of each store goes to the other one.
+          // Swap the JWTs, so that each store verifies the other's.
           if (kind === "jwt") pair.reverse();
           for (const [side, { tokens }] of sides.entries()) tokens.set(caller, pair[side] ?? "");
         }
@@ -237,7 +237,7 @@ for (const kind of ["simple", "jwt"]) {
   });
 }
 
-test("etcd and logstore accept each other's hashes", async () => {
+test("etcd and logstore accept each other's password hashes", async () => {
   await using etcd = await startEtcd({ args: [CHEAP] });
   using client = new TokenClient(etcd.endpoint);
   const passwords = new Passwords(4);

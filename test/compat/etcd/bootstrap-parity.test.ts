@@ -8,7 +8,7 @@ import { bootstrapConfig } from "../../../store/server/bootstrap/bootstrap-confi
 import { etcdProgram } from "../../support/etcd/etcd.ts";
 import { freePort, startProcess, temporaryFolder } from "../../support/process.ts";
 
-/** What came of the same flags. */
+/** The member and cluster IDs that a set of flags produces, or the error. */
 type BootstrapResult = { readonly member: string; readonly cluster: string } | { readonly error: string };
 
 const PORTS = {
@@ -63,7 +63,7 @@ const cases: readonly [what: string, args: readonly string[]][] = [
 ];
 
 for (const [what, args] of cases) {
-  test(`bootstrapPlan() says of ${what} what etcd says`, async () => {
+  test(`bootstrapPlan() agrees with etcd on ${what}`, async () => {
     const flags = [`--listen-peer-urls=${OWN}`, `--initial-advertise-peer-urls=${OWN}`, ...args];
     assert.deepEqual(await ours(flags), await theirs(flags));
   });
@@ -85,7 +85,7 @@ async function ours(args: readonly string[]): Promise<BootstrapResult> {
   }
 }
 
-/** From etcd's own log of its start. */
+/** Parses the result from etcd's startup log. */
 async function theirs(args: readonly string[]): Promise<BootstrapResult> {
   const etcd = await startProcess(await etcdProgram("etcd"), [
     `--data-dir=${temporaryFolder("etcd")}/data`,

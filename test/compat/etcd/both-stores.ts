@@ -3,10 +3,7 @@ import { type EtcdServer, etcdctl, etcdProgram, startEtcd } from "../../support/
 import { type RunningProcess, startProcess, temporaryFolder } from "../../support/process.ts";
 import { type Logstore, startLogstore } from "./logstore.ts";
 
-/**
- * What is the same on both, so that ids and addresses are too: they are computed from these and told to clients, and
- * nobody connects to them.
- */
+/** Both stores advertise the same URLs, so that their IDs and member lists match. The URLs are never dialed. */
 export const PEER_URL = "http://store.example:2380";
 const CLIENT_URL = "http://store.example:2379";
 const SAME_FLAGS = [
@@ -15,11 +12,11 @@ const SAME_FLAGS = [
   `--advertise-client-urls=${CLIENT_URL}`,
 ];
 
-/** A command of etcdctl, and what of its output is left out of the comparison. */
+/** An etcdctl command to compare. */
 export interface Step {
   readonly args: readonly string[];
   readonly stdin?: string;
-  /** Where etcd and logstore differ by design; each with its reason in the table. */
+  /** Masks output in which etcd and logstore differ by design. */
   readonly normalize?: (text: string) => string;
 }
 
@@ -29,11 +26,11 @@ export interface StepOutput {
   readonly stderr: string;
 }
 
-/** The real etcd and a logstore, driven by the same real etcdctl. */
+/** A real etcd and a logstore, both driven by the real etcdctl. */
 export class BothStores implements AsyncDisposable {
   readonly #etcd: EtcdServer;
   readonly #logstore: Logstore;
-  /** By server: the ids that it chose for leases, in order. */
+  /** The lease IDs that each server has assigned, in order. */
   readonly #leases = new Map<string, string[]>();
 
   private constructor(etcd: EtcdServer, logstore: Logstore) {
@@ -50,7 +47,7 @@ export class BothStores implements AsyncDisposable {
     return new BothStores(etcd, logstore);
   }
 
-  /** Runs one command on both and asserts that it says the same. `$LEASE1` is the first lease that was granted. */
+  /** Runs a command on both stores and asserts equal output. `$LEASE1` is the first lease that was granted. */
   async compare(step: Step): Promise<void> {
     const [expected, actual] = await Promise.all(this.endpoints.map((endpoint) => this.#run(step, endpoint)));
     assert.deepEqual(actual, expected, `etcdctl ${step.args.join(" ")}`);
@@ -64,7 +61,7 @@ export class BothStores implements AsyncDisposable {
     return [this.#etcd.endpoint, this.#logstore.endpoint];
   }
 
-  /** Starts a command that goes on (`watch`) on both. */
+  /** Starts a long-running command, such as `watch`, on both stores. */
   async follow(args: readonly string[]): Promise<RunningProcess[]> {
     const program = await etcdProgram("etcdctl");
     return Promise.all(
@@ -90,12 +87,12 @@ export class BothStores implements AsyncDisposable {
       const common = normalized(text, { endpoint, leases });
       return step.normalize === undefined ? common : step.normalize(common);
     };
-    // Lines of JSON on stderr are the client's own log of its connection.
+    // JSON lines on stderr are etcdctl's client logs.
     return { code, stdout: same(stdout), stderr: same(stderr.replace(/^\{.*\}\n/gm, "")) };
   }
 }
 
-/** Takes out what differs between two runs of one server too: addresses, chosen ids, times, the term. */
+/** Masks what differs even between two runs of one server: addresses, lease IDs, times and the term. */
 export function normalized(
   text: string,
   { endpoint, leases }: { readonly endpoint: string; readonly leases: readonly string[] },
@@ -108,10 +105,10 @@ export function normalized(
   }
   return (
     same
-      // etcd's first election is its second term, because the first holds its own membership; the number means nothing.
+      // etcd's first election is in term 2, because its bootstrap membership entries are in term 1.
       .replaceAll(/"(raft_term|raftTerm)":\d+/g, '"$1":T')
       .replaceAll(/"RaftTerm" : \d+/gi, '"RaftTerm" : T')
-      // Seconds pass between one store's command and the other's.
+      // The two commands do not run at exactly the same time.
       .replaceAll(/remaining\(\d+s\)/g, "remaining(S)")
       .replaceAll(/took(?: =)? [\d.]+(?:ns|µs|ms|s)/g, "took TIME")
       .replaceAll(/"took":"[^"]*"/g, '"took":"TIME"')

@@ -13,17 +13,17 @@ import {
 } from "./guide-machines.ts";
 
 /**
- * The commands of etcd's operations guide ("Clustering Guide", "Runtime reconfiguration"), with logstore in etcd's place and
- * driven by the real etcdctl: names, tokens, flags and ETCD_* variables are the guide's, the addresses are of this machine.
+ * Follows etcd's "Clustering Guide" and "Runtime reconfiguration" with logstore and the real etcdctl. Names, tokens,
+ * flags and ETCD_* variables are from the guides. Only the addresses are local.
  */
 const machine = (index: number) => new GuideMachine(`infra${index}`, index);
 const signal = AbortSignal.timeout(150_000);
 
 const WRITE_PAUSE_MS = 25;
-/** The cluster acknowledges so many puts after each step, however fast the machine is. */
+/** Wait for this many acknowledged puts after each step, so that the count is independent of machine speed. */
 const PUTS_AFTER_STEP = 15;
 
-/** Puts key after key through any of the machines, and keeps those that were acknowledged. */
+/** Puts keys continuously through any member, and records those that were acknowledged. */
 class Writer {
   readonly acknowledged: string[] = [];
   readonly #machines: readonly GuideMachine[];
@@ -38,7 +38,7 @@ class Writer {
     this.#running = this.#write();
   }
 
-  /** Waits for so many more acknowledged puts. Does nothing after `stop()`. */
+  /** Waits for `puts` more acknowledged puts. Does nothing after `stop()`. */
   async writeMore(puts: number): Promise<void> {
     if (this.#stopping.signal.aborted) return;
     const wanted = this.acknowledged.length + puts;
@@ -58,7 +58,7 @@ class Writer {
         await client.put(key, "x", { signal });
         this.acknowledged.push(key);
       } catch {
-        // Its member went away, or the leader moved meanwhile: nobody promised anything.
+        // The member went down or the leader changed. The put was not acknowledged, so it may be lost.
       }
       await new Promise((resolve) => setTimeout(resolve, WRITE_PAUSE_MS));
     }
@@ -91,13 +91,13 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
     ...["--initial-cluster", first.map((one) => `${one.name}=${one.peerUrl}`).join(",")],
     ...["--initial-cluster-state", "new"],
   ];
-  /** etcd --listen-client-urls http://10.0.1.13:2379 … after the variables that `member add` printed were exported. */
+  /** etcd --listen-client-urls http://10.0.1.13:2379 …, with the variables from `member add` exported. */
   const joinFlags = ({ peerUrl, clientUrl }: GuideMachine) => [
     ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl],
     ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", peerUrl],
   ];
 
-  test("static: three members become a cluster", async () => {
+  test("static: three members form a cluster", async () => {
     await Promise.all(first.map((one) => one.start(staticFlags(one))));
     await healthy(first);
     const members = await memberList(first);
@@ -114,7 +114,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
     writer.start();
   });
 
-  test("endpoint status -w table shows one leader, and move-leader makes it another", async () => {
+  test("endpoint status -w table shows one leader, and move-leader transfers leadership", async () => {
     const leaderOf = async () => {
       const table = await ctl([infra0], "endpoint", "status", "--cluster", "-w", "table");
       const rows = table.split("\n").filter((line) => line.includes("http"));
@@ -141,7 +141,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
     assert.match(others.stderr, /no leader endpoint given at /);
   });
 
-  test("runtime: a member is added, and started with what `member add` printed", async () => {
+  test("runtime: a member is added, and started with the variables from `member add`", async () => {
     const output = await changeMembers(first, "add", infra3.name, `--peer-urls=${infra3.peerUrl}`);
     assert.match(output, /^Member +[0-9a-f]+ added to cluster +[0-9a-f]+\n/);
     const variables = printedVariables(output);
@@ -154,7 +154,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
     await healthy([...first, infra3]);
   });
 
-  test("runtime: a learner is added, refuses what a learner does, and is promoted", async () => {
+  test("runtime: a learner is added, rejects linearizable reads, and is promoted", async () => {
     const output = await changeMembers(
       first,
       "add",
@@ -199,7 +199,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
     assert.equal((await memberList(first)).get("infra4")?.peerUrl, moved.peerUrl);
   });
 
-  test("runtime: members are removed, and stop by themselves with a message", async () => {
+  test("runtime: removed members exit with a message", async () => {
     for (const one of [infra3, infra4]) {
       const id = (await memberList(first)).get(one.name)?.id ?? "";
       assert.match(
@@ -213,7 +213,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
     await healthy(first);
   });
 
-  test("disaster: a member that lost its disk is refused as it was, and replaced", async () => {
+  test("disaster: a member that lost its disk cannot rejoin under its old ID, and is replaced", async () => {
     await infra1.crash();
     infra1.loseDisk();
     const refusal = await infra1.startExpectingFailure(staticFlags(infra1));
@@ -226,7 +226,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
     await healthy(first);
   });
 
-  test("strict reconfiguration check: what would lose the quorum is refused", async () => {
+  test("strict reconfiguration check: a change that would lose quorum is rejected", async () => {
     const ids = await memberList(first);
     await infra2.crash();
     await eventually(async () => {
@@ -239,7 +239,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
     await healthy(first);
   });
 
-  test("nothing that was acknowledged is missing, and all members hold the same", async () => {
+  test("no acknowledged put is missing, and all members have the same hash", async () => {
     await writer.stop();
     assert.ok(writer.acknowledged.length > 100, `${writer.acknowledged.length} puts`);
     for (const one of first) {
@@ -256,7 +256,7 @@ suite("Clustering guide, with flags; then runtime reconfiguration while a client
   });
 });
 
-test("Clustering guide, with ETCD_* variables alone", async () => {
+test("Clustering guide, with only ETCD_* variables", async () => {
   const machines = [machine(10), machine(11), machine(12)];
   const cluster = machines.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
   await using _stop = {

@@ -16,7 +16,7 @@ after(() => stores[Symbol.asyncDispose]());
 const bytes = (text: string) => Buffer.from(text);
 const same = (message: Buffer) => message;
 
-/** Calls one store, and notes what it answers. */
+/** Calls one store and records a transcript of the responses. */
 class Harness implements Disposable {
   readonly transcript: unknown[] = [];
   readonly #client: Client;
@@ -26,7 +26,7 @@ class Harness implements Disposable {
     this.#client = new Client(new URL(endpoint).host, credentials.createInsecure());
   }
 
-  /** Of a refused call it gives code and text. */
+  /** A failed call resolves with its status code and message. */
   start(name: string, request: object) {
     const { path, encode, decode } = method(name);
     const metadata = new Metadata();
@@ -47,7 +47,7 @@ class Harness implements Disposable {
     return response;
   }
 
-  /** Waits until the queue has so many keys, and gives them in its order. */
+  /** Waits until the queue has `count` keys, and returns them oldest first. */
   untilQueued(name: string, count: number): Promise<string[]> {
     const order = { sortTarget: RangeRequest_SortTarget.CREATE, sortOrder: RangeRequest_SortOrder.ASCEND };
     const poll = async () => {
@@ -79,7 +79,7 @@ async function compare(scenario: (harness: Harness) => Promise<void>): Promise<v
   assert.deepEqual(actual, expected);
 }
 
-test("Lock and Unlock answer as etcd's", () =>
+test("Lock and Unlock respond as in etcd", () =>
   compare(async (harness) => {
     const name = bytes("lock");
     for (const ID of [0xan, 0xbn, 0xcn, -0xffn]) await harness.call("LeaseGrant", { ID, TTL: 600 });
@@ -106,7 +106,7 @@ test("Lock and Unlock answer as etcd's", () =>
   }));
 
 // shubhamranjan/dotnet-etcd pull request 321.
-test("Lock without a lease gets one, as at etcd", () =>
+test("Lock without a lease grants one, as in etcd", () =>
   compare(async (harness) => {
     const { key } = await harness.start("Lock", { name: bytes("bare") }).outcome;
     const ID = BigInt(`0x${String(key).slice("bare/".length)}`);
@@ -115,7 +115,7 @@ test("Lock without a lease gets one, as at etcd", () =>
     await harness.untilQueued("bare", 0);
   }));
 
-test("the methods of Election answer as etcd's", () =>
+test("the Election methods respond as in etcd", () =>
   compare(async (harness) => {
     const name = bytes("vote");
     for (const ID of [1n, 2n, 3n]) await harness.call("LeaseGrant", { ID, TTL: 600 });
@@ -154,7 +154,7 @@ test("the methods of Election answer as etcd's", () =>
     harness.transcript.push(won, observer.responses);
   }));
 
-test("calls act with the caller's rights, as at etcd", () =>
+test("calls use the caller's permissions, as in etcd", () =>
   compare(async (harness) => {
     for (const user of ["root", "ann"]) {
       await harness.call("UserAdd", { name: user, password: "secret" });
@@ -181,7 +181,7 @@ test("calls act with the caller's rights, as at etcd", () =>
     await harness.call("AuthDisable");
   }));
 
-test("the services, etcdctl and logctl take their turns in one queue", async () => {
+test("the Lock and Election services, etcdctl and logctl share one queue", async () => {
   const [, endpoint] = stores.endpoints;
   using harness = new Harness(endpoint);
   const name = bytes("all");

@@ -24,7 +24,7 @@ async function statusOf(endpoint: string): Promise<{ dbSize: number; header: { r
   return JSON.parse(await ctl(endpoint, "endpoint", "status", "-w", "json"))[0].Status;
 }
 
-/** "Space quota" of etcd's guide to maintenance. Returns what an operator sees. */
+/** Follows "Space quota" in etcd's maintenance guide. Returns what an operator would see. */
 async function followRecipe(endpoint: string): Promise<unknown[]> {
   using client = StoreClient.create({ endpoints: [endpoint] });
   const fill = async () => {
@@ -46,7 +46,7 @@ async function followRecipe(endpoint: string): Promise<unknown[]> {
   return [...seen, (await ctl(endpoint, "get", "key", "--print-value-only")) === `${VALUE}\n`];
 }
 
-test("compact, defrag and alarm disarm do what they do in etcd", async () => {
+test("compact, defrag and alarm disarm behave as in etcd", async () => {
   const folder = temporaryFolder("defrag");
   await using etcd = await startEtcd({ args: [QUOTA] });
   await using store = await startLogstore({ folder, args: [QUOTA] });
@@ -56,7 +56,7 @@ test("compact, defrag and alarm disarm do what they do in etcd", async () => {
   assert.ok(statSync(path.join(folder, "data/member/db")).size < MIB);
 });
 
-test("defrag waits for the records of a compaction to go (etcd#5132), and survives a full disk and a kill", async () => {
+test("defrag waits for a running compaction (etcd#5132), and survives a full disk and a kill", async () => {
   const folder = temporaryFolder("defrag");
   const member = path.join(folder, "data/member");
   const faults = new DiskFaults(folder);
@@ -87,7 +87,7 @@ test("defrag waits for the records of a compaction to go (etcd#5132), and surviv
   faults.heal();
   assert.equal(await ctl(endpoint, "endpoint", "hashkv"), hash);
 
-  // Slow syncs keep it at work until the kill, unless the machine holds this test up.
+  // Slow fsyncs keep the defrag running until the kill, unless this process stalls.
   faults.slow(1_000);
   const interrupted = etcdctl(["defrag", "--command-timeout=60s"], { endpoint });
   const isOver = () => first.output().match(/finished defragment/g)?.length === 2;

@@ -13,7 +13,7 @@ import type { MemberSlot } from "./seats.ts";
 export const WAITING = "waiting for the other members to register";
 export const NOT_REACHED = "discovery service not reached, trying again";
 
-/** How a logstore without data would begin. It runs in this process, which costs much less than a program. */
+/** The bootstrap plan of a logstore without data. Computed in this process, which is much cheaper than a spawn. */
 export function planOf(
   { name, peerUrl }: Pick<MemberSlot, "name" | "peerUrl">,
   args: readonly string[],
@@ -35,7 +35,7 @@ export function planOf(
   });
 }
 
-/** Waits until each member lists exactly these, by their own names. Returns the ids. */
+/** Waits until every member lists exactly these members, with their real names. Returns the IDs. */
 export async function oneCluster(
   slots: readonly MemberSlot[],
 ): Promise<{ clusterId: bigint; memberIds: bigint[] }> {

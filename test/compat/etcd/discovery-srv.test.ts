@@ -1,4 +1,4 @@
-// Discovery by DNS. The programs ask only the test's name server, and its records have addresses, so nothing is looked up.
+// DNS SRV discovery. Only the test's name server is queried, and its records hold addresses, so no host is resolved.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
@@ -14,9 +14,9 @@ function recordsOf(slots: readonly MemberSlot[]) {
   return slots.map(({ peerUrl }) => ({ host: "127.0.0.1", port: Number(new URL(peerUrl).port) }));
 }
 
-test("members begin a cluster by SRV records, a later one joins by them, and a restart asks nobody", async () => {
+test("members bootstrap from SRV records, a later one joins by them, and a restart does not query DNS", async () => {
   await using stack = new AsyncDisposableStack();
-  // etcd gives the other members the names "0" and "1" for a while, which must not clash with real names.
+  // etcd temporarily names the other members "0" and "1", which must not clash with real names.
   const [a, b, c] = await Promise.all([newSlot("0"), newSlot("1"), newSlot("c")] as const);
   await using dns = await startDnsServer({ [NAME]: recordsOf([a, b]) });
   const { env } = dns;
@@ -32,7 +32,7 @@ test("members begin a cluster by SRV records, a later one joins by them, and a r
 
   using client = StoreClient.create({ endpoints: [a.endpoint] });
   const signal = AbortSignal.timeout(90_000);
-  // Members must have been connected for five seconds.
+  // A member can be added only after the others have been connected for five seconds.
   await eventually(
     async () => {
       const { members } = await client.memberList({ signal });
@@ -50,7 +50,7 @@ test("members begin a cluster by SRV records, a later one joins by them, and a r
   assert.equal(dns.queried.length, queriesBefore);
 });
 
-test("a member waits for a name server that is down, until it is told to stop", async () => {
+test("a member waits for an unavailable name server until it is stopped", async () => {
   const dns = await startDnsServer();
   await dns.close();
   const member = await launch("logstore", await newSlot("a"), FLAGS, {

@@ -1,4 +1,4 @@
-// The old discovery by a URL. etcd 3.4 is the service, and the judge of what members register.
+// v2 discovery (`--discovery=URL`). etcd 3.4 is both the service and the reference for the registrations.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
@@ -40,7 +40,7 @@ function untilRegistered(url: string, count: number): Promise<void> {
   );
 }
 
-test("members meet at a URL, also one that was stopped while it waited and came back late", async () => {
+test("members discover each other by URL, including one that is stopped while waiting and restarts late", async () => {
   await using stack = new AsyncDisposableStack();
   const args = [`--discovery=${await newUrl("life", "2")}`];
   const [a, b] = await Promise.all([newSlot("a"), newSlot("b")] as const);
@@ -52,7 +52,7 @@ test("members meet at a URL, also one that was stopped while it waited and came 
   await second.waitForLine(READY);
   await oneCluster([a, b]);
 
-  // Without its data a member is refused, whether the other one can tell that it has run or not.
+  // A member that lost its data is rejected, whether or not its peer is up to confirm that it has run.
   await first?.kill();
   await assert.rejects(planOf(a, args), /has already been bootstrapped/);
   await second.kill();
@@ -72,7 +72,7 @@ test("a logstore and etcd 3.4 read each other's registration, and compute the sa
   assert.deepEqual(idsOf(await own), { clusterId: header.clusterId, memberIds: members.map(({ id }) => id) });
 });
 
-test("a member that cannot be among the first is refused", async () => {
+test("a member that cannot be part of the initial cluster is rejected", async () => {
   const [a, b, c] = await Promise.all([newSlot("a"), newSlot("b"), newSlot("c")] as const);
   const flags = (url: string) => [`--discovery=${url}`];
   await assert.rejects(planOf(a, flags(await newUrl("none", undefined))), /discovery: size key not found/);
@@ -91,7 +91,7 @@ test("a member that cannot be among the first is refused", async () => {
   await untilRegistered(url, 2);
 });
 
-test("members meet at a logstore with --enable-v2", async () => {
+test("a logstore with --enable-v2 works as the discovery service", async () => {
   await using stack = new AsyncDisposableStack();
   const [own, a, b] = await Promise.all([newSlot("service"), newSlot("a"), newSlot("b")] as const);
   await launchAll("logstore", [own], { stack, args: ["--enable-v2"] });

@@ -1,4 +1,4 @@
-// The v3 discovery protocol, with the real etcd as the service and as the members.
+// v3 discovery, with the real etcd as the service and as members.
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { after, before, test } from "node:test";
@@ -19,7 +19,7 @@ before(async () => {
 });
 after(() => service.stop());
 
-/** Makes a token at a service, and gives the flags that use it. */
+/** Creates a discovery token and returns the flags that use it. */
 async function newToken(
   token: string,
   size: string | undefined,
@@ -36,7 +36,7 @@ async function registered(token: string): Promise<string[]> {
   return kvs.map(({ value }) => value.toString()).sort();
 }
 
-test("members meet at the real etcd through a stop and an outage, and need it no more once they have data", async () => {
+test("members bootstrap through etcd despite a stop and an outage, and no longer need it once they have data", async () => {
   await using stack = new AsyncDisposableStack();
   const args = await newToken("life", "3");
   const slots = await Promise.all([newSlot("a"), newSlot("b"), newSlot("c")] as const);
@@ -59,10 +59,10 @@ test("members meet at the real etcd through a stop and an outage, and need it no
     slots.map(({ name, peerUrl }) => `${name}=${peerUrl}`),
   );
 
-  // A member that has lost its data has forgotten its votes.
+  // A member that lost its data must not rejoin, because it has forgotten its votes.
   await assert.rejects(planOf(c, args), /has already been bootstrapped/);
 
-  // Without its backend a member has only its log, as after a crash in its first moment.
+  // Without its backend a member has only its WAL, as after a crash during its first start.
   await last.stop();
   for (const file of ["db", "db-lock"]) rmSync(`${c.dataFolder}/member/${file}`);
   await service.kill();
@@ -71,7 +71,7 @@ test("members meet at the real etcd through a stop and an outage, and need it no
   assert.deepEqual(await oneCluster(slots), ids);
 });
 
-test("a member that cannot be among the first is refused, and leaves the token as it was", async () => {
+test("a member that cannot be part of the initial cluster is rejected, and leaves the token unchanged", async () => {
   const [a, b, c] = await Promise.all([newSlot("a"), newSlot("b"), newSlot("c")] as const);
   const refusal = (message: RegExp) => ({ code: "EDISCOVERY", message });
   await assert.rejects(
@@ -96,7 +96,7 @@ test("a member that cannot be among the first is refused, and leaves the token a
   assert.deepEqual(await registered("two"), [`a=${a.peerUrl}`, `b=${b.peerUrl}`]);
 });
 
-test("of five members that come at once for three places, three agree and two are refused", async () => {
+test("when five members race for three slots, three agree and two are rejected", async () => {
   const args = await newToken("race", "3");
   const slots = await Promise.all(["a", "b", "c", "d", "e"].map(newSlot));
   const results = await Promise.allSettled(slots.map((slot) => planOf(slot, args)));
@@ -106,7 +106,7 @@ test("of five members that come at once for three places, three agree and two ar
     if (result.status === "rejected") assert.match(String(result.reason), /cluster is full/);
 });
 
-test("the real etcd meets at a logstore, and gets the ids that logstores get", async () => {
+test("etcd uses a logstore as its discovery service, and computes the same IDs as logstore", async () => {
   await using stack = new AsyncDisposableStack();
   const own = await newSlot("service");
   await launchAll("logstore", [own], { stack, args: [initialClusterFlag([own])] });
@@ -118,7 +118,7 @@ test("the real etcd meets at a logstore, and gets the ids that logstores get", a
   assert.deepEqual(plans.map(idsOf), [ids, ids]);
 });
 
-test("a member reaches a service that wants a certificate and a login", async () => {
+test("a member connects to a service that requires a client certificate and a password", async () => {
   await using stack = new AsyncDisposableStack();
   const certificates = new Certificates(temporaryFolder("certificates"));
   const { cert, key } = certificates.sign("both");

@@ -21,7 +21,7 @@ test("etcdctl() puts and gets on a real etcd 3.7.3", async () => {
   assert.equal(status[0].Status.version, "3.7.3");
 });
 
-test("etcdctl() reports a failure as a code", async () => {
+test("etcdctl() reports a failure by its exit code", async () => {
   const { code, stderr } = await etcdctl(["get"], { endpoint: etcd.endpoint });
   assert.notEqual(code, 0);
   assert.match(stderr, /get command needs one argument/);
@@ -39,7 +39,7 @@ test("EtcdServer.restart() keeps endpoint and data after a kill", async () => {
   assert.equal((await etcdctl(["get", "kept", "--print-value-only"], { endpoint })).stdout, "yes\n");
 });
 
-test("startProcess() follows a watch of etcdctl", async () => {
+test("startProcess() streams the output of etcdctl watch", async () => {
   const { endpoint } = etcd;
   const args = ["watch", "watched", "--rev=1", `--endpoints=${endpoint}`];
   await using watch = await startProcess(await etcdProgram("etcdctl"), args);

@@ -1,4 +1,4 @@
-// etcd's own alert rules and dashboard, unchanged, over real scrapes of three members. promtool evaluates them.
+// Evaluates etcd's unmodified alert rules and dashboard with promtool, over real scrapes of three members.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
@@ -9,10 +9,10 @@ import { eventually, type RunningProcess, run, temporaryFolder } from "../../sup
 import { Scrape } from "./scrape.ts";
 import { initialClusterFlag, launchAll, type MemberSlot, newSlot, type Program } from "./seats.ts";
 
-/** Longer than each rule waits. */
+/** Longer than any rule's `for` duration. */
 const MINUTES = 25;
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 300 };
-/** These alerts are right to fire on a busy machine. Each is excused if its histogram has seen something above this bucket. */
+/** These alerts may fire on a busy machine. Each is tolerated if its histogram has an observation above `le`. */
 const SLOWNESS = [
   {
     alert: "etcdGRPCRequestsSlow",
@@ -45,7 +45,7 @@ interface Cluster {
   readonly members: readonly RunningProcess[];
 }
 
-/** Two scrapes of a member. Undefined: it does not answer. */
+/** Two scrapes of a member, or undefined if it is down. */
 type Interval = { readonly first: Scrape; readonly last: Scrape } | undefined;
 
 const stack = new AsyncDisposableStack();
@@ -56,7 +56,7 @@ let theirs: Cluster;
 
 before(async () => {
   [mixin] = await Promise.all([etcdMixin(), promtoolProgram()]);
-  // Two members of etcd are enough to have all its metrics.
+  // Two etcd members are enough to expose all its metrics.
   [ours, theirs] = await Promise.all([
     startCluster("logstore", ["a", "b", "c"]),
     startCluster("etcd", ["a", "b"]),
@@ -70,14 +70,14 @@ test("promtool loads etcd's rules", async () => {
   assert.match(stdout, /SUCCESS: 15 rules found/);
 });
 
-test("three members at work fire no alert, and answer each selector of the rules and each query of the dashboard", async () => {
+test("three healthy members fire no alert, and have data for every rule selector and dashboard query", async () => {
   const intervals = await workingIntervals(ours);
   const selectors = new Set(mixin.alerts.flatMap(({ expr }) => expr.match(/\w+\{[^}]*\}/g) ?? []));
   assert.ok(selectors.size >= 14 && mixin.dashboardQueries.length >= 18);
   await evaluate(intervals, [
     { expr: `ALERTS{alertname!~"${excusedAlerts(intervals).join("|")}"}`, exp_samples: [] },
     ...[...selectors].map((selector) => equals(`count(count by (instance) (${selector}))`, 3)),
-    // The comparison leaves out NaN, which a histogram without observations gives.
+    // `>= 0` filters out the NaN that an empty histogram gives.
     ...mixin.dashboardQueries.map((query) => {
       const filled = query.replaceAll("$cluster", "etcd").replaceAll("$__rate_interval", "5m");
       const hasLineForEach = !filled.startsWith("sum(") || filled.endsWith("by (instance)");
@@ -86,14 +86,14 @@ test("three members at work fire no alert, and answer each selector of the rules
   ]);
 });
 
-test("each metric with a name of etcd has etcd's type, labels and buckets", async () => {
+test("each metric that shares a name with etcd has etcd's type, labels and buckets", async () => {
   await work(theirs.slots);
   const [own, real] = await eventually(async () => {
     const both = await Promise.all([firstScrape(ours), firstScrape(theirs)]);
     for (const scrape of both) scrape.sum("etcd_network_peer_round_trip_time_seconds_count");
     return both;
   }, PATIENCE);
-  // etcd shows a metric with labels only after its first event.
+  // etcd exposes a labeled metric only after its first observation.
   const common = [...own.types.keys()].filter(
     (metric) => real.types.has(metric) && own.select(metric).length + own.select(`${metric}_sum`).length > 0,
   );
@@ -111,14 +111,14 @@ test("each metric with a name of etcd has etcd's type, labels and buckets", asyn
   );
   const methods = (scrape: Scrape) =>
     values(scrape, "grpc_server_started_total", ["grpc_service", "grpc_method", "grpc_type"]);
-  // etcd shows the methods of locks and elections only after their first call.
+  // etcd exposes the Lock and Election methods only after their first call.
   assert.deepEqual(
     [...methods(own).difference(methods(real))].filter((method) => !method.startsWith("v3")),
     [],
   );
 });
 
-test("the dashboard's count of streams follows them, and a watch that its client ends is no failure", async () => {
+test("the dashboard's stream count is accurate, and a watch canceled by its client is not a failure", async () => {
   const [slot = assert.fail()] = ours.slots;
   const watches = { grpc_service: "etcdserverpb.Watch", grpc_type: "bidi_stream" };
   const open = async () => {
@@ -135,14 +135,14 @@ test("the dashboard's count of streams follows them, and a watch that its client
   await eventually(async () => assert.equal(await open(), 0));
   const scrape = await Scrape.of(slot);
   const ended = scrape.select("grpc_server_handled_total", watches).filter(({ value }) => value > 0);
-  // Unavailable: the member has lost its leader on a busy machine.
+  // Unavailable occurs if the member loses its leader on a busy machine.
   assert.deepEqual(
     ended.map(({ labels }) => labels.grpc_code).filter((code) => code !== "Unavailable"),
     ["Canceled"],
   );
 });
 
-test("the scrapes of the others tell that a member is down, and those of the last one that it has no leader", async () => {
+test("alerts fire when a member is down, and when the last member has no leader", async () => {
   const firing = (alert: string) => `count(ALERTS{alertname="${alert}",alertstate="firing"})`;
   const [a = assert.fail(), b = assert.fail()] = ours.slots;
   await ours.members[2]?.kill();
@@ -157,7 +157,7 @@ test("the scrapes of the others tell that a member is down, and those of the las
     assert.ok(intervals.every(({ last }) => last.sum("etcd_server_has_leader") === 1));
     return intervals;
   }, PATIENCE);
-  // The rule has two parts: a target that does not answer, and messages that keep failing.
+  // The rule has two conditions: a target that is down, and persistent peer send failures.
   const failing = "count(count by (To) (rate(etcd_network_peer_sent_failures_total[2m]) > 0.01)) > bool 0";
   await evaluate(
     [...twoLeft, undefined],
@@ -182,7 +182,7 @@ test("the scrapes of the others tell that a member is down, and those of the las
 
 async function startCluster(program: Program, names: readonly string[]): Promise<Cluster> {
   const slots = await Promise.all(names.map(newSlot));
-  // One rule needs the durations of calls, which etcd too has only with this flag.
+  // One rule needs the gRPC latency histogram, which requires this flag in etcd too.
   const args = [initialClusterFlag(slots), "--metrics=extensive"];
   return { slots, members: await launchAll(program, slots, { stack, args }) };
 }
@@ -191,7 +191,7 @@ function firstScrape({ slots: [slot = assert.fail()] }: Cluster): Promise<Scrape
   return Scrape.of(slot);
 }
 
-/** Each member serves writes, reads, a watch and a lease. */
+/** Sends writes, reads, a watch and a lease to each member. */
 async function work(slots: readonly MemberSlot[]): Promise<void> {
   for (const { name, endpoint } of slots) {
     using client = StoreClient.create({ endpoints: [endpoint] });
@@ -207,7 +207,7 @@ async function work(slots: readonly MemberSlot[]): Promise<void> {
   }
 }
 
-/** A time in which the members work, and in which a busy machine has caused no election and no failure. */
+/** Scrapes each member before and after some load. Retries if a busy machine causes an election or a failure. */
 function workingIntervals({ slots }: Cluster): Promise<NonNullable<Interval>[]> {
   return eventually(async () => {
     const firsts = await Promise.all(slots.map(Scrape.of));
@@ -243,7 +243,7 @@ function excusedAlerts(intervals: readonly NonNullable<Interval>[]): string[] {
   }).map(({ alert }) => alert);
 }
 
-/** Those that rules and dashboard ask the members for. Prometheus makes `up` itself. */
+/** The member metrics that the rules and the dashboard use. Prometheus generates `up` itself. */
 function namedMetrics(): ReadonlySet<string> {
   const queries = [...mixin.alerts.map(({ expr }) => expr), ...mixin.dashboardQueries];
   const names = queries.flatMap((query) => query.match(/\w+(?=\{)/g) ?? []);
@@ -254,7 +254,7 @@ function equals(expr: string, value: number) {
   return { expr, exp_samples: [{ labels: "{}", value }] };
 }
 
-/** Lets each minute be like the interval: counts grow as they did, and gauges stay as they were at its end. */
+/** Runs promtool on series that repeat the interval every minute: counters grow by its delta, gauges stay constant. */
 async function evaluate(intervals: readonly Interval[], expectations: readonly object[]): Promise<void> {
   const named = namedMetrics();
   const series = intervals.flatMap((interval, instance) => {

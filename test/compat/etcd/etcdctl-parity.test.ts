@@ -3,7 +3,7 @@ import { after, before, test } from "node:test";
 import type { RunningProcess } from "../../support/process.ts";
 import { BothStores, normalized } from "./both-stores.ts";
 
-/** Watches of the real etcdctl that stay open, on the real etcd and on logstore. All other verbs are in test/compat/ctl/parity/. */
+/** Long-running `etcdctl watch` on etcd and logstore. The other commands are in test/compat/ctl/parity/. */
 let both: BothStores;
 before(async () => {
   both = await BothStores.start();
@@ -17,7 +17,7 @@ const WATCHES: readonly (readonly string[])[] = [
   ["watch", "--prefix", "", "--rev=$FROM", "--progress-notify"],
 ];
 
-test("etcdctl watch says the same: history, then what comes", async () => {
+test("etcdctl watch prints the same for past and new events", async () => {
   const from = await nextRevision();
   const running = await Promise.all(
     WATCHES.map((args) => both.follow(args.map((arg) => arg.replace("$FROM", String(from))))),
@@ -35,7 +35,7 @@ test("etcdctl watch says the same: history, then what comes", async () => {
     }
     for (const [expected, actual] of running) {
       assert.ok(expected && actual);
-      // "sentinel" as text, or in base64 as JSON has it.
+      // "sentinel" as text, or as base64 in JSON.
       await Promise.all([expected, actual].map((process) => process.waitForLine(/sentinel|c2VudGluZWw=/)));
       assert.equal(sameOutput(actual), sameOutput(expected));
       assert.ok(actual.output().split("\n").length > 6, actual.output());

@@ -11,7 +11,7 @@ const addressFlags = (machine: GuideMachine) => [
   `--advertise-client-urls=${machine.clientUrl}`,
 ];
 
-/** etcd's disaster recovery: two of three disks are lost for good, and the third goes on alone. */
+/** etcd's disaster recovery: two of three members are lost permanently, and the third continues alone. */
 suite("--force-new-cluster", () => {
   const machines = [30, 31, 32].map((index) => new GuideMachine(`f${index}`, index));
   const [one, two, three] = machines as [GuideMachine, GuideMachine, GuideMachine];
@@ -22,7 +22,7 @@ suite("--force-new-cluster", () => {
     for (const machine of machines) await machine.stop();
   });
 
-  test("a member that has lost the others goes on with all that was acknowledged", async () => {
+  test("the surviving member keeps all acknowledged writes", async () => {
     await Promise.all(machines.map((machine) => machine.start(flags(machine))));
     await healthy(machines);
     for (let i = 0; i < 20; i += 1) await ctl(machines, "put", `k${i}`, `v${i}`);
@@ -40,7 +40,7 @@ suite("--force-new-cluster", () => {
     await ctl([one], "put", "after", "1");
   });
 
-  test("without the flag it stays so, and a former member that comes back is told that it was removed", async () => {
+  test("it stays alone after a restart without the flag, and a returning member learns that it was removed", async () => {
     await one.stop();
     await one.start(flags(one));
     await two.spawn(flags(two));
@@ -49,7 +49,7 @@ suite("--force-new-cluster", () => {
     assert.equal(await ctl([one], "get", "after", "--print-value-only"), "1\n");
   });
 
-  test("it grows again to three", async () => {
+  test("the cluster grows back to three members", async () => {
     for (const machine of [two, three]) {
       if (machine === two) two.loseDisk();
       const added = await eventually(

@@ -9,17 +9,17 @@ import {
   temporaryFolder,
 } from "../../support/process.ts";
 
-/** Peer and client port are the guide's own; what stands for its addresses is a network of the loopback device by run. */
+/** The ports are the guide's. Its addresses are mapped to a random loopback /24 for each run. */
 const PEER_PORT = 2380;
 const CLIENT_PORT = 2379;
 const NETWORK = `127.${randomByte()}.${randomByte()}`;
 
-/** Addresses of the guide's machines: 10.0.1.10, 10.0.1.11, … there. */
+/** Stands in for the guide's 10.0.1.10, 10.0.1.11 and so on. */
 export function machineAddress(index: number): string {
   return `${NETWORK}.${10 + index}`;
 }
 
-/** A machine of the guide: `logstore` is started on it as etcd is there, by the commands of the guide. */
+/** A machine from etcd's guides, on which `logstore` is started with the guide's commands. */
 export class GuideMachine {
   readonly name: string;
   readonly address: string;
@@ -40,12 +40,12 @@ export class GuideMachine {
     return `http://${this.address}:${CLIENT_PORT}`;
   }
 
-  /** Where it keeps its data, when no flag says otherwise. */
+  /** The default data folder. */
   get dataFolder(): string {
     return path.join(this.#folder, `${this.name}.etcd`);
   }
 
-  /** Starts it in a folder of its own, where `NAME.etcd` is made if no flag says otherwise; resolves when it serves. */
+  /** Starts the member in its own working directory, and resolves when it serves clients. */
   async start(args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<void> {
     this.#process = await spawnBin("logstore", args, {
       cwd: this.#folder,
@@ -54,12 +54,12 @@ export class GuideMachine {
     });
   }
 
-  /** Starts it where it may never serve. */
+  /** Starts the member without waiting until it is ready. */
   async spawn(args: readonly string[]): Promise<void> {
     this.#process = await spawnBin("logstore", args, { cwd: this.#folder });
   }
 
-  /** Starts it where it is to refuse; resolves with what it printed, when it has ended with exit code 1. */
+  /** Starts a member that must exit with code 1, and resolves with its output. */
   async startExpectingFailure(args: readonly string[]): Promise<string> {
     const member = await spawnBin("logstore", args, { cwd: this.#folder });
     this.#process = member;
@@ -77,7 +77,7 @@ export class GuideMachine {
     await this.#process?.stop();
   }
 
-  /** Resolves when it has ended by itself. */
+  /** Resolves when the process has exited. */
   async ended(): Promise<void> {
     await this.#process?.exited;
   }
@@ -86,13 +86,13 @@ export class GuideMachine {
     return this.#process?.output() ?? "";
   }
 
-  /** What a new disk has. */
+  /** Deletes the data folder. */
   loseDisk(): void {
     rmSync(this.dataFolder, { recursive: true });
   }
 }
 
-/** Runs etcdctl, and requires that it succeeds. */
+/** Runs etcdctl, and throws if it fails. */
 export async function ctl(machines: readonly GuideMachine[], ...args: string[]): Promise<string> {
   const { code, stdout, stderr } = await tryCtl(machines, ...args);
   if (code !== 0) throw new Error(`etcdctl ${args.join(" ")} failed: ${stdout}${stderr}`);
@@ -103,7 +103,7 @@ export function tryCtl(machines: readonly GuideMachine[], ...args: string[]): Pr
   return etcdctl(args, { endpoint: machines.map(({ clientUrl }) => clientUrl).join(",") });
 }
 
-/** Runs `etcdctl member …` until it succeeds: members count for a change when they have been connected for five seconds. */
+/** Retries `etcdctl member …`, which fails until the members have been connected for five seconds. */
 export function changeMembers(machines: readonly GuideMachine[], ...args: string[]): Promise<string> {
   return eventually(() => ctl(machines, "member", ...args), { timeoutMs: 30_000, intervalMs: 250 });
 }
@@ -122,7 +122,7 @@ export interface ListedMember {
   readonly isLearner: boolean;
 }
 
-/** `etcdctl member list`, by name. */
+/** Parses `etcdctl member list`, keyed by name. */
 export async function memberList(machines: readonly GuideMachine[]): Promise<Map<string, ListedMember>> {
   const lines = (await ctl(machines, "member", "list")).trim().split("\n");
   return new Map(

@@ -7,7 +7,7 @@ import { base64, send } from "../../unit/store/server/transport/json/http-client
 import { BothStores } from "./both-stores.ts";
 import { startLogstore } from "./logstore.ts";
 
-test("--cors, --host-whitelist and --enable-grpc-gateway=false work as etcd's", async () => {
+test("--cors, --host-whitelist and --enable-grpc-gateway=false behave as in etcd", async () => {
   await using stores = await BothStores.start([
     "--cors=http://a.example:80,https://b.example:8443",
     "--host-whitelist=store.example,::1",
@@ -66,7 +66,7 @@ test("a web page may read or write keys only if --cors allows it", async () => {
   }
 });
 
-test("a watch in JSON is told that the member stops", async () => {
+test("a JSON watch gets an error when the member stops", async () => {
   await using store = await startLogstore({ folder: temporaryFolder("logstore") });
   const body = '{"create_request": {"key": "YQ=="}}';
   const watch = await fetch(`${store.endpoint}/v3/watch`, { method: "POST", body });
@@ -74,7 +74,7 @@ test("a watch in JSON is told that the member stops", async () => {
   assert.match(text, /"created":true.*\n\{"error":\{"code":14,/);
 });
 
-test("over TLS any host is served, and a certificate with a name is refused once logins are required", async () => {
+test("over TLS any Host is served, and a certificate with a common name is rejected once auth is enabled", async () => {
   const authority = await TestCa.make();
   const urls = [`https://127.0.0.1:${await freePort()}`, `https://127.0.0.1:${await freePort()}`] as const;
   const flagsFor = (url: string) => [

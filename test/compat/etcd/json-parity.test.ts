@@ -17,16 +17,16 @@ import { BothStores } from "./both-stores.ts";
 const stores = await BothStores.start(["--bcrypt-cost=4"]);
 after(() => stores[Symbol.asyncDispose]());
 
-/** Their values depend on the program, its files or the time. Only their types are compared. */
+/** These values depend on the implementation, its files or the time. Only their types are compared. */
 const VOLATILE_FIELDS =
   /^(?:raft_term|raft(?:Term|Index|AppliedIndex)|dbSize(?:InUse)?|token|hash|remaining_bytes|blob)$/;
 const HEADERS = /^(?:content-type|www-authenticate|access-control-.*)$/;
 const k = base64("k");
-/** Above 2^53, where a number of JavaScript would be rounded. */
+/** Above 2^53, so a JavaScript number would round it. */
 const LEASE = "7587823380406781187";
 
 interface CompareOptions extends RequestOptions {
-  /** What of the body is left out of the comparison. */
+  /** The part of the body to exclude from the comparison. */
   readonly without?: RegExp;
 }
 
@@ -47,7 +47,7 @@ function comparable({ status, headers, body }: HttpResult, without = /^$/) {
   };
 }
 
-/** Sends the same to both, asserts the same answer, and gives both answers. `path` is below /v3/ unless it begins with a slash. */
+/** Sends a request to both stores, asserts equal responses, and returns both. A relative `path` is under /v3/. */
 async function same(
   path: string,
   body: string | Buffer | object = "",
@@ -66,7 +66,7 @@ async function same(
   return responses;
 }
 
-/** Follows a stream on both. `untilLines` waits for so many lines, and compares them. */
+/** Opens a stream on both stores. `untilLines` waits for `count` lines and compares them. */
 function follow(path: string, body: string) {
   const streams = stores.endpoints.map((at) => new StreamingRequest(`${at}/v3/${path}`));
   for (const { request } of streams) request.end(body);
@@ -81,11 +81,11 @@ function follow(path: string, body: string) {
   };
 }
 
-/** Go's protobuf varies these words on purpose, so that no client relies on them. */
+/** Go's protobuf deliberately varies its error texts, so that clients cannot rely on them. */
 const IGNORE_ERROR_TEXT = { without: /(?<="code":3,\s?"message":").*(?="\})/ };
 
-test("the gateway has each route that the real etcd has, and no other", async () => {
-  // The program holds its .proto files. There a route is the field `post` (4) of an HttpRule: tag, length, path.
+test("the gateway has exactly the routes of the real etcd", async () => {
+  // The binary embeds its proto descriptors. A route is field 4 (`post`) of an HttpRule: tag, length, path.
   const program = readFileSync(await etcdProgram("etcd"));
   const routes = new Set<string>();
   for (let at = program.indexOf("/v3/"); at !== -1; at = program.indexOf("/v3/", at + 1)) {
@@ -95,8 +95,8 @@ test("the gateway has each route that the real etcd has, and no other", async ()
   assert.deepEqual([...ROUTES.keys()].sort(), [...routes].sort());
 });
 
-test("each route answers an empty body as etcd's does", async () => {
-  // These wait, or choose an id. The order of two checks of member/update is not the gateway's matter.
+test("each route responds to an empty body as in etcd", async () => {
+  // These block or choose an ID. member/update differs in the order of two checks, which is not up to the gateway.
   const apart = /watch|observe|snapshot|lease\/grant|lock\/lock|campaign|member\/update/;
   for (const path of ROUTES.keys()) if (!apart.test(path)) await same(path);
 });
@@ -120,7 +120,7 @@ test("keys, transactions and compaction", async () => {
   await same("kv/range", { key: "AA==", rangeEnd: "AA==", countOnly: true });
   await same("kv/range", { key: k, revision: "2", keys_only: true });
   await same("kv/range", { key: k, revision: 99 });
-  // Patroni takes its leader key so. A zero in a oneof counts as set.
+  // This is how Patroni acquires its leader key. A zero in a oneof counts as set.
   const create = { compare: [{ key: base64("leader"), target: "CREATE", create_revision: 0 }] };
   const put = { request_put: { key: base64("leader"), value: k } };
   const nested = { requestTxn: { success: [{ request_range: { key: k } }] } };
@@ -137,7 +137,7 @@ test("keys, transactions and compaction", async () => {
   await same("kv/range", { key: k, revision: 2 });
 });
 
-test("numbers, enums, names and base64 in all their spellings", async () => {
+test("every accepted form of numbers, enums, field names and base64", async () => {
   const fields = [
     ...["1", '"1"', "1.0", "1e0", "-1", '"-1"', "null", "9223372036854775807", '"9223372036854775807"'],
     ...[
@@ -208,7 +208,7 @@ test("numbers, enums, names and base64 in all their spellings", async () => {
   await same("cluster/member/remove", '{"ID":18446744073709551615}');
 });
 
-test("bodies that are no request, or more than one, or too large", async () => {
+test("malformed, concatenated and oversized bodies", async () => {
   const good = `{"key":"${k}"}`;
   const bodies = [
     " \n",
@@ -255,7 +255,7 @@ test("a watch, with several requests in one body", async () => {
   await watch.untilLines(4);
   using refused = follow("watch", create({ range_end: base64("a") }));
   await refused.untilLines(1);
-  // APISIX reads everything again when it sees compact_revision.
+  // APISIX reloads everything when it sees compact_revision.
   using compacted = follow("watch", create({ start_revision: 1 }));
   await eventually(() =>
     assert.deepEqual(
@@ -326,7 +326,7 @@ test("users, roles and tokens", async () => {
   const [ann, root] = [await logIn('änn "<&>'), await logIn("root")];
   const under = (header: string, tokens: readonly string[]) =>
     tokens.map((token) => ({ headers: { [header]: token } }));
-  // etcd-io/etcd issues 6667, 15256 and 20332: no answer at all without a good token.
+  // etcd issues 6667, 15256 and 20332: without a valid token there was no response at all.
   for (const tokens of [[], ["none", "none"], ann]) {
     await same("kv/range", { key: k }, under("authorization", tokens));
     await same("kv/range", { key: base64("READ") }, under("authorization", tokens));

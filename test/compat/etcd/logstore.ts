@@ -2,21 +2,21 @@ import path from "node:path";
 import { freePort, type RunningProcess, spawnBin } from "../../support/process.ts";
 
 export interface LogstoreOptions {
-  /** Holds the data folder and the log; kept. */
+  /** Holds the data folder and the log file. It is not deleted. */
   readonly folder: string;
-  /** The port to listen on; a free one if not given. */
+  /** Defaults to a free port. */
   readonly port?: number;
-  /** More flags, after those that a test needs to reach it. */
+  /** Extra flags, appended to the defaults. */
   readonly args?: readonly string[];
 }
 
-/** A `logstore` process, started from source as `npx logstore` starts it. */
+/** A single-member `logstore` process. */
 export interface Logstore extends AsyncDisposable {
   readonly endpoint: string;
   readonly process: RunningProcess;
 }
 
-/** Starts it and waits until it says that it serves. */
+/** Starts the process and waits until it serves clients. */
 export async function startLogstore({ folder, port, args = [] }: LogstoreOptions): Promise<Logstore> {
   const endpoint = `http://127.0.0.1:${port ?? (await freePort())}`;
   const process = await spawnBin(

@@ -18,7 +18,7 @@ async function freeUrl(): Promise<string> {
   return `http://127.0.0.1:${await freePort()}`;
 }
 
-/** A `logstore` whose peer URL and version can change from start to start. */
+/** A `logstore` whose peer URL and version can change between starts. */
 class Member implements AsyncDisposable {
   readonly name: string;
   readonly clientUrl: string;
@@ -36,7 +36,7 @@ class Member implements AsyncDisposable {
     return new Member(name, { clientUrl: await freeUrl(), peerUrl: await freeUrl() });
   }
 
-  /** `project`: the folder of its release. */
+  /** `project` is the folder of the version to run. */
   async start(cluster: string, project = PROGRAMS): Promise<void> {
     this.#process = await startProcess(process.execPath, [
       path.join(project, "store/bin.js"),
@@ -64,7 +64,7 @@ class Member implements AsyncDisposable {
   }
 }
 
-/** A put and a renewal at each member, and each put is read at the first. */
+/** Puts a key and renews a lease through each member, and reads each put from the first member. */
 async function useAll(members: readonly [Member, ...Member[]], value: string): Promise<void> {
   const lease = (await members[0].ctl("lease", "grant", "600")).split(" ")[1] ?? "";
   for (const member of members) {
@@ -74,7 +74,7 @@ async function useAll(members: readonly [Member, ...Member[]], value: string): P
   }
 }
 
-test("a cluster works beside a member of the release, and after two of three have moved", async () => {
+test("a cluster works with a member of the previous release, and after two of three members change address", async () => {
   await using one = await Member.named("m1");
   await using two = await Member.named("m2");
   await using three = await Member.named("m3");
@@ -98,7 +98,7 @@ test("a cluster works beside a member of the release, and after two of three hav
   }
   await useAll(members, "moved");
 
-  // A slow machine only makes this later.
+  // A slow machine only delays this, so the lower bound is safe.
   await one.ctl("member", "add", "m4", "--learner", `--peer-urls=${await freeUrl()}`);
   assert.ok(
     performance.now() - movedAtMs >= 5_000,

@@ -1,4 +1,4 @@
-// /health, /livez, /readyz and /version beside the real etcd's, in each state of a member. The tests build on each other.
+// Compares /health, /livez, /readyz and /version with etcd's in each member state. The tests depend on their order.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
@@ -42,12 +42,12 @@ before(async () => {
   await onBoth((program) =>
     launchAll(program, [first[program]], { stack, args: [initialClusterFlag([first[program]])] }),
   );
-  // etcd decides its versions a moment after it begins to serve.
+  // etcd determines its cluster and storage versions shortly after it starts serving.
   await eventually(() => same(first, ["/version"]), PATIENCE);
 });
 after(() => stack.disposeAsync());
 
-test("a healthy member answers each path and query as etcd does, and counts its checks alike", async () => {
+test("a healthy member responds to each path and query as etcd does, with the same health check metrics", async () => {
   await same(first, [
     ...ALWAYS_SAME,
     ...[
@@ -75,7 +75,7 @@ test("a healthy member answers each path and query as etcd does, and counts its 
   assert.deepEqual(own, real);
 });
 
-test("the same calls count as the same number of bytes from the client", async () => {
+test("the same call counts the same number of received client bytes as in etcd", async () => {
   const [real, own] = await onBoth(async (program) => {
     const slot = first[program];
     const before = await Scrape.of(slot);
@@ -95,12 +95,12 @@ test("the same calls count as the same number of bytes from the client", async (
   assert.equal(own, real);
 });
 
-test("HEAD and the type of /health stay as in release 0.1", async () => {
+test("HEAD and the content type of /health stay as in release 0.1", async () => {
   const response = await fetch(`${first.logstore.endpoint}/health`, { method: "HEAD" });
   assert.deepEqual([response.status, response.headers.get("content-type")], [200, "application/json"]);
 });
 
-test("without space it answers as etcd does, but /readyz fails as in release 0.1", async () => {
+test("with a NOSPACE alarm it responds as etcd does, but /readyz fails as in release 0.1", async () => {
   await using _ = await withAlarm(AlarmType.NOSPACE);
   await same(first, [
     ...ALWAYS_SAME,
@@ -113,7 +113,7 @@ test("without space it answers as etcd does, but /readyz fails as in release 0.1
   assert.deepEqual([status, lines.filter(isFailure)], [503, ["[-]NOSPACE failed: ALARM NOSPACE"]]);
 });
 
-test("a corrupt member is alive and not ready, as in etcd, and says that it answers no reads", async () => {
+test("a corrupt member is live but not ready, as in etcd, and reports that it serves no reads", async () => {
   await using _ = await withAlarm(AlarmType.CORRUPT);
   await same(first, [...ALWAYS_SAME, "/readyz?exclude=serializable_read&exclude=linearizable_read"]);
   const statuses = await onBoth(async (program) => (await probe(first[program], "/readyz")).status);
@@ -124,7 +124,7 @@ test("a corrupt member is alive and not ready, as in etcd, and says that it answ
   );
 });
 
-test("a learner answers as etcd does, but /readyz passes as in release 0.1", async () => {
+test("a learner responds as etcd does, but /readyz passes as in release 0.1", async () => {
   secondMembers = (
     await onBoth(async (program) => {
       using client = StoreClient.create({ endpoints: [first[program].endpoint] });
@@ -142,7 +142,7 @@ test("a learner answers as etcd does, but /readyz passes as in release 0.1", asy
   await eventually(async () => assert.deepEqual(await statuses("/readyz"), [503, 200]), PATIENCE);
 });
 
-test("a member without a leader is alive and not ready, as in etcd", async () => {
+test("a member without a leader is live but not ready, as in etcd", async () => {
   await onBoth(async (program) => {
     using client = StoreClient.create({ endpoints: [first[program].endpoint] });
     await eventually(async () => {
@@ -158,7 +158,7 @@ test("a member without a leader is alive and not ready, as in etcd", async () =>
     ),
   );
   await same(first, [...ALWAYS_SAME, "/readyz?verbose&exclude=linearizable_read"]);
-  // etcd waits until the read times out, and says that. This store answers at once.
+  // etcd waits for the read to time out and reports that. logstore responds immediately.
   const [real, own] = await onBoth((program) => probe(first[program], "/readyz"));
   const withoutReason = (response = own) => [
     response?.status,

@@ -9,7 +9,7 @@ interface ResponseType<Response> {
   decode(bytes: Uint8Array): Response;
 }
 
-/** Calls of the store's API over a plain connection: no retries and no failover, so that a test sees what was answered. */
+/** Plain gRPC calls without retries or failover, so that a test sees the actual response. */
 export class RawClient implements Disposable {
   readonly #client: Client;
 
@@ -20,7 +20,7 @@ export class RawClient implements Disposable {
     });
   }
 
-  /** `method` is "KV/Put". Rejects with grpc-js's ServiceError, at the latest after `timeoutMs`. */
+  /** `method` is, for example, "KV/Put". Rejects with grpc-js's ServiceError, at the latest after `timeoutMs`. */
   call<Request, Response>(
     method: string,
     types: readonly [RequestType<Request>, ResponseType<Response>],

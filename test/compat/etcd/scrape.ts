@@ -3,15 +3,15 @@ import assert from "node:assert/strict";
 export interface Sample {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** The name with its labels, as in the text. */
+  /** The name and labels, as exposed. */
   readonly series: string;
   readonly value: number;
 }
 
-/** What a member has answered on /metrics. */
+/** A parsed /metrics response. */
 export class Scrape {
   readonly text: string;
-  /** "counter", "gauge" or "histogram", by the metric's name. */
+  /** "counter", "gauge" or "histogram", by metric name. */
   readonly types: ReadonlyMap<string, string>;
   readonly samples: readonly Sample[];
 
@@ -38,7 +38,7 @@ export class Scrape {
     return new Scrape(await response.text());
   }
 
-  /** The samples of a name that have these labels. */
+  /** The samples with this name and at least these labels. */
   select(name: string, labels: Sample["labels"] = {}): Sample[] {
     return this.samples.filter(
       (sample) =>
@@ -54,7 +54,7 @@ export class Scrape {
     return samples.reduce((sum, { value }) => sum + value, 0);
   }
 
-  /** What a query depends on: type, labels and buckets. */
+  /** The properties that queries depend on: type, label names and buckets. */
   shapeOf(metric: string) {
     const type = this.types.get(metric);
     const samples = this.select(type === "histogram" ? `${metric}_bucket` : metric);

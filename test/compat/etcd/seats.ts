@@ -9,12 +9,12 @@ import {
   temporaryFolder,
 } from "../../support/process.ts";
 
-/** Both programs log this when they serve. */
+/** Both programs log this when they are ready. */
 export const READY = "ready to serve client requests";
 
 export type Program = "etcd" | "logstore";
 
-/** The name, addresses and folder of one member. Either program can run there, one after another. */
+/** The name, addresses and data folder of one member. Either program can be started in it. */
 export interface MemberSlot {
   readonly name: string;
   readonly endpoint: string;
@@ -36,7 +36,7 @@ export function initialClusterFlag(slots: readonly MemberSlot[]): string {
   return `--initial-cluster=${slots.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()}`;
 }
 
-/** Starts a member. It does not wait, because most members serve only when others have started too. */
+/** Starts a member without waiting, because it usually becomes ready only after its peers have started. */
 export async function launch(
   program: Program,
   { name, endpoint, peerUrl, dataFolder }: MemberSlot,
@@ -57,7 +57,7 @@ export async function launch(
     : spawnBin("logstore", flags, options);
 }
 
-/** Starts a member on each seat, and waits until all serve. They end with `stack`. */
+/** Starts a member in each slot and waits until all are ready. Disposing `stack` kills them. */
 export async function launchAll(
   program: Program,
   slots: readonly MemberSlot[],
@@ -68,7 +68,7 @@ export async function launchAll(
   }: StartOptions & { readonly stack: AsyncDisposableStack; readonly args: readonly string[] },
 ): Promise<RunningProcess[]> {
   const members = await Promise.all(slots.map((slot) => launch(program, slot, args, options)));
-  // A leader of etcd that stops by itself would first try to hand over.
+  // Kill, because on SIGTERM an etcd leader first tries to transfer leadership.
   for (const member of members) stack.defer(async () => void (await member.kill()));
   await Promise.all(members.map((member) => member.waitForLine(READY)));
   return members;

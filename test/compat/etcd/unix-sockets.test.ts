@@ -18,8 +18,8 @@ function memberFlags(name: string, { client, peer }: { client: string; peer: str
   ];
 }
 
-suite("sockets in the file system", () => {
-  test("carry clients and members, with and without TLS, as etcd's URLs name them", async () => {
+suite("Unix sockets", () => {
+  test("carry client and peer traffic, with and without TLS, using etcd's URL syntax", async () => {
     const authority = await TestCa.make();
     await authority.issue(["a", "b"].flatMap((name) => ["--member", `${name}=localhost`]));
     const cwd = temporaryFolder("sockets");
@@ -42,7 +42,7 @@ suite("sockets in the file system", () => {
     await using b = await start("b");
     for (const member of [a, b]) await member.waitForLine(READY, PATIENCE);
     assert.equal((await etcdctl(["put", "k", "v"], { endpoint: places.a.client })).stdout, "OK\n");
-    // Their handshakes overlap, and none of them has an address.
+    // The handshakes overlap, and the clients have no remote address to tell them apart.
     const read = () =>
       etcdctl([...authority.clientFlags("root"), "--command-timeout=30s", "get", "k"], {
         endpoint: places.b.client,
@@ -52,7 +52,7 @@ suite("sockets in the file system", () => {
       assert.equal(stdout, "k\nv\n", stderr);
   });
 
-  test("are taken back from a killed member, but never from a living one, and no other file is removed", async () => {
+  test("are reclaimed from a killed member but never from a running one, and other files are not removed", async () => {
     const cwd = temporaryFolder("sockets");
     const flags = (name: string, client: string) =>
       memberFlags(name, { client, peer: `unix://${name}-peer` });

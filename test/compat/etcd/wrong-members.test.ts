@@ -5,8 +5,9 @@ import { eventually } from "../../support/process.ts";
 import { ctl, GuideMachine, healthy, machineAddress, memberList, tryCtl } from "./guide-machines.ts";
 
 /**
- * Members that are started with what belongs to others, beside a cluster that runs. Where etcd 3.7 has words, they are
- * etcd's; where it runs on (with another member's folder) or dies in a panic (joining as a member that has run), we refuse.
+ * Members that are started with another member's identity or data, next to a running cluster. The errors match etcd
+ * 3.7's. logstore also refuses where etcd keeps running (another member's data folder) or panics (rejoining without
+ * data).
  */
 const clusterOf = (machines: readonly GuideMachine[]) =>
   machines.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
@@ -21,7 +22,7 @@ const flags = (machine: GuideMachine, cluster: string, state = "new") => [
   `--initial-cluster-state=${state}`,
 ];
 
-suite("beside a cluster that runs", () => {
+suite("next to a running cluster", () => {
   const machines = [20, 21, 22].map((index) => new GuideMachine(`m${index}`, index));
   const [one, two, three] = machines as [GuideMachine, GuideMachine, GuideMachine];
   const stranger = new GuideMachine("stranger", 23);
@@ -36,7 +37,7 @@ suite("beside a cluster that runs", () => {
   });
 
   for (const state of ["new", "existing"]) {
-    test(`a member under the name and URLs of one of them is refused, --initial-cluster-state ${state}`, async () => {
+    test(`a new process with an existing member's name and URLs is rejected, --initial-cluster-state ${state}`, async () => {
       const elsewhere = `http://${machineAddress(23)}`;
       const output = await stranger.startExpectingFailure([
         ...flags(two, cluster, state),
@@ -50,7 +51,7 @@ suite("beside a cluster that runs", () => {
     });
   }
 
-  test("a member that is told of other members than the cluster has is refused", async () => {
+  test("a member whose --initial-cluster does not match the cluster is rejected", async () => {
     const output = await stranger.startExpectingFailure(
       flags(stranger, `${clusterOf([one, stranger])}`, "existing"),
     );
@@ -65,7 +66,7 @@ suite("beside a cluster that runs", () => {
     );
   });
 
-  test("the folder of a member is refused under the name of another, and to a second process", async () => {
+  test("a member's data folder cannot be used by a second process or under another member's name", async () => {
     const running = await stranger.startExpectingFailure([
       ...flags(stranger, cluster),
       `--data-dir=${two.dataFolder}`,
@@ -83,13 +84,13 @@ suite("beside a cluster that runs", () => {
     await healthy(machines);
   });
 
-  test("members are removed down to the last, which stays", async () => {
+  test("all members but the last can be removed", async () => {
     const remove = async (machine: GuideMachine) => {
       const { id = "" } = (await memberList([one])).get(machine.name) ?? {};
       return tryCtl([one], "member", "remove", id);
     };
     for (const machine of [three, two]) {
-      // Until the others have been connected for etcd's five seconds they do not count.
+      // As in etcd, members count toward the quorum only after five seconds of connection.
       await eventually(async () => assert.equal((await remove(machine)).code, 0), { timeoutMs: 20_000 });
       await machine.ended();
     }
@@ -100,7 +101,7 @@ suite("beside a cluster that runs", () => {
   });
 });
 
-test("members with different --initial-cluster are two clusters, and say so on both sides", async () => {
+test("members with different --initial-cluster values form two clusters, and both log the mismatch", async () => {
   const machines = [24, 25, 26].map((index) => new GuideMachine(`d${index}`, index));
   const [one, two, other] = machines as [GuideMachine, GuideMachine, GuideMachine];
   await using _stop = {
