@@ -17,13 +17,13 @@ import {
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 500 };
 let modules: Promise<string> | undefined;
 
-/** An example that runs, with all that it has started. */
+/** A running example, including its child processes. */
 export interface Example extends Pick<RunningProcess, "exited" | "output"> {
-  /** To its whole process group. */
+  /** Signals the whole process group. */
   signal(name: NodeJS.Signals): void;
 }
 
-/** A store, and a user's copy of examples/ with `logctl` on the PATH. The test looks at the store through the real etcdctl. */
+/** A store, and a copy of examples/ with `logctl` on the PATH. Tests inspect the store with the real etcdctl. */
 export class ExampleFixture implements AsyncDisposable {
   readonly store: HarnessStore;
   readonly folder: string;
@@ -69,7 +69,7 @@ export class ExampleFixture implements AsyncDisposable {
     return stdout;
   }
 
-  /** The keys under a prefix, the oldest first. A lease is in hexadecimal. */
+  /** The keys under a prefix, oldest first. Lease IDs are hexadecimal. */
   async keys(prefix: string): Promise<{ key: string; value: string; lease: string }[]> {
     const text = await this.ctl("get", "--prefix", prefix, "--sort-by=CREATE", "-w", "fields");
     const found = text.matchAll(/^"Key" : (.*)\n(?:.*\n){3}"Value" : (.*)\n"Lease" : (\d+)$/gm);
@@ -80,7 +80,7 @@ export class ExampleFixture implements AsyncDisposable {
     }));
   }
 
-  /** Drops all history, also the revision that a watcher waits for. */
+  /** Compacts all history, including the revision that a watcher would resume from. */
   async compact(): Promise<void> {
     await this.ctl("put", "/other", "");
     const { header } = JSON.parse(await this.ctl("put", "/other", "", "-w", "json"));
@@ -93,7 +93,7 @@ export class ExampleFixture implements AsyncDisposable {
     return existsSync(file) ? readFileSync(file, "utf8").split("\n").slice(0, -1) : [];
   }
 
-  /** As `eventually`, but a failure shows what the examples have printed. */
+  /** Like `eventually`, but a failure includes the examples' output. */
   async until<T>(assertion: () => T | Promise<T>): Promise<T> {
     return eventually(assertion, PATIENCE).catch((cause) => {
       throw new Error(this.#examples.map((example) => example.output()).join("\n---\n"), { cause });
@@ -106,13 +106,13 @@ export class ExampleFixture implements AsyncDisposable {
   }
 }
 
-/** A user's `npm ci` may have left its packages there. */
+/** Skips node_modules, which a user's `npm ci` may have left in examples/. */
 function copyExamples(target: string): void {
   const filter = (file: string) => path.basename(file) !== "node_modules";
   cpSync(path.join(root, "examples"), target, { recursive: true, filter });
 }
 
-/** The packages of the examples' lock file, fetched once. */
+/** Installs the packages from the examples' lock file, once. */
 async function ensureModules(): Promise<string> {
   const recipe = temporaryFolder("examples-recipe");
   for (const file of ["package.json", "package-lock.json"])

@@ -5,14 +5,14 @@ import { suite, test } from "node:test";
 import { startSecuredStore } from "../../interop/etcd-clients/secured-store.ts";
 import { type Example, ExampleFixture } from "./example-fixture.ts";
 
-/** For a holder whose lease the test revokes. It notices that after a third of the time. */
+/** For a holder whose lease the test revokes. It notices within a third of the TTL. */
 const LEASE = { ttlSeconds: 21 };
-/** Outlasts the test, however long a restart of the store takes. */
+/** Never expires during the test, however long a store restart takes. */
 const LONG_LEASE = { ttlSeconds: 600 };
-/** For a test that holds also when a lease runs out by itself. */
+/** For tests that also pass if the lease expires. */
 const SHORT_LEASE = { ttlSeconds: 4 };
 
-/** A command that notes its start and its end in the file `journal`. It works for as long as the file `busy` is there. */
+/** A command that logs its start and end to the file `journal`. It runs as long as the file `busy` exists. */
 const job = (name: string) => [
   "sh",
   "-c",
@@ -23,7 +23,7 @@ const job = (name: string) => [
 ];
 
 suite("examples/", { concurrency: true }, () => {
-  test("register.sh and discover.js: the list follows a lost lease, a restart, a compaction, a stop and a death", async () => {
+  test("register.sh and discover.js: the list survives a lost lease, a restart and a compaction, and drops stopped services", async () => {
     await using fixture = await ExampleFixture.open();
     const web1 = await fixture.start(["register.sh", "/services/web1", "10.0.0.1:80"], SHORT_LEASE);
     const finder = await fixture.start(["node", "discover.js", "/services/"], SHORT_LEASE);
@@ -47,7 +47,7 @@ suite("examples/", { concurrency: true }, () => {
     await fixture.ctl("put", "/services/old", "x");
     await listed({ "/services/old": "x", ...one });
 
-    // The finder sleeps through a restart and a change, and the history of that is gone.
+    // The finder is paused through a restart and a change, whose history is then compacted.
     finder.signal("SIGSTOP");
     await fixture.store.restart();
     await fixture.ctl("del", "/services/old");
@@ -55,7 +55,7 @@ suite("examples/", { concurrency: true }, () => {
     finder.signal("SIGCONT");
     await listed(one);
 
-    // Its lease outlasts the test: only its own revoke can take it off the list.
+    // Its lease outlasts the test, so only its own revocation can remove it from the list.
     const web2 = await fixture.start(["register.sh", "/services/web2", "10.0.0.2:80"], LONG_LEASE);
     await listed({ ...one, "/services/web2": "10.0.0.2:80" });
     web2.signal("SIGTERM");
@@ -64,7 +64,7 @@ suite("examples/", { concurrency: true }, () => {
     await listed({});
   });
 
-  test("register.sh and discover.js take TLS and a login from the same variables", async () => {
+  test("register.sh and discover.js read TLS settings and credentials from the same variables", async () => {
     await using fixture = await ExampleFixture.open();
     await using secured = await startSecuredStore("logstore", "password");
     const { STORE_PORT, STORE_CA = "", STORE_PASSWORD } = secured.variables;
@@ -79,7 +79,7 @@ suite("examples/", { concurrency: true }, () => {
     await fixture.until(() => assert.match(finder.output(), /^\{"\/app\/web1":"a"\}$/m));
   });
 
-  test("lead.sh: one leads through a restart and a compaction, and the next after a lost lease and after a stop", async () => {
+  test("lead.sh: leadership survives a restart and a compaction, and passes on after a lost lease or a stop", async () => {
     await using fixture = await ExampleFixture.open();
     writeFileSync(path.join(fixture.folder, "busy"), "");
     const stand = (name: string, lease = LEASE) =>
@@ -116,7 +116,7 @@ suite("examples/", { concurrency: true }, () => {
     assert.ok(first < second && second < third, `${fixture.lines("revisions")}`);
   });
 
-  test("cron-once.sh: a run is finished once, also after a failure, a lost lease, a restart and a compaction", async () => {
+  test("cron-once.sh: a run completes once, despite a failure, a lost lease, a restart and a compaction", async () => {
     await using fixture = await ExampleFixture.open();
     const busy = path.join(fixture.folder, "busy");
     const cron = (run: string, command: readonly string[], lease = LONG_LEASE) =>
@@ -148,7 +148,7 @@ suite("examples/", { concurrency: true }, () => {
       assert.deepEqual(fixture.lines("journal").sort(), ["began a", "began b", "stopped a"]),
     );
 
-    // The job ends while the store is away.
+    // The job finishes while the store is down.
     await fixture.compact();
     await fixture.store.kill();
     rmSync(busy);
@@ -158,7 +158,7 @@ suite("examples/", { concurrency: true }, () => {
     assert.equal(await fixture.ctl("get", "--prefix", "/cron/"), "/cron/report/done\nday 2\n");
   });
 
-  test("work.js: each job gets one report, whatever becomes of workers, leases and the store", async () => {
+  test("work.js: each job gets exactly one report, despite failures of workers, leases and the store", async () => {
     await using fixture = await ExampleFixture.open();
     const busy = path.join(fixture.folder, "busy");
     writeFileSync(busy, "");
@@ -183,7 +183,7 @@ suite("examples/", { concurrency: true }, () => {
       Object.fromEntries(ids.map((id) => [`/workers/reports/${id}`, `${Number(id) ** 2}\n`])),
     );
 
-    // It wakes up with a job that another worker has reported.
+    // The worker resumes with a job that another worker has already reported.
     const said = frozen.output();
     frozen.signal("SIGCONT");
     await fixture.until(() =>

@@ -22,7 +22,7 @@ type ServedTask = Omit<TaskStatus, "problems"> & ReportedProblems;
 const signal = new AbortController().signal;
 const LEASE_ENDS_MS = 60_000;
 
-/** One agent with folders of its own, on a store that may be shared. */
+/** One agent with its own folders, on a store that may be shared. */
 class AgentFixture {
   readonly folder = temporaryFolder("agent");
   readonly logs = path.join(this.folder, "logs");
@@ -78,7 +78,7 @@ class AgentFixture {
     return ((await response.json()) as { readonly tasks: readonly ServedTask[] }).tasks;
   }
 
-  /** What arrived for a topic: the file sink keeps a file for each. */
+  /** The contents of the file sink's file for a topic. */
   async delivered(topic: string): Promise<string> {
     return readFile(path.join(this.out, `${topic}.log`), "utf8").catch(() => "");
   }
@@ -126,7 +126,7 @@ suite("logagent run, with etcd as its store", () => {
       fixture.entry("c.log", "topic-c"),
       fixture.entry("a.log", "moved"),
     ]);
-    // A line that comes before the agent has the list still goes to the old topic.
+    // A line that is written before the agent applies the list would still go to the old topic.
     await eventually(async () => assert.equal((await fixture.status(client)).config.applied, revision));
     await fixture.append("a.log", "a3\n");
     await fixture.append("b.log", "b2\n");
@@ -143,7 +143,7 @@ suite("logagent run, with etcd as its store", () => {
     await eventually(async () => assert.deepEqual(await fixture.tasks(), []));
   });
 
-  test("a refused config changes nothing, and status says which revision and why", async () => {
+  test("a rejected config changes nothing, and the status has its revision and the reason", async () => {
     const fixture = new AgentFixture("e2e-refused");
     await fixture.prepare(etcd.endpoint);
     const good = await putConfig(fixture, [fixture.entry("a.log", "t")]);
@@ -187,7 +187,7 @@ suite("logagent run, with etcd as its store", () => {
     });
   });
 
-  test("a stopped agent's status is gone at once, and the next one resumes at its checkpoints", async () => {
+  test("a stopped agent's status is deleted immediately, and the next run resumes from its checkpoints", async () => {
     const fixture = new AgentFixture("e2e-stop");
     await fixture.prepare(etcd.endpoint);
     await putConfig(fixture, [fixture.entry("a.log", "t")]);
@@ -203,7 +203,7 @@ suite("logagent run, with etcd as its store", () => {
     }
   });
 
-  test("an agent that was killed takes its status key over; another agent of that identity is reported", async () => {
+  test("an agent reclaims its status key after a kill, and a second agent with the same identity is reported", async () => {
     const fixture = new AgentFixture("e2e-twice");
     await fixture.prepare(etcd.endpoint);
     const killed = await fixture.start();
@@ -225,7 +225,7 @@ suite("logagent run, with etcd as its store", () => {
     await second.waitForLine("the identity is this agent's alone again");
   });
 
-  test("a second agent on the same data folder is refused", async () => {
+  test("a second agent on the same data folder fails to start", async () => {
     const fixture = new AgentFixture("e2e-lock");
     await fixture.prepare(etcd.endpoint);
     await using agent = await fixture.start();
@@ -237,7 +237,7 @@ suite("logagent run, with etcd as its store", () => {
     );
   });
 
-  test("a data folder of a newer version is refused", async () => {
+  test("a data folder from a newer version is rejected", async () => {
     for (const name of ["last-good.json", "identity.json"]) {
       const fixture = new AgentFixture("auto");
       await fixture.prepare(etcd.endpoint);
@@ -248,7 +248,7 @@ suite("logagent run, with etcd as its store", () => {
     }
   });
 
-  test("of many configs in a row the last one counts, and what is in all of them is not touched", async () => {
+  test("after a burst of configs the last one applies, and an entry common to all keeps running", async () => {
     const fixture = new AgentFixture("e2e-burst");
     await fixture.prepare(etcd.endpoint);
     await using agent = await fixture.start({ readyLine: "agent is ready" });
@@ -274,7 +274,7 @@ suite("logagent run, with etcd as its store", () => {
     const starts = agent.output().match(/"tasks changed"/g)?.length ?? 0;
     assert.ok(starts > 1 && starts <= 51, `${starts} changes`);
     await eventually(async () => assert.equal(await fixture.delivered("stays"), "s\n"));
-    // Every line once, whichever of the topics had its file at the time.
+    // Each line arrives once, in whichever topic its file was mapped to at the time.
     await eventually(async () => {
       const shipped = await Promise.all(["t0", "t1", "t2", "next"].map((topic) => fixture.delivered(topic)));
       const lines = shipped.join("").trimEnd().split("\n").map(Number);
@@ -285,12 +285,12 @@ suite("logagent run, with etcd as its store", () => {
     });
   });
 
-  test("SIGTERM waits for acknowledgements within its limit, a second signal does not wait", async () => {
+  test("SIGTERM waits up to drainMs for acknowledgements, and a second signal exits immediately", async () => {
     const fixture = new AgentFixture("e2e-drain");
     await fixture.prepare(etcd.endpoint);
     await fixture.append("a.log", "1\n");
     await putConfig(fixture, [fixture.entry("a.log", "t")]);
-    // A destination that takes lines and never has room for them.
+    // Every write to this sink file fails with ENOSPC.
     await mkdir(fixture.out);
     await symlink("/dev/full", path.join(fixture.out, "t.log"));
     const isStuck = () =>
@@ -331,7 +331,7 @@ suite("logagent run, with etcd as its store", () => {
     ["the agent's own", (fixture: AgentFixture) => path.join(fixture.folder, "data")],
     ["the file sink's", (fixture: AgentFixture) => fixture.out],
   ] as const) {
-    test(`${what} disk is full: that is said, what can go on does, and nothing is lost or sent twice`, async () => {
+    test(`${what} disk is full: the agent reports it, continues where it can, and loses or repeats nothing`, async () => {
       const fixture = new AgentFixture(`e2e-full-${what.length}`);
       await fixture.prepare(etcd.endpoint);
       const folder = isFull(fixture);
@@ -382,7 +382,7 @@ suite("logagent run, with etcd as its store", () => {
     });
   }
 
-  test("a broker that is away ends no start, and holds up no stop when nothing was taken", async () => {
+  test("an unreachable broker neither fails the start nor delays the stop when nothing is in flight", async () => {
     const fixture = new AgentFixture("e2e-broker");
     await fixture.prepare(etcd.endpoint);
     await fixture.append("a.log", "1\n");
@@ -405,7 +405,7 @@ suite("logagent run, with etcd as its store", () => {
     );
   });
 
-  test("a data folder that cannot be ends the start with a sentence", async () => {
+  test("an unusable data folder fails the start with a clear error", async () => {
     const other = new AgentFixture("e2e-folder");
     await other.prepare(etcd.endpoint);
     const unwritable = await other.start({
@@ -417,8 +417,8 @@ suite("logagent run, with etcd as its store", () => {
   });
 });
 
-suite("logagent run, with its store away", () => {
-  test("starts with the last good config, and takes the new one when the store is back", async () => {
+suite("logagent run, with its store unavailable", () => {
+  test("starts with the last good config, and applies the new one when the store is back", async () => {
     const etcd = await startEtcd();
     const client = StoreClient.create({ endpoints: [etcd.endpoint] });
     try {
@@ -456,7 +456,7 @@ suite("logagent run, with its store away", () => {
     }
   });
 
-  test("a running agent follows the config through the store's crash, and reads again what was compacted", async () => {
+  test("a running agent follows the config through a store crash and a compaction", async () => {
     const etcd = await startEtcd();
     const client = StoreClient.create({ endpoints: [etcd.endpoint] });
     try {

@@ -8,7 +8,7 @@ import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../../s
 
 const KEY = "/logagent/tls/collect_config";
 
-suite("logagent and logctl, with an etcd that asks for certificates", () => {
+suite("logagent and logctl, with an etcd that requires client certificates", () => {
   const folder = temporaryFolder("agent-tls");
   const config = path.join(folder, "agent.yaml");
   const log = path.join(folder, "a.log");
@@ -29,7 +29,7 @@ suite("logagent and logctl, with an etcd that asks for certificates", () => {
     client = certificates.sign("client");
   });
 
-  test("an agent goes on with its last good config while a key is wrong, and uses the right one once it is there", async () => {
+  test("an agent runs its last good config while its TLS key is wrong, and picks up the corrected key", async () => {
     const server = certificates.sign("server");
     const port = await freePort();
     const endpoint = `https://127.0.0.1:${port}`;
@@ -100,7 +100,7 @@ suite("logagent and logctl, with an etcd that asks for certificates", () => {
     assert.match(wrong.stderr, /^Error: cannot read --key .*server\.key: it is not the key of/);
     const right = await runBin("logctl", ["get", KEY, "--print-value-only", ...flags, "--key", client.key]);
     assert.equal(right.code, 0, right.stderr);
-    // Node warns of an IP address as the name in a handshake.
+    // Node warns if an IP address is used for SNI.
     assert.doesNotMatch(agent.output(), /DeprecationWarning/);
   });
 });

@@ -8,7 +8,7 @@ import { openClient, STORES } from "../../support/harness.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../../support/process.ts";
 import { callOptions, LifecycleFixture, LONG_WAIT } from "../../system/agent-lifecycle/life-fixture.ts";
 
-/** A store behind an address that a test can give to another one. */
+/** A fixed address whose store a test can replace. */
 async function replaceableStore(start: () => Promise<HarnessStore>) {
   const port = await freePort();
   const fixture = new LifecycleFixture(`http://127.0.0.1:${port}`);
@@ -23,7 +23,7 @@ async function replaceableStore(start: () => Promise<HarnessStore>) {
   return { fixture, replace };
 }
 
-/** Takes a store past the revisions that an agent knows, and removes their history. */
+/** Advances a store past the revisions that an agent has seen, and compacts them. */
 async function age(client: StoreClient): Promise<void> {
   let revision = 0;
   for (let left = 30; left > 0; left -= 1)
@@ -32,8 +32,8 @@ async function age(client: StoreClient): Promise<void> {
 }
 
 for (const [name, start] of Object.entries(STORES)) {
-  suite(`whose config do I follow, with ${name}?`, { concurrency: true }, () => {
-    test("an agent runs the list of a store that was set up anew, and keeps it through a restart when the next store is empty", async () => {
+  suite(`config ownership when the store is replaced, on ${name}`, { concurrency: true }, () => {
+    test("an agent applies the list of a rebuilt store, and keeps it across a restart if the next store is empty", async () => {
       const store = await replaceableStore(start);
       await using fixture = store.fixture;
       await store.replace((client) => fixture.put("web", { topic: "a" }, client));
@@ -69,7 +69,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await agent.stop();
       await fixture.client.delete("/logagent/", { prefix: true, ...callOptions() });
       await age(fixture.client);
-      // On a busy machine the store answers late, and the last good config runs until then.
+      // On a busy machine the store responds late, and the last good config runs until then.
       await (await fixture.startAgent()).waitForLine(
         /"entries":0,"origin":"store".*config applied/,
         LONG_WAIT,
@@ -79,7 +79,7 @@ for (const [name, start] of Object.entries(STORES)) {
   });
 }
 
-test("an agent signs in again at an etcd with users that was set up anew", async () => {
+test("an agent reauthenticates to a rebuilt etcd with auth enabled", async () => {
   const store = await replaceableStore(startEtcd);
   await using fixture = store.fixture;
   const addUsers = async (endpoint: string) => {

@@ -9,10 +9,10 @@ import { Certificates, type KeyPair } from "../../support/certificates.ts";
 import { type EtcdServer, etcdctl, startEtcd } from "../../support/etcd/etcd.ts";
 import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
 
-/** Ends a program that asks Node for authorities. */
+/** Exits a program that loads CA certificates from Node. */
 const TRIPWIRE = `require("node:tls").getCACertificates = () => process.exit(99);`;
 
-suite("the authorities that are trusted where no file is named", () => {
+suite("the CAs that are trusted when no CA file is configured", () => {
   let ca: string;
   let server: KeyPair;
   let etcd: EtcdServer;
@@ -20,7 +20,7 @@ suite("the authorities that are trusted where no file is named", () => {
   let http: string;
 
   before(async () => {
-    // The programs would inherit it from a machine that sets it.
+    // Child processes would inherit it on a machine that sets it.
     delete process.env.GRPC_DEFAULT_SSL_ROOTS_FILE_PATH;
     const certificates = new Certificates(temporaryFolder("authorities"));
     ca = certificates.ca.cert;
@@ -49,7 +49,7 @@ suite("the authorities that are trusted where no file is named", () => {
     spawnBin("logagent", ["run", "--config", config], { env, readyLine: "config applied" });
 
   for (const variable of ["SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS", "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"]) {
-    test(`logctl and the agent trust a store by ${variable}`, async () => {
+    test(`logctl and the agent trust a CA from ${variable}`, async () => {
       const env = { [variable]: ca };
       const { code, stderr } = await runBin("logctl", ["get", "a", "--endpoints", https], { env });
       assert.equal(code, 0, stderr);
@@ -57,7 +57,7 @@ suite("the authorities that are trusted where no file is named", () => {
     });
   }
 
-  test("logctl refuses a store whose authority nobody knows", async () => {
+  test("logctl rejects a store with an unknown CA", async () => {
     const { code, stderr } = await runBin("logctl", ["get", "a", "--endpoints", https]);
     assert.equal(code, 1);
     assert.match(stderr, /unable to get local issuer certificate/);

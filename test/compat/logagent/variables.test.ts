@@ -11,7 +11,7 @@ const folder = temporaryFolder("variables");
 const topic = (name: string) => readFile(path.join(folder, "out", `${name}.log`), "utf8").catch(() => "");
 
 suite("logagent run with variables", () => {
-  test("fills them in by what it is started with, and ships from another path when that has changed", async () => {
+  test("expands them from its environment, and ships from the new path when a value changes", async () => {
     const etcd = await startEtcd();
     const client = StoreClient.create({ endpoints: [etcd.endpoint] });
     const configFile = path.join(folder, "agent.yaml");

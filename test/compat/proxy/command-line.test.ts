@@ -8,7 +8,7 @@ const load = (kind: ProxyKind, line: string, environment = {}) =>
   loadProxyConfig(kind, ["start", ...line.split(" ")], environment);
 
 for (const kind of ["gateway", "grpc-proxy"] as const) {
-  test(`${kind} start has the flags and the defaults of the real etcd`, async () => {
+  test(`${kind} start has the same flags and defaults as etcd`, async () => {
     const { stdout } = await run(await etcdProgram("etcd"), [kind, "start", "--help"]);
     const zeros: Readonly<Record<string, string>> = {
       "": "false",
@@ -29,7 +29,7 @@ for (const kind of ["gateway", "grpc-proxy"] as const) {
   });
 }
 
-test("loadProxyConfig() refuses what cannot work, with the reason", () => {
+test("loadProxyConfig() rejects invalid settings with a reason", () => {
   const refusals: readonly (readonly [string, RegExp])[] = [
     ["--experimental-leasing-prefix=/l", /no cache/],
     ["--resolver-prefix=/p", /expected --resolver-ttl/],
@@ -51,7 +51,7 @@ test("loadProxyConfig() refuses what cannot work, with the reason", () => {
   for (const [line, reason] of refusals) assert.throws(() => load("grpc-proxy", line), reason, line);
 });
 
-test("loadProxyConfig() warns of flags and variables that change nothing", () => {
+test("loadProxyConfig() warns about flags and variables that have no effect", () => {
   const command = load("grpc-proxy", "--enable-pprof --insecure-discovery --tls-min-version TLS1.3", {
     ETCD_ENDPOINTS: "elsewhere:1",
     ETCD_NAME: "m1",
@@ -64,7 +64,7 @@ test("loadProxyConfig() warns of flags and variables that change nothing", () =>
   );
 });
 
-test("logstore ends with 2 for a wrong command line of a proxy", async () => {
+test("logstore exits with 2 on an invalid proxy command line", async () => {
   const { code, stderr } = await runBin("logstore", ["grpc-proxy", "stop"]);
   assert.equal(code, 2);
   assert.match(stderr, /^logstore: .*expected logstore grpc-proxy start\n$/);

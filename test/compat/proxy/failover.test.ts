@@ -11,11 +11,11 @@ import { becomes, bytes, hasHad, metric, PATIENT, Peer, revisionsOf, startProxy 
 const SLOW = { timeout: 300_000 };
 
 test(
-  "the proxy moves on from a member that hangs or dies, and no watcher misses or repeats an event",
+  "the proxy fails over from a hung or killed member, and no watcher misses or repeats an event",
   SLOW,
   async () => {
     await using cluster = await LocalCluster.start({ folder: temporaryFolder("cluster") });
-    // It learns of the other members from the list.
+    // The proxy discovers the other members from the member list.
     await using proxy = await startProxy("grpc-proxy", [
       `--endpoints=${cluster.endpoints[0]}`,
       "--endpoints-auto-sync-interval=300ms",
@@ -74,10 +74,10 @@ test(
 );
 
 test(
-  "watch streams end when the store behind the proxy has another history, and ordered reads notice it",
+  "watch streams end when the backing store has a different history, and ordered reads detect it",
   SLOW,
   async () => {
-    // The same peer URL gives both the same cluster id.
+    // The same peer URL gives both stores the same cluster ID.
     const args = [`--initial-advertise-peer-urls=${PEER_URL}`, `--initial-cluster=one=${PEER_URL}`];
     const fresh = () => startEtcd({ args });
     const stores = await Promise.all([fresh(), fresh()]);
@@ -110,7 +110,7 @@ test(
   },
 );
 
-test("a call beyond the streams that the member takes is refused, and does not hang", SLOW, async () => {
+test("a call beyond the member's stream limit is rejected instead of hanging", SLOW, async () => {
   await using store = await startEtcd({ args: ["--max-concurrent-streams=3"] });
   await using proxy = await startProxy("grpc-proxy", [`--endpoints=${store.endpoint}`]);
   using ann = new Peer(proxy.endpoint, { token: "ann" });

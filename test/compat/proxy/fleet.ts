@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { Peer, type Watching } from "./proxy-fixture.ts";
 
-/** Does what an agent does: it has a connection, watches a key of its own, and renews a lease of its own on a new stream each time. */
+/** A simulated agent, with its own connection, watch and lease. Each renewal opens a new stream. */
 export interface Simulated {
   readonly peer: Peer;
   readonly key: string;
   readonly lease: bigint;
   readonly own: Watching;
-  /** A watch that all have. */
+  /** A watch on the key that all agents share. */
   readonly group: Watching;
 }
 

@@ -30,7 +30,7 @@ import {
 const PROGRESS = { requestUnion: { $case: "progressRequest", value: {} } };
 
 for (const [kind, start] of Object.entries(STORES)) {
-  suite(`the gRPC proxy before ${kind}`, { timeout: 300_000 }, () => {
+  suite(`the gRPC proxy in front of ${kind}`, { timeout: 300_000 }, () => {
     let store: Store;
     let proxy: RunningProxy;
     let direct: Peer;
@@ -65,7 +65,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       await store[Symbol.asyncDispose]();
     });
 
-    test("200 clients cost the member one watch stream, few streams of renewals, and nothing when they are gone", async () => {
+    test("200 clients cost the member one watch stream and a few keep-alive streams, which close when they leave", async () => {
       const fleet = await startFleet(proxy.endpoint, 200);
       await becomes(watchers, 201);
       await forAll(fleet, renew, 30);
@@ -81,7 +81,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       for (const { peer } of fleet) peer[Symbol.dispose]();
       await becomes(watchers, 0);
       await becomes(() => proxy.count("member_lease_streams"), 0);
-      // A member counts a stream when it ends. A pause of this machine may let the stream of renewals fall idle in between.
+      // A member counts a stream when it ends. If this process stalls, the keep-alive stream may idle out and reopen.
       await becomes(() => ofMember("grpc_server_handled_total", '"Watch"'), 1);
       await eventually(async () => {
         const streams = await ofMember("grpc_server_handled_total", '"LeaseKeepAlive"');
@@ -92,7 +92,7 @@ for (const [kind, start] of Object.entries(STORES)) {
     test("etcdctl works through it, and gets the member's errors", async () => {
       assert.equal(await ctl(proxy, "put /a 1"), "OK\n");
       assert.equal(await ctl(proxy, "txn", 'value("/a") = "1"\n\nput /a 2\n\n\n'), "SUCCESS\n\nOK\n");
-      // etcd's proxy would answer this from its cache.
+      // etcd's proxy would serve this from its cache.
       assert.equal(await ctl(proxy, "get /a --consistency=s"), "/a\n2\n");
       await direct.put("/a", "3");
       assert.equal(await ctl(proxy, "get /a --consistency=s"), "/a\n3\n");
@@ -107,7 +107,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       await assert.rejects(client.call("", {}, { ...unknown, path: "/../metrics" }), /^Error: 12 /);
     });
 
-    test("/health and /metrics are the member's, also on --metrics-addr, which serves no calls", async () => {
+    test("/health and /metrics are forwarded to the member, also on --metrics-addr, which serves no gRPC", async () => {
       await using other = await another(
         "--metrics-addr=http://127.0.0.1:0",
         "--advertise-client-url=",
@@ -126,7 +126,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       );
     });
 
-    test("a watch stream says what the member's own would say", async () => {
+    test("a watch stream gets the same responses as a direct one", async () => {
       const transcript = async (endpoint: string, key: string) => {
         using peer = new Peer(endpoint);
         const first = await direct.put(key, "1");
@@ -151,7 +151,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       await becomes(watchers, 0);
     });
 
-    test("watchers from different revisions join, and none misses or repeats an event", async () => {
+    test("watchers from different revisions are coalesced, and none misses or repeats an event", async () => {
       using peer = new Peer(proxy.endpoint);
       const revisions = [await direct.put("/j"), await direct.put("/j"), await direct.put("/j")];
       const now = await peer.watch("/j");
@@ -164,8 +164,8 @@ for (const [kind, start] of Object.entries(STORES)) {
       await becomes(watchers, 1);
     });
 
-    // etcd issues 10650 and 21813: new watchers were put on one that a compaction had ended.
-    test("a compacted watch is told so, and the next one on its key works", async () => {
+    // etcd issues 10650 and 21813: new watchers were attached to one that a compaction had canceled.
+    test("a watch on a compacted revision is canceled, and the next watch on its key works", async () => {
       using peer = new Peer(proxy.endpoint);
       const live = await peer.watch("/c");
       const [old, , kept] = [await direct.put("/c"), await direct.put("/c"), await direct.put("/c")];
@@ -186,7 +186,7 @@ for (const [kind, start] of Object.entries(STORES)) {
     });
 
     // etcd issue 19710.
-    test("progress goes to those who ask, also beside somebody's watcher in the future", async () => {
+    test("progress is sent only to clients that request it, even while another watches a future revision", async () => {
       using peer = new Peer(proxy.endpoint);
       const revision = await direct.put("/p");
       const future = await peer.watch("/p", { startRevision: revision + 1_000 });
@@ -208,7 +208,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       assert.deepEqual([future.answers.length, quiet.answers.length], [1, 1]);
     });
 
-    test("a client that does not read holds up nobody, is set aside, and then gets all", async () => {
+    test("a slow client is detached without blocking others, and later catches up", async () => {
       using slowPeer = new Peer(proxy.endpoint);
       using peer = new Peer(proxy.endpoint);
       const [slow, fast] = [await slowPeer.watch("/s"), await peer.watch("/s")];
@@ -224,7 +224,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       await becomes(watchers, 1);
     });
 
-    test("a revision in fragments comes whole, and large messages end only their own call", async () => {
+    test("a fragmented revision arrives complete, and an oversized message fails only its own call", async () => {
       await using narrow = await another("--max-send-bytes=400000", "--max-recv-bytes=2000000");
       using peer = new Peer(narrow.endpoint);
       for (const key of ["/f/1", "/f/2", "/f/3"]) await direct.put(key, "x".repeat(900_000));
@@ -246,7 +246,7 @@ for (const [kind, start] of Object.entries(STORES)) {
     });
 
     // etcd issues 9988, 18231 and 20262.
-    test("watchers go on after the connection to the member broke, also a quiet one after a compaction", async () => {
+    test("watchers resume after the member connection breaks, including an idle one after a compaction", async () => {
       await using wire = await TcpProxy.start(store.endpoint);
       await using other = await startProxy("grpc-proxy", [`--endpoints=${wire.endpoint}`]);
       using peer = new Peer(other.endpoint);
@@ -265,7 +265,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       assert.equal(busy.answers.filter(({ created }) => created).length, 1);
     });
 
-    test("renewals are answered in order, and a lease runs out when its client is gone", async () => {
+    test("keep-alive responses stay in order, and a lease expires when its client is gone", async () => {
       const [long, short] = [await client.grant(600), await client.grant(2)];
       {
         using peer = new Peer(proxy.endpoint);
@@ -288,7 +288,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       );
     });
 
-    test("--namespace is before each key, and clients see none of it", async () => {
+    test("--namespace prefixes every key transparently", async () => {
       await using inside = await another("--namespace=ns/");
       using peer = new Peer(inside.endpoint);
       const stream = await peer.watch("\0", { rangeEnd: bytes("\0"), prevKv: true });
@@ -310,7 +310,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       assert.equal(await ctl(store, "get nt"), "nt\noutside\n");
     });
 
-    test("v3lock passes without its types, waits, and keeps to the namespace", async () => {
+    test("v3lock calls are forwarded without their schema, block as usual, and respect the namespace", async () => {
       await using inside = await another("--namespace=locks/");
       using peer = new Peer(inside.endpoint);
       const lockCall = (at: Peer, name: string, request: Buffer) =>
@@ -335,7 +335,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       assert.equal(`${await second}`, "locks/job/2");
     });
 
-    test("proxies register under --resolver-prefix, again after a lost lease, and leave when they stop", async () => {
+    test("proxies register under --resolver-prefix, re-register after a lost lease, and deregister on stop", async () => {
       const flags = ["--resolver-prefix=/proxies", "--resolver-ttl=3"];
       const record = async () =>
         (await direct.call<RangeResponse>("Range", { key: bytes("/proxies/one:1") })).kvs[0];
@@ -377,8 +377,8 @@ for (const [kind, start] of Object.entries(STORES)) {
       }, PATIENT);
     });
 
-    // etcd issues 10008, 16112, 19296, 20247 and 22065. It comes last, because it leaves logins required.
-    test("each login sees only what it may read, and a refusal ends nobody else's stream", async () => {
+    // etcd issues 10008, 16112, 19296, 20247 and 22065. This test must be last, because it leaves auth enabled.
+    test("each user sees only what it may read, and a denial does not end other users' streams", async () => {
       await using wire = await TcpProxy.start(store.endpoint);
       await using guarded = await startProxy("grpc-proxy", [`--endpoints=${wire.endpoint}`]);
       using nobody = new Peer(guarded.endpoint);
@@ -436,11 +436,11 @@ for (const [kind, start] of Object.entries(STORES)) {
         [600, "7 etcdserver: permission denied", 600],
       );
 
-      // An equal watch stands, and the right is gone.
+      // An identical watch is still open, but the permission has been revoked.
       await root.call("UserRevokeRole", { name: "ann", role: "ann" });
       assert.match((await createOn(anns, "/ann")).cancelReason, /permission denied/);
 
-      // A token that is no longer good cannot carry a watch to another connection. Its client has to log in again.
+      // A watch cannot resume on a new connection with an invalidated token. The client must reauthenticate.
       wire.cut({ refuse: true });
       await root.call("UserChangePassword", { name: "bob", password: "secret" });
       const missed = await root.put("/bob");

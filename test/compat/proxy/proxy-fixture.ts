@@ -30,13 +30,13 @@ export const STORES: Readonly<Record<string, (args?: readonly string[]) => Promi
 export interface RunningProxy extends Store {
   readonly address: string;
   readonly metrics: string | undefined;
-  /** What it has logged. */
+  /** Its log lines. */
   readonly lines: readonly Message[];
-  /** One of `logstore_proxy_*`. */
+  /** Reads the metric `logstore_proxy_NAME`. */
   count(name: string): Promise<number>;
 }
 
-/** A proxy in this process, on a free port. It begins with the first of its endpoints. */
+/** Starts a proxy in this process, on a free port. It connects to its first endpoint first. */
 export async function startProxy(
   kind: "gateway" | "grpc-proxy",
   flags: readonly string[],
@@ -70,7 +70,7 @@ export async function startProxy(
   };
 }
 
-/** The sum of the lines that begin with `name` and have `part` in them. */
+/** Sums the samples of the metric `name` whose line contains `part`. */
 export async function metric(url: string, name: string, part = ""): Promise<number> {
   const lines = (await (await fetch(url)).text()).split("\n");
   const start = new RegExp(`^${name}[ {]`);
@@ -80,7 +80,7 @@ export async function metric(url: string, name: string, part = ""): Promise<numb
 
 export const bytes = (text: string): Buffer => Buffer.from(text);
 
-/** One connection of a client that never tries anything again. It is light enough for thousands. */
+/** A client connection without retries, light enough to open thousands. */
 export class Peer implements Disposable {
   readonly #session: ClientHttp2Session;
   readonly #headers: Readonly<Record<string, string>>;
@@ -100,7 +100,7 @@ export class Peer implements Disposable {
     return new Stream(this.#session.request({ ...head, ...this.#headers }), codec);
   }
 
-  /** Rejects with an Error whose message is the status: "14 etcdserver: no leader". */
+  /** Rejects with the gRPC status as the message, such as "14 etcdserver: no leader". */
   async call<Answer = Message>(name: string, request: object = {}, codec?: Codec): Promise<Answer> {
     const stream = this.open<Answer>(name, codec);
     stream.send(request);
@@ -110,7 +110,7 @@ export class Peer implements Disposable {
     return stream.answers[0] as Answer;
   }
 
-  /** Resolves with its revision. */
+  /** Resolves with the revision. */
   async put(key: string, value = "", more: object = {}): Promise<number> {
     const request = { key: bytes(key), value: bytes(value), ...more };
     return (await this.call<{ header: { revision: number } }>("Put", request)).header.revision;
@@ -120,7 +120,7 @@ export class Peer implements Disposable {
     return (await this.call<{ ID: bigint }>("LeaseGrant", { TTL: seconds })).ID;
   }
 
-  /** A stream with one watcher, when its request has been answered. */
+  /** Opens a stream with one watcher, and waits for the create response. */
   async watch(key: string, more: object = {}): Promise<Watching> {
     const stream = this.open<WatchResponse>("Watch");
     await createOn(stream, key, more);
@@ -141,7 +141,7 @@ export interface Codec {
 export class Stream<Answer> {
   readonly raw: ClientHttp2Stream;
   readonly answers: Answer[] = [];
-  /** Code and text. */
+  /** Resolves with the status code and message. */
   readonly ended: Promise<string>;
   status: string | undefined;
   readonly #codec: Codec;
@@ -178,14 +178,14 @@ export class Stream<Answer> {
     this.raw.write(Buffer.concat([prefix, message]));
   }
 
-  /** Sends a request, and resolves with the first new answer that fits. Rejects with the status if the stream ends first. */
+  /** Sends a request and resolves with the first new matching response. Rejects if the stream ends first. */
   ask(request: object, fits: (answer: Answer) => boolean = () => true): Promise<Answer> {
     const { length } = this.answers;
     this.send(request);
     return this.until(() => this.answers.slice(length).find(fits));
   }
 
-  /** Looks after each answer until something is found. Rejects with the status if the stream ends first. */
+  /** Calls `find` after each response until it returns a value. Rejects with the status if the stream ends first. */
   async until<Found>(look: () => Found | undefined): Promise<Found> {
     for (;;) {
       const found = look();
@@ -219,7 +219,7 @@ export function revisionsOf({ answers }: Watching): number[] {
   return answers.flatMap(({ events }) => events.map(({ kv }) => kv?.modRevision ?? 0));
 }
 
-/** Waits until a stream has had exactly these events. */
+/** Waits until a stream has received events for exactly these revisions. */
 export async function hasHad(stream: Watching, revisions: readonly number[]): Promise<void> {
   await stream.until(() => revisionsOf(stream).length >= revisions.length || undefined);
   assert.deepEqual(revisionsOf(stream), revisions);

@@ -1,6 +1,8 @@
-// What a fleet costs a member, with a proxy between them. The member counts.
+// Measures the load that a fleet puts on a member through the proxy, using the member's own metrics.
 //
-//     node test/compat/proxy/run-fleet.ts [CLIENTS] [logstore|etcd]      needs a few more file descriptors than clients
+//     node test/compat/proxy/run-fleet.ts [CLIENTS] [logstore|etcd]
+//
+// It needs a few more file descriptors than clients.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePort, spawnBin } from "../../support/process.ts";

@@ -22,7 +22,7 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
   });
 
   for (const kind of Object.keys(STORES)) {
-    test(`a proxy with root's certificate lends no client its rights, and registers with them (${kind})`, async () => {
+    test(`a proxy with root's certificate uses it to register, but never on behalf of clients (${kind})`, async () => {
       await using store = await secureStore(kind);
       const upstream = [`--endpoints=127.0.0.1:${store.port}`, ...authority.clientFlags("root")];
       await using plain = await startProxy("grpc-proxy", upstream);
@@ -53,7 +53,7 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
         async () => (await ctl(agent, "--user=root:pw get --keys-only --prefix /")).stdout,
         "/a\n\n/proxies/proxy:1\n\n",
       );
-      // The member cannot see a client's certificate, so that is no login either.
+      // The member cannot see a client's certificate, so that does not authenticate it either.
       await eventually(
         async () => assert.match((await ctl(authority.clientFlags("root"), "get /a")).stderr, empty),
         PATIENT,
@@ -69,7 +69,7 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
     });
   }
 
-  test("a member is checked unless that is switched off, --auto-tls serves, and DNS may name only members with TLS", async () => {
+  test("the member's certificate is verified by default, --auto-tls works, and DNS discovery requires TLS members", async () => {
     await using store = await secureStore("etcd");
     const { cert, key } = authority.pair("root");
     const upstream = [`--endpoints=${store.url}`, `--cert=${cert}`, `--key=${key}`];

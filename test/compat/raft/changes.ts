@@ -8,7 +8,7 @@ const KINDS: Readonly<Record<string, SingleChangeKind>> = {
   u: "update",
 };
 
-/** The changes that a script writes as `v1 l2 r3 u4`. */
+/** Parses the script notation `v1 l2 r3 u4`. */
 export function parseChanges(text: string): SingleChange[] {
   return text
     .split(/\s+/)

@@ -23,13 +23,13 @@ const SCRIPTS = [
   "zero.txt",
 ];
 
-suite("etcd-io/raft's scripts of confchange", async () => {
+suite("etcd-io/raft's confchange scripts", async () => {
   const folder = path.join(await ensureRaftScripts(), "confchange", "testdata");
 
-  test("are all here", () => assert.deepEqual(readdirSync(folder).sort(), SCRIPTS));
+  test("are all listed", () => assert.deepEqual(readdirSync(folder).sort(), SCRIPTS));
 
   for (const script of SCRIPTS) {
-    test(`simpleChange(), enterJoint() and leaveJoint() answer as in ${script}`, () => {
+    test(`simpleChange(), enterJoint() and leaveJoint() match ${script}`, () => {
       let configuration = emptyTrackerState();
       let lastIndex = 0;
       runScript(path.join(folder, script), (directive) => {

@@ -2,9 +2,9 @@ import type { ProgressState, ProgressView } from "../../../store/raft/progress.t
 import type { JointVoters } from "../../../store/raft/quorum.ts";
 import type { TrackerConfig } from "../../../store/raft/tracker.ts";
 
-/** How etcd-io/raft prints what its scripts compare. Each text is without a newline at its end unless it says so. */
+/** Formats values as etcd-io/raft does in its test scripts. Results have no trailing newline unless noted. */
 
-/** `(1 2 3)`: in ascending order, hexadecimal. */
+/** `(1 2 3)`: ascending, in hexadecimal. */
 export function describeIds(ids: Iterable<bigint>): string {
   const ascending = [...ids].sort((a, b) => (a < b ? -1 : 1));
   return `(${ascending.map((id) => id.toString(16)).join(" ")})`;
@@ -15,7 +15,7 @@ export function describeVoters({ incoming, outgoing }: JointVoters): string {
   return describeIds(incoming) + (outgoing.size > 0 ? `&&${describeIds(outgoing)}` : "");
 }
 
-/** `voters=(1 2)&&(3) learners=(4) learners_next=(3) autoleave`, without what is empty. */
+/** `voters=(1 2)&&(3) learners=(4) learners_next=(3) autoleave`, omitting empty parts. */
 export function describeConfig({ voters, learners, learnersNext, autoLeave }: TrackerConfig): string {
   return [
     `voters=${describeVoters(voters)}`,
@@ -25,7 +25,7 @@ export function describeConfig({ voters, learners, learnersNext, autoLeave }: Tr
   ].join(" ");
 }
 
-/** A line for each member in ascending order, with its newline: `1: StateProbe match=0 next=1 learner paused`. */
+/** One newline-terminated line per member, by ascending ID: `1: StateProbe match=0 next=1 learner paused`. */
 export function describeProgressMap(progress: ReadonlyMap<bigint, ProgressView>): string {
   return [...progress]
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -45,14 +45,14 @@ export function describeProgress(progress: ProgressView): string {
   ].join(" ");
 }
 
-/** `∞` for the index that nobody has to agree to. */
+/** `∞` is the committed index of an empty quorum. */
 export function describeIndex(index: number): string {
   return index === Number.MAX_SAFE_INTEGER ? "∞" : String(index);
 }
 
 /**
- * A bar for each voter, by ascending id, as long as the number of voters that hold less, with a newline behind each; `?`
- * for one that is not known to hold anything.
+ * One newline-terminated bar per voter, by ascending ID. Its length is the number of voters with a lower index. `?`
+ * marks a voter whose index is unknown.
  */
 export function describeAcked(
   voters: ReadonlySet<bigint>,

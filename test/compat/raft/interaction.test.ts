@@ -5,7 +5,7 @@ import { suite, test } from "node:test";
 import { ensureRaftScripts } from "../../support/deps/programs.js";
 import { replay } from "./interaction/replay.ts";
 
-/** Scripts about what our core does not have, each with a line that says so. */
+/** Scripts that need a feature our core lacks, each with a script line that shows the need. */
 const NOT_EXPRESSIBLE: Readonly<Record<string, { readonly reason: string; readonly line: string }>> = {
   "forget_leader.txt": {
     reason:

@@ -10,23 +10,23 @@ import { describeAcked, describeIndex } from "./describe.ts";
 const RESULTS = { won: "VoteWon", lost: "VoteLost", pending: "VotePending" };
 const SCRIPTS = ["joint_commit.txt", "joint_vote.txt", "majority_commit.txt", "majority_vote.txt"];
 
-suite("etcd-io/raft's scripts of quorum", async () => {
+suite("etcd-io/raft's quorum scripts", async () => {
   const folder = path.join(await ensureRaftScripts(), "quorum", "testdata");
 
-  test("are all here", () => assert.deepEqual(readdirSync(folder).sort(), SCRIPTS));
+  test("are all listed", () => assert.deepEqual(readdirSync(folder).sort(), SCRIPTS));
 
   for (const script of SCRIPTS) {
-    test(`committedIndex() and voteResult() answer as in ${script}`, () => {
+    test(`committedIndex() and voteResult() match ${script}`, () => {
       runScript(path.join(folder, script), evaluate);
     });
   }
 });
 
-/** Which halves a directive names; `cfgj=zero` is an empty outgoing half that is there. */
+/** The configuration that a directive names. `cfgj=zero` is a joint configuration with an empty outgoing half. */
 interface QuorumInput {
   readonly voters: JointVoters;
   readonly isJoint: boolean;
-  /** Every voter once, in the order in which its value is given. */
+  /** Each voter once, in the order of the directive's values. */
   readonly ids: readonly bigint[];
 }
 
@@ -49,7 +49,7 @@ function inputOf(directive: Directive): QuorumInput {
   };
 }
 
-/** What is given for each voter; not in it: `_`. */
+/** The value given for each voter. Voters with `_` are omitted. */
 function valuesOf(directive: Directive, key: string, { ids }: QuorumInput): ReadonlyMap<bigint, string> {
   const values = (argValues(directive, key) ?? []).filter((value) => value !== "");
   assert.equal(values.length, ids.length, `a value a voter in ${key}`);
@@ -78,7 +78,7 @@ function committed({ voters, isJoint }: QuorumInput, values: ReadonlyMap<bigint,
   ].join("");
 }
 
-/** A voter that is behind the committed index may fall back further without moving it. */
+/** Lowering a voter that is already below the committed index must not change that index. */
 function loweredIndexes(
   voters: ReadonlySet<bigint>,
   acked: ReadonlyMap<bigint, number>,
@@ -97,7 +97,7 @@ function loweredIndexes(
     );
 }
 
-/** The highest index held by more than half, by counting its holders. */
+/** A naive oracle: the highest index that a majority has acknowledged. */
 function countedIndex(voters: ReadonlySet<bigint>, ackedOf: (id: bigint) => number | undefined): number {
   if (voters.size === 0) return Number.MAX_SAFE_INTEGER;
   const held = [...voters].map((id) => ackedOf(id) ?? 0);

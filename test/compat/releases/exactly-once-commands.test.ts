@@ -10,14 +10,14 @@ import { checkOutRelease } from "../../support/release.ts";
 
 const PATIENT = { timeoutMs: 120_000 };
 
-test("An exactly-once entry outlives its data folder, the commands know it, and the release goes on behind it", async () => {
+test("an exactly-once entry survives the loss of its data folder, works with the commands, and resumes after a downgrade", async () => {
   const kafka = await sharedKafka();
   const { brokers } = kafka;
   const topic = uniqueTopic("once");
   await kafka.createTopic(topic, { partitions: 1 });
   await using store = await startLogstore();
   using client = openClient(store.endpoint);
-  // The release does not know the section, so it is set by variables.
+  // The previous release rejects this config section, so set it by environment variables.
   process.env.LOGAGENT_SINK_TRANSACTIONS_ID = topic;
   process.env.LOGAGENT_SINK_TRANSACTIONS_POSITIONS_TOPIC = `${topic}-positions`;
   await using agent = await startAgent({ endpoint: store.endpoint, sink: { brokers } });

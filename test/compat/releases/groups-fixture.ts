@@ -23,7 +23,7 @@ interface Told {
   readonly tasks: readonly { readonly path: string; readonly topic: string }[];
 }
 
-/** A server with logs and an agent that ships them into files. Logs go by short names: `a` is `a.log`. */
+/** A server with logs and an agent that ships them to a file sink. Logs have short names: `a` is `a.log`. */
 export class Server implements AsyncDisposable {
   readonly #folder = temporaryFolder("server");
   readonly #logs: string;
@@ -36,7 +36,7 @@ export class Server implements AsyncDisposable {
     this.#logs = logs;
   }
 
-  /** `project`: the folder of another version. */
+  /** `project` is the folder of the version to run. */
   async start(project = root): Promise<void> {
     await this.stop();
     this.#http = `127.0.0.1:${await freePort()}`;
@@ -69,7 +69,7 @@ export class Server implements AsyncDisposable {
     return path.join(this.#logs, `${log}.log`);
   }
 
-  /** A list, from the topic of each log; `off` turns the log off. */
+  /** Builds a collect config from the topic of each log. The topic `off` turns the log off. */
   list(topics: Readonly<Record<string, string>>): string {
     const fields = (topic: string) => (topic === "off" ? { off: true } : { topic });
     return JSON.stringify(
@@ -98,7 +98,7 @@ export class Server implements AsyncDisposable {
     return (await (await fetch(`http://${this.#http}/tasks`)).json()) as Told;
   }
 
-  /** Waits until the agent has just these tasks, by log and topic, and these flags. */
+  /** Waits until the agent has exactly these tasks (log to topic) and these flags. */
   runs(topics: Readonly<Record<string, string>>, flags: readonly string[] = []): Promise<void> {
     return eventually(async () => {
       const told = await this.told();
@@ -116,7 +116,7 @@ export class Server implements AsyncDisposable {
     );
   }
 
-  /** How many tasks the agent has started, replaced and stopped while `change` ran. */
+  /** Counts the tasks that the agent starts, replaces and stops while `change` runs. */
   async tasksTouchedBy(change: () => Promise<unknown>) {
     const from = this.output().length;
     await change();
@@ -132,13 +132,13 @@ export class Server implements AsyncDisposable {
     return this.#agent?.output() ?? "";
   }
 
-  /** Runs a command of `logagent` with this server's file. */
+  /** Runs a `logagent` command with this server's config file. */
   command(args: readonly string[], stdin = "") {
     return runBin("logagent", [...args, "--config", "agent.yaml"], { cwd: this.#folder, stdin });
   }
 }
 
-/** Sets the keys in one transaction, deletes those with null, and returns the revision. */
+/** Puts the keys in one transaction, deleting those with a null value. Returns the revision. */
 export async function change(
   client: StoreClient,
   keys: Readonly<Record<string, string | null>>,

@@ -27,7 +27,7 @@ async function ctl(endpoint: string, command: string): Promise<string> {
 }
 
 for (const { name, start } of STORES) {
-  suite(`agents with groups, on ${name} with logins`, () => {
+  suite(`agents with groups, on ${name} with auth enabled`, () => {
     const stack = new AsyncDisposableStack();
     let endpoint: string;
     let root: StoreClient;
@@ -46,7 +46,7 @@ for (const { name, start } of STORES) {
     });
     after(() => stack.disposeAsync());
 
-    /** Sets the agent's keys, deletes the others of them, and waits for the tasks. */
+    /** Sets the given keys, deletes the agent's other keys, and waits for the tasks. */
     async function beginWith(
       keys: Readonly<Record<string, string>>,
       tasks: Readonly<Record<string, string>>,
@@ -63,7 +63,7 @@ for (const { name, start } of STORES) {
         await server.runs(tasks);
       });
 
-    test("the own list counts first, then the groups of the file and of the key, then all", async () => {
+    test("the host's own list takes precedence, then groups from the config file, groups from the key, and all", async () => {
       for (const log of ["a", "b", "c", "d", "e"]) server.write(log, log);
       await beginWith(
         {
@@ -88,7 +88,7 @@ for (const { name, start } of STORES) {
       }, PATIENT);
     });
 
-    test("a group that comes, changes or goes touches only the tasks that differ", async () => {
+    test("adding, changing or removing a group affects only the tasks that differ", async () => {
       await beginWith(
         { [WEB]: server.list({ a: "t" }), [EU]: server.list({ a: "t", b: "t", c: "t" }) },
         { a: "t" },
@@ -114,7 +114,7 @@ for (const { name, start } of STORES) {
       const writer = setInterval(() => server.write("moving", `${lines.push(`${lines.length + 1}`)}`), 2);
       const moves = [
         { [WEB]: "[]", [ALL]: list },
-        // The agent has not watched this group so far.
+        // The agent does not watch this group yet.
         { [ALL]: null, [EU]: list, [MEMBER]: "eu" },
         { [MEMBER]: "", [OWN]: list },
         { [OWN]: null, [WEB]: list },
@@ -128,7 +128,7 @@ for (const { name, start } of STORES) {
       await server.ships("moving", lines);
     });
 
-    test("a staged list runs while the switch is on, and the revision goes back with it", async () => {
+    test("a staged list runs while the switch is on, and the applied revision reverts when it is deleted", async () => {
       const [old, next] = [server.list({ a: "t" }), server.list({ a: "t", b: "t" })];
       await beginWith({ [WEB]: old }, { a: "t" });
       const revision = (await server.told()).config.applied?.revision ?? assert.fail();
@@ -145,7 +145,7 @@ for (const { name, start } of STORES) {
       await change(root, { [stagedKey(WEB)]: null });
     });
 
-    test("a mistake in a group or in the names of groups is named, and all tasks go on", async () => {
+    test("an invalid group list or group name is reported, and all tasks keep running", async () => {
       await beginWith({ [WEB]: server.list({ a: "t" }) }, { a: "t" });
       for (const [keys, reason] of [
         [{ [WEB]: "[]", [ALL]: '[{"path": "/x"}]' }, /group all, entry 1/],
@@ -161,14 +161,14 @@ for (const { name, start } of STORES) {
       await server.runs({});
     });
 
-    test("the rights that `fleet enroll` gives were enough for all of that", async () => {
-      // An agent does without a marker that it may not write, and says nothing.
+    test("the permissions from `fleet enroll` were sufficient for all tests above", async () => {
+      // An agent silently skips a marker that it may not write, so check that they exist.
       for (const key of [OWN, MEMBER, WEB, EU, ALL])
         assert.ok((await root.get(seenKey(key), { signal })).kv, key);
       assert.doesNotMatch(server.output(), /permission denied/);
     });
 
-    test("a login that may read only the own list goes on with that, and a flag says so", async () => {
+    test("a user that may read only the host's own list runs that list, and a flag reports it", async () => {
       for (const command of [
         "role add two",
         "role grant-permission two read /logagent/two/collect_config",
@@ -197,7 +197,7 @@ for (const { name, start } of STORES) {
   });
 }
 
-suite("agents with groups, through restarts and versions", () => {
+suite("agents with groups, across restarts and versions", () => {
   let store: HarnessStore;
   let client: StoreClient;
 
@@ -210,14 +210,14 @@ suite("agents with groups, through restarts and versions", () => {
     await store[Symbol.asyncDispose]();
   });
 
-  /** Each test has a fleet of its own. */
+  /** Each test uses its own prefix. */
   const storeOf = (prefix: string, endpoint = store.endpoint) => ({
     endpoints: [endpoint],
     key: `${prefix}/%s/collect_config`,
     statusKey: `${prefix}/%s/status`,
   });
 
-  test("an agent starts without the store, learns what went meanwhile, and outlives a wiped store", async () => {
+  test("an agent starts without the store, catches up on deletions, and survives a wiped store", async () => {
     await using wire = await TcpProxy.start(store.endpoint);
     await using server = new Server({
       ip: "one",
@@ -256,7 +256,7 @@ suite("agents with groups, through restarts and versions", () => {
     await server.runs({ b: "again" });
   });
 
-  test("a rollout that fills a wiped store again stops no task, on the hosts that it has reached and on the others", async () => {
+  test("a rollout that repopulates a wiped store stops no task, whether or not it has reached the host", async () => {
     await using wire = await TcpProxy.start(store.endpoint);
     const logs = temporaryFolder("logs");
     const [ahead = "", behind = ""] = ["x", "y"].sort((a, b) => placeIn(a) - placeIn(b));
@@ -278,7 +278,7 @@ suite("agents with groups, through restarts and versions", () => {
     await step(placeIn(behind));
     await first.runs({ a: "t", b: "t" });
     await eventually(async () => assert.ok((await wipedClient.get(seenKey(key), { signal })).kv), PATIENT);
-    // The second one reads again, and finds the marker of the first.
+    // The second agent rereads its keys, and finds the first agent's marker.
     await change(wipedClient, { [hostKeys("/again", behind).list]: second.list({ c: "t" }) });
     await second.runs({ a: "t", c: "t" }, ["store-older-than-config"]);
     await step(100);
@@ -290,7 +290,7 @@ suite("agents with groups, through restarts and versions", () => {
     await eventually(async () => assert.equal(await marker(), ""), PATIENT);
   });
 
-  test("groups lie beside the folders of a `store.key` of one's own, and a key without folders has none", async () => {
+  test("group keys are derived from a custom `store.key`, and a flat key has no groups", async () => {
     const logs = temporaryFolder("logs");
     const endpoints = [store.endpoint];
     await using deep = new Server(
@@ -315,7 +315,7 @@ suite("agents with groups, through restarts and versions", () => {
     assert.equal((await eventually(() => statusAt(client, "/s/one/flat"), PATIENT)).groups, undefined);
   });
 
-  test("the release keeps its own list beside a new agent, and each starts on the other's data folder", async () => {
+  test("the previous release runs only its own list next to a new agent, and each version reads the other's data folder", async () => {
     const release = await checkOutRelease();
     const logs = temporaryFolder("logs");
     await using wire = await TcpProxy.start(store.endpoint);
@@ -351,7 +351,7 @@ suite("agents with groups, through restarts and versions", () => {
     await server.runs({ a: "own" });
   });
 
-  test("explain, audit, check and preview know of groups and of `off`", async () => {
+  test("explain, audit, check and preview support groups and `off`", async () => {
     await using server = new Server({ ip: "one", store: storeOf("/tools"), groups: ["web"] });
     await change(client, {
       "/tools/one/collect_config": server.list({ "b*": "off" }),

@@ -1,4 +1,4 @@
-// Entries for the journal and for syslog, from logctl to a real agent and back.
+// Journal and syslog entries, from logctl to a real agent and back.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -95,8 +95,8 @@ suite("an agent with entries for a file, the journal and syslog", () => {
     );
   });
 
-  test("explain, audit and check know them", async () => {
-    // They read the last good config, which the agent writes a moment after it has applied it.
+  test("explain, audit and check support them", async () => {
+    // These commands read the last good config, which the agent writes shortly after applying it.
     await eventually(async () => assert.match(await command("explain", "journal"), /^The entry /), PATIENT);
     assert.match(
       await command("explain", "syslog"),
@@ -122,7 +122,7 @@ suite("an agent with entries for a file, the journal and syslog", () => {
     );
   });
 
-  test("preview shows the journal by the rules of an entry, and opens no port", async () => {
+  test("preview applies an entry's rules to the journal, and opens no syslog port", async () => {
     const rules = { journal: JOURNAL.journal, redact: [{ pattern: "secret" }] };
     assert.equal(await command("preview", "journal", "--entry", JSON.stringify(rules)), "job 1\njob 2 ***\n");
     const elsewhere = await server.command([
@@ -146,7 +146,7 @@ suite("an agent with entries for a file, the journal and syslog", () => {
     wire.heal();
   });
 
-  test("after a downgrade the release ships the file, and names the field that it refuses", async () => {
+  test("after a downgrade, the previous release ships the file and names the field that it rejects", async () => {
     await server.stop();
     server.write("a", "a2");
     await server.start(await checkOutRelease());

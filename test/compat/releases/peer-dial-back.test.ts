@@ -20,7 +20,7 @@ const CALLING = { timeoutMs: 30_000, signal };
 const WHO = { method: "who", body: Buffer.alloc(0) };
 const DIALLED_BACK = "so it has dialled back";
 
-/** It answers a call with its id. A busy machine does not make it give up a connection. */
+/** Starts a member that responds to calls with its ID. Generous limits keep connections up on a busy machine. */
 function start(
   id: bigint,
   options: Partial<TcpTransportOptions> = {},
@@ -41,7 +41,7 @@ function connected(one: TestMember, two: TestMember): Promise<void> {
   return until(() => one.transport.isActive(two.id) && two.transport.isActive(one.id), "both are connected");
 }
 
-/** A heartbeat, and an append that leaves in parts. */
+/** Sends a heartbeat, and an append that is large enough to be split. */
 async function sendMessages(from: TestMember, to: TestMember): Promise<void> {
   const messages = [heartbeat(from.id, to.id, 1), append(from.id, to.id, 1, 600_000)];
   to.received.length = 0;
@@ -79,7 +79,7 @@ async function sendEverything(from: TestMember, to: TestMember): Promise<void> {
 }
 
 suite("TcpTransport, when only one of two members can dial", () => {
-  test("messages, snapshots and calls pass both ways, and the log says what to do", async () => {
+  test("messages, snapshots and calls work in both directions, and the log suggests the fix", async () => {
     await using one = await start(1n);
     await using moved = await start(2n);
     one.setPeers([2n, await nowhere()]);
@@ -94,7 +94,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
     assert.deepEqual(moved.logged(DIALLED_BACK), []);
   });
 
-  test("whoever has the old address now is not asked in the peer's place", async () => {
+  test("another member at the peer's old address does not receive its traffic", async () => {
     await using one = await start(1n);
     await using moved = await start(2n);
     await using successor = await start(3n);
@@ -105,7 +105,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
     assert.deepEqual(successor.received, []);
   });
 
-  test("a firewall that drops packets is not waited for at each call", async () => {
+  test("calls do not each wait for a dial through a firewall that drops packets", async () => {
     await using one = await start(1n, { limits: { dialMs: 500 } });
     await using two = await start(2n);
     await using firewall = await TcpProxy.start(two.url);
@@ -120,7 +120,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
     });
   });
 
-  test("a firewall that keeps old connections and refuses new ones stops no snapshot and no call", async () => {
+  test("snapshots and calls work through a firewall that keeps old connections but refuses new ones", async () => {
     await using one = await start(1n);
     await using two = await start(2n);
     await using firewall = await PeerProxy.start(two.port);
@@ -133,7 +133,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
     assert.deepEqual(one.logged(DIALLED_BACK), []);
   });
 
-  test("connections that break are made again, and a new URL is dialled", async () => {
+  test("broken connections are re-established, and a new URL is dialled", async () => {
     await using one = await start(1n);
     await using moved = await start(2n);
     await using wire = await TcpProxy.start(one.url);
@@ -154,7 +154,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
     assert.equal(wire.accepted, dials);
   });
 
-  test("a member that is in no table yet is answered, though it names a URL that nobody reaches", async () => {
+  test("a peer that is not yet in the member list gets responses, even if its URL is unreachable", async () => {
     const url = await nowhere();
     await using lagging = await start(1n);
     await using leader = await start(2n, { peerUrls: () => [url] });
@@ -165,7 +165,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
     await until(() => !lagging.transport.counters().has(2n), "it is forgotten");
   });
 
-  test("a connection that nobody asked for is refused", async () => {
+  test("an unsolicited dial-back connection is rejected", async () => {
     await using one = await start(1n);
     one.setPeers([2n, await nowhere()]);
     const options = {
@@ -180,7 +180,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
     }
   });
 
-  test("a peer that offers and does not dial is asked within a limit, and close() ends the wait", async () => {
+  test("dial-back requests to a peer that never dials are limited, and close() cancels the wait", async () => {
     await using one = await start(1n, { limits: { dialBacksMax: 2, dialMs: 60_000 } });
     one.setPeers([2n, await nowhere()]);
     const channel = await dialAs(2n, one);
@@ -196,7 +196,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
     assert.deepEqual(asked, [0, 2]);
   });
 
-  test("a request to dial back is no frame for a listener", async () => {
+  test("a dial-back request on an inbound connection closes that connection", async () => {
     await using one = await start(1n);
     one.setPeers([2n, await nowhere()]);
     const channel = await dialAs(2n, one);
@@ -224,7 +224,7 @@ test("TcpTransport.isActiveFor() counts from the newest connection", async () =>
   assert.deepEqual(standsFor(0, 1), [true, false]);
 });
 
-test("TcpTransport works beside the release, and never asks it to dial back", async () => {
+test("TcpTransport works with the previous release, and never asks it to dial back", async () => {
   const released: { TestMember: typeof TestMember } = await import(
     `${await checkOutRelease()}/test/store/peer/peer-fixture.ts`
   );

@@ -1,4 +1,4 @@
-/** A fleet of mixed versions: today's gates and those of the released logctl, on the statuses of today's agent. */
+/** Mixed versions: runs the current gates and those of the released logctl on statuses from the current agent. */
 
 import assert from "node:assert/strict";
 import path from "node:path";
@@ -61,7 +61,7 @@ function failingCodes(
 }
 
 suite("an entry whose input is down", () => {
-  test("fails today's gate by its code, whatever the message says", () => {
+  test("fails the current gate by its problem code, whatever the message", () => {
     const reworded = (found: Problem) => statusWith([{ ...found, message: "Cannot listen on it, reworded" }]);
     assert.deepEqual(failingCodes(current, reworded), INPUT_DOWN);
   });
@@ -73,7 +73,7 @@ suite("an entry whose input is down", () => {
     );
   });
 
-  test("fails today's gate if the agent sends no codes", () => {
+  test("fails the current gate if the agent sends no codes", () => {
     assert.deepEqual(
       failingCodes(current, (found) => releasedSchema.parse(statusWith([found]))),
       INPUT_DOWN,

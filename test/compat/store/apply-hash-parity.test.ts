@@ -11,7 +11,7 @@ interface EtcdHash {
   readonly hash_revision: number;
 }
 
-it("StateMachine.hashKv() is etcd's own after the same requests: the records are the same, byte for byte", async () => {
+it("StateMachine.hashKv() equals etcd's after the same requests, so the stored records are byte-identical", async () => {
   await using etcd = await startEtcd();
   const fixture = new StateFixture();
   const { endpoint } = etcd;

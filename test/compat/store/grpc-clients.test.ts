@@ -9,9 +9,9 @@ import { HANDLERS } from "../../unit/store/http2/connection-fixture.ts";
 import { ADAPTERS } from "../../unit/store/server/transport/adapter-fixture.ts";
 import { startLogstore } from "../etcd/logstore.ts";
 
-test("logstore passes all of h2spec, with its strict case", async () => {
+test("logstore passes all of h2spec in strict mode", async () => {
   const h2spec = await ensureH2spec();
-  // One case opens as many streams as it may.
+  // One h2spec case opens the maximum number of streams.
   await using store = await startLogstore({
     folder: temporaryFolder("clients"),
     args: ["--max-concurrent-streams=100"],
@@ -42,7 +42,7 @@ for (const transport of ["own", "grpc-js"]) {
     assert.match((await ctl("get large --rev=9")).stderr, /required revision is a future revision/);
     const lease = (await ctl("lease grant 600")).stdout.split(" ")[1];
     assert.match((await ctl(`lease keep-alive --once ${lease}`)).stdout, /TTL\(600\)/);
-    // Only the store's own transport answers HTTP/1.
+    // Only the store's own transport serves HTTP/1.
     assert.equal(
       await fetch(store.endpoint).then(
         () => "own",

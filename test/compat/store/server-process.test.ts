@@ -21,7 +21,7 @@ const BIN = path.resolve(import.meta.dirname, "../../../store/bin.js");
 const PUT = [PutRequest, PutResponse] as const;
 const RANGE = [RangeRequest, RangeResponse] as const;
 
-test("logstore --version prints etcd's line among its own, --help every flag", async () => {
+test("logstore --version includes etcd's version line, and --help lists the flags", async () => {
   const version = await run(process.execPath, [BIN, "--version"]);
   assert.equal(version.code, 0);
   assert.match(
@@ -33,19 +33,19 @@ test("logstore --version prints etcd's line among its own, --help every flag", a
   assert.match(help.stdout, /--listen-client-urls 'http:\/\/localhost:2379'/);
 });
 
-test("logstore logs JSON lines, one of them that it is ready, with ids and addresses", async () => {
+test("logstore logs JSON, including a ready line with its IDs and addresses", async () => {
   const folder = temporaryFolder("ready");
   await using store = await startLogstore({ folder });
   const line = await store.process.waitForLine("ready to serve client requests");
   const { msg, level, addresses, member, cluster } = JSON.parse(line);
   assert.deepEqual([msg, level], ["ready to serve client requests", 30]);
-  // etcd's well-known ids of its default flags.
+  // The well-known IDs that etcd's default flags produce.
   assert.deepEqual([member, cluster], ["8e9e05c52164694d", "cdf818194e3a8c32"]);
   const address = store.endpoint.slice("http://".length);
   assert.deepEqual(addresses, [{ flag: "listen-client-urls", address }]);
 });
 
-test("logstore listens on several addresses, IPv6 too where there is one, on ports of the system's choice", async () => {
+test("logstore listens on several addresses with ephemeral ports, including IPv6 if available", async () => {
   const hasIpv6 = Object.values(networkInterfaces()).some((list) =>
     list?.some(({ address }) => address === "::1"),
   );
@@ -71,7 +71,7 @@ test("logstore listens on several addresses, IPv6 too where there is one, on por
   }
 });
 
-test("logstore serves when two client URLs name one address", async () => {
+test("logstore serves when two client URLs resolve to one address", async () => {
   const port = await freePort();
   await using _store = await spawnBin(
     "logstore",
@@ -88,7 +88,7 @@ test("logstore serves when two client URLs name one address", async () => {
 });
 
 for (const signal of ["SIGTERM", "SIGINT"] as const) {
-  test(`logstore ends with exit code 0 on ${signal}, under load and with a watch open, and keeps what it acknowledged`, async () => {
+  test(`logstore exits with 0 on ${signal}, under load and with an open watch, and keeps acknowledged writes`, async () => {
     const folder = temporaryFolder("stop");
     const acknowledged: string[] = [];
     {
@@ -170,7 +170,7 @@ test("logstore takes its settings from ETCD_ variables, or from a config file", 
   );
 });
 
-test("logstore compacts by itself with --auto-compaction-retention", async () => {
+test("logstore compacts automatically with --auto-compaction-retention", async () => {
   await using store = await startLogstore({
     folder: temporaryFolder("auto"),
     args: ["--auto-compaction-mode=periodic", "--auto-compaction-retention=500ms"],
@@ -194,11 +194,11 @@ test("logstore compacts by itself with --auto-compaction-retention", async () =>
   assert.equal((await client.call("KV/Range", RANGE, { key })).kvs[0]?.version, 6);
 });
 
-test("logstore ends with exit code 1 when it can write no more, and has kept what it acknowledged", async () => {
+test("logstore exits with 1 when a write to disk fails, and keeps acknowledged writes", async () => {
   const folder = temporaryFolder("full");
   const url = `http://127.0.0.1:${await freePort()}`;
   const flags = `--data-dir=${folder}/data --listen-client-urls=${url} --advertise-client-urls=${url} --listen-peer-urls=http://127.0.0.1:0`;
-  // Files may grow to 80 MiB: the log's first segment (64 MiB) fits, the backend of what is put into it does not.
+  // Limit files to 80 MiB: a WAL segment (64 MiB) fits, but the growing backend does not.
   const limited = await startProcess(
     "bash",
     ["-c", `ulimit -f 81920; exec ${process.execPath} ${BIN} ${flags}`],
@@ -216,7 +216,7 @@ test("logstore ends with exit code 1 when it can write no more, and has kept wha
         acknowledged.push(key);
       }
     } catch {
-      // It ended, as it should.
+      // The store has exited, as expected.
     }
   }
   assert.deepEqual(await limited.exited, { code: 1, signal: null });

@@ -13,7 +13,7 @@ after(() => cluster.close());
 const clients = cluster.endpoints.map((endpoint) => new V2Client(endpoint));
 const [first = assert.fail()] = clients;
 
-/** A busy machine may cause an election. Error 300 then says that the outcome is not known, and the request is sent again. */
+/** Retries on error 300 (outcome unknown), which an election on a busy machine can cause. */
 function decided(ask: () => Promise<V2Answer>): Promise<V2Answer> {
   return eventually(async () => {
     const answer = await ask();
@@ -22,7 +22,7 @@ function decided(ask: () => Promise<V2Answer>): Promise<V2Answer> {
   }, SLOW);
 }
 
-/** Two workers at each member do it so many times. */
+/** Runs `work` `times` times in each of two workers per member. */
 async function everywhere<Result>(
   times: number,
   work: (client: V2Client) => Promise<Result>,
@@ -36,7 +36,7 @@ async function everywhere<Result>(
   return results;
 }
 
-/** All events below `key`, up to a mark that is written now. */
+/** All events under `key`, up to a marker that is written now. */
 async function historyOf(key: string): Promise<Pick<Waiter, "events">> {
   await decided(() => first.put(`${key}/end`));
   using waiter = await first.wait(`${key}?wait=true&recursive=true&stream=true&waitIndex=1`);
@@ -45,7 +45,7 @@ async function historyOf(key: string): Promise<Pick<Waiter, "events">> {
   return { events: waiter.events.slice(0, end()) };
 }
 
-test("compare-and-swap at three members loses no increment", async () => {
+test("compare-and-swap on three members loses no increment", async () => {
   await decided(() => first.put("/count/n", "value=0"));
   await everywhere(4, async (client) => {
     for (let status = 412; status === 412; ) {
@@ -62,7 +62,7 @@ test("compare-and-swap at three members loses no increment", async () => {
   );
 });
 
-test("in-order keys of three members have growing names, also when each is deleted at once", async () => {
+test("in-order keys from three members have increasing names, even if each is deleted immediately", async () => {
   await everywhere(10, async (client) => {
     const { status, body } = await decided(() => client.post("/queue", "value=job"));
     assert.equal(status, 201);
@@ -75,7 +75,7 @@ test("in-order keys of three members have growing names, also when each is delet
   assert.deepEqual(names, [...new Set(names)].sort());
 });
 
-test("writers that race for a file and a directory leave a tree, and each names the node that it replaced", async () => {
+test("racing writes of a file and a directory leave a valid tree, and each reports the node that it replaced", async () => {
   let turn = 0;
   const answers = await everywhere(25, (client) => {
     turn += 1;
@@ -127,13 +127,13 @@ test("each node expires once, across the loss of the leader and a restart of all
     );
   const history = summaryOf(await historyOf("/lease"));
   for (const key of keys) {
-    // A request that was sent again may have made its node again.
+    // A retried request may have created its node again.
     const life = history.filter((line) => line.endsWith(key)).map((line) => line.split(" ")[0]);
     assert.match(life.join(""), /^(?:createexpire)+$/, key);
   }
 });
 
-test("a follower removes what has expired if the leader runs without --enable-v2", async () => {
+test("a follower deletes expired nodes if the leader runs without --enable-v2", async () => {
   await cluster.close();
   const places = await Promise.all(
     ["with", "without"].map(async (name) => {

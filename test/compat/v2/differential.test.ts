@@ -1,4 +1,4 @@
-// The same requests go to etcd 3.4 and to logstore. TEST_SEED replays a run, and V2_REQUESTS makes it longer.
+// Sends the same requests to etcd 3.4 and logstore. TEST_SEED replays a run, and V2_REQUESTS sets its length.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { seededRandom } from "../../../base/random.ts";
@@ -23,12 +23,12 @@ async function askBoth(ask: Ask): Promise<{ readonly status: number; readonly bo
   return actual;
 }
 
-/** etcd sends a removal twice to a stream that watches the removed key itself. */
+/** Deduplicates, because etcd sends a removal twice to a stream that watches the removed key itself. */
 function eventsOf(side: Side, { events }: Waiter): readonly string[] {
   return [...new Set(events.map((event) => side.neutral(event)))];
 }
 
-test("random requests get the answers of etcd 3.4, and waiters get its events", async () => {
+test("random requests get the same responses as from etcd 3.4, and waiters get the same events", async () => {
   const random = new RandomRequests(seededRandom(SEED));
   await askBoth({ method: "PUT", path: "/v2/keys/a", form: "dir=true" });
   let nodes: Known["nodes"] = [{ key: "/a", modifiedIndex: "{1}" }];
@@ -52,7 +52,7 @@ test("random requests get the answers of etcd 3.4, and waiters get its events", 
       if (node?.key !== undefined) nodes = [node, ...nodes.slice(0, 5)];
     }
     for (const { key, expected, actual } of pairs) {
-      // The history has the same events as the moment had.
+      // A watch from a past index must get the same events as the live watch.
       const late = waiters.use(await ours.client.wait(ours.fill(`${key}&waitIndex={${first}}`)));
       await eventually(() => {
         const all = [actual, late].map(({ events }) => events.map((event) => ours.neutral(event)));
@@ -68,7 +68,7 @@ test("random requests get the answers of etcd 3.4, and waiters get its events", 
     assert.ok(outcomes.has(outcome), `the requests of seed ${SEED} never led to ${outcome}`);
 });
 
-test("odd paths and methods get the answers of etcd 3.4", async () => {
+test("unusual paths and methods get the same responses as from etcd 3.4", async () => {
   const paths = [
     "/v2/keys//a?x=1",
     "/v2/keys/a/../b%20c/",
@@ -89,7 +89,7 @@ test("odd paths and methods get the answers of etcd 3.4", async () => {
   await askBoth({ method: "DELETE", path: "/v2/keys/d?recursive=true" });
 });
 
-test("etcdctl with the v2 commands prints the same at both", async () => {
+test("etcdctl's v2 commands print the same on both servers", async () => {
   const lines = [
     "mkdir /ctl",
     "set /ctl/net/config hello",
@@ -118,7 +118,7 @@ test("etcdctl with the v2 commands prints the same at both", async () => {
   assert.equal((await ours.client.ask({ method: "GET", path: "/v2/machines" })).text, store.endpoint);
 });
 
-test("a file and a directory expire as in etcd 3.4, and a refresh saves a key without an event", async () => {
+test("a file and a directory expire as in etcd 3.4, and a refresh extends a TTL without an event", async () => {
   const play = async ({ client }: Side) => {
     await client.put("/ttl/dir/key", "value=inside");
     await client.put("/ttl/kept", "value=kept&ttl=3600");

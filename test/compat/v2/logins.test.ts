@@ -1,4 +1,4 @@
-// etcd's own emulation of v2 stops working when v3 logins are required (etcd-io/etcd 9608), and its real v2 ignores them.
+// etcd's v2 emulation breaks when v3 auth is enabled (etcd#9608), and its native v2 store ignores v3 auth.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { etcdctl } from "../../support/etcd/etcd.ts";
@@ -14,7 +14,7 @@ function assertRefused({ status, text }: V2Answer): void {
   assert.deepEqual([status, text], [401, refusal]);
 }
 
-test("a v2 client has the rights of its v3 user, and loses them with that user", async () => {
+test("a v2 client has the permissions of its v3 user, and loses them when they are revoked", async () => {
   await using store = await startV2Store(["--bcrypt-cost=4"]);
   const { endpoint } = store;
   const root = async (line: string) => {
@@ -60,7 +60,7 @@ test("a v2 client has the rights of its v3 user, and loses them with that user",
   await eventually(() => assert.deepEqual([watching.hasEnded, watching.events.length], [true, 2]));
   assertRefused(await reader.get("/key"));
 
-  // This ends every token, and the password is still right.
+  // This invalidates every token, but the password stays valid.
   for (const line of ["auth disable", "auth enable"]) await root(line);
   assert.equal((await writer.get("/key")).status, 200);
   await root("user delete writer");
@@ -68,7 +68,7 @@ test("a v2 client has the rights of its v3 user, and loses them with that user",
   assert.doesNotMatch(store.process.output(), /p:w|"level":50/);
 });
 
-test("a certificate names the user, unless the request has a password", async () => {
+test("a client certificate identifies the user, unless the request has a password", async () => {
   const [authority, place] = await Promise.all([TestCa.make(), memberSpec("m1", "http")]);
   await using member = await startMember(place, [...authority.memberFlags("m1", ""), "--enable-v2"]);
   await member.waitForLine(READY);

@@ -1,4 +1,4 @@
-// What the v2 API has to get right because it lives in a v3 store. The numbers are issues of etcd-io/etcd.
+// Edge cases of emulating the v2 API on a v3 store. Numbers in the titles are etcd-io/etcd issues.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
@@ -23,7 +23,7 @@ function keysIn({ nodes = [] }: V2Node): readonly string[] {
   return nodes.flatMap((node) => [node.key, ...keysIn(node)]);
 }
 
-test("/v2/ answers 404 without --enable-v2, and a config file can turn it on", async () => {
+test("/v2/ returns 404 without --enable-v2, and a config file can enable it", async () => {
   const folder = temporaryFolder("v2");
   const plain = await startLogstore({ folder });
   const other = new V2Client(plain.endpoint);
@@ -40,7 +40,7 @@ test("/v2/ answers 404 without --enable-v2, and a config file can turn it on", a
   await eventually(() => assert.ok(waiter.hasEnded));
 });
 
-test("a client that waits for modifiedIndex + 1 sees each change once, between v3 writes and with keys that expire together", async () => {
+test("waiting for modifiedIndex + 1 sees each change once, despite v3 writes and keys that expire together", async () => {
   const { index } = await client.put("/chain", "dir=true");
   await v3(["put", "/elsewhere", "1"]);
   const names = ["a", "b", "c", "d", "e"];
@@ -57,7 +57,7 @@ test("a client that waits for modifiedIndex + 1 sees each change once, between v
   );
 });
 
-test("the history has the expiry of a directory for a key in it (1160), and no refresh (5988)", async () => {
+test("a key's history includes the expiry of its directory (1160), but no refresh (5988)", async () => {
   const { index } = await client.put("/old/key", "value=1&ttl=3600");
   await client.put("/old/key", "refresh=true&ttl=1800");
   await client.put("/old", "dir=true&prevExist=true&ttl=0");
@@ -66,7 +66,7 @@ test("the history has the expiry of a directory for a key in it (1160), and no r
   assert.deepEqual([body.action, body.node.key, body.prevNode?.dir], ["expire", "/old", true]);
 });
 
-test("a deadline does not outlive its node: a new key of the same name stays", async () => {
+test("a deleted node's TTL does not expire a new key of the same name", async () => {
   await client.put("/again/key", "value=old&ttl=1");
   await client.delete("/again?recursive=true");
   await client.put("/again/key", "value=new");
@@ -76,7 +76,7 @@ test("a deadline does not outlive its node: a new key of the same name stays", a
   assert.equal((await client.get("/again/key")).body.node.value, "new");
 });
 
-test("a waitIndex that is compacted gets error 401, with the index from which to go on (5466)", async () => {
+test("a compacted waitIndex gets error 401, with the index to resume from (5466)", async () => {
   const first = await client.put("/rare", "value=1");
   const { index } = await client.put("/rare", "value=2");
   using before = await client.wait(`/rare?wait=true&waitIndex=${index + 1}`);
@@ -93,7 +93,7 @@ test("a waitIndex that is compacted gets error 401, with the index from which to
   await eventually(() => assert.deepEqual(before.events, [body]));
 });
 
-test("large directories are listed whole, and are deleted by one event", async () => {
+test("large directories are listed completely, and deleted with one event", async () => {
   const many = (directory: string) =>
     Array.from({ length: 300 }, (_, at) => `/large/${directory}/${1_000 + at}`);
   for (const directory of ["_hidden", "a", "b"]) {
@@ -118,7 +118,7 @@ test("large directories are listed whole, and are deleted by one event", async (
   assert.equal(await v3(["get", "__v2/keys/large/", "--prefix", "--keys-only"]), "__v2/keys/large/\n\n");
 });
 
-test("what is beyond a limit gets status 400 and a cause, and an endless TTL is cut", async () => {
+test("a request beyond a limit gets status 400 and a cause, and a huge TTL is clamped", async () => {
   const causeOf = async (key: string, form: string) => {
     const { status, body } = await client.put(key, form);
     return `${status} ${body.cause}`;
@@ -130,7 +130,7 @@ test("what is beyond a limit gets status 400 and a cause, and an endless TTL is 
   assert.equal(body.node.expiration, "9999-12-31T23:59:59.000Z");
 });
 
-test("what a v3 client does below the prefix does not break the API", async () => {
+test("v3 writes under the v2 prefix do not break the API", async () => {
   await v3(["put", "__v2/keys/raw/", "a plain value"]);
   await v3(["put", "__v2/expiry/0", ""]);
   assert.equal((await client.put("/raw", "value=v2")).body.prevNode?.value, "a plain value");
@@ -140,7 +140,7 @@ test("what a v3 client does below the prefix does not break the API", async () =
   await eventually(async () => assert.equal(await v3(["get", "__v2/expiry/0"]), ""), { intervalMs: 250 });
 });
 
-test("a store that is full refuses a set, and takes a delete", async () => {
+test("a full store rejects a set, but accepts a delete", async () => {
   await using full = await startV2Store(["--quota-backend-bytes=500000"]);
   const other = new V2Client(full.endpoint);
   await other.put("/small", "value=1");

@@ -1,7 +1,7 @@
 import type { Random } from "../../../base/random.ts";
 import type { Ask } from "./v2-client.ts";
 
-/** Few names, so that requests meet. Some sort around the slash, and some are hidden. */
+/** Few names, so that requests collide. Some sort just before or after the slash, and one is hidden. */
 const NAMES = ["a", "a", "a", "b", "b", "a-", "a0", "_h", "%C3%BC%20%3F"];
 const VALUES = ["x", "x", "y", "", "%3C%26%22%0A+%E2%82%AC", "dir+%7B%7D%0A", "%FF%00"];
 const TRUE = ["true", "true", "true", "1", "T"];
@@ -32,14 +32,14 @@ const NONSENSE = [
   ],
 ];
 
-/** What the requests so far have shown, in the terms of side.ts. */
+/** What earlier responses have revealed, in the notation of side.ts. */
 export interface Known {
   readonly writes: number;
-  /** Nodes of recent answers. */
+  /** Nodes from recent responses. */
   readonly nodes: readonly { readonly key: string; readonly modifiedIndex: string }[];
 }
 
-/** Draws requests of every kind, good and bad. No TTL runs out during a test. */
+/** Generates valid and invalid requests of every kind. No TTL expires during a test. */
 export class RandomRequests {
   readonly #random: Random;
 
@@ -88,7 +88,7 @@ export class RandomRequests {
       [0.15, `prevValue=${this.pick(VALUES)}`],
       [0.15, `prevIndex=${this.chance(0.1) ? 0 : index}`],
       [0.2, "quorum=true"],
-      // The answer to a POST has to tell its name.
+      // The response to a POST is needed to learn the generated name.
       [method === "POST" ? 0 : 0.1, "noValueOnSuccess=true"],
       [method === "GET" ? 0 : 0.01, "wait=true"],
       [0.05, this.pick(NONSENSE)],

@@ -6,12 +6,12 @@ const PRESENT_HEADERS = ["x-etcd-cluster-id", "x-raft-index", "x-raft-term"];
 const ORDER_NAME = /\b0{8}\d{12}\b/g;
 
 /**
- * One of the two servers that are compared. Each has indexes of its own, so they are told by the number of the write that made
- * them: `{3}` in a request is the index of the third write, and `<3>` is the name that the third write got by POST.
+ * One of the two servers under comparison. Their indexes differ, so each is identified by the number of the write that
+ * created it: `{3}` in a request is the index of the third write, and `<3>` is the name that it got by POST.
  */
 export class Side {
   readonly client: V2Client;
-  /** The index of each write, from the first on. */
+  /** The index of each write, in order. */
   readonly #indexes: number[] = [];
   readonly #names = new Map<string, number>();
 
@@ -23,7 +23,7 @@ export class Side {
     return this.#indexes.length;
   }
 
-  /** Gives what must be equal at both servers. */
+  /** Sends a request, and returns the parts of the response that must match on both servers. */
   async ask({ method, path, form }: Ask): Promise<{ readonly status: number; readonly body: unknown }> {
     const answer = await this.client.ask({
       method,
@@ -58,12 +58,12 @@ export class Side {
       .replace(/<(\d+)>/g, (_, write) => nameOf(Number(write)));
   }
 
-  /** The same fields in the same order, with indexes mapped and times masked. */
+  /** Serializes the body in its field order, with indexes mapped and times masked. */
   neutral(body: V2Body, isSorted = true): string {
     return JSON.stringify(body, (name, value) => {
       if (/^(?:modifiedIndex|createdIndex|index)$/.test(name)) return this.#numberOf(value);
       if (name === "expiration") return Number.isNaN(Date.parse(value)) ? value : "a time";
-      // The tests give TTLs in whole hours.
+      // The tests use TTLs of whole hours.
       if (name === "ttl") return Math.round(value / 3_600);
       if (name === "key") return this.#withNames(value);
       if (name === "cause") return this.#causeOf(value, body);
@@ -92,7 +92,7 @@ export class Side {
     return text.replace(ORDER_NAME, (name) => `<${this.#names.get(name)}>`);
   }
 
-  /** An index that no write has made stays as it is, and so it differs unless it is 0. */
+  /** An index that no write created is not mapped, so it shows up as a difference unless it is 0. */
   #numberOf(index: number): string {
     const at = this.#indexes.lastIndexOf(index);
     return at < 0 ? String(index) : `{${at + 1}}`;

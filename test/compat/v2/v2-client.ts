@@ -36,15 +36,15 @@ export interface V2Answer {
 
 export interface Ask {
   readonly method: string;
-  /** With its query. It is sent as it stands. */
+  /** Includes the query. It is sent without normalization. */
   readonly path: string;
   readonly form?: string;
 }
 
-/** A wait whose head has come. */
+/** A long-poll watch whose response headers have arrived. */
 export interface Waiter extends Disposable {
   readonly status: number;
-  /** Those that have come so far. */
+  /** The events received so far. */
   readonly events: readonly V2Body[];
   readonly hasEnded: boolean;
 }
@@ -55,12 +55,12 @@ export function startV2Store(args: readonly string[] = []): Promise<Logstore> {
   return startLogstore({ folder: temporaryFolder("v2"), args: ["--enable-v2", ...args] });
 }
 
-/** The old etcdctl, with time enough for a busy machine. */
+/** Runs etcdctl 3.4 with timeouts that are long enough for a busy machine. */
 export function v2ctl(endpoint: string, args: readonly string[]): Promise<RunResult> {
   return oldEtcdctl(endpoint, ["--timeout=30s", "--total-timeout=30s", ...args]);
 }
 
-/** Asks one server. The `key` of a method is what follows /v2/keys. */
+/** A v2 client for one server. Each method's `key` is the path after /v2/keys. */
 export class V2Client {
   readonly #endpoint: string;
   readonly #login: string | undefined;
@@ -95,7 +95,7 @@ export class V2Client {
     return { status, headers, text, body, index: Number(headers["x-etcd-index"]) };
   }
 
-  /** `key` has its query, with `wait=true`. */
+  /** `key` includes the query, with `wait=true`. */
   async wait(key: string): Promise<Waiter> {
     const response = await this.#send({ method: "GET", path: `/v2/keys${key}` });
     const events: V2Body[] = [];

@@ -5,7 +5,7 @@ import { argumentsOf } from "./arguments.ts";
 import type { Environment } from "./environment.ts";
 import { Member } from "./member.ts";
 
-/** What the reference's scripts run with (rafttest/interaction_env.go, raftConfigStub): no limits but what a script sets. */
+/** The configuration of etcd's scripts (rafttest/interaction_env.go, raftConfigStub). Only a script sets limits. */
 export const ELECTION_TICKS = 3;
 export const HEARTBEAT_TICKS = 1;
 const NO_LIMIT = Number.MAX_SAFE_INTEGER;
@@ -24,7 +24,7 @@ const ARGUMENTS = [
   "step-down-on-removal",
 ];
 
-/** add-nodes <count> [voters=(1,2) index=3 …]: members with the next ids, which start behind a snapshot if one is given. */
+/** add-nodes <count> [voters=(1,2) index=3 …]: adds members with the next IDs, optionally from a snapshot. */
 export function addNodes(environment: Environment, directive: Directive): string | undefined {
   const args = argumentsOf(directive, ARGUMENTS);
   const start = bootstrap(args.values("voters"), args.values("learners"), Number(args.value("index") ?? 0));

@@ -3,17 +3,17 @@ import type { Directive } from "../../../support/raft/data-driven.ts";
 import type { Environment } from "./environment.ts";
 import type { Member } from "./member.ts";
 
-/** The arguments of a command, each of which has to be asked for: one that a command does not know is an error. */
+/** The parsed arguments of a script command. */
 export interface Arguments {
-  /** The ones without a value, in order: the members that the command is about, or its words. */
+  /** The positional arguments: member IDs or plain words. */
   readonly plain: readonly string[];
-  /** Values of the one with this name; empty when it is not there. */
+  /** The values of a named argument, or an empty array if it is absent. */
   values(name: string): readonly string[];
   value(name: string): string | undefined;
   flag(name: string): boolean;
 }
 
-/** Throws when the directive has a named argument that is not in `known`. */
+/** Throws if the directive has a named argument that is not in `known`. */
 export function argumentsOf({ args, position }: Directive, known: readonly string[] = []): Arguments {
   const named = args.filter(({ values }) => values.length > 0);
   for (const { key } of named)
@@ -37,12 +37,12 @@ export function argumentsOf({ args, position }: Directive, known: readonly strin
   };
 }
 
-/** The members that the plain arguments name. */
+/** The members named by the positional arguments. */
 export function membersOf(environment: Environment, { plain }: Arguments): readonly Member[] {
   return plain.map((id) => environment.member(BigInt(id)));
 }
 
-/** The member that the first plain argument names. */
+/** The member named by the first positional argument. */
 export function memberOf(environment: Environment, { plain }: Arguments): Member {
   return environment.member(BigInt(plain[0] ?? ""));
 }

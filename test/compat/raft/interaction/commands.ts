@@ -11,11 +11,11 @@ import { setLogLevel } from "./log-level.ts";
 import type { Member } from "./member.ts";
 import { envelopeOf } from "./parcel.ts";
 
-/** Carries out a directive. What it returns is an error that the reference prints. */
+/** Executes a directive. A returned string is an error that etcd's implementation prints. */
 // biome-ignore lint/suspicious/noConfusingVoidType: most commands cannot be refused, and return nothing.
 type Command = (environment: Environment, directive: Directive) => string | undefined | void;
 
-/** The commands of etcd-io/raft's interaction scripts (rafttest/interaction_env_handler.go), but for "forget-leader". */
+/** The commands of etcd-io/raft's interaction scripts (rafttest/interaction_env_handler.go), except "forget-leader". */
 export const commands: ReadonlyMap<string, Command> = new Map<string, Command>([
   ["add-nodes", addNodes],
   ["campaign", (environment, directive) => memberOf(environment, argumentsOf(directive)).core.campaign()],
@@ -39,7 +39,7 @@ export const commands: ReadonlyMap<string, Command> = new Map<string, Command>([
   ["transfer-leadership", transferLeadership],
 ]);
 
-/** compact <id> <index>: entries up to the index are forgotten; prints what is left. */
+/** compact <id> <index>: discards entries up to the index and prints the remaining log. */
 function compact(environment: Environment, directive: Directive): void {
   const args = argumentsOf(directive);
   const member = memberOf(environment, args);
@@ -60,7 +60,7 @@ function propose(environment: Environment, directive: Directive): string | undef
   return errorOf(memberOf(environment, args).core.propose(Buffer.from(args.plain[1] ?? "")));
 }
 
-/** propose-conf-change <id> [v1=true] [transition=auto|implicit|explicit], and the changes in the next line. */
+/** propose-conf-change <id> [v1=true] [transition=auto|implicit|explicit], with the changes on the next line. */
 function proposeConfChange(environment: Environment, directive: Directive): string | undefined {
   const args = argumentsOf(directive, ["v1", "transition"]);
   const change = parseConfChange(directive.input, {
@@ -74,7 +74,7 @@ function errorOf(outcome: ProposeOutcome): string | undefined {
   return outcome === "accepted" ? undefined : "raft proposal dropped";
 }
 
-/** raft-log <id>: what is on the member's disk. */
+/** raft-log <id>: prints the member's stable log. */
 function raftLog(environment: Environment, directive: Directive): void {
   printLog(environment, memberOf(environment, argumentsOf(directive)));
 }
@@ -86,7 +86,7 @@ function printLog({ output }: Environment, { log }: Member): void {
   for (const entry of log.entries) output.line(describeEntry(entry));
 }
 
-/** raft-state: one line a member, as it sees itself. */
+/** raft-state: prints each member's own view of its role, term and leader. */
 function raftState({ members, output }: Environment): void {
   for (const { id, core, isVoter } of members) {
     const { role, term, leader } = core.status;
@@ -95,14 +95,14 @@ function raftState({ members, output }: Environment): void {
   }
 }
 
-/** report-unreachable <id> <of>: the second could not be reached by the first. */
+/** report-unreachable <id> <peer>: reports to the member that it cannot reach the peer. */
 function reportUnreachable(environment: Environment, directive: Directive): void {
   const [member, other] = membersOf(environment, argumentsOf(directive));
   invariant(member !== undefined && other !== undefined, `${directive.position} names two members`);
   member.core.reportUnreachable(other.id);
 }
 
-/** send-snapshot <from> <to>: queues a snapshot that no core asked for. */
+/** send-snapshot <from> <to>: queues an unsolicited snapshot. */
 function sendSnapshot(environment: Environment, directive: Directive): void {
   const [from, to] = membersOf(environment, argumentsOf(directive));
   invariant(from !== undefined && to !== undefined, `${directive.position} names two members`);
@@ -118,7 +118,7 @@ function setElectionTimeout(environment: Environment, directive: Directive): voi
   environment.timeouts.set(memberOf(environment, args).id, Number(args.value("timeout")));
 }
 
-/** status <id>: how far the others are, as a leader knows. */
+/** status <id>: prints the leader's Progress for each member. */
 function status(environment: Environment, directive: Directive): void {
   const member = memberOf(environment, argumentsOf(directive));
   environment.output.write(describeProgress(member.core.progress()));

@@ -5,14 +5,14 @@ import {
   type SingleChange,
 } from "../../../../store/raft/conf-change.ts";
 
-/** The reference has two kinds of entries for a change; ours has one, and the scripts' older kind is marked in its context. */
+/** etcd has ConfChange and ConfChangeV2 entries. We have one kind, so v1 is marked in the entry's context. */
 export type ConfChangeVersion = "v1" | "v2";
 
 const LETTERS = { v: "addVoter", l: "addLearner", r: "remove", u: "update" } as const;
 const TRANSITIONS = { auto: "auto", implicit: "jointImplicit", explicit: "jointExplicit" } as const;
 const V1_MARK = 1;
 
-/** Reads "v1 l2 r3 u4": add voter 1, add learner 2, remove 3, update 4. No words: leave the joint configuration. */
+/** Parses "v1 l2 r3 u4": add voter 1, add learner 2, remove 3, update 4. An empty text leaves joint consensus. */
 export function parseConfChange(
   text: string,
   how: { readonly version: ConfChangeVersion; readonly transition: ConfChangeTransition },
@@ -30,7 +30,7 @@ export function parseTransition(name: string): ConfChangeTransition {
   return own(TRANSITIONS, name, "transition");
 }
 
-/** The inverse of {@link parseConfChange}, of an entry's data. */
+/** The inverse of {@link parseConfChange}, for an entry's data. */
 export function describeConfChange(data: Uint8Array): {
   readonly version: ConfChangeVersion;
   readonly text: string;

@@ -15,7 +15,7 @@ import {
   type ReferenceMessage,
 } from "./reference-message.ts";
 
-/** What one Ready of the reference holds. */
+/** A Ready as etcd-io/raft defines it. */
 export interface ReferenceReady {
   readonly softState: Pick<SoftState, "role" | "leader"> | undefined;
   readonly hardState: HardState | undefined;
@@ -27,7 +27,7 @@ export interface ReferenceReady {
   readonly mustSync: boolean;
 }
 
-/** Of a member that has nothing to do. */
+/** An empty Ready. */
 export const NO_WORK: ReferenceReady = {
   softState: undefined,
   hardState: undefined,
@@ -52,7 +52,7 @@ const PROGRESS_STATES: Readonly<Record<ProgressView["state"], string>> = {
   snapshot: "StateSnapshot",
 };
 
-/** All that follows prints as the reference's util.go and tracker/progress.go do. */
+/** The functions below format as etcd-io/raft's util.go and tracker/progress.go do. */
 export function describeReady(ready: ReferenceReady): string {
   const { softState, hardState, readStates, entries, snapshot, committed, messages } = ready;
   const lines: string[] = [];
@@ -92,7 +92,7 @@ export function describeMessage(message: ReferenceMessage, indent = ""): string 
   return text;
 }
 
-/** Data is printed as text in quotes, a change of the configuration by its words. */
+/** Prints data as quoted text, and a configuration change in script notation. */
 export function describeEntry({ term, index, kind, data }: ReferenceEntry): string {
   const place = `${term}/${index}`;
   if (kind === "normal") return `${place} EntryNormal ${JSON.stringify(Buffer.from(data).toString("utf8"))}`;
@@ -105,7 +105,7 @@ export function describeRole(role: Role): string {
   return ROLES[role];
 }
 
-/** One line a member; empty without members. */
+/** One line per member. */
 export function describeProgress(progress: ReadonlyMap<bigint, ProgressView>): string {
   return [...progress].map(([id, view]) => `${id}: ${describeProgressOf(view)}\n`).join("");
 }

@@ -7,12 +7,12 @@ import { setLogLevel } from "./log-level.ts";
 import type { Member, Round } from "./member.ts";
 import { isLocal, type Work } from "./parcel.ts";
 
-/** Rounds of a cluster that does not come to rest. */
+/** Guards against a cluster that never stabilizes. */
 const ROUNDS_MAX = 1_000;
 
 type Step = (environment: Environment, member: Member) => void;
 
-/** process-ready <id>…: takes the work of each member, and carries it out if its storage is not asynchronous. */
+/** process-ready <id>…: takes each member's Ready. With synchronous storage, also persists and applies it. */
 export function processReady(environment: Environment, directive: Directive): void {
   eachOf(environment, directive, "handling Ready", (_, member) => {
     const round = member.takeRound();
@@ -21,17 +21,17 @@ export function processReady(environment: Environment, directive: Directive): vo
   });
 }
 
-/** process-append-thread <id>…: the oldest write of each member reaches the disk. */
+/** process-append-thread <id>…: persists each member's oldest pending write. */
 export function processAppend(environment: Environment, directive: Directive): void {
   eachOf(environment, directive, "processing append thread", appendOnce);
 }
 
-/** process-apply-thread <id>…: the oldest committed entries of each member that wait are applied. */
+/** process-apply-thread <id>…: applies each member's oldest pending batch of committed entries. */
 export function processApply(environment: Environment, directive: Directive): void {
   eachOf(environment, directive, "processing apply thread", applyOnce);
 }
 
-/** deliver-msgs <id>… [drop=(id,…)] [type=MsgApp]: what is on its way to a member arrives there, or is lost. */
+/** deliver-msgs <id>… [drop=(id,…)] [type=MsgApp]: delivers or drops the messages in flight to these members. */
 export function deliverMessages(environment: Environment, directive: Directive): void {
   const args = argumentsOf(directive, ["drop", "type"]);
   const type = args.value("type");
@@ -45,7 +45,7 @@ export function deliverMessages(environment: Environment, directive: Directive):
   if (count === 0) environment.output.line("no messages");
 }
 
-/** stabilize [<id>…] [log-level=none]: these members, or all, work until there is nothing left to do. */
+/** stabilize [<id>…] [log-level=none]: runs these members, or all, until no work remains. */
 export function stabilize(environment: Environment, directive: Directive): string | undefined {
   const args = argumentsOf(directive, ["log-level"]);
   const named = membersOf(environment, args);
@@ -62,7 +62,7 @@ export function stabilize(environment: Environment, directive: Directive): strin
   return undefined;
 }
 
-/** Returns false when there was nothing to do. */
+/** Returns false if there was no work. */
 function stabilizeOnce(environment: Environment, members: readonly Member[]): boolean {
   let didWork = false;
   const titled = (member: Member, title: string, work: () => void) => {
@@ -126,7 +126,7 @@ function finish(environment: Environment, work: Work<unknown>, runJob: () => voi
   environment.send(work.responses);
 }
 
-/** Returns how many messages there were. */
+/** Returns the number of messages. */
 function deliver(
   environment: Environment,
   { to, type, isLost }: { readonly to: bigint; readonly type: string | undefined; readonly isLost: boolean },
@@ -140,14 +140,14 @@ function deliver(
   );
   for (const envelope of envelopes) {
     output.line(`${isLost ? "dropped: " : ""}${describeMessage(envelope.shown)}`);
-    // A lost message may be for a member that is not there yet.
+    // A dropped message may be addressed to a member that does not exist yet.
     const error = isLost ? undefined : envelope.arrive(environment.member(to));
     if (error !== undefined) output.line(error);
   }
   return envelopes.length;
 }
 
-/** With a title above each when there are several. */
+/** Runs `step` for each named member, under a heading if there are several. */
 function eachOf(environment: Environment, directive: Directive, title: string, step: Step): void {
   const members = membersOf(environment, argumentsOf(directive));
   for (const member of members) {

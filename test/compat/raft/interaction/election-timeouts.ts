@@ -1,13 +1,13 @@
 import type { Random } from "../../../../base/random.ts";
 
 /**
- * The draws of the members' election timeouts. The scripts set the timeout of a running member; ours draws it from its
- * random port when the wait begins. So a script is replayed twice: the first time finds out which draw it was that the
- * command has to replace, and the second one knows it.
+ * Controls the members' randomized election timeouts. The scripts set the timeout of a running member, but our core
+ * draws it when the timer is reset. So a script is first replayed to find the draw that each such command must replace,
+ * and then replayed with those values.
  */
 export class ElectionTimeouts {
   readonly #electionTicks: number;
-  /** Foreseen timeouts in ticks, by member and number of the draw. */
+  /** Planned timeouts in ticks, by member and draw number. */
   readonly #planned = new Map<string, number>();
   readonly #draws = new Map<bigint, number>();
   #isUpToDate = true;
@@ -16,13 +16,13 @@ export class ElectionTimeouts {
     this.#electionTicks = electionTicks;
   }
 
-  /** To be called before each replay. */
+  /** Call before each replay. */
   restart(): void {
     this.#draws.clear();
     this.#isUpToDate = true;
   }
 
-  /** False when this replay set a timeout that was not foreseen: it has to be done again. */
+  /** False if this replay set a timeout that was not planned, so that it must be repeated. */
   get isUpToDate(): boolean {
     return this.#isUpToDate;
   }
@@ -33,7 +33,7 @@ export class ElectionTimeouts {
       next: () => {
         const draw = (this.#draws.get(id) ?? 0) + 1;
         this.#draws.set(id, draw);
-        // The longest there is, unless a script says so: no election but the ones it asks for.
+        // Default to the longest timeout, so that elections start only when the script intends.
         const ticks = this.#planned.get(`${id}/${draw}`) ?? 2 * this.#electionTicks - 1;
         return (ticks - this.#electionTicks + 0.5) / this.#electionTicks;
       },
@@ -44,7 +44,7 @@ export class ElectionTimeouts {
     };
   }
 
-  /** The present wait of the member takes `ticks`. */
+  /** Plans `ticks` for the member's current draw. */
   set(id: bigint, ticks: number): void {
     const key = `${id}/${this.#draws.get(id) ?? 0}`;
     if (this.#planned.get(key) === ticks) return;

@@ -6,7 +6,7 @@ import type { Member } from "./member.ts";
 import { Output } from "./output.ts";
 import type { Envelope } from "./parcel.ts";
 
-/** The cluster that a script speaks to: members with ids from 1, and what is on its way between them. */
+/** The cluster that a script drives: members with IDs from 1, and the messages in flight. */
 export class Environment {
   readonly members: Member[] = [];
   readonly output = new Output();
@@ -17,13 +17,13 @@ export class Environment {
     this.timeouts = timeouts;
   }
 
-  /** Runs one command and returns what it prints. */
+  /** Runs one command and returns its output. */
   handle(directive: Directive): string {
     const command = commands.get(directive.command);
     invariant(command !== undefined, `the command "${directive.command}" is known`);
     const error = command(this, directive);
     const text = this.output.take();
-    // A refusal is printed at every log level.
+    // Errors are printed at every log level.
     return text + (error ?? "") || "ok";
   }
 
@@ -37,12 +37,12 @@ export class Environment {
     this.#envelopes = [...this.#envelopes, ...envelopes];
   }
 
-  /** What is on its way to a member. */
+  /** The messages in flight to a member. */
   pending(to: bigint): readonly Envelope[] {
     return this.#envelopes.filter((envelope) => envelope.shown.to === to);
   }
 
-  /** Takes parcels out of the network, in the order in which they were sent. */
+  /** Removes the matching messages from the network, and returns them in send order. */
   take(which: (envelope: Envelope) => boolean): readonly Envelope[] {
     const taken = this.#envelopes.filter(which);
     this.#envelopes = this.#envelopes.filter((envelope) => !which(envelope));

@@ -3,8 +3,8 @@ import type { Output } from "./output.ts";
 const LEVELS: readonly string[] = ["debug", "info", "warn", "error", "fatal", "none"];
 
 /**
- * Our core logs nothing, so that all levels are one; but "none" silences what the commands print, too. Returns the
- * reference's refusal of a level that there is not.
+ * Our core does not log, so all levels are equivalent, except that "none" also silences command output. Returns etcd's
+ * error for an unknown level.
  */
 export function setLogLevel(output: Output, name: string): string | undefined {
   const level = name.toLowerCase();

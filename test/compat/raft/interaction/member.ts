@@ -27,23 +27,23 @@ import {
 
 export interface MemberOptions {
   readonly id: bigint;
-  /** State and log begin behind it. */
+  /** The snapshot that the state and the log start from. */
   readonly start: SnapshotMeta;
   readonly options: Omit<RaftOptions, "snapshot">;
-  /** Storage answers by messages of its own (etcd raft Config.AsyncStorageWrites), or each Ready is done when it is taken. */
+  /** "async" is etcd's Config.AsyncStorageWrites. With "sync", each Ready is fully handled when it is taken. */
   readonly storage: "async" | "sync";
 }
 
-/** One round of work, in the reference's words and in ours. */
+/** One Ready, both in etcd's form and in ours. */
 export interface Round {
   readonly ready: ReferenceReady;
   readonly write: Write | undefined;
   readonly committed: readonly Entry[];
-  /** For other members, to leave now. */
+  /** Messages to send to other members now. */
   readonly envelopes: readonly Envelope[];
 }
 
-/** A member of the replayed cluster: our core, the disk and the state machine that a script sees, and their work. */
+/** A member of the replayed cluster: our core, its simulated storage and state machine, and their work queues. */
 export class Member {
   readonly id: bigint;
   readonly core: RaftCore;
@@ -51,11 +51,11 @@ export class Member {
   readonly storage: "async" | "sync";
   readonly appendWork: Work<Write>[] = [];
   readonly applyWork: Work<readonly Entry[]>[] = [];
-  /** The state after each applied entry; what a snapshot taken now would hold is the last one. */
+  /** The snapshot metadata after each applied entry. The last one is current. */
   readonly #history: SnapshotMeta[];
   #hardState: HardState;
   #softState: Pick<SoftState, "role" | "leader"> = { role: "follower", leader: 0n };
-  /** Writes in the order of their rounds, and which of them the core may hear of. */
+  /** Writes that are not yet reported to the core, in Ready order. */
   readonly #outstanding: { readonly write: Write; isDone: boolean }[] = [];
 
   constructor({ id, start, options, storage }: MemberOptions) {
@@ -74,7 +74,7 @@ export class Member {
     return last;
   }
 
-  /** In its configuration. */
+  /** Whether `id` is in this member's configuration. */
   knows(id: bigint): boolean {
     const { voters, votersOutgoing, learners } = this.core.confState;
     return [voters, votersOutgoing, learners].some((ids) => ids.includes(id));
@@ -85,7 +85,7 @@ export class Member {
     return voters.includes(this.id) || votersOutgoing.includes(this.id);
   }
 
-  /** The work that is due; undefined when there is none. */
+  /** Takes the next Ready, if there is one. */
   takeRound(): Round | undefined {
     const ready = this.core.ready();
     if (ready === undefined) return undefined;
@@ -93,17 +93,17 @@ export class Member {
     return this.storage === "async" ? this.#asyncRound(ready) : this.#syncRound(ready);
   }
 
-  /** The disk has it. */
+  /** Persists a write. */
   append(write: Write): void {
     const { entries, snapshot } = write;
     invariant(snapshot === undefined || entries.length === 0, "no entries come with a snapshot");
     if (snapshot !== undefined) this.log.install(snapshot);
     this.log.append(entries);
-    // No message will come back to tell the core of it.
+    // No MsgStorageAppendResp will follow, so notify the core directly.
     if (this.storage === "async" && !isReported(write)) this.persisted(write);
   }
 
-  /** The state machine has them. */
+  /** Applies committed entries to the state machine. */
   apply(entries: readonly Entry[]): void {
     for (const { kind, data, index, term } of entries) {
       const changed = kind === "confChange" ? this.core.applyConfChange(decodeConfChange(data)) : undefined;
@@ -111,7 +111,7 @@ export class Member {
     }
   }
 
-  /** Tells the core of a write, in the order of the rounds. */
+  /** Marks a write as durable, and reports durable writes to the core in Ready order. */
   persisted(write: Write): void {
     const reported = this.#outstanding.find((one) => one.write === write);
     invariant(reported !== undefined, "a write is reported once");
@@ -122,7 +122,7 @@ export class Member {
     }
   }
 
-  /** The end of a round without asynchronous storage (etcd raft RawNode.Advance). */
+  /** Finishes a Ready with synchronous storage, like etcd's RawNode.Advance. */
   advance({ write, committed }: Round): void {
     for (const response of write?.responses ?? []) {
       if (response.to === this.id) this.core.step(response);
@@ -151,9 +151,9 @@ export class Member {
   }
 
   /**
-   * The reference without asynchronous storage lets entries be applied in the round that writes them. Ours hands them out
-   * when they are on disk: so that is reported at once, and what comes then belongs to the same round. Snapshots end
-   * their round in both. The responses to this member itself wait for {@link advance}, as they do in the reference.
+   * With synchronous storage, etcd lets entries be applied in the Ready that persists them. Our core releases them only
+   * once they are durable, so the write is reported immediately and the resulting entries join this round. A snapshot
+   * ends the round in both. Self-addressed responses wait for {@link advance}, as in etcd.
    */
   #syncRound(ready: Ready): Round {
     const { write } = ready;
@@ -193,8 +193,8 @@ export class Member {
   }
 
   /**
-   * The reference's flag is about the log alone; a snapshot gets on the disk in ways of its own. Ours is also set for a
-   * snapshot: then the rest of the write says what the reference prints.
+   * etcd's MustSync ignores snapshots, which it persists separately. Ours is also set for a snapshot, so in that case
+   * etcd's value is derived from the rest of the write.
    */
   #mustSync(write: Write | undefined): boolean {
     if (write === undefined) return false;
@@ -206,7 +206,7 @@ export class Member {
     return isNew || entries.length > 0;
   }
 
-  /** The reference's soft state has no term. */
+  /** etcd's SoftState has no term, so a change of only the term is not reported. */
   #changed(state: SoftState | undefined): ReferenceReady["softState"] {
     if (state === undefined) return undefined;
     const { role, leader } = state;
@@ -217,8 +217,8 @@ export class Member {
 }
 
 /**
- * What leaves at once and what leaves after the write. The reference asks for votes at once, our core when its term and
- * log are on disk: what is shown and delivered here is what the reference does.
+ * Splits messages into those sent immediately and those sent after the write. etcd sends vote requests immediately,
+ * while our core waits until its term and log are durable. The replay follows etcd.
  */
 function outgoingMessages({ messages, write }: Ready): Record<"messages" | "responses", readonly Message[]> {
   const responses = write?.responses ?? [];

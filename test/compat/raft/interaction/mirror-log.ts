@@ -1,7 +1,7 @@
 import { invariant } from "../../../../base/invariant.ts";
 import type { Entry, EntryId, SnapshotMeta } from "../../../../store/raft/types.ts";
 
-/** What a member's disk holds: a log behind what was compacted or came as a snapshot (etcd raft.MemoryStorage). */
+/** A member's stable log, after the last compaction or snapshot. Corresponds to etcd's raft.MemoryStorage. */
 export class MirrorLog {
   #compacted: EntryId;
   #entries: readonly Entry[] = [];
@@ -22,7 +22,7 @@ export class MirrorLog {
     return this.#entries;
   }
 
-  /** They may replace a tail that is there. */
+  /** The entries may overwrite a suffix of the log. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -42,7 +42,7 @@ export class MirrorLog {
     this.#entries = [];
   }
 
-  /** Forgets the entries up to `index`. */
+  /** Discards the entries up to and including `index`. */
   compact(index: number): void {
     const last = this.#entries[index - this.firstIndex];
     invariant(last !== undefined, `compacted ${index} is in the log ${this.firstIndex} to ${this.lastIndex}`);

@@ -1,4 +1,4 @@
-/** What a command prints. Quiet output (the scripts' log level "none") takes nothing in. */
+/** Collects a command's output. While it is quiet (log level "none"), output is discarded. */
 export class Output {
   isQuiet = false;
   #text = "";
@@ -11,7 +11,7 @@ export class Output {
     this.write(`${text}\n`);
   }
 
-  /** Everything that `print` writes, two spaces to the right, each line ended. */
+  /** Indents everything that `print` writes by two spaces, and terminates each line. */
   indented(print: () => void): void {
     const before = this.#text;
     this.#text = "";
@@ -21,7 +21,7 @@ export class Output {
     this.#text = before + lines.map((line) => `  ${line}\n`).join("");
   }
 
-  /** The text so far; the next one starts empty. */
+  /** Returns the collected text and clears it. */
   take(): string {
     const text = this.#text;
     this.#text = "";

@@ -9,10 +9,10 @@ import {
   toReference,
 } from "./reference-message.ts";
 
-/** Something on its way: how the scripts print it, and what it does where it arrives. */
+/** A message in flight: how the scripts print it, and how it is delivered. */
 export interface Envelope {
   readonly shown: ReferenceMessage;
-  /** Returns the refusal that the reference prints, if there is one. */
+  /** Returns the error that etcd prints, if any. */
   readonly arrive: (member: Member) => string | undefined;
 }
 
@@ -20,7 +20,7 @@ export function envelopeOf(message: Message): Envelope {
   return {
     shown: toReference(message),
     arrive: (member) => {
-      // The reference says so where it turns the message away, our core turns it away without a word.
+      // etcd returns an error for a response from an unknown peer. Our core drops it silently.
       const isUnknownPeer = isResponse(message) && !member.knows(message.from);
       member.core.step(message);
       return isUnknownPeer ? "raft: cannot step as peer not found" : undefined;
@@ -28,19 +28,19 @@ export function envelopeOf(message: Message): Envelope {
   };
 }
 
-/** From a member to itself, or from its disk or state machine: never lost. */
+/** Self-addressed messages and storage responses are never dropped. */
 export function isLocal({ shown: { from, to } }: Envelope): boolean {
   return from === to || from === APPEND_THREAD || from === APPLY_THREAD;
 }
 
-/** Work for a member's disk or state machine, and what leaves when it is done. */
+/** A job for a member's append or apply thread, and the responses to send when it is done. */
 export interface Work<Job> {
   readonly shown: ReferenceMessage;
   readonly job: Job;
   readonly responses: readonly Envelope[];
 }
 
-/** A write as the message in which the reference sends it to the disk, and the messages that wait for it. */
+/** Wraps a write as etcd's MsgStorageAppend, with the messages that must wait for it. */
 export function appendWork(id: bigint, write: Write, waiting: readonly Message[]): Work<Write> {
   const { hardState, entries, snapshot, upTo } = write;
   const responses = waiting.map(envelopeOf);
@@ -55,12 +55,12 @@ export function appendWork(id: bigint, write: Write, waiting: readonly Message[]
   return { shown: referenceMessage(head, { ...hardState, entries, snapshot }), job: write, responses };
 }
 
-/** The reference hears only of writes by which entries get on the disk, or a snapshot. */
+/** etcd sends MsgStorageAppendResp only for a write with entries or a snapshot. */
 export function isReported({ upTo, snapshot }: Write): boolean {
   return upTo !== undefined || snapshot !== undefined;
 }
 
-/** Committed entries as the message in which the reference sends them to the state machine. */
+/** Wraps committed entries as etcd's MsgStorageApply. */
 export function applyWork(id: bigint, entries: readonly Entry[]): Work<readonly Entry[]> {
   const report = referenceMessage({ type: "MsgStorageApplyResp", from: APPLY_THREAD, to: id }, { entries });
   return {
@@ -70,7 +70,7 @@ export function applyWork(id: bigint, entries: readonly Entry[]): Work<readonly 
   };
 }
 
-/** With the responses, as it leaves. */
+/** The storage message with its responses attached, as it appears in a Ready. */
 export function withResponses({ shown, responses }: Work<unknown>): ReferenceMessage {
   return { ...shown, responses: responses.map((response) => response.shown) };
 }

@@ -1,6 +1,6 @@
 import type { EntryId, Message, ProposedEntry, SnapshotMeta } from "../../../../store/raft/types.ts";
 
-/** A message as the scripts print it: one shape for all kinds, in which zero is "not set" (etcd raftpb Message). */
+/** etcd's raftpb.Message, as the scripts print it: one shape for all types, in which zero means unset. */
 export interface ReferenceMessage {
   readonly type: string;
   readonly from: bigint;
@@ -17,10 +17,10 @@ export interface ReferenceMessage {
   readonly responses: readonly ReferenceMessage[];
 }
 
-/** A proposal that is not in a log yet has term and index 0. */
+/** A proposal that is not yet in a log has term and index 0. */
 export type ReferenceEntry = EntryId & ProposedEntry;
 
-/** Names that the scripts have for a member's disk and state machine, which are addressed as if they were members. */
+/** The pseudo-IDs by which etcd addresses a member's local append and apply threads. */
 export const APPEND_THREAD = 0xffff_ffff_ffff_ffffn;
 export const APPLY_THREAD = 0xffff_ffff_ffff_fffen;
 
@@ -43,7 +43,7 @@ export function referenceMessage(head: Head, body: Partial<ReferenceMessage> = {
   };
 }
 
-/** How the reference says what a member of ours says. */
+/** Converts one of our messages to etcd's form. */
 export function toReference(message: Message): ReferenceMessage {
   const { from, to, term } = message;
   const as = (type: string, body: Partial<ReferenceMessage> = {}) =>
@@ -77,14 +77,14 @@ export function toReference(message: Message): ReferenceMessage {
     case "timeoutNow":
       return as("MsgTimeoutNow");
     case "propose":
-      // The reference sends proposals and questions without a term.
+      // etcd sends proposals and ReadIndex requests without a term.
       return as("MsgProp", { term: 0, entries: [{ ...message.entry, term: 0, index: 0 }] });
     case "readIndex":
       return as("MsgReadIndex", { term: 0 });
     case "readIndexResponse":
       return as("MsgReadIndexResp", { index: message.index });
     case "transferLeader":
-      // The reference puts the one who is to lead into the place of the sender.
+      // etcd puts the transferee in the From field.
       return as("MsgTransferLeader", { from: message.transferee });
     default:
       return message satisfies never;

@@ -8,8 +8,8 @@ const REPLAYS_MAX = 10;
 const LOG_LINE = /^ *(DEBUG|INFO|WARN|ERROR|FATAL) /;
 
 /**
- * Replays a script of etcd-io/raft's testdata on our core, and throws an AssertionError at the first command that prints
- * something else than it is to. The reference's log lines are dropped, which have no counterpart, and nothing else is.
+ * Replays a script from etcd-io/raft's testdata on our core, and throws an AssertionError at the first command whose
+ * output differs. Only etcd's log lines are ignored, because our core does not log.
  */
 export function replay(file: string): void {
   const timeouts = plannedTimeouts(file);
@@ -18,7 +18,7 @@ export function replay(file: string): void {
   runScript(file, (directive) => environment.handle(directive), { view: withoutLogLines });
 }
 
-/** The election timeouts that the script sets, each known from the beginning of the wait that it is for. */
+/** Finds the draw that each set-randomized-election-timeout command replaces. See {@link ElectionTimeouts}. */
 function plannedTimeouts(file: string): ElectionTimeouts {
   const timeouts = new ElectionTimeouts(ELECTION_TICKS);
   const directives = parseScript(file, readFileSync(file, "utf8"));
@@ -35,7 +35,7 @@ function plannedTimeouts(file: string): ElectionTimeouts {
   throw new Error(`Cannot replay ${file}: its timeouts are not known after ${REPLAYS_MAX} replays`);
 }
 
-/** A command that printed its log alone would have printed "ok" without one. */
+/** A command whose only output was log lines prints "ok" without them. */
 function withoutLogLines(output: string): string {
   const lines = output.split("\n");
   const rest = lines.filter((line) => !LOG_LINE.test(line)).join("\n");

@@ -9,11 +9,11 @@ import { logctl } from "../../../unit/ctl/run-logctl.ts";
 
 const signal = AbortSignal.timeout(240_000);
 
-suite("StoreClient with a user and a password, against an etcd that asks for them", () => {
+suite("StoreClient with a user and password, against an etcd with auth enabled", () => {
   let etcd: EtcdServer;
 
   before(async () => {
-    // Tokens run out after 1 s, so that a test sees one being replaced.
+    // Tokens expire after 1 s, so that tests exercise their renewal.
     etcd = await startEtcd({ args: ["--auth-token-ttl=1"] });
     const { endpoint } = etcd;
     for (const args of [
@@ -41,16 +41,16 @@ suite("StoreClient with a user and a password, against an etcd that asks for the
     assert.equal((await client.leaseGrant(60, { signal })).ttlSeconds, 60);
   });
 
-  test("a token that ran out is replaced, for writes too", async () => {
+  test("an expired token is replaced, also for writes", async () => {
     using client = open("root", "secret");
     await client.put("b", "1", { signal });
     await etcd.kill();
     await etcd.restart();
-    // A restarted etcd knows no token of before.
+    // A restarted etcd has forgotten all tokens.
     await assert.doesNotReject(client.put("b", "2", { signal }));
   });
 
-  test("a token that was revoked is replaced for a watch", async () => {
+  test("a revoked token is replaced for a watch", async () => {
     using client = open("root", "secret");
     await client.get("b", { signal });
     // Setting a password revokes the user's tokens.
@@ -77,7 +77,7 @@ suite("StoreClient with a user and a password, against an etcd that asks for the
     });
   });
 
-  test("logctl signs in with --user, or with ETCDCTL_USER and ETCDCTL_PASSWORD", async () => {
+  test("logctl authenticates with --user, or with ETCDCTL_USER and ETCDCTL_PASSWORD", async () => {
     const { endpoint } = etcd;
     const flag = await logctl(["put", "c", "1", "--user", "root:secret"], { endpoint });
     assert.deepEqual([flag.code, flag.stderr], [0, ""]);
@@ -87,7 +87,7 @@ suite("StoreClient with a user and a password, against an etcd that asks for the
     assert.deepEqual([none.code, none.stderr], [1, "Error: etcdserver: user name is empty\n"]);
   });
 
-  test("credentials do no harm where nobody asks for them", async () => {
+  test("credentials are harmless when auth is disabled", async () => {
     await using open = await startEtcd();
     using client = StoreClient.create({
       endpoints: [open.endpoint],
@@ -97,7 +97,7 @@ suite("StoreClient with a user and a password, against an etcd that asks for the
   });
 });
 
-suite("StoreClient, when a change of roles has outdated its token", () => {
+suite("StoreClient, after a role change has made its token stale", () => {
   let etcd: EtcdServer;
 
   async function administer(...args: readonly string[]): Promise<void> {
@@ -114,7 +114,7 @@ suite("StoreClient, when a change of roles has outdated its token", () => {
   }
 
   before(async () => {
-    // Only a JWT carries the revision of users and roles.
+    // Only a JWT carries the auth revision.
     const key = path.join(temporaryFolder("jwt"), "key");
     writeFileSync(key, "signs the tokens of this test");
     etcd = await startEtcd({
@@ -126,18 +126,18 @@ suite("StoreClient, when a change of roles has outdated its token", () => {
   });
   after(() => etcd.stop());
 
-  test("signs in again for a read", async () => {
+  test("reauthenticates for a read", async () => {
     using client = await outdatedClient("read");
     await assert.doesNotReject(client.get("a", { signal }));
   });
 
-  test("carries out each of several writes at a time, once", async () => {
+  test("applies each of several concurrent writes once", async () => {
     using client = await outdatedClient("write");
     await Promise.all(Array.from({ length: 10 }, () => client.put("counted", "1", { signal })));
     assert.equal((await client.get("counted", { signal })).kv?.version, 10);
   });
 
-  test("signs in again for a watch", async () => {
+  test("reauthenticates for a watch", async () => {
     using client = await outdatedClient("watch");
     const watch = client.watch({ key: "a", signal })[Symbol.asyncIterator]();
     assert.equal((await watch.next()).value?.kind, "created");

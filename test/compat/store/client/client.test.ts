@@ -20,7 +20,7 @@ for (const { name, start } of STORES) {
       await store[Symbol.asyncDispose]();
     });
 
-    test("put() and get() keep bytes as they are, and tell revisions", async () => {
+    test("put() and get() preserve bytes and return revisions", async () => {
       const key = Buffer.from("bytes/\u0000\u00ff");
       const value = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
       const first = await client.put(key, "one", { signal });
@@ -37,7 +37,7 @@ for (const { name, start } of STORES) {
       assert.equal(header.revision, second.header.revision);
     });
 
-    test("get() of a key that is not there gives the revision and no value", async () => {
+    test("get() of a missing key returns the revision and no value", async () => {
       const { kv, header } = await client.get("nobody", { signal });
       assert.equal(kv, undefined);
       assert.ok(header.revision >= 1);
@@ -51,7 +51,7 @@ for (const { name, start } of STORES) {
       assert.equal(kv?.value.toString(), "first");
     });
 
-    test("range() takes prefix, start, end, limit, order and what to leave out", async () => {
+    test("range() supports prefix, start, end, limit, order, keysOnly and countOnly", async () => {
       for (const key of ["r/a", "r/b", "r/c", "r0"]) await client.put(key, `value of ${key}`, { signal });
       const keys = async (key: string, options: object) => {
         const result = await client.range(key, { signal, ...options });
@@ -75,7 +75,7 @@ for (const { name, start } of STORES) {
       assert.ok(everything.count >= 4);
     });
 
-    test("delete() counts, and gives what was there when asked", async () => {
+    test("delete() returns the count, and the previous values on request", async () => {
       await client.put("d/1", "one", { signal });
       await client.put("d/2", "two", { signal });
       const result = await client.delete("d/", { prefix: true, prevKv: true, signal });
@@ -87,7 +87,7 @@ for (const { name, start } of STORES) {
       assert.equal((await client.delete("d/", { prefix: true, signal })).deleted, 0);
     });
 
-    test("txn() runs the branch that the compares choose, also one inside another", async () => {
+    test("txn() runs the branch that the comparisons select, including nested transactions", async () => {
       await client.put("t/1", "one", { signal });
       const result = await client.txn(
         {
@@ -117,7 +117,7 @@ for (const { name, start } of STORES) {
       assert.equal((await client.get("t/1", { signal })).kv, undefined);
     });
 
-    test("leaseGrant(), leaseTimeToLive(), leaseKeepAlive(), leases() and leaseRevoke() tell of a lease", async () => {
+    test("leaseGrant(), leaseTimeToLive(), leaseKeepAlive(), leases() and leaseRevoke() manage a lease", async () => {
       const lease = await client.leaseGrant(60, { signal });
       assert.equal(lease.ttlSeconds, 60);
       await client.put("leased", "1", { lease: lease.id, signal });
@@ -146,7 +146,7 @@ for (const { name, start } of STORES) {
       assert.deepEqual((await client.alarms({ signal })).alarms, []);
     });
 
-    test("compact() makes older revisions an error with a code", async () => {
+    test("after compact(), reading an older revision fails with the code Compacted", async () => {
       const { header } = await client.put("compacted", "1", { signal });
       await client.put("compacted", "2", { signal });
       await client.compact(header.revision + 1, { physical: true, signal });
@@ -160,7 +160,7 @@ for (const { name, start } of STORES) {
       });
     });
 
-    test("calls that the store refuses tell why by a code", async () => {
+    test("rejected calls have an error code", async () => {
       await assert.rejects(client.put("", "x", { signal }), { code: "EmptyKey" });
       await assert.rejects(client.get("a", { revision: 1_000_000, signal }), { code: "FutureRev" });
       await assert.rejects(client.put("a", "x", { lease: 123n, signal }), { code: "LeaseNotFound" });
@@ -174,7 +174,7 @@ for (const { name, start } of STORES) {
       });
     });
 
-    test("a call that is given up rejects with the signal's reason", async () => {
+    test("an aborted call rejects with the signal's reason", async () => {
       const reason = new Error("enough");
       const stopped = AbortSignal.abort(reason);
       await assert.rejects(client.get("a", { signal: stopped }), reason);
@@ -184,7 +184,7 @@ for (const { name, start } of STORES) {
       await assert.rejects(call, reason);
     });
 
-    test("large answers come whole", async () => {
+    test("large responses arrive complete", async () => {
       const value = Buffer.alloc(1_000_000, "x");
       for (let i = 0; i < 8; i++) await client.put(`big/${i}`, value, { signal });
       const { kvs } = await client.range("big/", { prefix: true, signal });
@@ -197,7 +197,7 @@ for (const { name, start } of STORES) {
 }
 
 suite("StoreClient", () => {
-  test("create() refuses endpoints that make no sense, and does not connect", () => {
+  test("create() rejects invalid endpoints, and does not connect", () => {
     assert.throws(() => StoreClient.create({ endpoints: [] }), { code: "EINVAL" });
     assert.throws(
       () => StoreClient.create({ endpoints: ["ftp://a:1"] }),
@@ -208,7 +208,7 @@ suite("StoreClient", () => {
     StoreClient.create({ endpoints: ["no-such-host.invalid:1"] }).close();
   });
 
-  test("a call names every endpoint that it tried, and why each failed", async () => {
+  test("a failed call lists every endpoint that it tried, with the reason", async () => {
     using client = StoreClient.create({
       endpoints: ["127.0.0.1:1", "no-such-host.invalid:2379"],
       limits: { callTimeoutMs: 1_500, dialTimeoutMs: 500, backoffBaseMs: 20, backoffMaxMs: 50 },

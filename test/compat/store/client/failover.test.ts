@@ -11,14 +11,14 @@ const LIMITS = {
   backoffBaseMs: 5,
   backoffMaxMs: 50,
   dialTimeoutMs: 500,
-  // A busy machine must not change which endpoint is used.
+  // A busy machine must not affect which endpoint is used.
   dialAloneMs: 60_000,
   tryTimeoutMs: 400,
   callTimeoutMs: 8_000,
 };
 
 function open(endpoints: readonly string[], options: Partial<StoreClientOptions> = {}): StoreClient {
-  // The first draw chooses the endpoint: the first one. Later ones are waits.
+  // The first draw selects the first endpoint. Later draws are backoff jitter.
   const draws = [0];
   const random = { next: () => draws.pop() ?? 0.5, uint64: () => 0n };
   return StoreClient.create({ endpoints, limits: LIMITS, random, ...options });
@@ -44,10 +44,10 @@ for (const { name, start } of STORES) {
       assert.equal((await client.get("refused", { signal })).kv?.value.toString(), "1");
     });
 
-    test("it stays with the endpoint that serves, on one connection", async () => {
+    test("it stays on a working endpoint, with one connection", async () => {
       await using one = await TcpProxy.start(store.endpoint);
       await using other = await TcpProxy.start(store.endpoint);
-      // On a busy machine a slow connection or answer would lead to the other endpoint.
+      // On a busy machine, a slow dial or response would otherwise cause a failover.
       using client = open([one.endpoint, other.endpoint], {
         limits: { dialAloneMs: 60_000, tryTimeoutMs: 20_000, callTimeoutMs: 30_000 },
       });
@@ -56,7 +56,7 @@ for (const { name, start } of STORES) {
       assert.deepEqual([one.accepted, other.accepted], [1, 0]);
     });
 
-    test("a read is asked elsewhere when there is no answer in time", async () => {
+    test("a read that times out is retried on another endpoint", async () => {
       await using silent = await TcpProxy.start(store.endpoint);
       using client = open([silent.endpoint, store.endpoint]);
       await client.put("silent", "1", { signal });
@@ -64,7 +64,7 @@ for (const { name, start } of STORES) {
       assert.equal((await client.get("silent", { signal })).kv?.value.toString(), "1");
     });
 
-    test("it tells of each loss of a connection that was made again, and of where it goes then", async () => {
+    test("it reports each disconnect, each reconnect, and the new endpoint", async () => {
       await using one = await TcpProxy.start(store.endpoint);
       await using other = await TcpProxy.start(store.endpoint);
       const told: string[] = [];
@@ -88,7 +88,7 @@ for (const { name, start } of STORES) {
       ]);
     });
 
-    test("a write without an answer is not sent again, and the message says so", async () => {
+    test("a write without a response is not retried, and the error says so", async () => {
       await using silent = await TcpProxy.start(store.endpoint);
       using client = open([silent.endpoint, store.endpoint]);
       await client.put("once", "before", { signal });
@@ -105,7 +105,7 @@ for (const { name, start } of STORES) {
       assert.equal(kv?.version, 1);
     });
 
-    test("a write goes elsewhere when the first endpoint takes connections and says nothing", async () => {
+    test("a write goes to the next endpoint when the first accepts connections but stays silent", async () => {
       await using silent = await TcpProxy.start(store.endpoint);
       silent.hang();
       using client = open([silent.endpoint, store.endpoint], { limits: { ...LIMITS, dialTimeoutMs: 200 } });
@@ -113,7 +113,7 @@ for (const { name, start } of STORES) {
       assert.equal((await direct.get("greeting", { signal })).kv?.version, 1);
     });
 
-    test("writes while connections are cut are carried out at most once each", async () => {
+    test("each write is applied at most once while connections are being cut", async () => {
       await using proxy = await TcpProxy.start(store.endpoint);
       using client = open([proxy.endpoint]);
       let acknowledged = 0;
@@ -134,7 +134,7 @@ for (const { name, start } of STORES) {
       assert.ok(proxy.accepted > 10, `${proxy.accepted} connections`);
     });
 
-    test("reads go on over a killed and restarted store", async () => {
+    test("reads continue across a kill and restart of the store", async () => {
       using client = open([store.endpoint], {
         limits: { ...LIMITS, tryTimeoutMs: 10_000, callTimeoutMs: 60_000, retriesMax: 10_000 },
       });
@@ -145,7 +145,7 @@ for (const { name, start } of STORES) {
       assert.equal((await reading).kv?.value.toString(), "1");
     });
 
-    test("a call ends when its time is over, whatever happens", async () => {
+    test("a call always fails at its deadline", async () => {
       await using silent = await TcpProxy.start(store.endpoint);
       silent.hang();
       using client = open([silent.endpoint], {

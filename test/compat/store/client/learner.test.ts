@@ -9,7 +9,7 @@ const signal = AbortSignal.timeout(240_000);
 /** Chooses the first endpoint. */
 const random = { next: () => 0, uint64: () => 0n };
 
-suite("StoreClient that starts on a learner of etcd", () => {
+suite("StoreClient that starts on an etcd learner", () => {
   let voter: EtcdServer;
   let learner: EtcdServer;
 
@@ -33,13 +33,13 @@ suite("StoreClient that starts on a learner of etcd", () => {
 
   const open = () => StoreClient.create({ endpoints: [learner.endpoint, voter.endpoint], random });
 
-  test("takes writes to a voter, once each", async () => {
+  test("redirects writes to a voter, and applies each once", async () => {
     using client = open();
     await Promise.all(Array.from({ length: 10 }, () => client.put("counted", "1", { signal })));
     assert.equal((await client.get("counted", { signal })).kv?.version, 10);
   });
 
-  test("takes a watch to a voter", async () => {
+  test("redirects a watch to a voter", async () => {
     using client = open();
     const watch = client.watch({ key: "a", signal })[Symbol.asyncIterator]();
     assert.equal((await watch.next()).value?.kind, "created");
@@ -64,7 +64,7 @@ suite("StoreClient that starts on a learner of etcd", () => {
     assert.equal(near.accepted, 1);
   });
 
-  test("passes the refusal on where there is no other endpoint", async () => {
+  test("returns the learner's error if there is no other endpoint", async () => {
     using client = StoreClient.create({ endpoints: [learner.endpoint] });
     await assert.rejects(client.get("a", { signal }), { code: "NotSupportedForLearner", retryable: false });
   });

@@ -23,7 +23,7 @@ for (const { name, start } of STORES) {
       await store[Symbol.asyncDispose]();
     });
 
-    test("renews on a stream that is kept, also side by side and after a cut, and lets go of it at the close", async () => {
+    test("renews on a persistent stream, also concurrently and after a disconnect, and releases it on close", async () => {
       await using proxy = await TcpProxy.start(store.endpoint);
       using own = StoreClient.create({ endpoints: [proxy.endpoint], limits: LIMITS });
       const { id } = await client.leaseGrant(600, { signal });
@@ -38,7 +38,7 @@ for (const { name, start } of STORES) {
       await eventually(() => assert.equal(proxy.closedByClient, closed + 1));
     });
 
-    test("gets a longer lease among many only if it allows that, and only of logstore", async () => {
+    test("gets a longer TTL when there are many leases, but only if it opts in and only from logstore", async () => {
       await using full = await start();
       using own = StoreClient.create({ endpoints: [full.endpoint] });
       await Promise.all(Array.from({ length: 300 }, () => own.leaseGrant(600, { signal })));
@@ -70,7 +70,7 @@ for (const { name, start } of STORES) {
       await assert.rejects(keeper.held({ signal }), /closed/);
     });
 
-    test("tells when the lease is gone, and grants another one", async () => {
+    test("reports a lost lease, and grants a new one", async () => {
       const states: LeaseState[] = [];
       await using keeper = LeaseKeeper.start({
         client,
@@ -94,7 +94,7 @@ for (const { name, start } of STORES) {
       assert.equal((await client.leaseTimeToLive(second, { signal })).grantedTtlSeconds, 2);
     });
 
-    test("reportLost() grants another one at once", async () => {
+    test("reportLost() grants a new lease immediately", async () => {
       await using keeper = LeaseKeeper.start({ client, ttlSeconds: 3_600 });
       const first = await keeper.held({ signal });
       await client.leaseRevoke(first, { signal });
@@ -107,7 +107,7 @@ for (const { name, start } of STORES) {
       assert.equal(await keeper.held({ signal }), second);
     });
 
-    test("keeps the lease over cut connections and a killed store", async () => {
+    test("keeps the lease across disconnects and a kill of the store", async () => {
       await using proxy = await TcpProxy.start(store.endpoint);
       using cut = StoreClient.create({ endpoints: [proxy.endpoint], limits: LIMITS });
       const states: LeaseState[] = [];
@@ -134,7 +134,7 @@ for (const { name, start } of STORES) {
       );
     });
 
-    test("waits for a store that is not there yet, and tells of it", async () => {
+    test("waits for a store that is not up yet, and reports the error", async () => {
       await using proxy = await TcpProxy.start(store.endpoint);
       proxy.cut({ refuse: true });
       using away = StoreClient.create({

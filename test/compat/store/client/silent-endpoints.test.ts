@@ -7,16 +7,16 @@ import { type EtcdServer, startEtcd } from "../../../support/etcd/etcd.ts";
 import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { eventually, freePort, runBin } from "../../../support/process.ts";
 
-/** Longer than a test may take: a client that waits for a silent endpoint fails. */
+/** Longer than the test timeout, so a client that waits for a silent endpoint fails the test. */
 const NEVER_MS = 3_600_000;
 
 function open(endpoints: readonly string[]): StoreClient {
   const limits = { dialTimeoutMs: NEVER_MS, callTimeoutMs: NEVER_MS, retriesMax: 0 };
-  // The draw chooses the first endpoint.
+  // A draw of 0 selects the first endpoint.
   return StoreClient.create({ endpoints, limits, random: { next: () => 0, uint64: () => 0n } });
 }
 
-suite("StoreClient with endpoints that take a connection and say nothing", () => {
+suite("StoreClient with endpoints that accept connections but never respond", () => {
   let etcd: EtcdServer;
 
   before(async () => {
@@ -30,7 +30,7 @@ suite("StoreClient with endpoints that take a connection and say nothing", () =>
     return proxy;
   }
 
-  test("sends all waiting writes to the one that answers, once each, and hangs up on the others", async () => {
+  test("sends each pending write once to the responsive endpoint, and disconnects from the others", async () => {
     const signal = AbortSignal.timeout(30_000);
     await using first = await startSilent();
     await using second = await startSilent();
@@ -42,7 +42,7 @@ suite("StoreClient with endpoints that take a connection and say nothing", () =>
     await eventually(() => assert.deepEqual([first.closedByClient, second.closedByClient], [1, 1]));
   });
 
-  test("starts a watch on the one that answers", async () => {
+  test("starts a watch on the responsive endpoint", async () => {
     await using silent = await startSilent();
     using client = open([silent.endpoint, etcd.endpoint]);
     const watch = client.watch({ key: "a", signal: AbortSignal.timeout(30_000) })[Symbol.asyncIterator]();
@@ -50,7 +50,7 @@ suite("StoreClient with endpoints that take a connection and say nothing", () =>
     await watch.return?.();
   });
 
-  test("hangs up on all of them when it is closed", async () => {
+  test("disconnects from all of them when it is closed", async () => {
     await using first = await startSilent();
     await using second = await startSilent();
     using client = open([first.endpoint, second.endpoint]);
@@ -80,7 +80,7 @@ suite("StoreClient with endpoints that take a connection and say nothing", () =>
     await eventually(() => assert.ok(sockets.every((socket) => socket.closed)));
   });
 
-  test("lets logctl end while a TLS handshake has no answer", async () => {
+  test("lets logctl exit during a stalled TLS handshake", async () => {
     await using silent = await startSilent();
     silent.hang();
     const flags = ["--endpoints", silent.endpoint.replace("http", "https"), "--command-timeout=1s"];

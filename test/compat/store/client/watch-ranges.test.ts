@@ -25,7 +25,7 @@ for (const { name, start } of STORES) {
     });
     after(() => stack.disposeAsync());
 
-    test("takes one stream, and gives it back with all its watchers", async () => {
+    test("uses one stream, and closes it with all its watchers", async () => {
       const count = (series: string, part = "") => metric(`${endpoints.directly}/metrics`, series, part);
       const watch = await follow(writer, [{ key: "a" }, { key: "b" }, { key: "c" }]);
       assert.equal(await count("grpc_server_started_total", '"etcdserverpb.Watch"'), 1);
@@ -37,7 +37,7 @@ for (const { name, start } of STORES) {
       );
     });
 
-    test("ends when its connection breaks, so that the caller reads again", async () => {
+    test("ends when its connection breaks, so that the caller rereads", async () => {
       await using wire = await TcpProxy.start(endpoints.directly);
       using client = StoreClient.create({ endpoints: [wire.endpoint] });
       const watch = await follow(client, [{ key: "a" }, { key: "b" }]);
@@ -60,7 +60,7 @@ for (const { name, start } of STORES) {
         await watch.end();
       });
 
-      test(`${way}: tells of one revision in each range, and of no other key`, async () => {
+      test(`${way}: delivers one revision's events for every range, and no other keys`, async () => {
         using client = open();
         const watch = await follow(client, [
           { key: key("a") },
@@ -78,7 +78,7 @@ for (const { name, start } of STORES) {
         await watch.end();
       });
 
-      test(`${way}: marks a revision as complete only where no other range has events of it`, async () => {
+      test(`${way}: marks a revision as complete only if no other range has events in it`, async () => {
         using client = open();
         const watch = await follow(client, [{ key: key("p"), prefix: true }, { key: key("q") }]);
         const isMarked = async () => {
@@ -93,7 +93,7 @@ for (const { name, start } of STORES) {
         await watch.end();
       });
 
-      test(`${way}: joins the fragments of each range apart`, async () => {
+      test(`${way}: reassembles the fragments of each range separately`, async () => {
         using client = open();
         const watch = await follow(client, [
           { key: key("x"), prefix: true },
@@ -109,7 +109,7 @@ for (const { name, start } of STORES) {
       });
     }
 
-    test("is refused as a whole, directly and through a proxy, if the login may not read one range", async () => {
+    test("is rejected entirely, directly and through a proxy, if the user may not read one range", async () => {
       for (const command of [
         "role add some",
         "role grant-permission some read mine --prefix",
@@ -145,7 +145,7 @@ async function follow(client: StoreClient, [first, ...besides]: readonly [Watche
   const next = async (): Promise<WatchItem | undefined> => (await watch.next()).value;
   const created = await next();
   assert.ok(created?.kind === "created");
-  /** Sorted, because ranges have no order among each other. */
+  /** Sorted, because events are not ordered across ranges. */
   const events = async (count: number): Promise<string[]> => {
     const seen: string[] = [];
     while (seen.length < count) {

@@ -10,7 +10,7 @@ import { freePort } from "../../../support/process.ts";
 const signal = AbortSignal.timeout(240_000);
 const LIMITS = { backoffBaseMs: 10, backoffMaxMs: 100, dialTimeoutMs: 500, tryTimeoutMs: 2_000 };
 
-/** A watch whose items wait until they are asked for. */
+/** A watch whose items are pulled one at a time. */
 function follow(client: StoreClient, options: Omit<WatchOptions, "signal">) {
   const watch = client.watch({ ...options, signal })[Symbol.asyncIterator]();
   const next = async (): Promise<WatchItem> => {
@@ -44,7 +44,7 @@ for (const { name, start } of STORES) {
       await store[Symbol.asyncDispose]();
     });
 
-    test("tells that it was created, then what happens, with what was there before", async () => {
+    test("yields a created item, then events with their previous values", async () => {
       const watch = follow(direct, { key: "w/", prefix: true, prevKv: true });
       const created = await watch.next();
       assert.equal(created.kind, "created");
@@ -65,7 +65,7 @@ for (const { name, start } of STORES) {
       await watch.end();
     });
 
-    test("begins at an older revision, and leaves out what is filtered", async () => {
+    test("starts at an older revision, and applies filters", async () => {
       const { header } = await direct.put("f/1", "one", { signal });
       await direct.delete("f/1", { signal });
       await direct.put("f/2", "two", { signal });
@@ -83,7 +83,7 @@ for (const { name, start } of STORES) {
       await filtered.end();
     });
 
-    test("resumes after a cut at the next revision: nothing twice, nothing missing", async () => {
+    test("resumes at the next revision after a disconnect, without duplicates or gaps", async () => {
       await using proxy = await TcpProxy.start(store.endpoint);
       using client = StoreClient.create({ endpoints: [proxy.endpoint], limits: LIMITS });
       const watch = follow(client, { key: "cut/", prefix: true });
@@ -109,7 +109,7 @@ for (const { name, start } of STORES) {
       await watch.end();
     });
 
-    test("goes on over a killed store, with what was written after the restart", async () => {
+    test("resumes after a kill of the store, and gets the writes after the restart", async () => {
       using client = StoreClient.create({ endpoints: [store.endpoint], limits: LIMITS });
       const watch = follow(client, { key: "kill/", prefix: true });
       assert.equal((await watch.next()).kind, "created");
@@ -124,13 +124,13 @@ for (const { name, start } of STORES) {
       await watch.end();
     });
 
-    test("goes to another endpoint when its own stops answering without a word", async () => {
+    test("fails over when its endpoint hangs silently", async () => {
       await using silent = await TcpProxy.start(store.endpoint);
       await using good = await TcpProxy.start(store.endpoint);
       const states: ConnectionState[] = [];
       using client = StoreClient.create({
         endpoints: [silent.endpoint, good.endpoint],
-        // The first draw chooses the endpoint.
+        // A draw of 0 selects the first endpoint.
         random: { next: () => 0, uint64: () => 0n },
         limits: { ...LIMITS, dialAloneMs: 60_000, keepAliveTimeMs: 300, keepAliveTimeoutMs: 300 },
         onConnectionState: (state) => states.push(state),
@@ -151,7 +151,7 @@ for (const { name, start } of STORES) {
       await watch.end();
     });
 
-    test("leaves a silent connection without a ping, when another call has got no answer on it", async () => {
+    test("abandons a hung connection without a ping, once another call on it has timed out", async () => {
       await using silent = await TcpProxy.start(store.endpoint);
       using client = StoreClient.create({
         endpoints: [silent.endpoint, store.endpoint],
@@ -168,7 +168,7 @@ for (const { name, start } of STORES) {
       await watch.end();
     });
 
-    test("reports a compaction that happened while it was away, and ends", async () => {
+    test("reports a compaction that happened while it was disconnected, and ends", async () => {
       await using proxy = await TcpProxy.start(store.endpoint);
       using client = StoreClient.create({ endpoints: [proxy.endpoint], limits: LIMITS });
       const watch = follow(client, { key: "gone/", prefix: true });
@@ -185,7 +185,7 @@ for (const { name, start } of STORES) {
       await assert.rejects(watch.next(), /the watch ended/);
     });
 
-    test("tells progress, when asked to", async () => {
+    test("yields progress notifications on request", async () => {
       await using own = await start(["--watch-progress-notify-interval=100ms"]);
       using client = StoreClient.create({ endpoints: [own.endpoint] });
       const watch = follow(client, { key: "p", progressNotify: true });
@@ -199,7 +199,7 @@ for (const { name, start } of STORES) {
       await watch.end();
     });
 
-    test("gives a transaction as one item, also one larger than a message of the store", async () => {
+    test("yields a transaction as one item, even if the store fragments it", async () => {
       const watch = follow(direct, { key: "txn/", prefix: true });
       assert.equal((await watch.next()).kind, "created");
       const value = Buffer.alloc(9_000, "x");
@@ -214,7 +214,7 @@ for (const { name, start } of STORES) {
       await watch.end();
     });
 
-    test("history larger than one message comes in whole revisions", async () => {
+    test("history larger than one message arrives in whole revisions", async () => {
       const value = Buffer.alloc(150_000, "x");
       const operations = Array.from({ length: 9 }, (_, i) => ({
         kind: "put" as const,
@@ -249,7 +249,7 @@ for (const { name, start } of STORES) {
       }
     });
 
-    test("ends with the signal's reason, and with the client", async () => {
+    test("ends with the signal's reason, or when the client is closed", async () => {
       const stopping = new AbortController();
       const reason = new Error("enough");
       const watch = direct.watch({ key: "a", signal: stopping.signal })[Symbol.asyncIterator]();
@@ -268,7 +268,7 @@ for (const { name, start } of STORES) {
 }
 
 suite("StoreClient.watch()", () => {
-  test("takes a store with another history for a compaction", async () => {
+  test("treats a store with a different history as a compaction", async () => {
     await using first = await startEtcd();
     await using second = await startEtcd();
     await using proxy = await TcpProxy.start(first.endpoint);
@@ -282,7 +282,7 @@ suite("StoreClient.watch()", () => {
     assert.deepEqual([item.kind, item.header.revision], ["compacted", 1]);
   });
 
-  test("keeps trying while there is no store, with few connections", async () => {
+  test("keeps retrying while the store is down, and reports the disconnect once", async () => {
     const port = await freePort();
     using client = StoreClient.create({ endpoints: [`127.0.0.1:${port}`], limits: LIMITS });
     const told: string[] = [];

@@ -32,7 +32,7 @@ function portOf({ clientUrl }: MemberSpec): number {
   return Number(new URL(clientUrl).port);
 }
 
-/** Resolves when the member has answered a request. In TLS 1.3 a client learns of its refusal only then. */
+/** Resolves once the member has responded to a request. In TLS 1.3 a client learns of a rejection only then. */
 async function ask(place: MemberSpec, options: ConnectionOptions): Promise<TLSSocket> {
   const socket = connect({ host: "127.0.0.1", port: portOf(place), ...options });
   socket.write("GET /livez HTTP/1.1\r\nHost: store\r\n\r\n");
@@ -66,14 +66,14 @@ suite("a client port with TLS", () => {
         (await runBin("logctl", [`--endpoints=${member.clientUrl}`, ...flags, "get", "k"])).stdout,
         "k\nv\n",
       );
-      // A client that never begins its handshake does not hold up the stop.
+      // A client that never starts its handshake must not delay the shutdown.
       const silent = connectTcp(portOf(member), "127.0.0.1").on("error", () => undefined);
       await once(silent, "connect");
       assert.deepEqual(await member.process.stop({ timeoutMs: 8_000 }), { code: 0, signal: null });
     });
   }
 
-  test("serves health and metrics in HTTP/1 and HTTP/2, and on a port for metrics", async () => {
+  test("serves health and metrics over HTTP/1 and HTTP/2, and on a metrics port", async () => {
     const authority = await TestCa.make();
     const metricsUrl = `https://127.0.0.1:${await freePort()}`;
     await using member = await startOne([
@@ -90,7 +90,7 @@ suite("a client port with TLS", () => {
     session.close();
   });
 
-  test("refuses a client, and logs why", async () => {
+  test("rejects invalid clients, and logs the reason", async () => {
     const [authority, foreign] = await Promise.all([TestCa.make(), TestCa.make()]);
     await authority.openssl(["req", "-new", "-key", "root.key", "-subj", "/CN=root", "-out", "old.csr"]);
     await authority.opensslCa([
@@ -126,7 +126,7 @@ suite("a client port with TLS", () => {
     (await ask(member, good)).destroy();
   });
 
-  test("offers only the cipher suites that are named", async () => {
+  test("offers only the configured cipher suites", async () => {
     const authority = await TestCa.make();
     const suites = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305,TLS_RSA_WITH_3DES_EDE_CBC_SHA";
     await using member = await startOne([...authority.memberFlags("m1", ""), `--cipher-suites=${suites}`]);
@@ -140,7 +140,7 @@ suite("a client port with TLS", () => {
     await assert.rejects(ask(member, { ...old, ciphers: "ECDHE-ECDSA-AES128-GCM-SHA256" }));
   });
 
-  test("takes up a new certificate and a new authority, and keeps the old pair while the new one is half there", async () => {
+  test("reloads its certificate and CA, and keeps the old pair while the new one is incomplete", async () => {
     const [authority, next] = await Promise.all([TestCa.make(), TestCa.make()]);
     await using member = await startOne(authority.memberFlags("m1", ""));
     const [own, replacement] = [authority.pair("members/m1"), next.pair("members/m1")];
@@ -162,7 +162,7 @@ suite("a client port with TLS", () => {
     await assert.rejects(ask(member, oldClient));
   });
 
-  test("ends the connection of a certificate that is revoked, and remembers that when the list is gone", async () => {
+  test("closes the connection of a revoked certificate, and keeps the CRL when its file is deleted", async () => {
     const authority = await TestCa.make();
     const list = join(authority.folder, "revoked");
     await authority.opensslCa(["-gencrl", "-out", list]);
@@ -186,7 +186,7 @@ suite("a client port with TLS", () => {
     await member.process.waitForLine(/certificate serial [\da-f]+ is revoked/);
   });
 
-  test("does not start with a file that can't be used, and names its flag", async () => {
+  test("fails to start with an unusable file, and names its flag", async () => {
     const authority = await TestCa.make();
     const list = join(authority.folder, "revoked");
     writeFileSync(list, "nonsense");

@@ -9,7 +9,7 @@ const PATIENCE = { timeoutMs: 60_000 };
 const ONLY_MEMBERS = "--peer-cert-allowed-cn=logstore-member";
 
 suite("members with TLS", () => {
-  test("replicate, renew leases for each other, and take in a new member by a snapshot", async () => {
+  test("replicate, forward lease renewals, and send a snapshot to a new member", async () => {
     const authority = await TestCa.make();
     const [m1, m2, m3] = [await memberSpec("m1"), await memberSpec("m2"), await memberSpec("m3")];
     const flagsOf = (name: string) => [
@@ -42,7 +42,7 @@ suite("members with TLS", () => {
     );
   });
 
-  test("keep out the holder of an agent's certificate, and one that dials from another address", async () => {
+  test("reject a peer with an agent's certificate, and one whose address does not match its certificate", async () => {
     const authority = await TestCa.make();
     await authority.openssl([
       "req",
@@ -97,7 +97,7 @@ suite("members with TLS", () => {
     }
   });
 
-  test("do not talk to a member of another authority, and say so", async () => {
+  test("reject a member with a different CA, and log the reason", async () => {
     const [ours, foreign] = await Promise.all([TestCa.make(), TestCa.make()]);
     const [m1, m2] = [await memberSpec("m1"), await memberSpec("m2")];
     const flagsOf = (authority: TestCa, name: string) => [
@@ -114,7 +114,7 @@ suite("members with TLS", () => {
     assert.doesNotMatch(first.output(), new RegExp(READY));
   });
 
-  test("make their own certificates with --auto-tls, and keep them", async () => {
+  test("generate their certificates with --auto-tls, and keep them across restarts", async () => {
     const [m1, m2] = [await memberSpec("m1"), await memberSpec("m2")];
     const flags = ["--auto-tls", "--peer-auto-tls", initialCluster([m1, m2])];
     await using first = await startMember(m1, flags);

@@ -5,7 +5,7 @@ import { ctlAt, initialCluster, memberSpec, startMember, TestCa } from "../../..
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 
-test("members with TLS dial back, for messages and for the renewal of a lease", async () => {
+test("members with TLS dial back, for messages and for lease renewals", async () => {
   const authority = await TestCa.make();
   const [m1, m2] = [await memberSpec("m1"), await memberSpec("m2")];
   const flagsOf = (name: string) => [
@@ -26,7 +26,7 @@ test("members with TLS dial back, for messages and for the renewal of a lease", 
       return stdout;
     }, PATIENCE);
   const lease = (await ctl(m1, "lease", "grant", "600")).split(" ")[1] ?? "";
-  // Whichever leads, the other one has to ask it.
+  // Whichever member leads, the other has to forward the renewal to it.
   for (const place of [m1, m2])
     assert.match(await ctl(place, "lease", "keep-alive", "--once", lease), /TTL\(600\)/);
 });
