@@ -3,7 +3,7 @@ import { assertSameLines, printed } from "../interop/consumers/lines.ts";
 import { CLIENTS, outputOf } from "../interop/consumers/programs.ts";
 import { shipMixed, type Topic } from "../interop/consumers/topics.ts";
 
-// These need next to no fetching, and three of them know no zstd. `node test/interop/consumers/run.ts` has the others.
+// These clients are cheap to fetch, and three of them lack zstd. test/interop/consumers covers the others.
 suite("with the agent's defaults", () => {
   let topic: Topic;
   before(async () => {

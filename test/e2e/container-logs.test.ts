@@ -17,7 +17,7 @@ const TRACE = [
 ];
 const LONG = `${"漢字".repeat(9000)}.`;
 
-/** A trace of stderr with lines of stdout between its lines, and a line longer than what runtimes write at a time. */
+/** A stack trace on stderr interleaved with stdout, and a line longer than the runtimes' buffer. */
 function writes(name: string) {
   const lines = [
     ["stdout", `${name} begins`],
@@ -31,8 +31,8 @@ function writes(name: string) {
   return lines.map(([stream, text], i) => ({ stream, text: Buffer.from(`${text}\n`), atMs: START_MS + i }));
 }
 
-suite("the logs of containers, from their files to the broker", () => {
-  test("arrive as the programs wrote them, over links, a rotation and a kill, and every byte adds up", async () => {
+suite("container logs, from their files to the broker", () => {
+  test("arrive as written, across symlinks, a rotation and a kill, and the audit passes", async () => {
     await using store = await startLogstore();
     const kafka = await sharedKafka();
     const topic = uniqueTopic("containers");
@@ -44,7 +44,7 @@ suite("the logs of containers, from their files to the broker", () => {
     await using client = openClient(store.endpoint);
     const runtimes = { cri: "containerd", docker: "docker" } as const;
     const files = Object.keys(runtimes).map((name) => {
-      // As the kubelet keeps them: a link by the container's name to the file of the pod.
+      // The kubelet's layout: a symlink named after the container points to the pod's log file.
       const folder = path.join(agent.logs, "pods", name);
       mkdirSync(folder, { recursive: true });
       mkdirSync(path.join(agent.logs, "containers"), { recursive: true });
@@ -55,7 +55,7 @@ suite("the logs of containers, from their files to the broker", () => {
     const append = (round: string) => {
       for (const { name, file } of files) {
         const runtime = runtimes[name as keyof typeof runtimes];
-        // A character that Docker cuts in two is lost in its file.
+        // Docker corrupts a character that it splits, so end its buffer at a character boundary.
         const bufferBytes = runtime === "docker" ? 16_383 : 16_384;
         appendFileSync(file, runtimeLog(writes(round), { runtime, bufferBytes }));
       }

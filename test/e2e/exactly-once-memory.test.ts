@@ -13,8 +13,8 @@ const LINES = 300_000;
 const LINE = `${"x".repeat(127)}\n`;
 const HUGE_LINE = `${"y".repeat(200_000)}\n`;
 
-suite("memory.max with entries of both kinds of delivery", () => {
-  test("is kept while all is shipped, and a line that the broker refuses is set aside once", async () => {
+suite("memory.max with both at-least-once and exactly-once entries", () => {
+  test("is respected while everything is shipped, and a line that the broker rejects is dead-lettered once", async () => {
     const kafka = await sharedKafka();
     await using store = await startLogstore();
     await using agent = await startAgent({

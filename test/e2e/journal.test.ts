@@ -25,7 +25,7 @@ test("the journal reaches Kafka under kill -9, and a vacuum shows in status, met
     journal.write(texts.flatMap((MESSAGE) => [{ MESSAGE, _SYSTEMD_UNIT: "web.service" }, "of no unit"]));
   const task = async () => JSON.parse(await agent.tasks()).tasks[0];
   write(["m0"]);
-  // The limit keeps the agent at work until it is killed.
+  // The rate limit keeps the agent busy until it is killed.
   const entry = {
     journal: { units: ["web"], directory: journal.folder, name: "web" },
     topic,

@@ -28,7 +28,7 @@ for (const [name, compression] of [
   ["gzip", CompressionTypes.GZIP],
   ["zstd", CompressionTypes.ZSTD],
 ] as const) {
-  test(`consumeAll() gives back what was produced with compression ${name}`, async () => {
+  test(`consumeAll() returns what was produced with compression ${name}`, async () => {
     const kafka = await sharedKafka();
     const topic = uniqueTopic(`support-${name}`);
     await kafka.createTopic(topic, { partitions: 2 });
@@ -45,7 +45,7 @@ for (const [name, compression] of [
   });
 }
 
-test("consumeAll() reads on until a condition holds", async () => {
+test("consumeAll() keeps reading until a condition holds", async () => {
   const kafka = await sharedKafka();
   const topic = uniqueTopic("support-until");
   await kafka.createTopic(topic, { partitions: 2 });
@@ -55,7 +55,7 @@ test("consumeAll() reads on until a condition holds", async () => {
   assert.deepEqual((await reading).map(({ value }) => value.toString()).sort(), ["a", "b", "c", "d"]);
 });
 
-test("consumeAll() says how far it came when the time is over", async () => {
+test("consumeAll() reports its progress when it times out", async () => {
   const kafka = await sharedKafka();
   const topic = uniqueTopic("support-late");
   await kafka.createTopic(topic);
@@ -65,7 +65,7 @@ test("consumeAll() says how far it came when the time is over", async () => {
   );
 });
 
-test("createTopic() refuses a topic that exists", async () => {
+test("createTopic() rejects an existing topic", async () => {
   const kafka = await sharedKafka();
   const topic = uniqueTopic("support-twice");
   await kafka.createTopic(topic);
@@ -82,7 +82,7 @@ test("KafkaServer.restart() keeps port and data after a kill", async () => {
   await kafka.restart();
   assert.deepEqual(kafka.brokers, brokers);
   await produce(kafka, topic, ["after", "it"], CompressionTypes.None);
-  // A set: the producer of this test may send again what the broker has.
+  // Deduplicate, because this test's producer may retry a batch that the broker already has.
   const values = new Set((await consumeAll({ brokers, topic })).map(({ value }) => value.toString()));
   assert.deepEqual([...values].sort(), ["after", "before", "it", "the kill"]);
 });

@@ -11,19 +11,19 @@ import { type ConsumedRecord, consumeAll } from "../support/kafka/consume.ts";
 import { eventually } from "../support/process.ts";
 
 /**
- * kill -9 of agent, store and broker, ten rounds each at random moments under load: what the store acknowledged is there,
- * every line arrives at least once and in order, and `pos` tells each duplicate. The moments are counted in ticks of the load,
- * so that a slow machine has no more to write and to check than a fast one.
+ * Kills the agent, the store and the broker ten times each, at random moments under load. Acknowledged puts must
+ * survive, every line must arrive at least once and in order, and the `pos` header must identify duplicates. Time is
+ * counted in load ticks, so that a slow machine has no more data to write and check than a fast one.
  */
 const ROUNDS_EACH = 10;
 const TICKS_A_ROUND = 40;
 const NAMES = ["app", "api", "db"];
 const LINES_A_TICK = 5;
-/** In each file before agent or broker is killed: it happens once the first of them are acknowledged. */
+/** Lines appended to each file before the agent or broker is killed. The kill follows the first acknowledgement. */
 const LINES_AT_KILL = 500;
 const TICK_MS = 10;
 const CATCH_UP_MS = 90_000;
-/** A broker starts eleven times. On a busy machine that alone may take as long as other tests are allowed to. */
+/** The broker starts eleven times, which alone can exceed the default timeout on a busy machine. */
 const TEST_TIMEOUT_MS = 900_000;
 
 interface Victim {
@@ -89,13 +89,13 @@ function writeLines(folder: string, { first, count }: { first: number; count: nu
   }
 }
 
-/** Puts a key of its own; gives the number if that was acknowledged. */
+/** Puts a new key, and returns the number if the put was acknowledged. */
 async function putNumber(client: StoreClient, number: number): Promise<number | undefined> {
   try {
     await client.put(`/load/${number}`, String(number), { signal: AbortSignal.timeout(3_000) });
     return number;
   } catch {
-    // Not acknowledged: the store may have it or not, both are right.
+    // Not acknowledged, so the store may or may not have it.
     return undefined;
   }
 }
@@ -106,7 +106,7 @@ async function acknowledgedLines(agent: HarnessAgent): Promise<number> {
   return [...lines].reduce((sum, [, count]) => sum + Number(count), 0);
 }
 
-/** While one of them starts again, the next is killed already: each has to come up also while another is away. */
+/** The next victim is killed while the previous one restarts, so each must also start while another is down. */
 async function killInTurn(options: {
   readonly random: Random;
   readonly victims: readonly Victim[];
@@ -162,7 +162,7 @@ function assertDelivered(
       assert.equal(known, line, `${position} stands for two lines`);
     }
   }
-  // One position, one line: without the duplicates it is the file, in its order.
+  // After deduplication by position, the records must equal the file, in order.
   assert.deepEqual(
     numbers,
     Array.from({ length: lines }, (_, number) => number),

@@ -15,7 +15,7 @@ import { consumeAll } from "../support/kafka/consume.ts";
 import { eventually } from "../support/process.ts";
 
 suite("an entry's rules, from the store to the broker", () => {
-  test("make records of lines, across a kill and a change of the rules; a bad pattern changes nothing", async () => {
+  test("turn lines into records across a kill and a rule change, and an invalid pattern changes nothing", async () => {
     await using store = await startLogstore();
     const kafka = await sharedKafka();
     const topic = uniqueTopic("rules");
@@ -90,7 +90,7 @@ suite("an entry's rules, from the store to the broker", () => {
     );
   });
 
-  test("keep the digits of numbers in keys, lines and times, also in the logs of containers", async () => {
+  test("preserve the digits of numbers in keys, lines and times, also in container logs", async () => {
     await using store = await startLogstore();
     const kafka = await sharedKafka();
     const topic = uniqueTopic("digits");

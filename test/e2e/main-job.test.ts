@@ -10,12 +10,12 @@ import { type ConsumedRecord, consumeAll } from "../support/kafka/consume.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../support/process.ts";
 
 /**
- * The main job: a put by the real etcdctl starts tasks in a running agent, and the lines of real log files are in a real
- * Kafka, byte for byte, in order, none twice. With our store, and with a real etcd in its place.
+ * The main path: a put by the real etcdctl starts tasks in a running agent, and real log files arrive in a real Kafka
+ * byte for byte, in order and without duplicates. It runs on both logstore and etcd.
  */
 for (const [storeName, startStore] of Object.entries(STORES)) {
-  suite(`the main job, on ${storeName}`, () => {
-    test("ships real log files byte for byte, in order, none twice, after a put by etcdctl", async () => {
+  suite(`from log files to Kafka, on ${storeName}`, () => {
+    test("ships real log files byte for byte, in order and without duplicates, after a put by etcdctl", async () => {
       const sources = await realLogs();
       await using store = await startStore();
       const kafka = await sharedKafka();
@@ -30,7 +30,7 @@ for (const [storeName, startStore] of Object.entries(STORES)) {
         store,
       );
       assert.equal(put.stdout.trim(), "OK", put.stderr);
-      // As a program does that writes in blocks: they end in the middle of lines and of characters.
+      // Like a block-buffered writer: writes end in the middle of lines and characters.
       await writeInBlocks(files);
 
       const expected = files.map(({ file, bytes }) => ({ file, lines: linesOf(bytes) }));
@@ -39,7 +39,7 @@ for (const [storeName, startStore] of Object.entries(STORES)) {
       const records = await consumeAll({ brokers: kafka.brokers, topic, until: enough, timeoutMs: 60_000 });
       for (const { file, lines } of expected) assertShipped(file, lines, records);
       assert.equal(records.length, total);
-      // Nothing comes twice after that either.
+      // No duplicates arrive later either.
       await eventually(async () => assert.match(await agent.tasks(), /"bytesBehind": ?0\b/));
       assert.equal((await consumeAll({ brokers: kafka.brokers, topic })).length, total);
     });
@@ -51,7 +51,7 @@ interface RealLog {
   readonly bytes: Buffer;
 }
 
-/** Logs that real programs wrote: an etcd that is started for it, and the package managers of this machine. */
+/** Logs from real programs: an etcd that is started for this purpose, and this machine's package managers. */
 async function realLogs(): Promise<readonly RealLog[]> {
   const logs: RealLog[] = [{ name: "etcd.log", bytes: await logOfAnEtcd() }];
   const npm = path.join(os.homedir(), ".npm", "_logs");
@@ -63,7 +63,7 @@ async function realLogs(): Promise<readonly RealLog[]> {
   ].entries()) {
     if (!existsSync(file)) continue;
     const bytes = readFileSync(file);
-    // What a program has not finished is not a line yet.
+    // Drop an unterminated last line.
     const whole = bytes.subarray(0, bytes.lastIndexOf("\n") + 1);
     if (whole.length > 0) logs.push({ name: `${index}-${path.basename(file)}`, bytes: whole });
   }
@@ -113,7 +113,7 @@ async function writeInBlocks(
   }
 }
 
-/** Lines as latin1 text, which keeps every byte, with the position of each. */
+/** Splits into lines with their offsets. latin1 preserves every byte. */
 function linesOf(bytes: Buffer): readonly { readonly text: string; readonly at: number }[] {
   let at = 0;
   return bytes

@@ -7,16 +7,16 @@ import { type RunningProcess, spawnBin, temporaryFolder } from "../support/proce
 const LINE_PAUSE_MS = 50;
 
 export interface ServerSetUp {
-  /** What `logctl fleet enroll` has printed. */
+  /** The output of `logctl fleet enroll`. */
   readonly enrolled: string;
   readonly tls: { readonly cert: string; readonly key: string };
   readonly brokers: readonly string[];
 }
 
-/** A server with an agent, and with programs that write numbered lines whatever becomes of the store. */
+/** A server with an agent, and with writers that append numbered lines regardless of the store's state. */
 export class LoggingServer {
   readonly name: string;
-  /** Every line so far. */
+  /** Every line written so far. */
   readonly written: string[] = [];
   readonly #folder = temporaryFolder("operator-agent");
   readonly #logs = temporaryFolder("operator-logs");
@@ -41,14 +41,14 @@ export class LoggingServer {
     writeFileSync(path.join(this.#folder, "agent.yaml"), stringify(config), { mode: 0o600 });
   }
 
-  /** Stops an agent that runs. */
+  /** Stops the running agent first, if there is one. */
   async startAgent(): Promise<void> {
     await this.#agent?.stop();
     const args = ["run", "--config", "agent.yaml"];
     this.#agent = await spawnBin("logagent", args, { cwd: this.#folder, readyLine: "agent started" });
   }
 
-  /** One more program begins to write. Returns the collect config that names the files of all. */
+  /** Starts writing one more log. Returns a collect config that covers all logs. */
   addLog(topic: string): string {
     this.#files.push(path.join(this.#logs, `${this.#files.length + 1}.log`));
     this.#write();
@@ -60,7 +60,7 @@ export class LoggingServer {
     clearInterval(this.#writing);
   }
 
-  /** Of the config that the agent has last taken from the store, by its log. */
+  /** The revision of the last config that the agent applied from the store, according to its log. */
   appliedRevision(): number | undefined {
     const applied = this.#agent
       ?.output()
@@ -69,17 +69,17 @@ export class LoggingServer {
     return applied === undefined ? undefined : (JSON.parse(applied) as { revision: number }).revision;
   }
 
-  /** The lines of the agent's log that tell of another agent with its identity. */
+  /** The agent's log lines that report another agent with its identity. */
   rivals(): string[] {
     return this.#agent?.output().match(/^.*another agent has the same identity.*$/gm) ?? [];
   }
 
-  /** The end of the agent's log, for a failure's message. */
+  /** The tail of the agent's log, for failure messages. */
   said(): string {
     return this.#agent?.output().split("\n").slice(-25).join("\n") ?? "";
   }
 
-  /** Asserts that the agent has lived until now. */
+  /** Also asserts that the agent has not crashed. */
   async stop(): Promise<void> {
     this.stopWriting();
     if (this.#agent !== undefined) assert.equal((await this.#agent.stop()).code, 0, this.said());

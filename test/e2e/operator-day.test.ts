@@ -11,9 +11,9 @@ import { eventually, type RunResult, run, runBin, temporaryFolder } from "../sup
 import { LoggingServer } from "./operator-day-agents.ts";
 
 /**
- * An operator who knows only etcd's guides: transport security, access control, maintenance, runtime reconfiguration and disaster
- * recovery. The commands are typed into a shell, with the real etcdctl and etcdutl. `logstore` stands where the guides start `etcd`.
- * Two agents ship lines all day. One logs in by a password, the other by its certificate.
+ * An operator follows etcd's guides: transport security, access control, maintenance, runtime reconfiguration and
+ * disaster recovery. The commands run in a shell with the real etcdctl and etcdutl, and `logstore` replaces `etcd`. Two
+ * agents ship lines throughout. One authenticates with a password, the other with its certificate.
  */
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 const QUOTA_BYTES = 4 * 1024 * 1024;
@@ -30,14 +30,14 @@ const [m1, m2, m3] = threeMachines();
 const m4 = new GuideMachine("m4", 4);
 const servers = [new LoggingServer("web1"), new LoggingServer("web2")] as const;
 const topic = uniqueTopic("operator-day");
-/** The members that run. The operator talks to these. */
+/** The running members, which the operator's commands use as endpoints. */
 let members: readonly GuideMachine[] = [m1, m2, m3];
 let brokers: readonly string[] = [];
 /** The revision of each agent's config in the nightly backup. */
 let backedUp: readonly number[] = [];
 let unfinishedStep: string | undefined;
 
-suite("an operator's day, by etcd's guides", () => {
+suite("an operator's day, following etcd's guides", () => {
   before(async () => {
     const kafka = await sharedKafka();
     await kafka.createTopic(topic);
@@ -103,7 +103,7 @@ suite("an operator's day, by etcd's guides", () => {
       rev=$(etcdctl endpoint status --write-out="json" | grep -Eo '"revision":[0-9]*' | grep -Eo '[0-9].*')
       etcdctl compact $rev`);
     assert.match(compacted, /^compacted revision \d+$/m);
-    // The members compact in the background, so a defrag may come too early.
+    // Compaction runs in the background, so the first defrag may come too early.
     const mended = await untilDone("etcdctl defrag --cluster; etcdctl alarm disarm; etcdctl put newkey 123");
     assert.match(mended, /^(Finished defragmenting .*\n){3}(memberID.*NOSPACE *\n)+OK\n$/);
     assert.match((await trySh("etcdctl get --rev=2 somekey")).stderr, /required revision has been compacted/);
@@ -115,7 +115,7 @@ suite("an operator's day, by etcd's guides", () => {
       ETCDCTL_ENDPOINTS=${clientUrl(m2)} etcdctl snapshot save backup.db
       etcdutl --write-out=table snapshot status backup.db`);
     assert.match(printed, /Snapshot saved at backup\.db\n.*HASH.*REVISION.*TOTAL KEYS/s);
-    // The backup now has a status of this agent under a lease that it has given back.
+    // The restart revokes the lease under which this agent's status is stored in the backup.
     await servers[1].startAgent();
   });
 
@@ -136,14 +136,14 @@ suite("an operator's day, by etcd's guides", () => {
     );
     m2.loseDisk();
     await replace(m2, m2);
-    // Of the members that the agents know, only the one that was added anew is left.
+    // Of the agents' configured endpoints, only the re-added member remains.
     await m3.crash();
     members = [m2, m4];
     await changeConfigs();
   });
 
   step("recovery: all members are lost, and the backup takes the revision back", async () => {
-    // The day's other work keeps the lost revisions well ahead of the agents' statuses after the restore.
+    // Extra writes keep the lost revisions well above those that the agents' statuses reach after the restore.
     await sh("for count in $(seq 20); do etcdctl put /pub/count $count; done");
     const lost = await changeConfigs();
     await loseAllAndRestore("--initial-cluster-token etcd-cluster-1");
@@ -173,7 +173,7 @@ suite("an operator's day, by etcd's guides", () => {
   });
 });
 
-/** Each step needs those before it. After a failure the others would only wait out their patience. */
+/** Each step depends on the previous ones. After a failure, the rest fail immediately instead of timing out. */
 function step(name: string, act: () => Promise<void>): void {
   test(name, async () => {
     assert.equal(unfinishedStep, undefined, "an earlier step has failed");
@@ -183,7 +183,7 @@ function step(name: string, act: () => Promise<void>): void {
   });
 }
 
-/** What each start of a member has, also one on a restored folder. */
+/** Flags for every start of a member, including a start on a restored folder. */
 function ownFlags(machine: GuideMachine): string[] {
   const [cert, key] = [pem(`members/${machine.name}.pem`), pem(`members/${machine.name}.key`)];
   return words(`
@@ -205,7 +205,7 @@ function placeFlags(machine: GuideMachine): string {
   return `--name ${machine.name} --initial-cluster ${cluster} --initial-advertise-peer-urls ${peerUrl(machine)}`;
 }
 
-/** Removes first, then adds, and starts the new member with the variables that `member add` prints. */
+/** Removes the lost member, adds the new one, and starts it with the variables that `member add` prints. */
 async function replace(lost: GuideMachine, next: GuideMachine): Promise<void> {
   const listed = await untilDone("etcdctl member list");
   const id = new RegExp(`^(\\w+), started, ${lost.name},`, "m").exec(listed)?.[1];
@@ -216,7 +216,7 @@ async function replace(lost: GuideMachine, next: GuideMachine): Promise<void> {
   await untilDone("etcdctl endpoint health --cluster");
 }
 
-/** The new machines have the names and addresses of the first three. */
+/** The new machines reuse the names and addresses of the first three. */
 async function loseAllAndRestore(flags: string, meanwhile?: () => Promise<void>): Promise<void> {
   await Promise.all(members.map((member) => member.crash()));
   await meanwhile?.();
@@ -230,7 +230,7 @@ async function loseAllAndRestore(flags: string, meanwhile?: () => Promise<void>)
   await untilDone("etcdctl endpoint health --cluster");
 }
 
-/** Gives each agent one more file, and waits until both run that config. Returns the revisions of the two puts. */
+/** Adds a file to each agent's config, and waits until both apply it. Returns the revisions of the two puts. */
 async function changeConfigs(): Promise<number[]> {
   const revisions: number[] = [];
   for (const server of servers) {
@@ -241,7 +241,7 @@ async function changeConfigs(): Promise<number[]> {
   return revisions;
 }
 
-/** Waits until each agent says so, in its log and in its status. The status alone may be one from the backup. */
+/** Waits until each agent's log and status show its revision. The status alone could be from the backup. */
 async function agentsRun(revisions: readonly number[]): Promise<void> {
   for (const [index, server] of servers.entries()) {
     await eventually(async () => {
@@ -288,7 +288,7 @@ async function sh(script: string): Promise<string> {
   return stdout;
 }
 
-/** For a command that has to wait for an election, or for the five seconds after which a member counts. */
+/** Retries a command that must wait for an election, or for members to be connected for five seconds. */
 function untilDone(script: string): Promise<string> {
   return eventually(() => sh(script), PATIENCE);
 }

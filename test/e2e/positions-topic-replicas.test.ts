@@ -30,7 +30,7 @@ test("the positions topic gets three replicas where the default is one, even whi
   assert.equal(await replicasOf(fixture.brokers, positionsTopic), 3);
 });
 
-test("the positions topic keeps a default above three, and steps down on a single broker", async (t) => {
+test("the positions topic keeps a default replication factor above three, and falls back on a single broker", async (t) => {
   await using fixture = await TransactionFixture.start((await sharedKafka()).brokers);
   const asked: unknown[] = [];
   const defaults: unknown[] = [];

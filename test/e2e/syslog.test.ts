@@ -17,7 +17,7 @@ logging.getLogger().addHandler(handler)
 logging.error("failed\\n  at line 1")
 `;
 
-test("syslog reaches Kafka from Python, and from a buffer that a kill -9 has left", async () => {
+test("syslog reaches Kafka from Python, and from the disk buffer after kill -9", async () => {
   await using harness = await startSyslogHarness(await sharedKafka());
   for (const protocol of ["tcp", "udp"] as const) {
     const { host, port, records } = await harness.listen(protocol, { format: "json" });
@@ -28,7 +28,7 @@ test("syslog reaches Kafka from Python, and from a buffer that a kill -9 has lef
     assert.equal(record?.headers.path, `syslog:${protocol}://${host}:${port}`);
   }
 
-  // The limit keeps most messages in the buffer until the kill.
+  // The rate limit keeps most messages in the buffer until the kill.
   const slow = await harness.listen("tcp", { rateLimit: { linesPerSecond: 100 } });
   const messages = Array.from({ length: 300 }, (_, number) => `<13>message ${number}`);
   await once(connect(slow).end(messages.join("\n")).resume(), "close");
@@ -39,7 +39,7 @@ test("syslog reaches Kafka from Python, and from a buffer that a kill -9 has lef
   assert.deepEqual(eachOnce(await slow.records((all) => eachOnce(all).length >= 300)), messages);
 });
 
-test("a loss of a syslog source has its record, and the audit adds up", async () => {
+test("a syslog loss gets a loss record, and the audit passes", async () => {
   await using harness = await startSyslogHarness(await sharedKafka(), { shutdown: { drainMs: 0 } });
   const open = await harness.listen("tcp");
   const socket = connect({ ...open, allowHalfOpen: true }).on("error", () => undefined);

@@ -1,4 +1,4 @@
-/** The view Change in a real browser. The tests share a store, and each has a group and hosts of its own. */
+/** The Change view in a real browser. The tests share a store, but each has its own group and hosts. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
@@ -43,7 +43,7 @@ async function post(action: string, body: object): Promise<{ code?: string; mess
   return answer.json() as Promise<object>;
 }
 
-test("a refused change names its lines, and is fixed with the help of the page alone", async () => {
+test("a rejected change shows line numbers, and can be fixed using only the page", async () => {
   await addGroup("web", 3);
   await using tab = await open("");
   const { page } = tab;
@@ -93,7 +93,7 @@ test("a refused change names its lines, and is fixed with the help of the page a
   await eventually(async () => assert.deepEqual(await listOf("web"), LIST), PATIENT);
 });
 
-test("a rollout rolls back, says why, and leaves the draft to be fixed", async () => {
+test("a failed rollout rolls back, shows the reason, and keeps the draft", async () => {
   const refuses = (lists: string) => (lists.includes("secret") ? "the topic is not allowed here" : undefined);
   await addGroup("shop", 12, { refuses });
   await using tab = await open("/group/shop");
@@ -109,7 +109,7 @@ test("a rollout rolls back, says why, and leaves the draft to be fixed", async (
   assert.deepEqual([await listOf("shop"), await editor(page).inputValue()], [LIST, draft]);
 });
 
-test("a rollout outlives its page and its console, and a page and a terminal drive the same one", async () => {
+test("a rollout survives its page and its console, and can be driven from both the page and logctl", async () => {
   await addGroup("api", 40);
   {
     await using first = await open("/group/api");
@@ -171,7 +171,7 @@ test("after kill -9 of logctl, the page and rollout status show the failing cana
   const [canary] = healthy.hosts.applied;
   assert.deepEqual([healthy.failingHosts, healthy.failedGates], [[], []]);
 
-  // Only a comparison with the status from before the step shows that these errors are new.
+  // Only a comparison with the status before the step shows that these errors are new.
   await hosts.tell(canary, { totals: { sinkErrors: 50 } });
   const failed = await status();
   assert.deepEqual([failed.failingHosts, failed.failedGates[0].gate], [[canary], "sink"]);
@@ -198,7 +198,7 @@ test("after kill -9 of logctl, the page and rollout status show the failing cana
   assert.equal((await logctl("rollout", "undo")).code, 0);
 });
 
-test("two operators never overwrite each other unseen, and a draft outlives a reload", async () => {
+test("two operators cannot overwrite each other unknowingly, and a draft survives a reload", async () => {
   await addGroup("db", 2);
   await using ann = await open("/group/db");
   await using bob = await open("/group/db");
@@ -228,7 +228,7 @@ test("two operators never overwrite each other unseen, and a draft outlives a re
   );
 });
 
-test("a real agent tells which files match, and a draft that is typed without a connection is checked afterwards", async () => {
+test("a real agent reports matching files, and a draft typed offline is validated after reconnecting", async () => {
   const logs = temporaryFolder("logs");
   writeFileSync(path.join(logs, "app.log"), "one line\n");
   await harness.startAgent("10.9.0.1", { allow: [`${logs}/**`] });
@@ -250,7 +250,7 @@ test("a real agent tells which files match, and a draft that is typed without a 
   await shows(page, "1 host up to date");
 });
 
-test("a draft outlives a session, belongs to its user, and is applied with that user's permissions and name", async () => {
+test("a draft survives a session, belongs to its user, and is applied with that user's permissions and name", async () => {
   await using own = await Harness.start();
   await own.put("groups/web/collect_config", LIST);
   const call = { signal: AbortSignal.timeout(PATIENT.timeoutMs) };

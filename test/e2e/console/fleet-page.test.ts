@@ -13,7 +13,7 @@ import type { SimulatedHosts } from "./harness/simulated-hosts.ts";
 const MARKUP = "<img src=x onerror=alert(1)>\u202e";
 const call = { signal: new AbortController().signal };
 
-// The tests are the steps of one visit: a store, a console and a browser for each would cost five times as much.
+// The tests are consecutive steps of one session. Separate fixtures would take five times as long.
 const stack = new AsyncDisposableStack();
 let harness: Harness;
 let hosts: SimulatedHosts;
@@ -41,7 +41,7 @@ function task(more: Partial<StatusTask>): StatusTask[] {
   ];
 }
 
-/** Light and wide, then dark and narrow. */
+/** Checks accessibility in light mode at desktop size, then in dark mode at phone size. */
 async function assertUsable(): Promise<void> {
   await tab.assertAccessible();
   await page.emulateMedia({ colorScheme: "dark" });
@@ -52,7 +52,7 @@ async function assertUsable(): Promise<void> {
   await page.setViewportSize(DESKTOP);
 }
 
-test("Fleet shows the worst hosts first, each with why and what to do", async () => {
+test("Fleet lists the worst hosts first, each with a reason and advice", async () => {
   await page.getByText("No agent has reported yet").waitFor();
   for (const group of ["web", "db"]) await harness.put(`groups/${group}/collect_config`, []);
   await hosts.add(5, { status: (at) => ({ groups: [at < 3 ? "web" : "db"], linesPerSecond: 1_000 }) });
@@ -67,7 +67,7 @@ test("Fleet shows the worst hosts first, each with why and what to do", async ()
   await page.getByRole("img", { name: "Lines a second in the last minutes: peak 5,000" }).waitFor();
 });
 
-test("a host that had no key but its status turns red when it dies, and stays so after a reload", async () => {
+test("a host whose only key was its status is shown as down when it dies, also after a reload", async () => {
   await hosts.kill("10.0.0.2");
   await page.getByRole("link", { name: "1 down" }).waitFor();
   await page.reload();
@@ -76,7 +76,7 @@ test("a host that had no key but its status turns red when it dies, and stays so
   await assertUsable();
 });
 
-test("filters are in the address, and the counts follow them", async () => {
+test("filters are kept in the URL, and the counts reflect them", async () => {
   await page.getByLabel("Group", { exact: true }).selectOption("web");
   await button("Behind 1").click();
   await listed(["10.0.0.3"]);
@@ -91,18 +91,18 @@ test("filters are in the address, and the counts follow them", async () => {
   await listed(["10.0.0.5"]);
 });
 
-test("a person forgets a host that is permanently gone", async () => {
+test("an operator can forget a decommissioned host", async () => {
   await page.getByRole("link", { name: "1 down" }).click();
   await button("Forget 1 host").click();
   await page.getByRole("link", { name: "Show all hosts" }).click();
   await listed(["10.0.0.5", "10.0.0.3", "10.0.0.4", "10.0.0.1"]);
 });
 
-test("a real agent reports its rate while the page is open, also an idle one", async () => {
+test("a real agent reports its rate while the page is open, even when idle", async () => {
   const agent = await harness.startAgent("10.9.9.9");
   const file = `${agent.logs}/app.log`;
   await page.getByText("Hosts report every 10 s while you look.").waitFor();
-  // Its first status has no rate, and an idle agent that nobody asks writes the next one in ten minutes.
+  // The first status has no rate. Unless it is asked, an idle agent writes the next one after ten minutes.
   await rowOf("10.9.9.9").locator(".rate").getByText("0").waitFor();
   await harness.put("10.9.9.9/collect_config", [{ path: file, topic: "app" }]);
   await eventually(async () => {
@@ -113,7 +113,7 @@ test("a real agent reports its rate while the page is open, also an idle one", a
   await rowOf("10.9.9.9").getByText("Down", { exact: true }).waitFor();
 });
 
-test("Store shows the member, and the page says when the store or the console is away", async () => {
+test("Store shows the member, and the page reports when the store or the console is unavailable", async () => {
   await page.getByRole("link", { name: "Store" }).click();
   await page.getByText("Healthy, no alarms").waitFor();
   assert.match(await seenIn(page.getByRole("listitem")), /Leader\s+Up to date.* of 2\.1 GB/s);
@@ -137,7 +137,7 @@ test("Store shows the member, and the page says when the store or the console is
   await alert.waitFor({ state: "detached" });
 });
 
-test("of 10,000 hosts the worst come first, few are drawn, and the keyboard reaches the last", async () => {
+test("with 10,000 hosts the worst come first, few rows are rendered, and the keyboard reaches the last", async () => {
   await page.goto("about:blank");
   await hosts.add(9_995);
   const last = hosts.ips.at(-1) ?? "";
@@ -159,7 +159,7 @@ test("of 10,000 hosts the worst come first, few are drawn, and the keyboard reac
   await rowOf(hosts.ips.at(-5) ?? "").waitFor();
   assert.ok((await page.locator("tbody tr").count()) < 100);
 
-  // The stream ends and starts again, as it does for a tab that was hidden.
+  // The stream is closed and reopened, as happens for a hidden tab.
   const place = await page.evaluate("scrollY");
   const answer = page.waitForResponse(/api\/stream/);
   await page.evaluate("stop()");
@@ -193,7 +193,7 @@ test("of 10,000 hosts the worst come first, few are drawn, and the keyboard reac
   await focused("10.9.9.9");
 });
 
-test("the page asks for a login as soon as the store has users, and tells a login what it may not see", async () => {
+test("the page requires a login as soon as auth is enabled, and reports missing permissions", async () => {
   const { auth } = harness.client;
   await hosts[Symbol.asyncDispose]();
   await harness.client.delete(`${harness.prefix}/10.0.`, { prefix: true, ...call });

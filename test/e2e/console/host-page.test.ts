@@ -16,7 +16,7 @@ const requests = (count: number) =>
     (_, at) => `10.4.0.${at % 250} "GET /cart/${at} HTTP/1.1" 200 ${at % 97}ms\n`,
   ).join("");
 
-test("a person finds out why a host is behind, and looks at lines that are full of HTML", async () => {
+test("an operator finds out why a host is behind, and tails lines that contain HTML", async () => {
   await using harness = await Harness.start();
   const { logs } = await harness.startAgent("10.0.0.7", { groups: ["web"], machineName: "web-07" });
   const [access, app, odd] = [`${logs}/access.log`, `${logs}/app.log`, `${logs}/<b>&?#%.log`];

@@ -11,7 +11,7 @@ import { sharedKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.
 import { eventually, runBin } from "../../support/process.ts";
 import { Practice, RUN } from "./practice.ts";
 
-test("logagent doctor finds a missing list and topic, changes nothing, and passes when they are there", async () => {
+test("logagent doctor detects a missing list and topic, changes nothing, and passes once they exist", async () => {
   await using store = await startLogstore();
   const kafka = await sharedKafka();
   const practice = new Practice(store.endpoint);
@@ -41,7 +41,7 @@ test("logagent doctor finds a missing list and topic, changes nothing, and passe
   await kafka.createTopic(topic);
   await using agent = await practice.startAgent();
   await eventually(async () => assert.match(await state(), /"count":3/), RUN);
-  // Its first status may say that it still waits for the topic.
+  // The first status may report that the agent is still waiting for the topic.
   await eventually(async () => (await practice.doctor()).all("ok", "identity"), RUN);
   const well = await practice.doctor();
   well.has("agent", "ok", new RegExp(`runs as process ${agent.pid}$`));
@@ -61,7 +61,7 @@ test("logagent doctor finds a missing list and topic, changes nothing, and passe
   );
   refused.all("ok", "sources", "topics");
 
-  // The file allows the path now, and the agent has not read the file again.
+  // Allow the path in the config file, which the running agent has not reloaded.
   assert.match(refused.has("list", "failed").advice ?? "", /add it to allow:/);
   await eventually(
     async () => assert.match(await practice.logctl("get", "/logagent/web1/status"), /"failed"/),
@@ -73,7 +73,7 @@ test("logagent doctor finds a missing list and topic, changes nothing, and passe
   stale.has("identity", "failed", /the running agent has refused .*allow/);
 });
 
-test("logagent doctor does not pass an empty list, compressed files, or a config that rpm has put aside", async () => {
+test("logagent doctor warns about an empty list, only compressed files, and an .rpmsave config", async () => {
   await using store = await startLogstore();
   const practice = new Practice(store.endpoint);
   await practice.put([]);
@@ -91,7 +91,7 @@ test("logagent doctor does not pass an empty list, compressed files, or a config
   packed.has("sources", "ok", /web\*: 2 files/);
 });
 
-test("logagent doctor mends a login by the commands that it prints, and prints no password", async () => {
+test("logagent doctor prints commands that fix a user's permissions, and never prints a password", async () => {
   await using store = await startLogstore();
   const practice = new Practice(store.endpoint);
   const root = { types: "of-root" };
@@ -123,7 +123,7 @@ test("logagent doctor mends a login by the commands that it prints, and prints n
   for (const report of [wrong, bare, mended, torn]) assert.doesNotMatch(report.printed, /-secret/);
 });
 
-test("logagent doctor ends when the servers are silent, and passes nothing that needs them", async () => {
+test("logagent doctor times out on silent servers, and skips the checks that need them", async () => {
   await using silent = createServer((socket) => socket.on("error", () => undefined).resume());
   await once(silent.listen(0, "127.0.0.1"), "listening");
   const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
@@ -135,7 +135,7 @@ test("logagent doctor ends when the servers are silent, and passes nothing that 
   report.all("skipped", "login", "list", "identity", "sources", "topics");
 });
 
-test("logagent doctor ends with 2 for wrong usage, and the manual names each of its checks", async () => {
+test("logagent doctor exits with 2 on a usage error, and the manual lists each of its checks", async () => {
   assert.equal((await runBin("logagent", ["doctor", "--timeout", "soon"])).code, 2);
   const manual = readFileSync(path.join(import.meta.dirname, "../../../docs/operations/doctor.md"), "utf8");
   for (const check of CHECKS) assert.ok(manual.includes(`| \`${check}\` |`), check);

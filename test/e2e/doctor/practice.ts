@@ -5,7 +5,7 @@ import type { Check, Status } from "../../../logagent/diagnostics/checks/finding
 import { command } from "../../../logagent/diagnostics/checks/format.ts";
 import { binOf, type RunningProcess, run, startProcess, temporaryFolder } from "../../support/process.ts";
 
-/** Nothing that answers is given up on a slow machine. */
+/** Long enough that a slow machine causes no timeout. */
 const PATIENT = ["--timeout", "60"];
 export const RUN = { timeoutMs: 300_000 } as const;
 
@@ -17,7 +17,7 @@ export interface Found {
   readonly commands: readonly string[];
 }
 
-/** What `logagent doctor --json` has printed. */
+/** The output of `logagent doctor --json`. */
 export class Report {
   readonly printed: string;
   readonly findings: readonly Found[];
@@ -36,7 +36,7 @@ export class Report {
     return found ?? assert.fail(`No ${status} ${check} says ${text}:\n${this.#lines}`);
   }
 
-  /** Each finding of these checks has the status. */
+  /** Asserts that every finding of these checks has this status. */
   all(status: Status, ...checks: readonly Check[]): void {
     for (const check of checks) {
       const statuses = new Set(this.findings.filter((one) => one.check === check).map((one) => one.status));
@@ -49,7 +49,7 @@ export class Report {
   }
 }
 
-/** An agent's file and folders, and a shell that has our commands. The agent's identity is `web1`. */
+/** The config and folders of an agent named `web1`, and a shell with our commands on its PATH. */
 export class Practice {
   readonly folder = temporaryFolder("doctor");
   readonly configFile = path.join(this.folder, "agent.yaml");
@@ -85,7 +85,7 @@ export class Practice {
     );
   }
 
-  /** Makes a log, and returns its path. */
+  /** Creates a log file and returns its path. */
   log(name: string, mode = 0o644): string {
     const file = path.join(this.logs, name);
     mkdirSync(path.dirname(file), { recursive: true });
@@ -109,7 +109,7 @@ export class Practice {
     ]);
   }
 
-  /** `before` is a command that starts the agent. */
+  /** `before` is a wrapper command to run the agent under. */
   startAgent(before: readonly string[] = [], env: Record<string, string> = {}): Promise<RunningProcess> {
     const [program = "", ...words] = [
       ...before,
@@ -127,7 +127,7 @@ export class Practice {
     return new Report(await run(process.execPath, all, RUN));
   }
 
-  /** Runs lines as they are, in the folder, with variables. `types` is the answer to each question. Throws if one fails. */
+  /** Runs shell lines in the folder. `types` is typed at every prompt, the rest is environment. Throws on failure. */
   async sh(lines: readonly string[], { types, ...env }: Record<string, string> = {}): Promise<string> {
     const typing = types === undefined ? [] : [`exec < <(${command("yes", types)})`];
     const options = { ...RUN, cwd: this.folder, env: { PATH: `${this.#bin}:${process.env.PATH}`, ...env } };

@@ -6,19 +6,19 @@ import { type Flaws, LineCount } from "./line-count.ts";
 import { FILES, GROWING_TOPICS, lineOf, TOPICS } from "./numbered-logs.ts";
 
 const POLL_MS = 200;
-/** kafkajs is slow to follow leaders that move. A new consumer takes over after this time. */
+/** kafkajs is slow to follow leader changes, so the consumer is replaced after this time. */
 const CONSUMER_LIFE_MS = 10_000;
 
 export interface Verdict extends Flaws {
-  /** These records are no line that was written for their topic. */
+  /** Number of records that match no line written for their topic. */
   readonly foreign: number;
   readonly flawedFiles: readonly string[];
   readonly waitedMs: number;
 }
 
-/** Reads all topics with kafkajs, which shares no code with our sink. Each check goes on where the last one stopped. */
+/** Reads all topics with kafkajs, which shares no code with our sink. Each check resumes where the last one stopped. */
 export class Audit {
-  /** The last failure of kafkajs tells a fault of the reader from one of the agent. */
+  /** The last kafkajs error, which helps to tell a reader failure from an agent failure. */
   readerError: unknown;
   readonly #brokers: readonly string[];
   readonly #counts = new Map(FILES.map((file) => [file, new LineCount()]));
@@ -29,7 +29,7 @@ export class Audit {
     this.#brokers = brokers;
   }
 
-  /** Reads until the first `written` lines of each file have come, or until the time is over. */
+  /** Reads until the first `written` lines of each file have arrived, or `limitMs` has passed. */
   async check({
     written,
     limitMs,
@@ -82,7 +82,7 @@ export class Audit {
     const key = `${topic} ${partition}`;
     for (const { offset, value, timestamp } of messages) {
       const expected = Number(this.#next.get(key)?.offset ?? 0);
-      // These topics have no gaps in their offsets. The next consumer reads what this one has left out.
+      // These topics have no offset gaps. If this consumer skipped records, the next one reads them.
       if (Number(offset) > expected) this.readerError = `${key} gave offset ${offset}, expected ${expected}`;
       if (Number(offset) !== expected) continue;
       this.#next.set(key, { topic, partition, offset: String(Number(offset) + 1) });

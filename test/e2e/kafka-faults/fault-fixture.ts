@@ -14,12 +14,12 @@ import { GROWING_TOPICS, NumberedLogs, TOPICS } from "./numbered-logs.ts";
 export const HOUR_MS = 3_600_000;
 const WRITE_EVERY_MS = 500;
 
-/** A cluster, a store, and an agent whose files grow all the time. */
+/** A Kafka cluster, a store, and an agent whose files grow continuously. */
 export interface FaultFixture extends AsyncDisposable {
   readonly cluster: KafkaCluster;
   readonly agent: HarnessAgent;
   readonly logs: NumberedLogs;
-  /** Sets the agent's wall clock ahead of the true time; a negative offset sets it back. */
+  /** Offsets the agent's wall clock. A negative offset sets it back. */
   setClock(offsetMs: number): void;
 }
 
@@ -54,12 +54,12 @@ export async function openFaultFixture(): Promise<FaultFixture> {
   return { cluster, agent, logs, setClock, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
-/** A topic has these settings between faults. */
+/** A topic's configs between faults. */
 export function usualConfigs(topic: string): Record<string, string> {
   return { "message.timestamp.type": GROWING_TOPICS.includes(topic) ? "LogAppendTime" : "CreateTime" };
 }
 
-/** All three brokers hold each partition. They take turns to lead. */
+/** Every partition is on all three brokers. `turn` rotates the preferred leader. */
 export function replicasFor(turn: number): number[] {
   return [0, 1, 2].map((place) => ((turn + place) % 3) + 1);
 }

@@ -9,25 +9,25 @@ import { GROWING_TOPICS, STAMPED_TOPICS, TOPICS } from "./numbered-logs.ts";
 const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, ConfigResourceTypes, ResourcePatternTypes } =
   kafkajs;
 
-/** So many lines of one file are above each lowered limit, even when they are compressed. */
+/** This many lines of one file exceed every lowered limit, even when compressed. */
 const BURST_LINES = 250;
-/** A change has reached all brokers, or the agent's clock, after this time. */
+/** Time for a change to reach all brokers, or the agent's clock. */
 const SPREAD_MS = 2_000;
 
 export interface Turn {
   readonly fixture: FaultFixture;
   readonly random: Random;
-  /** A fault that needs a broker takes this one. */
+  /** The target, for faults that need a broker. */
   readonly broker: ClusterBroker;
 }
 
 export interface Ended {
   readonly detail: string;
-  /** A lowered limit or a wrong clock stays until all lines have arrived. This call takes it back. */
+  /** Undoes a lowered limit or a clock offset. It is called only after all lines have arrived. */
   readonly restore?: () => void | Promise<void>;
 }
 
-/** A fault resolves when it has ended. The agent's minute begins then. */
+/** Resolves when the fault has ended. The agent then has one minute to catch up. */
 export type Fault = (turn: Turn) => Promise<Ended>;
 
 export const FAULTS: Readonly<Record<string, Fault>> = {
@@ -67,7 +67,7 @@ export function shuffled<T>(items: readonly T[], random: Random): T[] {
     .map(({ item }) => item);
 }
 
-/** Some cuts are shorter than the agent's timeout for a request, and some are longer. */
+/** Some outages are shorter than the agent's request timeout, and some are longer. */
 async function cut({ broker, random }: Turn, begin: () => void): Promise<Ended> {
   const seconds = between(random, [8, 40]);
   begin();
@@ -87,13 +87,13 @@ async function lowerMessageBytes({ fixture, random }: Turn): Promise<Ended> {
 async function lowerRequestBytes({ fixture, broker, random }: Turn): Promise<Ended> {
   const bytes = between(random, [30_000, 70_000]);
   await broker.restart({ "socket.request.max.bytes": String(bytes) });
-  // The limit matters only when the broker leads again.
+  // The limit matters only once the broker leads partitions again.
   await fixture.cluster.settled();
   fixture.logs.write(BURST_LINES);
   return { detail: `broker ${broker.id}, ${bytes} bytes`, restore: () => broker.restart() };
 }
 
-/** An outage makes the waiting lines older than the new limit. */
+/** An outage makes the pending lines older than the new limit. */
 async function lowerTimestampLimit({ fixture, broker, random }: Turn): Promise<Ended> {
   const topics = half(STAMPED_TOPICS, random);
   const limitMs = between(random, [5_000, 10_000]);
@@ -117,7 +117,7 @@ async function deny({ fixture, random }: Turn, operation: AclEntry["operation"])
       principal: "User:ANONYMOUS",
       host: "*",
     };
-    // A topic with one rule is closed for everything that no rule allows.
+    // Once a topic has any ACL, everything that is not explicitly allowed is denied.
     return [
       { ...subject, operation: AclOperationTypes.ALL, permissionType: AclPermissionTypes.ALLOW },
       { ...subject, operation, permissionType: AclPermissionTypes.DENY },
@@ -129,7 +129,7 @@ async function deny({ fixture, random }: Turn, operation: AclEntry["operation"])
   return { detail: `for ${seconds} s` };
 }
 
-/** A broker is out of reach meanwhile. So the agent asks for metadata, and has lines that others could overtake. */
+/** Cuts off a broker meanwhile, so that the agent refreshes metadata and has pending lines that could be reordered. */
 async function addPartitions({ fixture, broker, random }: Turn): Promise<Ended> {
   const names = half(GROWING_TOPICS, random);
   broker.cutFromClients("break");
@@ -154,7 +154,7 @@ async function moveClock(fixture: FaultFixture, hours: number): Promise<Ended> {
   return { detail: `${hours} h`, restore: () => fixture.setClock(0) };
 }
 
-/** AlterConfigs takes back each setting that it does not name. */
+/** AlterConfigs resets every config that it does not name. */
 async function configure(
   fixture: FaultFixture,
   topics: readonly string[],
@@ -176,7 +176,7 @@ function half(topics: readonly string[], random: Random): string[] {
   return shuffled(topics, random).slice(0, topics.length / 2);
 }
 
-/** Both ends may come. */
+/** Both bounds are inclusive. */
 function between(random: Random, [least, most]: readonly [number, number]): number {
   return least + Math.floor(random.next() * (most - least + 1));
 }

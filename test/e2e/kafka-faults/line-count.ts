@@ -1,6 +1,6 @@
 const NUMBERS_SHOWN = 8;
 
-/** What is wrong with the lines that were read. Each number counts lines. */
+/** Delivery errors, as numbers of lines. */
 export interface Flaws {
   readonly missing: number;
   readonly twice: number;
@@ -8,14 +8,14 @@ export interface Flaws {
 }
 
 export interface Arrival {
-  /** The lines of a file are numbered from 0. */
+  /** Line number in its file, from 0. */
   readonly number: number;
   readonly partition: number;
-  /** The broker stored it at this time. Only a topic with LogAppendTime tells it. */
+  /** When the broker appended the record. Known only for topics with LogAppendTime. */
   readonly storedMs: number | undefined;
 }
 
-/** Counts the lines of one file. Those of one partition must be added in the order of their offsets. */
+/** Checks the lines of one file. Each partition's records must be added in offset order. */
 export class LineCount {
   readonly #first = new Map<number, Arrival>();
   readonly #highestByPartition = new Map<number, number>();
@@ -44,7 +44,7 @@ export class LineCount {
     };
   }
 
-  /** Names the first few lines of each flaw. */
+  /** Lists the first few line numbers for each kind of error. */
   describe(written: number): string {
     const few = (numbers: readonly number[]): string => `[${numbers.slice(0, NUMBERS_SHOWN)}]`;
     const flaws = `missing ${few(this.#missing(written))}, twice ${few(this.#twice)}, out of order ${few([...this.#overtaken])}`;
@@ -57,7 +57,7 @@ export class LineCount {
     );
   }
 
-  /** Offsets of two partitions have no order, so the brokers' common clock decides. */
+  /** Offsets are not comparable across partitions, so use the append times. All brokers share one clock. */
   #compare({ earlier, later }: Record<"earlier" | "later", Arrival | undefined>): void {
     if (earlier?.storedMs === undefined || later?.storedMs === undefined) return;
     if (earlier.partition !== later.partition && later.storedMs < earlier.storedMs)

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 
-// The agent's process imports this file first. Its wall clock is then off by the milliseconds that a file holds.
-// Timers and the monotonic clock stay as they are, as they do when a machine's clock is set.
+// Preloaded into the agent's process. Offsets its wall clock by the milliseconds in a file. Timers and the monotonic
+// clock are unaffected, as when a machine's clock is stepped.
 const POLL_MS = 100;
 
 const file = new URL(import.meta.url).searchParams.get("file") ?? "";

@@ -3,18 +3,18 @@ import { appendFileSync } from "node:fs";
 import path from "node:path";
 
 export const TOPICS: readonly string[] = Array.from({ length: 20 }, (_, index) => `topic-${index}`);
-/** These topics get more partitions. The brokers stamp their records, which shows the order across partitions. */
+/** Topics that get more partitions. They use LogAppendTime, which shows the order across partitions. */
 export const GROWING_TOPICS: readonly string[] = TOPICS.slice(0, 6);
-/** The records of these topics keep the agent's time stamps. */
+/** Topics that keep the agent's timestamps (CreateTime). */
 export const STAMPED_TOPICS: readonly string[] = TOPICS.slice(GROWING_TOPICS.length);
-/** A name is the topic, a dot and a letter. */
+/** Each name is the topic, a dot and a letter. */
 export const FILES: readonly string[] = TOPICS.flatMap((topic) =>
   ["a", "b", "c"].map((letter) => `${topic}.${letter}`),
 );
 
 const FILLER_BYTES = 300;
 
-/** A line has about 420 bytes. They hardly compress, so limits on sizes are reached. */
+/** A line of about 420 bytes that barely compresses, so that size limits are reached. */
 export function lineOf(file: string, number: number): string {
   const head = `${file} ${number}`;
   return `${head} ${createHash("shake256", { outputLength: FILLER_BYTES }).update(head).digest("base64")}`;
@@ -29,7 +29,7 @@ export class NumberedLogs {
     this.#folder = folder;
   }
 
-  /** Each file has this many lines. */
+  /** Number of lines in each file. */
   get written(): number {
     return this.#written;
   }

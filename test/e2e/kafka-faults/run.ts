@@ -8,9 +8,9 @@ import { FAULTS, type Fault, shuffled } from "./faults.ts";
 import { FILES } from "./numbered-logs.ts";
 
 const ARRIVAL_LIMIT_MS = 60_000;
-/** The last check reads all topics again from their beginning. */
+/** The last check rereads all topics from the beginning. */
 const RECOUNT_LIMIT_MS = 300_000;
-/** The run ends if one step takes this long. */
+/** The run is aborted if one step takes this long. */
 const STEP_LIMIT_MS = 600_000;
 const METRICS_TIMEOUT_MS = 5_000;
 const LOG_LINES_SHOWN = 20;
@@ -34,7 +34,7 @@ try {
   console.error(error);
   process.exitCode = EXIT.broken;
 }
-// kafkajs may leave a timer behind when a consumer has failed.
+// kafkajs may leave a timer running after a consumer has failed.
 process.exit();
 
 function readPlan(): Plan {
@@ -66,7 +66,7 @@ async function run(plan: Plan): Promise<boolean> {
   }
 }
 
-/** It stops at the first violation, because later faults would inherit it. */
+/** Stops at the first violation, because every later check would report it again. */
 async function play(fixture: FaultFixture, plan: Plan): Promise<boolean> {
   const { cluster } = fixture;
   const random = seededRandom(plan.seed);
@@ -75,7 +75,7 @@ async function play(fixture: FaultFixture, plan: Plan): Promise<boolean> {
   for (let played = 0; played < plan.faults; ) {
     for (const [kind, fault] of shuffled(plan.kinds, random).slice(0, plan.faults - played)) {
       played += 1;
-      // Two brokers in trouble at one time could lose lines through no fault of the agent.
+      // Two overlapping broker faults could lose lines through no fault of the agent.
       await cluster.settled();
       const [broker = cluster.brokers[0]] = shuffled(cluster.brokers, random);
       const { detail, restore } = await fault({ fixture, random, broker });
@@ -92,7 +92,7 @@ async function play(fixture: FaultFixture, plan: Plan): Promise<boolean> {
   });
 }
 
-/** Waits for all lines that are written by now, and prints the verdict. */
+/** Waits for all lines written so far, and prints the result. */
 async function check(
   fixture: FaultFixture,
   audit: Audit,
@@ -114,7 +114,7 @@ async function check(
   return false;
 }
 
-/** These metrics tell lines that the agent still holds from lines that it takes for delivered. */
+/** These metrics distinguish lines that the agent still holds from lines that it considers delivered. */
 async function unacknowledged({ agent }: FaultFixture): Promise<string> {
   try {
     const response = await fetch(`http://${agent.http}/metrics`, {

@@ -16,10 +16,10 @@ import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
-/** Paths are random. So many files leave one of four partitions empty in fewer than one of ten million runs. */
+/** Paths are random. With this many files, one of four partitions stays empty in under one in ten million runs. */
 const FILES = 64;
 
-/** A line of the second test: its file, its number in that file, and where and when the broker stored it. */
+/** A line of the second test: its file, its line number, and where and when the broker stored it. */
 interface Arrival {
   readonly file: number;
   readonly round: number;
@@ -31,7 +31,7 @@ suite("an agent that ships to three brokers", () => {
   let cluster: KafkaCluster;
   before(async () => {
     cluster = await startKafkaCluster();
-    // The readers' groups live on the broker that no test cuts off.
+    // Keep the consumers' group coordinator on the broker that no test cuts off.
     await cluster.createTopic("__consumer_offsets", { replicas: [[3]] });
   });
   beforeEach(async () => {
@@ -40,7 +40,7 @@ suite("an agent that ships to three brokers", () => {
   });
   after(() => cluster?.[Symbol.asyncDispose]());
 
-  test("finds the new leader while the old one is cut off from its controller and goes on answering", async () => {
+  test("finds the new leader while the old one is cut off from the controller but still responds", async () => {
     const [old, , witness] = cluster.brokers;
     const topic = "cut-off";
     await cluster.createTopic(topic, { replicas: [[1, 2, 3]], configs: { "min.insync.replicas": "2" } });
@@ -66,7 +66,7 @@ suite("an agent that ships to three brokers", () => {
     assert.ok((await brokersKnownTo(old)).includes(old.id), "The old leader has heard from its controller");
   });
 
-  test("holds back only the files of a broker that is away when partitions are added", async () => {
+  test("holds back only the files of an unreachable broker when partitions are added", async () => {
     const [, away, staying] = cluster.brokers;
     const brokers = [staying.directAddress];
     const topic = "growing";
@@ -93,7 +93,7 @@ suite("an agent that ships to three brokers", () => {
     writeRound();
     const free = (await shipped(agent, all)).filter(({ partition }) => partition === 0).length;
 
-    // The broker is away for the agent only. kafkajs counts no topic that has a partition without a leader.
+    // Only the agent loses the broker, because kafkajs cannot fetch offsets while a partition has no leader.
     away.cutFromClients("break");
     const freeArrived = async (): Promise<void> => {
       const [first = 0, , third = 0] = await recordCounts(brokers, topic);
@@ -101,7 +101,7 @@ suite("an agent that ships to three brokers", () => {
     };
     writeRound();
     await shipped(agent, freeArrived);
-    // The count doubles, so files move from partition 0 to 2, and from partition 1 to 3.
+    // The partition count doubles, so files move from partition 0 to 2, and from 1 to 3.
     const topicPartitions = [{ topic, count: 4, assignments: [[staying.id], [staying.id]] }];
     await withAdmin(brokers, (admin) => admin.createPartitions({ topicPartitions }));
     await shipped(agent, async () => {
@@ -122,7 +122,7 @@ suite("an agent that ships to three brokers", () => {
   });
 });
 
-/** The agent starts from one broker, and ships all of its files to one topic. */
+/** Starts an agent that bootstraps from one broker and ships all its files to one topic. */
 async function startShipping(
   stack: AsyncDisposableStack,
   broker: ClusterBroker,
@@ -134,7 +134,7 @@ async function startShipping(
   return agent;
 }
 
-/** Waits until the assertion holds. A failure comes with the end of the agent's log. */
+/** Waits until the assertion holds. A failure includes the tail of the agent's log. */
 function shipped<T>(agent: HarnessAgent, assertion: () => Promise<T>): Promise<T> {
   return eventually(assertion, PATIENCE).catch((cause: unknown) => {
     throw new Error(
@@ -149,7 +149,7 @@ async function brokersKnownTo(broker: ClusterBroker): Promise<number[]> {
   return brokers.map(({ nodeId }) => nodeId);
 }
 
-/** The index is the partition. */
+/** Indexed by partition. */
 async function recordCounts(brokers: readonly string[], topic: string): Promise<number[]> {
   const offsets = await withAdmin(brokers, (admin) => admin.fetchTopicOffsets(topic));
   return offsets.sort((a, b) => a.partition - b.partition).map(({ high }) => Number(high));

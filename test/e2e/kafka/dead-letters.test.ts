@@ -8,8 +8,8 @@ import { sharedKafka, uniqueTopic } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 
-suite("dead letters of an agent", () => {
-  test("a line that Kafka refuses is kept with its position, counted, and stops the task only at the limit", async () => {
+suite("an agent's dead letters", () => {
+  test("a line that Kafka rejects is saved with its position and counted, and blocks the task only at the size limit", async () => {
     await using store = await startLogstore();
     const kafka = await sharedKafka();
     const topic = uniqueTopic("dead-letters");
@@ -21,7 +21,7 @@ suite("dead letters of an agent", () => {
     const entry = { path: file, topic, headers: true };
     await putConfig(client, agent, [entry]);
     const letters = path.join(path.dirname(agent.configFile), "data", "dead-letters", `${topic}.jsonl`);
-    // What does not compress.
+    // Incompressible.
     const huge = randomBytes(4_500).toString("base64");
     const arrived = async () => {
       const records = await consumeAll({ brokers: kafka.brokers, topic });

@@ -33,7 +33,7 @@ after(async () => {
   await kafka.stop();
 });
 
-/** A listener with TLS and short logins, behind a proxy that counts connections. */
+/** Starts a broker with a SASL_SSL listener and short sessions, behind a proxy that counts connections. */
 async function startBroker(): Promise<{ kafka: KafkaServer; proxy: TcpProxy }> {
   const [port, controller, secure] = [await freePort(), await freePort(), await freePort()];
   const proxy = await TcpProxy.start(`http://127.0.0.1:${secure}`);
@@ -75,7 +75,7 @@ async function startBroker(): Promise<{ kafka: KafkaServer; proxy: TcpProxy }> {
   return { kafka, proxy };
 }
 
-/** Unsigned, as the broker's validator for tests takes it. */
+/** An unsigned JWT, which the broker's unsecured test validator accepts. */
 function token(lifetimeSeconds: number): string {
   const now = Date.now() / 1000;
   return [{ alg: "none" }, { sub: "agent", iat: now - 100, exp: now + lifetimeSeconds }]
@@ -83,7 +83,7 @@ function token(lifetimeSeconds: number): string {
     .join("");
 }
 
-/** Ships lines until three logins were used, and checks that each line arrived once. */
+/** Ships lines across three SASL sessions, and checks that each line arrives once. */
 async function shipThroughSessions(sasl: SinkOptions["sasl"]): Promise<void> {
   const topic = uniqueTopic("logins");
   await kafka.createTopic(topic);
@@ -105,9 +105,9 @@ async function shipThroughSessions(sasl: SinkOptions["sasl"]): Promise<void> {
 }
 
 for (const mechanism of ["scram-sha-256", "scram-sha-512"] as const)
-  test(`${mechanism} over TLS outlasts its sessions`, () => shipThroughSessions({ mechanism, ...user }));
+  test(`${mechanism} over TLS survives session expiry`, () => shipThroughSessions({ mechanism, ...user }));
 
-test("oauthbearer fetches a new token before the last one runs out", async () => {
+test("oauthbearer fetches a new token before the current one expires", async () => {
   const asked: string[] = [];
   await using endpoint = createServer(async (request, response) => {
     asked.push(`${atob(request.headers.authorization?.slice("Basic ".length) ?? "")} ${await text(request)}`);
@@ -127,7 +127,7 @@ test("oauthbearer fetches a new token before the last one runs out", async () =>
 });
 
 for (const type of ["kafka", "kafkajs"]) {
-  test(`an agent goes on when its token file is mended, and stops on SIGTERM (${type})`, async () => {
+  test(`an agent recovers when its token file appears, and stops on SIGTERM (${type})`, async () => {
     const topic = uniqueTopic("logins");
     await kafka.createTopic(topic);
     const tokenFile = join(folder, topic);
@@ -148,7 +148,7 @@ for (const type of ["kafka", "kafkajs"]) {
   });
 }
 
-test("a wrong setting is named", async () => {
+test("errors name the setting that is wrong", async () => {
   const tokenFile = join(folder, "expired");
   writeFileSync(tokenFile, token(-50));
   const cases: readonly (readonly [Partial<SinkOptions>, RegExp])[] = [

@@ -15,7 +15,7 @@ import { eventually } from "../../support/process.ts";
 import { transactionContract } from "./transaction-contract.ts";
 
 const PATIENCE = { timeoutMs: 40_000, intervalMs: 250 };
-/** These places and values are those of a RecordBatch of version 2. */
+/** Field offsets and values in a RecordBatch (magic 2). */
 const ATTRIBUTES_AT = 21;
 const PRODUCER_ID_AT = 43;
 const CODEC_BITS = 0b111;
@@ -55,7 +55,8 @@ suite("an agent that ships to Kafka 2.1", () => {
   });
   after(() => stack.disposeAsync());
 
-  suite("KafkaTransactionLog", () => transactionContract(async () => kafka.brokers, { isVersion2: false }));
+  suite("KafkaTransactionalDestination", () =>
+    transactionContract(async () => kafka.brokers, { isVersion2: false }));
 
   test("creates the topic, and sends batches with zstd and a producer id", async () => {
     const lines = Array.from({ length: 2_000 }, (_, index) => `line ${index} of a file that compresses well`);
@@ -68,8 +69,8 @@ suite("an agent that ships to Kafka 2.1", () => {
     assert.ok(batch.readBigInt64BE(PRODUCER_ID_AT) >= 0n, "The batch has no producer id");
   });
 
-  // This broker answers CORRUPT_MESSAGE for the whole batch, and names no record.
-  test("sets aside a record without a key on a compacted topic, and ships its neighbours", async () => {
+  // This broker returns CORRUPT_MESSAGE for the whole batch, without identifying the record.
+  test("dead-letters a record without a key on a compacted topic, and ships the rest of its batch", async () => {
     const keyed = Array.from({ length: 20 }, (_, index) => JSON.stringify({ user: `user-${index}` }));
     write("compacted", keyed.toSpliced(7, 0, "a line without a key"));
     await arrived("compacted", keyed);

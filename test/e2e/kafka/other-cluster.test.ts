@@ -9,7 +9,7 @@ import { startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually, freePort } from "../../support/process.ts";
 
-test("another cluster at a broker's old address gets no line, also after a restart of the agent", async () => {
+test("a different cluster at a broker's old address gets no lines, even after the agent restarts", async () => {
   const [port, topic] = [await freePort(), uniqueTopic("moved")];
   const textsAt = async ({ brokers }: KafkaServer) =>
     (await consumeAll({ brokers, topic })).map(({ value }) => value.toString());

@@ -51,7 +51,7 @@ for (const [type, delivery] of [
       },
       more: { machineName: topic, variables: { site: "zürich" } },
     });
-    // Kafka averages over 10 s, so this is 3 s more than the quota allows.
+    // Kafka averages over 10 s, so this exceeds the quota by 3 s worth of data.
     const lines = Array.from({ length: 260 }, () => randomBytes(500).toString("hex"));
     const file = path.join(agent.logs, "app.log");
     writeFileSync(file, `${lines.join("\n")}\n`);
@@ -75,7 +75,7 @@ for (const [type, delivery] of [
   });
 }
 
-test("the kafkajs sink gets past a bootstrap broker that is down, to one with an IPv6 address", async (t) => {
+test("the kafkajs sink skips a bootstrap broker that is down, and connects to one with an IPv6 address", async (t) => {
   const kafka = await sharedKafka();
   const topic = uniqueTopic("bootstrap");
   await kafka.createTopic(topic);
@@ -84,7 +84,7 @@ test("the kafkajs sink gets past a bootstrap broker that is down, to one with an
   );
   await once(relay.listen(0, "127.0.0.1"), "listening");
   t.after(() => relay.close());
-  // The mapped form works on machines whose loopback has no ::1.
+  // An IPv4-mapped address also works on machines without ::1.
   const brokers = [
     `127.0.0.1:${await freePort()}`,
     `[::ffff:127.0.0.1]:${(relay.address() as AddressInfo).port}`,

@@ -34,7 +34,7 @@ for (const type of ["kafka", "kafkajs"] as const) {
     ["have a clock that is behind", -2 * HOUR_MS, 0, { before: "300000", after: "9223372036854775807" }],
     ["have a wrong clock and two limits", 48 * HOUR_MS, 0, { before: "86400000", after: "86400000" }],
   ] as const) {
-    test(`lines that ${name} arrive, with their first time in a header (${type})`, async () => {
+    test(`lines that ${name} arrive, with their original time in a header (${type})`, async () => {
       const topic = await newTopic(
         Object.fromEntries(
           Object.entries(limits).map(([side, ms]) => [`message.timestamp.${side}.max.ms`, ms]),
@@ -58,7 +58,7 @@ for (const type of ["kafka", "kafkajs"] as const) {
         ["a", "b", "c"].map((text, at) => `${text} ${file.id}:${at * 2} ${new Date(readAtMs).toISOString()}`),
       );
       assert.ok(records.every(({ timestampMs }) => timestampMs < Date.now() + HOUR_MS));
-      // kafkajs does not learn the broker's range, so a wrong clock leaves its records without a time.
+      // kafkajs does not expose the broker's accepted range, so with a wrong clock its records have no timestamp.
       assert.equal(
         records.every(({ timestampMs }) => timestampMs === -1),
         type === "kafkajs" && clockMs !== 0,
@@ -70,7 +70,7 @@ for (const type of ["kafka", "kafkajs"] as const) {
     });
   }
 
-  test(`lines without a key on a compacted topic are set aside, and the others arrive once (${type})`, async () => {
+  test(`lines without a key on a compacted topic are dead-lettered, and the others arrive once (${type})`, async () => {
     const topic = await newTopic({ "cleanup.policy": "compact" });
     const deadLetterFolder = temporaryFolder("refusals");
     await using sink = openSink(
@@ -104,7 +104,7 @@ for (const type of ["kafka", "kafkajs"] as const) {
   });
 }
 
-test("an entry that is removed while its topic is gone leaves nothing behind, and no line comes twice", async () => {
+test("removing an entry while its topic is deleted frees its memory, and no line is duplicated", async () => {
   const topic = await newTopic();
   await using store = await startLogstore();
   await using agent = await startAgent({
@@ -135,7 +135,7 @@ test("an entry that is removed while its topic is gone leaves nothing behind, an
   await eventually(async () => assert.deepEqual(await textsOf(topic), ["1", "2"]));
 });
 
-test("requests that a broker cuts off are halved until they pass, and that is said once", async () => {
+test("requests above a broker's size limit are halved until they fit, which is logged once", async () => {
   await using small = await startKafka({ own: true, settings: { "socket.request.max.bytes": "300000" } });
   await small.createTopic("many", { partitions: 4 });
   const { log, lines } = recordedLog();

@@ -30,7 +30,7 @@ const NAMES = new Map([
   ["INVALID_PRODUCER_EPOCH", 47],
 ]);
 
-describe("Kafka sink, numbered batches at a real broker", () => {
+describe("Kafka sink, idempotent producer against a real broker", () => {
   let kafka: KafkaServer;
   before(async () => {
     kafka = await startKafka({ own: true });
@@ -55,7 +55,7 @@ describe("Kafka sink, numbered batches at a real broker", () => {
       .map(({ value }) => value.toString());
   }
 
-  it(`answers stamps as the model of it does (seed ${SEED})`, async () => {
+  it(`the broker handles sequence numbers and epochs as our model does (seed ${SEED})`, async () => {
     const topic = await newTopic();
     const random = seededRandom(SEED);
     const pick = (count: number) => Math.floor(random.next() * count);
@@ -63,7 +63,7 @@ describe("Kafka sink, numbered batches at a real broker", () => {
     const destination = new KafkaDestination(options(), testDeps());
     const info = await destination.describe(topic);
     const file = new RecordedFile("stamps");
-    // A broker that has just started gives no ids yet.
+    // A broker that has just started cannot issue producer IDs yet.
     const newId = () => eventually(async () => await destination.initProducer?.({ isFresh: true }));
     const ids = [await newId(), await newId()];
     const next = new Map<number, ProducerState>();
@@ -103,7 +103,7 @@ describe("Kafka sink, numbered batches at a real broker", () => {
     assert.deepEqual(await linesOf(topic), model.lines);
   });
 
-  it("writes each line once and in order while the broker is killed and comes back", async () => {
+  it("writes each line once and in order while the broker is killed and restarted", async () => {
     const topic = await newTopic(2);
     await using sink = open({}, { requestTimeoutMs: 5_000 });
     const files = [0, 1, 2, 3].map((i) => new RecordedFile(`${topic}-${i}`));
@@ -138,7 +138,7 @@ describe("Kafka sink, numbered batches at a real broker", () => {
     }
   });
 
-  it("goes to partitions that are added, once what is in the old one is settled", async () => {
+  it("uses added partitions once the old partition's batches are acknowledged", async () => {
     const topic = await newTopic(1);
     let aheadMs = 0;
     const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + aheadMs };
@@ -170,7 +170,7 @@ describe("Kafka sink, numbered batches at a real broker", () => {
     }
   });
 
-  it("loses nothing and keeps order when its topic is deleted and created again under load", async () => {
+  it("loses nothing and keeps order when its topic is deleted and recreated under load", async () => {
     const topic = await newTopic(1);
     await using sink = open();
     const file = new RecordedFile(topic);
@@ -190,7 +190,7 @@ describe("Kafka sink, numbered batches at a real broker", () => {
     await systemClock.sleep(300);
     await kafka.createTopic(topic);
     await delivering;
-    // All of the above may have reached the old topic before its deletion.
+    // All of the above may have reached the old topic before it was deleted.
     await deliver();
     await sink.flush({ signal: within(30_000) });
     file.assertComplete();
@@ -200,7 +200,7 @@ describe("Kafka sink, numbered batches at a real broker", () => {
     assert.deepEqual(arrived, lines.slice(first));
   });
 
-  it("keeps within a quota of the broker without an error", async () => {
+  it("respects a broker quota without errors", async () => {
     const topic = await newTopic(1);
     await setQuota({ key: "producer_byte_rate", value: 300_000, remove: false });
     const sleeps = new Set<number>();
@@ -218,7 +218,7 @@ describe("Kafka sink, numbered batches at a real broker", () => {
         await sink.deliver(file.next(topic, lines.slice(i, i + 2_000)), { signal: within(60_000) });
       }
       await sink.flush({ signal: within(60_000) });
-      // A quota is held over ten seconds: that was more than they allow.
+      // The quota is averaged over ten seconds. The data above exceeds it, so the next request is throttled.
       lines.push("the last");
       await sink.deliver(file.next(topic, ["the last"]), { signal: within(60_000) });
       await sink.flush({ signal: within(60_000) });
@@ -228,17 +228,17 @@ describe("Kafka sink, numbered batches at a real broker", () => {
       await setQuota({ key: "producer_byte_rate", remove: true });
     }
     assert.deepEqual(
-      codes.filter((code) => code !== "COORDINATOR_LOAD_IN_PROGRESS"), // of a broker that has just started
+      codes.filter((code) => code !== "COORDINATOR_LOAD_IN_PROGRESS"), // Expected from a broker that has just started.
       [],
     );
-    // Of the others one lingers for 10 ms, and one looks for silence every 1000 ms.
+    // Apart from throttling, the sink sleeps 10 ms to linger and 1000 ms between timeout checks.
     assert.ok(
       [...sleeps].some((ms) => ms !== 10 && ms !== 1_000),
       `slept ${[...sleeps].join(", ")} ms`,
     );
   });
 
-  /** For the client id of the agent. */
+  /** Sets a quota for the agent's client ID. */
   async function setQuota(op: QuotaOp): Promise<void> {
     const connection = new Connection("logagent-tests");
     const [host = "", port = ""] = kafka.brokers[0]?.split(":") ?? [];

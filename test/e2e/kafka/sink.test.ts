@@ -7,7 +7,7 @@ import { type ContractFixture, sinkContract } from "../../unit/logagent/outputs/
 import { testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 
-/** A broker that no other file uses, since the contract kills it; it is back when the next sink has its turn. */
+/** A dedicated broker, because the contract tests kill it. It is running again before the next sink's tests. */
 let broker: Promise<KafkaServer> | undefined;
 after(async () => (await broker)?.stop());
 
@@ -44,7 +44,7 @@ async function newKafkaFixture(options: Pick<SinkOptions, "type" | "compression"
     disrupt: () => kafka.kill(),
     restore: () => kafka.restart(),
     roundTrips: () => requests,
-    // The next sink uses the broker too.
+    // The next sink reuses the broker.
     [Symbol.asyncDispose]: () => Promise.resolve(),
   };
 }

@@ -9,12 +9,12 @@ import { soon, TransactionFixture } from "./transaction-fixture.ts";
 
 const { request } = KafkaConnection.prototype;
 
-/** What a transaction log does on every broker. `start` gives the brokers, and may limit the versions for one test. */
+/** Transaction tests that must pass on every broker. `start` returns the brokers, and may limit the API versions. */
 export function transactionContract(
   start: (t: TestContext) => Promise<readonly string[]>,
   { isVersion2 }: { readonly isVersion2: boolean },
 ): void {
-  test("commits lines with their positions, and hides what is aborted or deleted", async (t) => {
+  test("commits lines with their positions, and hides aborted records and deleted positions", async (t) => {
     await using fixture = await TransactionFixture.start(await start(t));
     const requests = t.mock.method(KafkaConnection.prototype, "request");
     const producer = await fixture.fence();
@@ -33,7 +33,7 @@ export function transactionContract(
     assert.equal(names.includes("AddPartitionsToTxn"), !isVersion2);
   });
 
-  test("goes on after a refused batch, and skips those behind it", async (t) => {
+  test("recovers from a rejected batch, and skips the batches after it", async (t) => {
     await using fixture = await TransactionFixture.start(await start(t));
     const producer = await fixture.fence();
     const errors = await fixture.write(producer, ["one", "x".repeat(20_000), "three"]);
@@ -43,7 +43,7 @@ export function transactionContract(
     await fixture.assertLines(["one", "three"]);
   });
 
-  test("lets a successor abort the open transaction, and the former self commit nothing", async (t) => {
+  test("lets a successor abort the open transaction, and fences the old producer", async (t) => {
     await using fixture = await TransactionFixture.start(await start(t));
     const former = await fixture.fence();
     await fixture.commit(former, ["one"]);
@@ -59,7 +59,7 @@ export function transactionContract(
     await fixture.assertLines(["one", "two", "three"]);
   });
 
-  test("aborts the open transaction of a producer that retires, so no reader waits for it", async (t) => {
+  test("aborts the open transaction of a retiring producer, so that consumers are not blocked", async (t) => {
     await using fixture = await TransactionFixture.start(await start(t));
     assert.deepEqual(await fixture.write(await fixture.fence(), ["open"]), []);
     await fixture.log.retire(soon());
@@ -85,7 +85,7 @@ export function transactionContract(
     await fixture.assertLines(["next"]);
   });
 
-  test("asks a commit again, and its late repeat does not end the next transaction", async (t) => {
+  test("retries a commit, and the delayed original does not end the next transaction", async (t) => {
     await using fixture = await TransactionFixture.start(await start(t));
     let producer = await fixture.fence();
     let commits = 0;
@@ -102,7 +102,7 @@ export function transactionContract(
     await fixture.assertLines(["one", "two"]);
   });
 
-  test("repeats requests whose answers are lost, and writes each line once", async (t) => {
+  test("retries requests whose responses are lost, and writes each line once", async (t) => {
     await using fixture = await TransactionFixture.start(await start(t));
     const producer = await fixture.fence();
     let calls = 0;
@@ -122,7 +122,7 @@ interface Body {
   readonly isCommit?: boolean;
 }
 
-/** Stands between the agent and each connection for the time of a test. */
+/** Intercepts the requests of every Kafka connection for the duration of a test. */
 export function intercept(
   t: TestContext,
   handle: (api: Api<unknown, unknown>, body: Body, send: () => Promise<unknown>) => Promise<unknown>,
@@ -138,7 +138,7 @@ export function intercept(
 }
 let newest: KafkaConnection | undefined;
 
-/** The chosen requests fail as if their connection broke. `arrive` brings the first of them to the broker after all. */
+/** Fails the chosen requests as if their connection broke. `arrive` delivers the first of them late. */
 function delay(t: TestContext, isChosen: (api: Api<unknown, unknown>, body: Body) => boolean) {
   const first = Promise.withResolvers<readonly [Api<unknown, unknown>, Body]>();
   let isOver = false;

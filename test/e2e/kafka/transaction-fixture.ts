@@ -16,7 +16,7 @@ import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 export const soon = () => ({ signal: AbortSignal.timeout(120_000) });
 const PATIENCE = { timeoutMs: 120_000 };
 
-/** A topic for lines, and a transactional id with its positions topic. */
+/** A data topic, and a transactional ID with its positions topic. */
 export class TransactionFixture implements AsyncDisposable {
   readonly topic = uniqueTopic("lines");
   readonly options: TransactionOptions = {
@@ -39,7 +39,7 @@ export class TransactionFixture implements AsyncDisposable {
     return fixture;
   }
 
-  /** Another agent. It has the same id unless it is given one. */
+  /** Simulates another agent, by default with the same transactional ID. */
   newLog(
     more: Partial<TransactionOptions> = {},
     sink: Partial<SinkOptions> = {},
@@ -54,7 +54,7 @@ export class TransactionFixture implements AsyncDisposable {
     return eventually(() => log.fence(soon()), PATIENCE);
   }
 
-  /** Sends each line in a batch of its own, and the last one as the position `key`. It resolves with the errors. */
+  /** Sends each line in its own batch, and the last line as the position `key`. Resolves with the errors. */
   async write(producer: Producer, lines: readonly string[], key = "a/file"): Promise<unknown[]> {
     const batches = await Promise.all(lines.map((line) => this.batchOf(line)));
     const results = await Promise.allSettled([
@@ -81,7 +81,7 @@ export class TransactionFixture implements AsyncDisposable {
     return Object.fromEntries(found.map(({ key, value }) => [String(key), String(value)]));
   }
 
-  /** A `read_committed` consumer of kafkajs sees these lines, up to the last of them. */
+  /** Asserts that a kafkajs `read_committed` consumer sees exactly these lines, up to the last one. */
   async assertLines(lines: readonly string[]): Promise<void> {
     const records = await consumeAll({
       brokers: this.brokers,

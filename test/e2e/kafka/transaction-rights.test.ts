@@ -25,7 +25,7 @@ const kafka = await startKafka({
 });
 after(() => kafka.stop());
 
-/** A resource that has any right named allows nothing else. */
+/** Once a resource has any ACL, everything that is not explicitly allowed is denied. */
 function grant(
   resource: keyof typeof RESOURCES,
   resourceName: string,
@@ -47,7 +47,7 @@ function refuses(attempt: () => Promise<unknown>, message: RegExp): Promise<void
   return eventually(() => assert.rejects(attempt(), { remedy: "wait", message }), PATIENCE);
 }
 
-test("KafkaTransactionLog names each right that it lacks, and needs no other", async () => {
+test("KafkaTransactionalDestination names each ACL that it lacks, and needs no others", async () => {
   await using fixture = await TransactionFixture.start(kafka.brokers);
   const { id, positionsTopic } = fixture.options;
   const fence = () => fixture.log.fence(soon());
@@ -93,7 +93,7 @@ test("KafkaTransactionLog names each right that it lacks, and needs no other", a
   );
 });
 
-test("KafkaTransactionLog loses its session when a transaction times out, and goes on with a new one", async () => {
+test("KafkaTransactionalDestination loses its producer when a transaction times out, and continues with a new one", async () => {
   await using fixture = await TransactionFixture.start(kafka.brokers);
   await grant("TOPIC", fixture.options.positionsTopic, "ALL");
   const slow = await fixture.fence(fixture.newLog({ timeoutMs: 3_000 }));

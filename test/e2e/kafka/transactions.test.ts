@@ -12,11 +12,11 @@ import { soon, TransactionFixture } from "./transaction-fixture.ts";
 const { versionOf } = KafkaConnection.prototype;
 const brokers = async () => (await sharedKafka()).brokers;
 
-suite("KafkaTransactionLog with transaction version 2", () => {
+suite("KafkaTransactionalDestination with transaction version 2", () => {
   transactionContract(brokers, { isVersion2: true });
 });
 
-suite("KafkaTransactionLog with the requests of Kafka 3.9", () => {
+suite("KafkaTransactionalDestination with the API versions of Kafka 3.9", () => {
   transactionContract(
     (t) => {
       t.mock.method(
@@ -33,8 +33,8 @@ suite("KafkaTransactionLog with the requests of Kafka 3.9", () => {
   );
 });
 
-suite("KafkaTransactionLog", () => {
-  test("reads its commits behind the open transaction of another agent", async (t) => {
+suite("KafkaTransactionalDestination", () => {
+  test("reads its own commits that follow another agent's open transaction", async (t) => {
     await using fixture = await TransactionFixture.start(await brokers());
     const ours = await fixture.fence();
     const other = await fixture.fence(fixture.newLog({ id: `${fixture.options.id}-other` }));
@@ -48,7 +48,7 @@ suite("KafkaTransactionLog", () => {
     assert.deepEqual(await fixture.positions(), { "a/file": "hidden" });
   });
 
-  test("reads more positions than one batch or one answer holds, also if the broker compresses them", async () => {
+  test("reads more positions than fit in one batch or one fetch, even if the broker compresses them", async () => {
     await using fixture = await TransactionFixture.start(await brokers());
     const { positionsTopic } = fixture.options;
     const configs = {
@@ -68,7 +68,7 @@ suite("KafkaTransactionLog", () => {
     assert.deepEqual(await fixture.log.read(Buffer.from("a/"), soon()), records);
   });
 
-  test("does not read from a leader whose log ends before the fencing", async (t) => {
+  test("does not read from a leader whose log ends before the fencing transaction", async (t) => {
     await using fixture = await TransactionFixture.start(await brokers());
     await fixture.fence();
     intercept(t, async (api, _body, send) =>
@@ -77,7 +77,7 @@ suite("KafkaTransactionLog", () => {
     await assert.rejects(fixture.log.read(Buffer.from("a/"), soon()), /ends at offset 0, expected 1 or more/);
   });
 
-  test("looks for a coordinator that has moved", async (t) => {
+  test("rediscovers a coordinator that has moved", async (t) => {
     await using fixture = await TransactionFixture.start(await brokers());
     const producer = await fixture.fence();
     const codes = [CODES.NOT_COORDINATOR, CODES.COORDINATOR_LOAD_IN_PROGRESS];
@@ -91,7 +91,7 @@ suite("KafkaTransactionLog", () => {
     assert.deepEqual(await fixture.positions(), { "a/file": "one" });
   });
 
-  test("takes a new producer id when EndTxn returns epoch 32767 (KAFKA-20090)", async (t) => {
+  test("gets a new producer id when EndTxn returns epoch 32767 (KAFKA-20090)", async (t) => {
     await using fixture = await TransactionFixture.start(await brokers());
     const producer = await fixture.fence();
     await fixture.write(producer, ["aborted"]);
@@ -111,7 +111,7 @@ suite("KafkaTransactionLog", () => {
     await fixture.assertLines(["one"]);
   });
 
-  test("names the cure for a cluster that can't make its transaction log", async (t) => {
+  test("suggests the fix for a cluster that cannot create its transaction log", async (t) => {
     await using fixture = await TransactionFixture.start(await brokers());
     intercept(t, async (api, _body, send) =>
       api.name === "FindCoordinator" ? { errorCode: CODES.COORDINATOR_NOT_AVAILABLE } : send(),
@@ -119,7 +119,7 @@ suite("KafkaTransactionLog", () => {
     await assert.rejects(fixture.log.fence(soon()), /needs a lower transaction.state.log.replication.factor/);
   });
 
-  test("loses its session with the positions topic, and creates that again", async () => {
+  test("loses its producer when the positions topic is deleted, and recreates the topic", async () => {
     await using fixture = await TransactionFixture.start(await brokers());
     const producer = await fixture.fence();
     await withAdmin(fixture.brokers, async (admin) => {
@@ -136,7 +136,7 @@ suite("KafkaTransactionLog", () => {
     await fixture.assertLines(["one"]);
   });
 
-  test("names the cure for a timeout above the maximum, and for a topic that would lose positions", async () => {
+  test("suggests the fix for a timeout above the maximum, and for a topic that would lose positions", async () => {
     await using fixture = await TransactionFixture.start(await brokers());
     await eventually(() =>
       assert.rejects(fixture.newLog({ timeoutMs: 3_600_000 }).fence(soon()), {

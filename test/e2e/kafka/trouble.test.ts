@@ -19,7 +19,7 @@ import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 const within = (ms: number) => AbortSignal.timeout(ms);
 const user = { mechanism: "plain", username: "agent", password: "secret" } as const;
 
-/** A broker with a listener behind a proxy, one with TLS and a login, and one whose logins run out, beside the plain one. */
+/** Starts a broker with four listeners: plain, behind a proxy, SASL_SSL, and SASL with short sessions. */
 async function startBroker() {
   const [port, controllerPort, backPort, proxyPort, securePort, briefPort] = await Promise.all(
     Array.from({ length: 6 }, freePort),
@@ -57,9 +57,9 @@ async function startBroker() {
       "listener.name.secure.plain.sasl.jaas.config": login,
       "listener.name.brief.sasl.enabled.mechanisms": "PLAIN",
       "listener.name.brief.plain.sasl.jaas.config": login,
-      // A login runs out: the client has to log in again (KIP-368).
+      // Sessions expire, so the client must reauthenticate (KIP-368).
       "listener.name.brief.plain.connections.max.reauth.ms": "1500",
-      // As at hosted brokers. A connection that ends and keeps its alarm for the next login holds this file up, which fails it.
+      // As on hosted brokers. A reauthentication timer that outlives its connection would hang this file.
       "listener.name.secure.plain.connections.max.reauth.ms": "3600000",
       "listener.name.secure.ssl.keystore.type": "PEM",
       "listener.name.secure.ssl.keystore.location": keystore,
@@ -80,7 +80,7 @@ function open(options: Partial<SinkOptions>, deps: Partial<SinkDeps> = {}): Sink
   return openSink(sinkOptions({ brokers: [], ...options }), testDeps(deps));
 }
 
-/** The reason why a topic waits, once it does. */
+/** Waits until the topic is blocked, and returns the reason. */
 async function reasonOf(sink: Sink, topic: string): Promise<string> {
   for (let i = 0; i < 750; i++) {
     const status = sink.topic(topic);
@@ -94,7 +94,7 @@ async function textsOf(kafka: KafkaServer, topic: string): Promise<readonly stri
   return (await consumeAll({ brokers: kafka.brokers, topic })).map(({ value }) => value.toString());
 }
 
-describe("Kafka sink in trouble", () => {
+describe("Kafka sink under failures", () => {
   let broker: Awaited<ReturnType<typeof startBroker>>;
   before(async () => {
     broker = await startBroker();
@@ -110,14 +110,14 @@ describe("Kafka sink in trouble", () => {
     return topic;
   }
 
-  it("says ETIMEDOUT of a broker that is mute from the start", async () => {
+  it("reports ETIMEDOUT for a broker that never responds", async () => {
     const topic = await newTopic();
     const codes: string[] = [];
     const observer = { onError: ({ code }: { code: string }) => void codes.push(code) };
     broker.proxy.isMute = true;
     try {
       await using sink = open({ brokers: broker.behind, requestTimeoutMs: 1_200 }, { observer });
-      // Waits for what is asked of the topic first.
+      // The delivery first waits for the topic's metadata.
       const delivery = sink.deliver(new RecordedFile(topic).next(topic, ["1"]), { signal: within(20_000) });
       assert.match(await reasonOf(sink, topic), /Kafka broker .*timed out/);
       assert.deepEqual([...new Set(codes)], ["ETIMEDOUT"]);
@@ -131,7 +131,7 @@ describe("Kafka sink in trouble", () => {
     }
   });
 
-  it("ends a connection that is open and mute, and sends again", async () => {
+  it("closes an open but unresponsive connection, and retries", async () => {
     const topic = await newTopic();
     const codes: string[] = [];
     const observer = { onError: ({ code }: { code: string }) => void codes.push(code) };
@@ -148,14 +148,14 @@ describe("Kafka sink in trouble", () => {
         /Lost Kafka broker .* before it confirmed: no answer to a request for \d+ ms/,
       );
       assert.ok(codes.includes("ETIMEDOUT"));
-      // The proxy hears of it a moment later.
+      // The proxy sees the close slightly later.
       await eventually(() =>
         assert.ok(broker.proxy.closedByClient > closedBefore, "the mute connection was closed"),
       );
       assert.equal(file.settledLines, 1);
     } finally {
       broker.proxy.isMute = false;
-      // Connections whose answers were swallowed are of no use any more.
+      // Connections that have lost responses are unusable.
       broker.proxy.cut();
     }
     await sink.deliver(file.next(topic, ["3"]), { signal: within(20_000) });
@@ -164,7 +164,7 @@ describe("Kafka sink in trouble", () => {
     assert.deepEqual(await textsOf(broker.kafka, topic), ["1", "2", "3"]);
   });
 
-  it("waits with a reason while the broker accepts and never answers", async () => {
+  it("waits with a reason while the broker accepts connections but never responds", async () => {
     const topic = await newTopic();
     await using sink = open({ brokers: broker.behind, requestTimeoutMs: 800 });
     broker.proxy.isMute = true;
@@ -208,7 +208,7 @@ describe("Kafka sink in trouble", () => {
     }
   });
 
-  it("creates a missing topic when it is told to", async () => {
+  it("creates a missing topic if createTopics is set", async () => {
     const topic = uniqueTopic("created");
     await using sink = open({ brokers: broker.kafka.brokers, createTopics: true });
     const file = new RecordedFile(topic);
@@ -217,7 +217,7 @@ describe("Kafka sink in trouble", () => {
     assert.deepEqual(await textsOf(broker.kafka, topic), ["first"]);
   });
 
-  it("goes on with a topic that was deleted and created again", async () => {
+  it("continues with a topic that was deleted and recreated", async () => {
     const topic = await newTopic();
     await using sink = open({ brokers: broker.kafka.brokers });
     const file = new RecordedFile(topic);
@@ -232,7 +232,7 @@ describe("Kafka sink in trouble", () => {
     assert.deepEqual(await textsOf(broker.kafka, topic), ["new"]);
   });
 
-  it("says which broker has no address, and which refuses", async () => {
+  it("reports which broker cannot be resolved, and which refuses connections", async () => {
     const refused = await freePort();
     await using sink = open({ brokers: [`nosuch.invalid:9092`, `127.0.0.1:${refused}`] });
     const file = new RecordedFile("nobody");
@@ -254,7 +254,7 @@ describe("Kafka sink in trouble", () => {
     );
   });
 
-  it("makes no batch larger than the topic takes", async () => {
+  it("keeps batches within the topic's max.message.bytes", async () => {
     const topic = await newTopic({ "max.message.bytes": "3000" });
     const codes: string[] = [];
     const observer = { onError: ({ code }: { code: string }) => void codes.push(code) };
@@ -267,7 +267,7 @@ describe("Kafka sink in trouble", () => {
     assert.deepEqual(codes, []);
   });
 
-  it("cuts a batch that has become too large, and refuses only the line that is", async () => {
+  it("splits a batch that has become too large, and rejects only the oversized line", async () => {
     const topic = await newTopic();
     const { log, lines: logged } = recordedLog();
     await using sink = open({ brokers: broker.kafka.brokers }, { logger: log });
@@ -297,7 +297,7 @@ describe("Kafka sink in trouble", () => {
     assert.equal(errors[0]?.msg, "Lines were rejected permanently");
   });
 
-  it("warns once of a topic whose lines one broker can lose", async () => {
+  it("warns once about a topic that can lose lines when one broker fails", async () => {
     const topic = await newTopic();
     const { log, lines } = recordedLog();
     await using sink = open({ brokers: broker.kafka.brokers }, { logger: log });
@@ -312,7 +312,7 @@ describe("Kafka sink in trouble", () => {
     assert.deepEqual(warnings, ["one replica", "min.insync.replicas 1"]);
   });
 
-  it("writes each line once and in order while its login runs out again and again", async () => {
+  it("writes each line once and in order while its SASL session expires repeatedly", async () => {
     const topic = await newTopic();
     await using sink = open({ brokers: broker.brief, sasl: user });
     const file = new RecordedFile(topic);
@@ -330,7 +330,7 @@ describe("Kafka sink in trouble", () => {
   });
 
   for (const type of ["kafka", "kafkajs"] as const) {
-    it(`speaks TLS and logs in (${type})`, async () => {
+    it(`uses TLS and SASL (${type})`, async () => {
       const topic = await newTopic();
       const tls = { enabled: true, ca: broker.cert };
       await using sink = open({ type, brokers: broker.secure, tls, sasl: user });
@@ -341,7 +341,7 @@ describe("Kafka sink in trouble", () => {
       assert.deepEqual(await textsOf(broker.kafka, topic), lines);
     });
 
-    it(`says when the login fails, the certificate or its file (${type})`, async () => {
+    it(`reports a wrong password, an untrusted certificate and a missing CA file (${type})`, async () => {
       const cases = [
         [{ enabled: true, ca: broker.cert }, { ...user, password: "wrong" }, /SASL|[Aa]uthentication failed/],
         [{ enabled: true }, user, /self.signed certificate/],

@@ -14,7 +14,7 @@ import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 
 const soon = () => ({ signal: AbortSignal.timeout(60_000) });
 
-/** The newest version of each request, by its name. A request that is not named may have any. */
+/** The highest version of each API, by name. APIs that are not listed are not limited. */
 const TABLES: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "Azure Event Hubs": { Produce: 7, Metadata: 5, InitProducerId: 1, DescribeConfigs: 2, CreateTopics: 2 },
   Redpanda: { Produce: 7, Metadata: 7, InitProducerId: 3 },
@@ -33,7 +33,7 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, number>>>> = {
 };
 
 for (const [name, table] of Object.entries(TABLES)) {
-  test(`a real broker takes the requests in the versions of ${name}`, async (t) => {
+  test(`a real broker accepts requests in the API versions of ${name}`, async (t) => {
     const { versionOf } = KafkaConnection.prototype;
     t.mock.method(
       KafkaConnection.prototype,
@@ -62,7 +62,7 @@ for (const [name, table] of Object.entries(TABLES)) {
   });
 }
 
-test("the table of outcomes has exactly the errors of Kafka's own library", async () => {
+test("the error table has exactly the codes of Kafka's Java client", async () => {
   const part = await ensureKafka();
   assert.ok(part.kind === "jars", "this test needs Java and Maven");
   const program = join(import.meta.dirname, "../../support/kafka/ListErrors.java");

@@ -14,7 +14,7 @@ import {
 
 const READY_LINE = "agent is ready";
 
-/** A loss record as it is in the agent's log. */
+/** A loss record from the agent's log. */
 export interface SaidLoss {
   readonly file: string;
   readonly path: string;
@@ -22,7 +22,7 @@ export interface SaidLoss {
   readonly to: number | "unknown";
 }
 
-/** One life of the agent, from its start to its SIGKILL. */
+/** One incarnation of the agent, from its start to its SIGKILL. */
 interface Life {
   /** Milliseconds since the Unix epoch. */
   readonly startedAtMs: number;
@@ -30,7 +30,7 @@ interface Life {
   readonly checkpoints: Checkpoints;
 }
 
-/** Of a file's record: what was durable when a life began. */
+/** A file's checkpoint, as it was on disk when an incarnation started. */
 export interface DurableFile {
   readonly id: string;
   readonly ino: string;
@@ -39,7 +39,7 @@ export interface DurableFile {
   readonly seen: number;
 }
 
-/** The agent's note that it reads a truncated file on in its copy. */
+/** The agent's log entry that it continues a truncated file in its copy. */
 export interface SaidCopy {
   readonly file: string;
   readonly bytes: number;
@@ -47,7 +47,7 @@ export interface SaidCopy {
 
 type Checkpoints = ReadonlyMap<string, DurableFile>;
 
-/** An agent that is killed and started again, and what each of its lives left: checkpoints, and loss records in its log. */
+/** An agent that is killed and restarted repeatedly. Keeps the checkpoints and logs of each incarnation. */
 export class AgentLives implements AsyncDisposable {
   readonly logs = temporaryFolder("logs");
   readonly #folder = temporaryFolder("agent");
@@ -79,22 +79,22 @@ export class AgentLives implements AsyncDisposable {
     return this.#lives.length;
   }
 
-  /** Which of its lives was it at a time; from 0 on. */
+  /** The zero-based incarnation that was running at a time. */
   lifeAt(timeMs: number): number {
     return this.#lives.findLastIndex(({ startedAtMs }) => startedAtMs <= timeMs);
   }
 
-  /** How many bytes of a file were acknowledged, and that durable, when a life began. */
+  /** A file's checkpointed offset at the start of an incarnation. */
   readonly durableAt = (life: number, id: string): number | undefined =>
     this.#lives[life]?.checkpoints.get(id)?.offset;
 
-  /** Every file that a checkpoint ever named. */
+  /** Every file in the checkpoints of any incarnation. */
   *knownFiles(): Iterable<DurableFile> {
     for (const { checkpoints } of this.#lives) yield* checkpoints.values();
     yield* this.#checkpoints().values();
   }
 
-  /** Waits until this life is ready, but no longer than so. */
+  /** Waits until the current incarnation is ready, or `timeoutMs` has passed. */
   async ready(timeoutMs: number): Promise<void> {
     const output = () => this.#lives.at(-1)?.process.output() ?? "";
     const deadlineMs = performance.now() + timeoutMs;
@@ -106,12 +106,12 @@ export class AgentLives implements AsyncDisposable {
     await this.#lives.at(-1)?.process.kill();
   }
 
-  /** The next life. */
+  /** Starts the next incarnation. */
   async start(): Promise<void> {
     await this.#begin({});
   }
 
-  /** Loss records of all lives, as they are in the log. */
+  /** The logged loss records of all incarnations. */
   losses(): readonly SaidLoss[] {
     return this.#lives.flatMap(({ process }) => lossesIn(process.output()));
   }
@@ -120,7 +120,7 @@ export class AgentLives implements AsyncDisposable {
     return lossesIn(this.#lives.at(-1)?.process.output() ?? "");
   }
 
-  /** For each life. */
+  /** Indexed by incarnation. */
   copies(): readonly (readonly SaidCopy[])[] {
     return this.#lives.map(({ process }) => linesWith<SaidCopy>('"copy":"', process.output()));
   }
@@ -129,7 +129,7 @@ export class AgentLives implements AsyncDisposable {
     return (await fetch(`http://${this.#http}/tasks`)).text();
   }
 
-  /** Is it on disk that the entry with this path was applied? From then on a later life knows that nobody missed what came before. */
+  /** Whether the checkpoints record this entry as applied. Later incarnations then know which files are new since. */
   hasApplied(entryPath: string): boolean {
     const [, entries = "{}"] = this.#newestCheckpoints()?.split("\n") ?? [];
     return entryPath in (JSON.parse(entries) as Record<string, number>);
@@ -144,12 +144,12 @@ export class AgentLives implements AsyncDisposable {
     return samples.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" "))), 0);
   }
 
-  /** Lives that came as far as being ready. */
+  /** Number of incarnations that became ready. */
   get readyLives(): number {
     return this.#lives.filter(({ process }) => process.output().includes(READY_LINE)).length;
   }
 
-  /** Copies all that tells of its lives: logs and data folder. */
+  /** Saves the data folder and the logs of all incarnations, for debugging. */
   keep(folder: string): void {
     cpSync(this.#folder, path.join(folder, "agent"), { recursive: true });
     for (const [life, { process, startedAtMs }] of this.#lives.entries()) {
@@ -161,7 +161,7 @@ export class AgentLives implements AsyncDisposable {
     return this.#lives.at(-1)?.process.stop();
   }
 
-  /** What `logagent audit` says, when it does not add up; after `stop()`. */
+  /** The output of `logagent audit` if it fails. Call after `stop()`. */
   async auditFailure(): Promise<string | undefined> {
     const { code, stdout, stderr } = await runBin("logagent", ["audit", "--config", this.#configFile]);
     return code === 0 ? undefined : `logagent audit ended with ${code}: ${stdout}${stderr}`;
@@ -181,7 +181,7 @@ export class AgentLives implements AsyncDisposable {
   #checkpoints(): Checkpoints {
     const text = this.#newestCheckpoints();
     if (text === undefined) return new Map();
-    // Lines of other things stand before those of files.
+    // Other lines precede the file checkpoints.
     const lines = text.split("\n").filter((line) => line.includes('"ino":'));
     const records = lines.map((line) => JSON.parse(line) as DurableFile);
     return new Map(records.map((record) => [record.id, record]));

@@ -3,10 +3,10 @@ import path from "node:path";
 import type { DurableFile, SaidCopy } from "./agent-lives.ts";
 import type { WrittenContent } from "./journal.ts";
 
-/** The last bytes of a gzip file say how much is in it. */
+/** The gzip trailer ends with ISIZE, the uncompressed size (RFC 1952). */
 const GZIP_SIZE_BYTES = 4;
 
-/** `inode:birth time` → bytes, of every file in a folder and below; of a compressed one, those that are in it. */
+/** Maps `inode:btime` to the uncompressed size, for every file under a folder. */
 export function sizesIn(folder: string): ReadonlyMap<string, number> {
   const entries = readdirSync(folder, { recursive: true, withFileTypes: true });
   const files = entries.filter((entry) => entry.isFile());
@@ -28,8 +28,8 @@ function sizeOf(file: string): readonly [string, number] {
 }
 
 /**
- * Of a log that is copied and truncated: id → bytes, of the contents that the agent has read in a copy. A copy may have been compressed
- * since. Then the agent's word on its size counts, if a file of just that size is there.
+ * For a copytruncate log, maps the ID of each content that the agent read from a copy to the copy's size. The copy may
+ * have been compressed since. The size that the agent reports is then accepted if a file of exactly that size exists.
  */
 export function copiesOf(
   contents: readonly WrittenContent[],

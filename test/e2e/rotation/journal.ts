@@ -1,15 +1,15 @@
-/** What the writer knows at its end: what was in which file, to the byte. */
+/** The writer's final record of exactly which bytes went to which file. */
 export interface Journal {
   readonly logs: readonly LogJournal[];
 }
 
 export interface LogJournal {
   readonly name: string;
-  /** What followed each other at the path. Together they are the log's whole stream, without gap. */
+  /** The successive contents at the log's path. Together they cover the log's whole stream. */
   readonly contents: readonly WrittenContent[];
 }
 
-/** One content of a file, from its birth or a truncation to its end or the next one: bytes [from, to) of the log's stream. */
+/** Bytes [from, to) of the log's stream, written to one file after its creation or a truncation. */
 export interface WrittenContent {
   readonly ino: string;
   readonly birthtimeNs: string;

@@ -1,11 +1,11 @@
 import { seededRandom } from "../../../base/random.ts";
 
-/** Every so many lines one is long. */
+/** One line in this many is long. */
 const LONG_EVERY = 97;
 const LONG_BYTES = 9_000;
 const SHORT_BYTES_MAX = 1_200;
 
-/** What the lines are filled with: random enough to differ, and to be compressed like text. */
+/** Pseudo-random text that makes lines differ, and compresses like real text. */
 const filler = (() => {
   const random = seededRandom(1);
   const letters = "abcdefghijklmnopqrstuvwxyz      0123456789";
@@ -13,7 +13,7 @@ const filler = (() => {
   return text.join("").repeat(4);
 })();
 
-/** A line of a log, with its newline. The number tells every byte of it, so that nobody needs to keep what was written. */
+/** A log line, with its newline. It is derived from its number, so written data need not be stored. */
 export function lineOf(log: string, number: number): string {
   const hash = Math.imul(number + 1, 2_654_435_761) >>> 0;
   const bytes = number % LONG_EVERY === 0 ? LONG_BYTES : hash % SHORT_BYTES_MAX;
@@ -21,7 +21,7 @@ export function lineOf(log: string, number: number): string {
   return `${log} #${number} ${filler.slice(at, at + bytes)}\n`;
 }
 
-/** The number of a line that came whole. */
+/** The number of a complete, intact line. Undefined for any other text. */
 export function numberIn(log: string, text: string): number | undefined {
   if (!text.startsWith(`${log} #`)) return undefined;
   const end = text.indexOf(" ", log.length + 2);
@@ -29,7 +29,7 @@ export function numberIn(log: string, text: string): number | undefined {
   return end > 0 && Number.isSafeInteger(number) && lineOf(log, number) === `${text}\n` ? number : undefined;
 }
 
-/** All lines of a log, one after the other, up to so many bytes; and where each starts. */
+/** The first `bytes` bytes of a log's stream, and the offset of each line. */
 export function streamOf(
   log: string,
   bytes: number,

@@ -4,31 +4,31 @@ import { numberIn, streamOf } from "./line-stream.ts";
 import type { Mode } from "./modes.ts";
 import { type Piece, piecesOf } from "./pieces.ts";
 
-/** A record of the log's path, in the order of the partition. */
+/** A consumed record of this log. Records are processed in partition order. */
 export interface Arrival {
   readonly path: string;
   readonly id: string;
-  /** In the file. */
+  /** Offset in the file. */
   readonly offset: number;
   readonly text: string;
-  /** The life of the agent that read it. */
+  /** The incarnation of the agent that read it. */
   readonly life: number;
 }
 
-/** What was durable of a file when a life began; undefined: nothing. */
+/** A file's checkpointed offset at the start of an incarnation, or undefined if it had none. */
 export type DurableAt = (life: number, id: string) => number | undefined;
 
-/** What the round knows of the agent and the disk. */
+/** What the round has observed of the agent and the disk. */
 export interface Evidence {
   readonly durableAt: DurableAt;
   readonly mode: Mode;
-  /** Of files that checkpoints named: id → `inode:birth time`. */
+  /** Maps each checkpointed ID to `inode:btime`. */
   readonly identities: ReadonlyMap<string, string>;
-  /** Loss records of this log's path. */
+  /** Loss records for this log's path. */
   readonly losses: readonly SaidLoss[];
-  /** `inode:birth time` of every file there is. */
+  /** `inode:btime` of every file that still exists. */
   readonly present: Pick<ReadonlySet<string>, "has">;
-  /** Of ids that stand for copies which were made before a truncation: id → bytes in the copy. */
+  /** Maps each ID that was read from a copytruncate copy to the copy's size. */
   readonly copies: ReadonlyMap<string, number>;
 }
 
@@ -37,12 +37,12 @@ export interface LogFigures {
   bytes: number;
   contents: number;
   duplicates: number;
-  /** Lines that did not arrive, and are in loss records, or were truncated away before any agent had seen the file. */
+  /** Missing lines that a loss record covers, or that were truncated before any agent saw the file. */
   lostLines: number;
   lostBytes: number;
 }
 
-/** The account of one log: each byte that was written, and what became of it. */
+/** Accounts for every byte written to one log: it must be delivered or reported as lost. */
 export class LogAccount {
   readonly name: string;
   readonly contents: readonly WrittenContent[];
@@ -51,18 +51,18 @@ export class LogAccount {
   readonly #starts: readonly number[];
   readonly #pieces: readonly Piece[];
   readonly #pieceAt: ReadonlyMap<number, number>;
-  /** By piece: the life that brought it first; -1: it did not arrive. */
+  /** For each piece, the incarnation that delivered it first, or -1 if it has not arrived. */
   readonly #firstLife: Int16Array;
   readonly #contentOf = new Map<string, number>();
-  /** Arrivals of ids of which no whole line came yet. */
+  /** Records whose ID is not yet mapped to a content, because none was a complete line. */
   readonly #unplaced = new Map<string, Arrival[]>();
-  /** Arrivals whose text is not what was written at their place. */
+  /** Records whose text differs from what was written at their offset. */
   readonly #misfits: Arrival[] = [];
   #arrived = 0;
   #duplicates = 0;
-  /** By path: the last of the lines that came for the first time. */
+  /** By path: the highest piece among first deliveries. */
   readonly #furthest = new Map<string, number>();
-  /** By path and life: what came last. */
+  /** By incarnation and path: the highest piece delivered. */
   readonly #lastOf = new Map<string, number>();
 
   constructor(journal: LogJournal) {
@@ -92,7 +92,7 @@ export class LogAccount {
     for (const one of [...waiting, arrival]) this.#enter(one, content, durableAt);
   }
 
-  /** What is to be said of it now. */
+  /** Evaluates the records so far. */
   settle(evidence: Evidence): {
     readonly violations: readonly string[];
     readonly figures: LogFigures;
@@ -134,7 +134,7 @@ export class LogAccount {
     return { violations, figures };
   }
 
-  /** Which content an id stands for: the number of a whole line tells, or the only place where the text was written. */
+  /** Maps an ID to its content, by the number of a complete line or by a text that occurs in only one content. */
   #place(arrival: Arrival): number | undefined {
     const number = numberIn(this.name, arrival.text);
     const start = number === undefined ? undefined : this.#starts[number];
@@ -145,7 +145,7 @@ export class LogAccount {
     return content;
   }
 
-  /** Of ids of which no whole line came, and whose texts are in several files: the checkpoints' identities tell. */
+  /** Maps the IDs that are still ambiguous, using the file identities in the checkpoints. */
   #placeRest(contentOf: ReadonlyMap<string, number>, durableAt: DurableAt): void {
     for (const [id, arrivals] of this.#unplaced) {
       const content = contentOf.get(id);
@@ -183,13 +183,13 @@ export class LogAccount {
     this.#inOrder(this.#lastOf, `${life} ${path}`, index, () => `within life ${life}`);
   }
 
-  /** Of the piece that begins there in a content. */
+  /** Index of the piece that starts at this offset of a content. */
   #indexAt(content: number, offset: number): number | undefined {
     const index = this.#pieceAt.get((this.contents[content]?.from ?? 0) + offset);
     return index !== undefined && this.#pieces[index]?.content === content ? index : undefined;
   }
 
-  /** A copy ends where the writer was, mostly in the middle of a line. */
+  /** A copy usually ends in the middle of a line, so its last record may be a prefix of a piece. */
   #endsWithCopy({ id, offset, text }: Arrival, { copies }: Evidence): boolean {
     const index = this.#indexAt(this.#contentOf.get(id) ?? -1, offset);
     const piece = index === undefined ? undefined : this.#pieces[index];
@@ -207,7 +207,7 @@ export class LogAccount {
     );
   }
 
-  /** Is a piece that did not arrive in a loss record? */
+  /** Whether a missing piece is covered by a loss record, or could not have been seen. */
   #isSaid(piece: Piece, contentOf: ReadonlyMap<string, number>, evidence: Evidence): boolean {
     const { mode, losses } = evidence;
     const { content, from, to } = piece;
@@ -215,29 +215,29 @@ export class LogAccount {
     const base = this.contents[content]?.from ?? 0;
     const ids = [...contentOf].flatMap(([id, other]) => (other === content ? [id] : []));
     const isKnown = ids.length > 0;
-    // What was written behind the end of a copy no agent has seen, where it knows nothing but the copy.
+    // An agent that knows only the copy cannot have seen what was written after the copy's end.
     if (isKnown && ids.every((id) => to - base > (evidence.copies.get(id) ?? Number.POSITIVE_INFINITY)))
       return true;
-    // A record of which nothing tells the content may be about one that nobody knows anything of.
+    // A loss record with an unmapped ID may refer to a content that has no known ID.
     const mine = losses.filter(({ file }) => {
       const about = contentOf.get(file);
       return about === content || (about === undefined && !isKnown);
     });
     if (isCovered(mine, from - base, to - base)) return true;
     if (isKnown) return false;
-    // It came and went between two looks: what is said of the content before, which went as well, reaches over this one.
+    // The content came and went between two polls. An open-ended loss of the preceding content covers it.
     const before = Math.max(-1, ...[...contentOf.values()].filter((other) => other < content));
     return losses.some(({ file, to: end }) => contentOf.get(file) === before && end === "unknown");
   }
 
-  /** A content was truncated, or its file deleted. */
+  /** Whether a content was truncated or its file deleted. */
   #isGone(content: number, { mode, present }: Evidence): boolean {
     if (mode.takes === "contents") return content < this.contents.length - 1;
     const written = this.contents[content];
     return written === undefined || !present.has(`${written.ino}:${written.birthtimeNs}`);
   }
 
-  /** Where files are not truncated, a checkpoint's identity tells of a content of which nothing arrived. */
+  /** Without truncation, a checkpoint's inode and btime identify a content even if none of its records arrived. */
   #contentsByIdentity({ mode, identities }: Evidence): ReadonlyMap<string, number> {
     const all = new Map(this.#contentOf);
     if (mode.takes === "contents") return all;
@@ -260,7 +260,7 @@ export class LogAccount {
     return this.#text.slice(from, this.#text[to - 1] === "\n" ? to - 1 : to);
   }
 
-  /** One sentence for each content. */
+  /** One message per content. */
   #describeLost(pieces: readonly Piece[], contentOf: ReadonlyMap<string, number>): string[] {
     return [...Map.groupBy(pieces, ({ content }) => content)].map(([content, lost]) => {
       const ids = [...contentOf].filter(([, other]) => other === content).map(([id]) => id);

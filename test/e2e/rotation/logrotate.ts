@@ -4,25 +4,25 @@ import { ensureLogrotate } from "../../support/deps/programs.js";
 import { run, temporaryFolder } from "../../support/process.ts";
 import type { Mode } from "./modes.ts";
 
-/** How long logrotate's script waits for the writer to have opened its files anew, in hundredths of a second. */
+/** How long the postrotate script waits for the writer to reopen its files, in units of 10 ms. */
 const REOPEN_TRIES = 1_000;
 
 export interface LogrotateOptions {
   readonly mode: Mode;
-  /** All `*.log` in it are rotated. */
+  /** The folder whose `*.log` files are rotated. */
   readonly logs: string;
   readonly writerPid: number;
-  /** Made by the writer when it has opened its files anew. */
+  /** A marker file that the writer creates after reopening its files. */
   readonly reopened: string;
 }
 
-/** The real logrotate with a configuration of its own. Returns what rotates once. */
+/** Configures the real logrotate, and returns a function that rotates once. */
 export async function prepareLogrotate(options: LogrotateOptions): Promise<() => Promise<void>> {
   const { program, libraries } = await ensureLogrotate();
   const folder = temporaryFolder("logrotate");
   const config = path.join(folder, "logrotate.conf");
   mkdirSync(path.join(options.logs, "old"));
-  // It refuses a configuration that others may write.
+  // logrotate rejects a config file that others can write.
   writeFileSync(config, configOf(options), { mode: 0o600 });
   const env = { ...process.env, LD_LIBRARY_PATH: libraries.join(":") };
   return async () => {
@@ -33,7 +33,7 @@ export async function prepareLogrotate(options: LogrotateOptions): Promise<() =>
 }
 
 function configOf({ mode, logs, writerPid, reopened }: LogrotateOptions): string {
-  // As the manual wants it: the old file is not touched before the program has let go of it.
+  // As logrotate's manual recommends, do not touch the old file until the writer has closed it.
   const script = [
     "sharedscripts",
     "postrotate",

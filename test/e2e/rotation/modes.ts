@@ -1,25 +1,25 @@
-/** A way to rotate, and what it takes away from under whoever reads. */
+/** A rotation scheme, and the data that it destroys. */
 export interface Mode {
-  /** logrotate's directives, beside those that all have. */
+  /** logrotate directives, apart from the postrotate script. */
   readonly directives: readonly string[];
-  /** Does the writer have to open its files anew? */
+  /** Whether the writer must reopen its files. */
   readonly reopens: boolean;
-  /** What the entry's pattern ends in, behind the folder. */
+  /** The entry's pattern, relative to the log folder. */
   readonly pattern: string;
-  /** Between two rotations, where names go by the second. */
+  /** Minimum pause between rotations, for names with a resolution of one second. */
   readonly pauseMsMin?: number;
-  /** From when the program begins to write no agent runs for so long: files come, and are rotated, before anybody sees them. */
+  /** The agent is down for this long after writing starts, so files are created and rotated unobserved. */
   readonly unseenMs?: number;
-  /** Other fields of the entry. */
+  /** Extra fields for the entry. */
   readonly entry?: Readonly<Record<string, unknown>>;
   /**
-   * `nothing`: every byte stays in some file for as long as the round takes, compressed or not; `files` are deleted; `contents` are
-   * truncated.
+   * `nothing`: every byte stays in some file, possibly compressed, for the whole round. `files`: old files are deleted.
+   * `contents`: files are truncated.
    */
   readonly takes: "nothing" | "files" | "contents";
 }
 
-/** Enough for a rotation or two. */
+/** Enough for one or two rotations. */
 const UNSEEN_MS = 3_000;
 
 const renaming = { reopens: true, pattern: "*.log", takes: "nothing" } as const;
@@ -38,7 +38,7 @@ export const MODES = {
     ...renaming,
     directives: ["create", "rotate 30"],
     pattern: "*.log*",
-    // One that is first seen under its later name is at its path there, and not known to be finished.
+    // A file that is first seen under its rotated name looks live, so only this timeout flushes its last line.
     entry: { partialLineTimeoutMs: 3_000 },
   },
   "create, before an agent looks": {

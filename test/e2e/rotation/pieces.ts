@@ -1,14 +1,14 @@
 import type { WrittenContent } from "./journal.ts";
 
-/** A whole line, or what a rotation in the middle of one made of it. `from` and `to` are of the log's stream. */
+/** A whole line, or a fragment of one that a rotation split. `from` and `to` are offsets in the log's stream. */
 export interface Piece {
   readonly from: number;
   readonly to: number;
-  /** Index of the content that holds it. */
+  /** Index of the content that contains it. */
   readonly content: number;
 }
 
-/** Everything that can come as a record: the stream cut where lines start (ascending), and where contents do. */
+/** All possible records: the stream split at line starts (which must be ascending) and at content boundaries. */
 export function piecesOf(
   contents: readonly WrittenContent[],
   lineStarts: readonly number[],
@@ -21,7 +21,7 @@ export function piecesOf(
   });
 }
 
-/** Index of the first number above a bound. */
+/** Index of the first number above `bound`. */
 function firstAbove(sorted: readonly number[], bound: number): number {
   let low = 0;
   let high = sorted.length;

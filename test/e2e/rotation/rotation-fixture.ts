@@ -3,7 +3,7 @@ import { CONFIG_KEY, type HarnessStore, openClient, startLogstore } from "../../
 import { type KafkaServer, startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
-/** What rounds share: a broker that is ours to stop, and a store. */
+/** Shared by all rounds: a dedicated broker that may be stopped, and a store. */
 export class RotationFixture implements AsyncDisposable {
   readonly kafka: KafkaServer;
   readonly store: HarnessStore;
@@ -16,7 +16,7 @@ export class RotationFixture implements AsyncDisposable {
   }
 
   static async start(): Promise<RotationFixture> {
-    // A folder of our own stays when the broker is stopped.
+    // With an explicit folder, the data survives a stop of the broker.
     const kafka = await startKafka({ own: true, dataDir: temporaryFolder("rotation-kafka") });
     try {
       return new RotationFixture(kafka, await startLogstore());

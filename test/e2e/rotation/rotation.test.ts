@@ -5,11 +5,11 @@ import type { ModeName } from "./modes.ts";
 import { RotationFixture } from "./rotation-fixture.ts";
 import { runRound } from "./round.ts";
 
-/** `rounds.ts` plays hundreds, in every mode; here is one of each that differs most. */
+/** The three most different modes. `rounds.ts` runs hundreds of rounds in all modes. */
 const ROUNDS: readonly ModeName[] = ["create", "create, compress", "copytruncate"];
 const BYTES_PER_SECOND = 5_000_000;
 
-test("what logrotate rotates arrives once and in order, or is said to be lost, while the agent is killed and the broker stopped", async (t) => {
+test("rotated logs arrive once and in order, or are reported as lost, while the agent is killed and the broker stopped", async (t) => {
   const seed = Number(process.env.TEST_SEED ?? Math.floor(Math.random() * 2 ** 32));
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);

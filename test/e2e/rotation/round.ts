@@ -16,21 +16,24 @@ import { startWriter } from "./running-writer.ts";
 import { TopicReader } from "./topic-reader.ts";
 
 /**
- * How long is written, rotated, killed and stopped; the rest of a round, which is to take 15 s at most, is for catching up. What a
- * rotation, a kill or an outage makes everybody wait for begins before the end of it.
+ * Duration of the fault phase. The rest of a round, which should take at most 15 s, is for catching up. Rotations and
+ * kills stop slightly earlier, so that their recovery starts within this phase.
  */
 const TROUBLE_MS = 7_000;
 const ROTATE_UNTIL_MS = TROUBLE_MS - 1_000;
 const KILL_EVERY_MS = 2_000;
 const KILL_UNTIL_MS = TROUBLE_MS - 500;
-/** A rotated file is at rest for two seconds before its successor has its turn: with none but short pauses little would be under way. */
+/**
+ * A rotated file must be idle for two seconds before its successor is read. With only short pauses, little would be in
+ * flight.
+ */
 const ROTATE_AFTER_MS = { least: 700, most: [2_000, 5_000] };
-/** So that the broker, which takes some seconds to start, is there again at the end. */
+/** Early enough that the broker, which takes seconds to start, is back by the end. */
 const BROKER_DOWN_AFTER_MS = { least: 500, most: 2_000 };
 const BROKER_DOWN_MS_MAX = 1_500;
-/** In the others the broker stays, so that each life of the agent gets further. */
+/** In the other rounds the broker stays up, so that each incarnation of the agent makes more progress. */
 const OUTAGE_SHARE = 0.75;
-/** What has not come when nothing has come for so long does not come. A busy machine is slow, and breaks no promise by that. */
+/** Give up when nothing has arrived for this long. It is generous, because a slow machine is not a failure. */
 const STILL_MS_MAX = 45_000;
 
 export interface RoundOptions {
@@ -38,7 +41,7 @@ export interface RoundOptions {
   readonly mode: ModeName;
   readonly random: Random;
   readonly bytesPerSecond: number;
-  /** Where logs, data folder and journal go when a promise was broken. */
+  /** Where a failed round saves the agent's logs, its data folder and the writer's manifest. */
   readonly keepIn?: string;
 }
 
@@ -48,14 +51,14 @@ export interface RoundResult extends LogFigures {
   readonly readyLives: number;
   readonly rotations: number;
   readonly lossRecords: number;
-  /** From the end of the trouble until everything was accounted for. */
+  /** From the end of the faults until every line was accounted for. */
   readonly catchUpMs: number;
   readonly roundMs: number;
 }
 
 /**
- * One round: a program writes, logrotate rotates, the agent is killed every two seconds, the broker is stopped and started; then
- * all is left alone, and each line that was written has to arrive, or to be in a loss record where the mode takes it away.
+ * Writes and rotates logs while the agent is killed every two seconds and the broker is restarted. Afterwards each line
+ * must arrive or, in a mode that destroys data, be covered by a loss record.
  */
 export async function runRound(options: RoundOptions): Promise<RoundResult> {
   const { fixture, mode: name, random, bytesPerSecond, keepIn } = options;
@@ -130,7 +133,7 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
   };
 }
 
-/** Everything at once, each at its own pace. Returns how often was rotated. */
+/** Runs rotations, agent kills and the broker outage concurrently. Returns the number of rotations. */
 async function trouble(parts: {
   readonly agent: AgentLives;
   readonly kafka: KafkaServer;
@@ -142,7 +145,7 @@ async function trouble(parts: {
   const startedMs = performance.now();
   const mayWait = (ms: number, untilMs: number) => performance.now() + ms < startedMs + untilMs;
   const between = (least: number, most: number) => least + random.next() * (most - least);
-  // Drawn before anything happens: what happens when depends on the seed alone.
+  // Draw all random values up front, so that the schedule depends only on the seed.
   const brokerAtMs = between(BROKER_DOWN_AFTER_MS.least, BROKER_DOWN_AFTER_MS.most);
   const brokerDownMs = between(0, BROKER_DOWN_MS_MAX);
   const isKilled = random.next() < 0.5;
@@ -157,7 +160,7 @@ async function trouble(parts: {
       await agent.start();
     }
     for (const isFromReady of fromReady) {
-      // On a busy machine a life of two seconds is over before it has written a checkpoint.
+      // On a busy machine, an agent may not write a checkpoint within two seconds of its start.
       if (isFromReady) await agent.ready(KILL_EVERY_MS);
       if (!mayWait(KILL_EVERY_MS, KILL_UNTIL_MS)) return;
       await sleep(KILL_EVERY_MS);
@@ -170,7 +173,7 @@ async function trouble(parts: {
     await sleep(brokerAtMs);
     if (isKilled) await kafka.kill();
     await sleep(brokerDownMs);
-    // Stops it first, if it runs.
+    // Stops the broker first, if it is running.
     await kafka.restart();
   };
   const rotations = async () => {
@@ -212,7 +215,7 @@ function keep(
   writeFileSync(path.join(folder, "journal.json"), JSON.stringify(journal, undefined, 1));
 }
 
-/** The metrics of the last life say what its log says, and that nothing is left to do. */
+/** Checks that the last incarnation has caught up, and that its loss metrics match its log. */
 async function figuresHold(agent: AgentLives): Promise<string[]> {
   const failures: string[] = [];
   try {
@@ -239,7 +242,7 @@ function isFine({ violations }: { readonly violations: readonly string[] }): boo
   return violations.length === 0;
 }
 
-/** False: it was not when it was time to give up. */
+/** Returns false if `isOver` becomes true first. */
 async function until(isDone: () => boolean, isOver: () => boolean): Promise<boolean> {
   while (!isDone()) {
     if (isOver()) return false;

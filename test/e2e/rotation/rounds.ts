@@ -6,12 +6,12 @@ import { RotationFixture } from "./rotation-fixture.ts";
 import { type RoundResult, runRound } from "./round.ts";
 
 /**
- * Rounds of rotation, in one mode after another (or the one that is named), with the seeds that follow:
+ * Runs rotation rounds with consecutive seeds, cycling through the modes unless one is given:
  *
- *     node test/e2e/rotation/rounds.ts --rounds 200 --state FILE [--mode "create, olddir"] [--seed 17] [--megabytes 5]
+ *     npm run soak -- rotation --rounds 200 --state FILE [--mode "create, olddir"] [--seed 17] [--megabytes 5]
  *
- * FILE keeps the totals after each round, and a later run goes on from there; FILE.seed-N is what a round left that broke a
- * promise. Ends with 1 when a round broke a promise.
+ * The totals are saved to FILE after each round, and a later run resumes from it. A failed round saves its files in
+ * FILE.seed-N. Exits with 1 if any round failed.
  */
 interface State {
   rounds: number;
@@ -24,10 +24,10 @@ interface State {
   failed: { seed: number; mode: string; violations: number; examples: readonly string[] }[];
 }
 
-/** Rounds that share a broker: its folder does not grow for ever. */
+/** Rounds per broker, which bounds its disk usage. */
 const BATCH = 20;
 const EXAMPLES_MAX = 5;
-/** What a round is to take at most, on a machine that has the CPU for it. */
+/** Target duration of a round on a machine with enough CPU. */
 const ROUND_MS = 15_000;
 
 const { values } = parseArgs({
@@ -37,7 +37,7 @@ const { values } = parseArgs({
     mode: { type: "string" },
     seed: { type: "string" },
     megabytes: { type: "string" },
-    /** Of wall time, after which no round begins. */
+    /** No new round starts after this much wall time. */
     minutes: { type: "string", default: "1e9" },
   },
 });

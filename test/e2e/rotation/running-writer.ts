@@ -3,7 +3,7 @@ import path from "node:path";
 import { type RunningProcess, startProcess, temporaryFolder } from "../../support/process.ts";
 import type { Journal } from "./journal.ts";
 
-/** Of all bytes, most go to one log. */
+/** Share of the bytes that goes to the smaller log. */
 const SMALL_LOG_SHARE = 0.01;
 
 export interface Writer extends AsyncDisposable {

@@ -9,7 +9,7 @@ export interface TopicReaderOptions {
 
 let groups = 0;
 
-/** Hands over what is in a topic from its beginning, and what comes, by kafkajs, which shares no code with our sink. */
+/** Streams a topic from its beginning with kafkajs, which shares no code with our sink. */
 export class TopicReader implements AsyncDisposable {
   readonly #consumer: Consumer;
 
@@ -34,7 +34,7 @@ export class TopicReader implements AsyncDisposable {
       autoCommit: false,
       eachBatch: async ({ batch }) => {
         for (const message of batch.messages) {
-          // One that joins its group again begins again.
+          // A consumer that rejoins its group starts over, so skip records already seen.
           const offset = Number(message.offset);
           if (offset < (next.get(batch.partition) ?? 0)) continue;
           next.set(batch.partition, offset + 1);

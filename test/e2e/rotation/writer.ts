@@ -6,20 +6,20 @@ import type { Journal, LogJournal, WrittenContent } from "./journal.ts";
 import { lineOf } from "./line-stream.ts";
 
 /**
- * A program that logs, as many do: it holds its files open, appends blocks that end anywhere in a line, and opens them anew at
- * SIGHUP. At SIGTERM it ends its last lines, and leaves a journal of what it wrote where.
+ * A typical logging program: it keeps its files open, appends blocks that may end in the middle of a line, and reopens
+ * the files on SIGHUP. On SIGTERM it completes its last lines and writes a manifest of which bytes went where.
  *
- *     node writer.ts --folder F --journal F --reopened F --log NAME=BYTES_A_SECOND …
+ *     node writer.ts --folder F --manifest F --reopened F --log NAME=BYTES_PER_SECOND …
  */
 const TICK_MS = 10;
-/** After a pause it does not catch up in one leap. */
+/** Limits the burst after a pause. */
 const BLOCK_BYTES_MAX = 512 * 1024;
 
 const { values } = parseArgs({
   options: {
     folder: { type: "string", default: "." },
     journal: { type: "string", default: "journal.json" },
-    /** Made when the files are open anew. */
+    /** A marker file, created after the logs are reopened. */
     reopened: { type: "string", default: "reopened" },
     log: { type: "string", multiple: true, default: [] },
   },
@@ -32,7 +32,7 @@ class LogFile {
   #content: { ino: string; birthtimeNs: string; from: number; size: number };
   readonly #done: WrittenContent[] = [];
   #lines = 0;
-  /** Of a line, or of several, not yet written. */
+  /** Generated text that is not written yet. */
   #rest = "";
   #owed = 0;
 
@@ -92,7 +92,7 @@ class LogFile {
     this.#done.push({ ino, birthtimeNs, from, to: from + size });
   }
 
-  /** Nobody else appends: the size after a write tells whether the file was truncated, and before or after it. */
+  /** As the only writer, it can tell from the size after a write whether a truncation came before or after it. */
   #append(text: string): void {
     const bytes = writeSync(this.#fd, text);
     if (bytes !== text.length) throw new Error(`Wrote ${bytes} of ${text.length} bytes to ${this.#name}.log`);

@@ -7,11 +7,11 @@ import { type BrowserContext, type Browser as Chromium, chromium, type Page } fr
 import { ensureChromium } from "../../../support/deps/chromium.js";
 
 const SCREENSHOTS = path.resolve(import.meta.dirname, "../../../../.cache/screenshots");
-/** For each wait of Playwright. A machine may be ten times too slow. */
+/** Timeout of each Playwright wait. It allows for a machine that is ten times slower than usual. */
 const WAIT_MS = 60_000;
 export const DESKTOP = { width: 1280, height: 800 } as const;
 export const PHONE = { width: 390, height: 844 } as const;
-/** Chromium asks nobody for updates, and can look up no name: a test stays on this machine. */
+/** Disables update checks and name resolution, so that tests stay on this machine. */
 const FLAGS = [
   "--disable-gpu",
   "--disable-quic",
@@ -26,13 +26,13 @@ const FLAGS = [
 export interface TabOptions {
   readonly colorScheme?: "light" | "dark";
   readonly viewport?: { readonly width: number; readonly height: number };
-  /** Pixels of a screenshot for each pixel of CSS. */
+  /** Screenshot pixels per CSS pixel. */
   readonly deviceScaleFactor?: number;
-  /** For a console whose certificate the test has made. */
+  /** For a console with a test certificate. */
   readonly ignoreHTTPSErrors?: boolean;
 }
 
-/** A real Chromium. Its start is costly: a test file has one, and a tab for each test. */
+/** A real Chromium. It is slow to start, so each test file has one, with a tab per test. */
 export class Browser implements AsyncDisposable {
   readonly chromium: Chromium;
 
@@ -40,14 +40,14 @@ export class Browser implements AsyncDisposable {
     this.chromium = started;
   }
 
-  /** It ends with this process at the latest: then its pipe closes. */
+  /** Chromium exits with this process at the latest, because its pipe closes. */
   static async start(): Promise<Browser> {
     const { program, env } = await ensureChromium();
     const options = { executablePath: program, args: FLAGS, env: { ...process.env, ...env } };
     return new Browser(await chromium.launch(options));
   }
 
-  /** Each tab has cookies and a cache of its own, as if another person sat at it. */
+  /** Each tab has its own cookies and cache, like a separate user. */
   async open(url: string, options: TabOptions = {}): Promise<Tab> {
     const same = { viewport: DESKTOP, locale: "en-US", timezoneId: "UTC" };
     const context = await this.chromium.newContext({ ...same, ...options });
@@ -64,8 +64,8 @@ export class Browser implements AsyncDisposable {
 }
 
 /**
- * A page under watch. Closing it fails the test if the page has broken its content security policy, thrown, logged an error, opened a
- * dialog, or asked another origin for anything.
+ * A monitored page. Disposing it fails the test if the page violated its content security policy, threw, logged an
+ * error, opened a dialog, or made a cross-origin request.
  */
 export class Tab implements AsyncDisposable {
   readonly page: Page;
@@ -76,7 +76,7 @@ export class Tab implements AsyncDisposable {
     page.on("pageerror", (error) => this.#faults.push(`the page threw ${error.stack ?? error.message}`));
     page.on("crash", () => this.#faults.push("the page crashed"));
     page.on("console", (message) => {
-      // Chromium logs each answer of 400 and more, and each broken stream. The page must cope with those.
+      // Chromium logs every 4xx or 5xx response and every broken stream. The page must handle those.
       if (message.type() === "error" && !message.text().startsWith("Failed to load resource"))
         this.#faults.push(`the page logged: ${message.text()}`);
     });
@@ -90,9 +90,9 @@ export class Tab implements AsyncDisposable {
     });
   }
 
-  /** Fails with all that axe-core finds in the page as it is now. */
+  /** Fails with all axe-core violations in the current page. */
   async assertAccessible(): Promise<void> {
-    // The debugger's way in is not subject to the page's policy, which stays in force.
+    // Scripts evaluated through the debugger bypass the page's CSP, which stays in force.
     if (await this.page.evaluate("typeof axe === 'undefined'"))
       await this.page.evaluate(
         readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"),
@@ -109,12 +109,12 @@ export class Tab implements AsyncDisposable {
   /** Writes .cache/screenshots/NAME.png, and returns its path. */
   async screenshot(name: string, { fullPage = false } = {}): Promise<string> {
     const file = path.join(SCREENSHOTS, `${name}.png`);
-    // To hide the caret, Playwright would change styles.
+    // Playwright would inject styles to hide the caret.
     await this.page.screenshot({ path: file, fullPage, caret: "initial" });
     return file;
   }
 
-  /** NAME-light.png, NAME-dark.png and NAME-phone.png. The tab is light and wide afterwards. */
+  /** Writes NAME-light.png, NAME-dark.png and NAME-phone.png. Leaves the tab in light mode at desktop size. */
   async screenshots(name: string): Promise<void> {
     for (const colorScheme of ["dark", "light"] as const) {
       await this.page.emulateMedia({ colorScheme });
@@ -125,7 +125,7 @@ export class Tab implements AsyncDisposable {
     await this.page.setViewportSize(DESKTOP);
   }
 
-  /** What went wrong so far, for a test that expects it. These faults fail nothing any more. */
+  /** Returns and clears the faults so far, for a test that expects them. */
   takeFaults(): readonly string[] {
     return this.#faults.splice(0);
   }
@@ -136,7 +136,7 @@ export class Tab implements AsyncDisposable {
   }
 }
 
-/** Chromium does not log each violation by itself. */
+/** Chromium does not log every CSP violation on its own. */
 async function tellViolations(context: BrowserContext): Promise<void> {
   await context.addInitScript(`addEventListener("securitypolicyviolation", (event) =>
     console.error("a violation of", event.violatedDirective, "by", event.blockedURI, "in", event.sourceFile))`);

@@ -9,7 +9,7 @@ import { PATIENT } from "./harness.ts";
 
 const PAGE = `<!doctype html><html lang="en"><title>A page</title><main><h1>A page</h1></main></html>`;
 
-test("a tab of the harness notices each kind of fault, and a sound page has none", async () => {
+test("a Tab detects each kind of fault, and reports none for a correct page", async () => {
   const policy = "default-src 'none'; connect-src http://localhost:*; require-trusted-types-for 'script'";
   await using server = createServer((_request, response) => {
     response.writeHead(200, { "content-type": "text/html", "content-security-policy": policy }).end(PAGE);

@@ -17,21 +17,21 @@ import {
 } from "../../../support/process.ts";
 import { type HostOptions, SimulatedHosts } from "./simulated-hosts.ts";
 
-/** For `eventually()`, on a machine that is ten times too slow. */
+/** Options for `eventually()` that allow for a machine that is ten times slower than usual. */
 export const PATIENT = { timeoutMs: 90_000, intervalMs: 50 } as const;
 
 export interface HarnessAgent extends BaseAgent {
   readonly ip: string;
-  /** The folder of its file sink: TOPIC.log for each topic. */
+  /** The folder of its file sink, with one TOPIC.log per topic. */
   readonly delivered: string;
 }
 
-/** A store and `logctl console`, as processes, and the agents that a test adds. All end with it, the last one first. */
+/** A store, `logctl console` and the agents that a test adds, as processes. Disposal stops them in reverse order. */
 export class Harness implements AsyncDisposable {
   readonly prefix = "/logagent";
   readonly store: HarnessStore;
   readonly client: StoreClient;
-  /** Of the console, without a slash at its end. */
+  /** The console's URL, without a trailing slash. */
   readonly url: string;
   readonly #stack = new AsyncDisposableStack();
   #console: RunningProcess | undefined;
@@ -43,7 +43,7 @@ export class Harness implements AsyncDisposable {
     this.#stack.defer(() => this.stopConsole());
   }
 
-  /** `store`: starts another one than ours, such as `STORES.etcd`. */
+  /** `store` starts a different store, such as `STORES.etcd`. */
   static async start({
     store = startLogstore,
   }: {
@@ -60,7 +60,7 @@ export class Harness implements AsyncDisposable {
     return harness;
   }
 
-  /** On the same address each time. Resolves when it answers. */
+  /** Starts or restarts the console on the same address. Resolves when it responds. */
   async startConsole(more: readonly string[] = []): Promise<RunningProcess> {
     await this.stopConsole();
     const args = ["--endpoints", this.store.endpoint, "console", "--listen", this.url, ...more];
@@ -73,7 +73,7 @@ export class Harness implements AsyncDisposable {
     await this.#console?.stop();
   }
 
-  /** A real agent, in a process. `more`: further sections of its file. */
+  /** Starts a real agent process. `more` adds sections to its config file. */
   async startAgent(ip: string, more: Readonly<Record<string, unknown>> = {}): Promise<HarnessAgent> {
     const delivered = path.join(temporaryFolder("delivered"), "out");
     const sink = { type: "file", path: delivered };
@@ -81,19 +81,19 @@ export class Harness implements AsyncDisposable {
     return { ...this.#stack.use(agent), ip, delivered };
   }
 
-  /** It ends with the harness, before the store does. */
+  /** Disposes `thing` with the harness, before the store stops. */
   use<Thing extends AsyncDisposable>(thing: Thing): Thing {
     return this.#stack.use(thing);
   }
 
-  /** So many hosts that cost no process. Put their lists first, or they start without any. */
+  /** Adds simulated hosts. Put their lists first, or they start without any. */
   async simulate(count: number, options: HostOptions = {}): Promise<SimulatedHosts> {
     const hosts = this.#stack.use(await SimulatedHosts.open(this));
     await hosts.add(count, options);
     return hosts;
   }
 
-  /** `name` is without the prefix, such as `groups/all/collect_config`. What is no text is written as JSON. Returns the revision. */
+  /** `name` omits the prefix, as in `groups/all/collect_config`. Non-strings are written as JSON. Returns the revision. */
   async put(name: string, value: unknown): Promise<number> {
     const text = typeof value === "string" ? value : JSON.stringify(value);
     const signal = AbortSignal.timeout(PATIENT.timeoutMs);

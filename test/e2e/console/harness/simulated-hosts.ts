@@ -8,37 +8,38 @@ import { appliedConfig } from "../../../../logagent/control/config/remote-config
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { statusOf } from "../../../unit/ctl/fleet/status-fixture.ts";
 
-/** A store takes 128 operations in one transaction. */
+/** A transaction may have at most 128 operations. */
 const WRITES_AT_ONCE = 100;
 const NETWORK_HOSTS = 250;
 const LINE_BYTES = 120;
 
-/** What a test says of a host's status. Of `totals` it names only what differs. */
+/** A patch to a host's status. `totals` is merged rather than replaced. */
 export type StatusChange = Partial<Omit<AgentStatus, "totals" | "config">> & {
   readonly totals?: Partial<AgentStatus["totals"]>;
 };
 
 export interface HostOptions {
-  /** What the host with this number, from 0, tells from its start. */
+  /** The initial status of the host with this zero-based number. */
   readonly status?: (number: number) => StatusChange;
-  /** Why a host refuses the text of these lists. Undefined: it takes them, if the schema does. */
+  /** Returns the reason to reject these lists, or undefined to accept them if they are valid. */
   readonly refuses?: (lists: string, ip: string) => string | undefined;
-  /** What a host tells while it runs the text of these lists. */
+  /** A status patch that applies while the host runs these lists. */
   readonly whileRunning?: (lists: string, ip: string) => StatusChange | undefined;
 }
 
 interface Host extends HostOptions {
   readonly ip: string;
-  /** As it is without `whileRunning`. */
+  /** The status without the `whileRunning` patch. */
   own: AgentStatus;
-  /** Of the lists that it has looked at last. */
+  /** Digest of the last lists that it processed. */
   seenDigest?: string;
   running: string;
 }
 
 /**
- * Hosts that are only their statuses: all share one client and one watch. Each takes or refuses its lists by the agent's own rules, staged
- * ones too, so that a rollout moves. They read no file, answer no question, and write only when their lists change or the test says so.
+ * Hosts that exist only as status keys, and share one client and one watch. Each accepts or rejects its lists,
+ * including staged ones, with the real agent's logic, so rollouts make progress. They read no files and respond to no
+ * queries. They write only when their lists change or the test updates them.
  */
 export class SimulatedHosts implements AsyncDisposable {
   readonly #store: { readonly client: StoreClient; readonly prefix: string; readonly signal: AbortSignal };
@@ -46,7 +47,7 @@ export class SimulatedHosts implements AsyncDisposable {
   readonly #live: LiveKeys;
   readonly #hosts = new Map<string, Host>();
   #added = 0;
-  /** One write after the other, so that no older status overtakes a newer one. */
+  /** Serializes writes, so that an older status never overwrites a newer one. */
   #writes: Promise<void> = Promise.resolve();
   #failure: { readonly error: unknown } | undefined;
 
@@ -79,7 +80,7 @@ export class SimulatedHosts implements AsyncDisposable {
     );
   }
 
-  /** Of those that live: 10.0.0.1, 10.0.0.2 … Nothing is ever sent to these addresses. */
+  /** The online hosts: 10.0.0.1, 10.0.0.2 and so on. Nothing is ever sent to these addresses. */
   get ips(): readonly string[] {
     return [...this.#hosts.keys()];
   }
@@ -94,7 +95,7 @@ export class SimulatedHosts implements AsyncDisposable {
     });
   }
 
-  /** These hosts write their statuses anew, with this change, which stays. */
+  /** Applies a lasting change to these hosts' statuses, and rewrites them. */
   tell(ips: string | readonly string[], change: StatusChange = {}): Promise<void> {
     return this.#inTurn(() => {
       const hosts = [ips].flat().map((ip) => this.#host(ip));
@@ -103,7 +104,7 @@ export class SimulatedHosts implements AsyncDisposable {
     });
   }
 
-  /** Its status goes, as at the end of its lease. The store knows of it afterwards only if it has a list or groups of its own there. */
+  /** Deletes the host's status, as a lease expiry would. Only its own list or groups key, if any, remains. */
   kill(ip: string): Promise<void> {
     return this.#inTurn(async () => {
       this.#hosts.delete(this.#host(ip).ip);
@@ -112,7 +113,7 @@ export class SimulatedHosts implements AsyncDisposable {
     });
   }
 
-  /** Throws if the hosts could not follow their lists. */
+  /** Throws if a background status write has failed. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort(new Error("the simulated hosts have ended"));
     await this.#live[Symbol.asyncDispose]();
@@ -132,7 +133,7 @@ export class SimulatedHosts implements AsyncDisposable {
     return done;
   }
 
-  /** True if its lists are new to it. */
+  /** Processes the host's lists. Returns true if they changed. */
   #follow(host: Host): boolean {
     const lists = assignedLists({ ip: host.ip, status: host.own }, this.#live.current);
     if (lists.digest === host.seenDigest) return false;

@@ -9,10 +9,10 @@ import { Browser } from "../harness/browser.ts";
 import { Harness, PATIENT } from "../harness/harness.ts";
 import { HOSTS, orderLine, Shop, TYPO } from "./shop.ts";
 
-/** `RENEW_SCREENSHOT=1 node test/run.ts test/e2e/console/operator` sets it. Only then does the test write into the clone. */
+/** Set by `RENEW_SCREENSHOT=1 node test/run.ts test/e2e/console/operator`. Only then is docs/console.png updated. */
 const RENEWS_PICTURE = process.env.RENEW_SCREENSHOT === "1";
 const PICTURE = path.resolve(import.meta.dirname, "../../../../docs/console.png");
-/** So long the shop works before that picture, so that its charts have something to show. */
+/** Traffic to generate before that screenshot, so that its charts have data. */
 const BUSINESS = { turns: 45, turnMs: 2_000, orders: 800 } as const;
 const SCREEN = { viewport: { width: 1280, height: 630 }, deviceScaleFactor: RENEWS_PICTURE ? 1.5 : 1 };
 
@@ -25,7 +25,7 @@ test("a new operator finds out why a host is behind, fixes its list, and sees it
   await using tab = await browser.open(harness.url, SCREEN);
   const { page } = tab;
 
-  // The operator types no address after the first one, and follows only what the page says.
+  // After the first URL, the operator only follows what the page shows.
   const worst = page.getByRole("row").nth(1);
   await worst
     .filter({ hasText: HOSTS.behind })

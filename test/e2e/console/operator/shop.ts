@@ -6,14 +6,14 @@ import { binOf, startProcess, temporaryFolder } from "../../../support/process.t
 import { type Harness, PATIENT } from "../harness/harness.ts";
 import type { SimulatedHosts } from "../harness/simulated-hosts.ts";
 
-/** No broker has this topic. */
+/** A topic that does not exist. */
 export const TYPO = "ordres";
-/** The real agents. The list of the first one has the typo. */
+/** The real agents. The first one's list has the typo. */
 export const HOSTS = { behind: "10.0.1.7", well: "10.0.1.8" } as const;
 const LOG = "/var/log/shop/orders.log";
 const OTHER_HOSTS = 46;
 const GROUPS = ["web", "web", "api"] as const;
-/** Its log is not there yet. That is less grave, and must not draw the eye first. */
+/** Its log does not exist yet. That is less severe, and must not be listed first. */
 const QUIET_HOST = "10.0.0.21";
 const WITHOUT_FILE = {
   path: "/var/log/api/*.log",
@@ -23,12 +23,12 @@ const WITHOUT_FILE = {
   problems: [],
 };
 
-/** A small shop: two servers with real agents that ship its orders to Kafka, among simulated ones. */
+/** A small shop: two real agents that ship order logs to Kafka, among simulated hosts. */
 export class Shop {
   readonly topic: string;
   readonly #logs: ReadonlyMap<string, string>;
   readonly #others: SimulatedHosts;
-  /** In the log of each real host. */
+  /** Number of lines in each real host's log. */
   lines = 0;
 
   private constructor(topic: string, logs: ReadonlyMap<string, string>, others: SimulatedHosts) {
@@ -59,7 +59,7 @@ export class Shop {
     return shop;
   }
 
-  /** Each real host logs so many more. */
+  /** Appends `count` lines to each real host's log. */
   takeOrders(count: number): void {
     const numbers = Array.from({ length: count }, (_, i) => this.lines + i + 1);
     for (const [ip, file] of this.#logs)
@@ -67,7 +67,7 @@ export class Shop {
     this.lines += count;
   }
 
-  /** Their rates rise and fall with `turn`. */
+  /** Updates the simulated hosts' rates, which vary with `turn`. */
   async othersReport(turn: number): Promise<void> {
     for (const [i, ip] of this.#others.ips.entries()) {
       const linesPerSecond =
@@ -80,8 +80,8 @@ export class Shop {
 }
 
 /**
- * A real agent in namespaces where it has a host name and a /var/log of its own. So the README's picture shows nothing of the machine
- * that made it. Returns where {@link LOG} is outside of them.
+ * Starts a real agent in namespaces with its own host name and /var/log, so that the README's screenshot shows nothing
+ * from this machine. Returns the path of {@link LOG} outside the namespaces.
  */
 async function startServer(
   harness: Harness,

@@ -7,13 +7,13 @@ const METRICS_TIMEOUT_MS = 5_000;
 
 export interface AgentOptions {
   readonly program: string;
-  /** It gets the agent's file, its data folder, and a log for each life. */
+  /** Holds the config file, the data folder, and one log per incarnation. */
   readonly folder: string;
-  /** The agent's file, without `dataDir` and `http`. */
+  /** The agent's config, without `dataDir` and `http`. */
   readonly config: Readonly<Record<string, unknown>>;
 }
 
-/** An agent with a data folder and a port of its own, through all its lives. */
+/** An agent with its own data folder and HTTP port, across restarts. */
 export class Agent implements AsyncDisposable {
   readonly dataDir: string;
   readonly #options: AgentOptions;
@@ -21,7 +21,7 @@ export class Agent implements AsyncDisposable {
   readonly #configFile: string;
   readonly #lives: RunningProcess[] = [];
   #isRunning = false;
-  /** Lives that have ended although nobody ended them. */
+  /** Descriptions of unexpected exits. */
   readonly crashes: string[] = [];
 
   private constructor(options: AgentOptions, http: string) {
@@ -31,7 +31,7 @@ export class Agent implements AsyncDisposable {
     this.dataDir = path.join(options.folder, "data");
   }
 
-  /** It does not run yet. */
+  /** Writes the config, but does not start the agent. */
   static async prepare(options: AgentOptions): Promise<Agent> {
     const agent = new Agent(options, `127.0.0.1:${await freePort()}`);
     const config = { ...options.config, dataDir: agent.dataDir, http: agent.#http };
@@ -49,7 +49,7 @@ export class Agent implements AsyncDisposable {
     return life.pid;
   }
 
-  /** The logs of all its lives. */
+  /** The logs of all incarnations. */
   output(): string {
     return this.#lives.map((life) => life.output()).join("");
   }
@@ -71,20 +71,20 @@ export class Agent implements AsyncDisposable {
     await this.#lives.at(-1)?.kill();
   }
 
-  /** SIGTERM. Returns what is wrong with its end. */
+  /** Sends SIGTERM. Returns a violation unless the agent exits with 0. */
   async stop(): Promise<string[]> {
     this.#isRunning = false;
     const exit = await this.#lives.at(-1)?.stop();
     return exit?.code === 0 ? [] : [`the agent ended with ${JSON.stringify(exit)} at SIGTERM`];
   }
 
-  /** Returns what `logagent audit` says, if it does not add up. */
+  /** Returns a violation if `logagent audit` fails. */
   async audit(): Promise<string[]> {
     const { code, stdout, stderr } = await run(process.execPath, this.#command("audit"));
     return code === 0 ? [] : [`logagent audit ended with ${code}: ${stdout}${stderr}`];
   }
 
-  /** The sum of a metric's samples in this life. Undefined: the agent does not answer. */
+  /** The sum of a metric's samples in this incarnation, or undefined if the agent does not respond. */
   async metric(name: string): Promise<number | undefined> {
     const signal = AbortSignal.timeout(METRICS_TIMEOUT_MS);
     const text = await fetch(`http://${this.#http}/metrics`, { signal })
@@ -96,9 +96,9 @@ export class Agent implements AsyncDisposable {
       .reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" "))), 0);
   }
 
-  /** The text of its checkpoints. Undefined: they know no file. */
+  /** The checkpoint file's contents, or undefined if it lists no file. */
   checkpoints(): string | undefined {
-    // The first name is missing for a moment in each write.
+    // The first file is briefly missing during each write.
     for (const name of ["checkpoints", "checkpoints.previous"]) {
       try {
         const text = readFileSync(path.join(this.dataDir, "checkpoints", name), "utf8");
@@ -110,13 +110,13 @@ export class Agent implements AsyncDisposable {
     return undefined;
   }
 
-  /** The agent must stand still. The copy names no owner, as on another machine. */
+  /** The agent must be paused. The copy omits the owner file, as if it were on another machine. */
   copyFolder(to: string): void {
     if (!existsSync(this.dataDir)) return;
     cpSync(this.dataDir, to, { recursive: true, filter: (file) => path.basename(file) !== "owner.json" });
   }
 
-  /** Removes the data folder, and puts a copy in its place if one is named. */
+  /** Deletes the data folder, and optionally replaces it with a copy. */
   replaceFolder(copy?: string): void {
     rmSync(this.dataDir, { recursive: true, force: true });
     if (copy !== undefined) cpSync(copy, this.dataDir, { recursive: true });

@@ -8,13 +8,13 @@ const BYTES_PER_SECOND = 100_000;
 const moment = { afterMs: 300, isEarly: false };
 const calm = { rotateAfterMs: [2_500], cuts: [], killBrokerAfterMs: undefined, transactionTimeoutMs: 60_000 };
 
-/** `rounds.ts` plays hundreds by seed. Here each fault comes once. */
+/** Each fault occurs once here. `rounds.ts` runs hundreds of seeded rounds. */
 const PLANS: readonly Plan[] = [
   {
     ...calm,
     seed: 1,
     mode: "create, compress",
-    // The second life writes newer checkpoints than the stale folder has.
+    // The second incarnation writes newer checkpoints than the stale folder has.
     agentFaults: [
       { kind: "lost folder", ...moment },
       { kind: "stale folder", ...moment },
@@ -33,7 +33,7 @@ const PLANS: readonly Plan[] = [
   },
 ];
 
-test("a read_committed consumer sees each line once and in order, through kills, a cut, lost and stale folders and a zombie", async (t) => {
+test("a read_committed consumer sees each line once and in order, despite kills, a network cut, lost and stale folders and a zombie", async (t) => {
   await using fixture = await startFixture({ wires: PLANS.length, transactionVersion: 2 });
   const options = { fixture, delivery: "exactly-once", bytesPerSecond: BYTES_PER_SECOND } as const;
   const rounds = await Promise.all(

@@ -10,20 +10,20 @@ import { SharedBroker } from "./shared-broker.ts";
 
 const HOST = "127.0.0.1";
 
-/** What the rounds share: a broker that is ours to kill, a store and a consumer. */
+/** Shared by all rounds: a dedicated broker that may be killed, a store and a consumer. */
 export interface Fixture extends AsyncDisposable {
   readonly broker: SharedBroker;
-  /** Each leads to a listener of its own, which advertises the wire. So the network of one round is cut alone. */
+  /** Each proxy fronts its own listener, which advertises it. So one round's network can be cut in isolation. */
   readonly wires: readonly TcpProxy[];
   readonly consumer: JavaConsumer;
   readonly storeEndpoint: string;
   readonly store: StoreClient;
-  /** The agent of the package. It starts in half of the time that the source takes. */
+  /** The bundled agent, which starts twice as fast as the source. */
   readonly agentProgram: string;
 }
 
 export async function startFixture(options: {
-  /** How many rounds are played at once. */
+  /** One for each concurrent round. */
   readonly wires: number;
   /** The cluster's `transaction.version`. 2 is KIP-890. */
   readonly transactionVersion: 1 | 2;
@@ -75,7 +75,7 @@ function brokerSettings(
     "advertised.listeners": [direct, ...advertised].join(),
     "listener.security.protocol.map": names.map((name) => `${name}:PLAINTEXT`).join(),
     "num.network.threads": "1",
-    // A transaction that has timed out is aborted while its round lasts.
+    // Abort timed-out transactions quickly, before their round ends.
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "250",
   };
 }

@@ -6,28 +6,28 @@ import { Agent, type AgentOptions } from "./agent.ts";
 import type { AgentFault, Cut } from "./plan.ts";
 import { whileStopped } from "./stopped.ts";
 
-/** A fault waits so long for an agent that ships. Then it happens all the same. */
+/** How long a fault waits for the agent to ship. After that it is injected anyway. */
 const FAULT_WAIT_MS = 120_000;
 const POLL_MS = 250;
-/** So long a zombie and its successor run side by side, at least. */
+/** Minimum time for which a zombie and its successor run concurrently. */
 const SIDE_BY_SIDE_MS = 1_500;
 
-/** A fault counts only where it has met something. */
+/** Counters of effective faults. Each is incremented only under the condition noted. */
 export const NO_FAULTS = {
   agentKills: 0,
-  /** The agent had lines acknowledged in that life. */
+  /** The killed incarnation had acknowledged lines. */
   killsWhileShipping: 0,
-  /** The wire had a connection. */
+  /** The proxy had a connection. */
   networkCuts: 0,
-  /** The folder had checkpoints of files. */
+  /** The folder had file checkpoints. */
   lostFolders: 0,
-  /** The checkpoints that came back were not the newest. */
+  /** The restored checkpoints were not the newest. */
   staleFolders: 0,
-  /** The zombie had shipped, and so had its successor when the zombie woke. */
+  /** The zombie had shipped, and so had its successor by the time the zombie resumed. */
   zombies: 0,
 };
 
-/** The agents of one identity and their network, and the faults that happen to them. */
+/** Injects faults into the agents that share one identity, and into their network. */
 export class Harness implements AsyncDisposable {
   readonly faults = { ...NO_FAULTS };
   readonly agents: Agent[] = [];
@@ -43,7 +43,7 @@ export class Harness implements AsyncDisposable {
     this.#backup = path.join(options.folder, "backup");
   }
 
-  /** The agent that the next fault hits. */
+  /** The target of the next fault. */
   get current(): Agent {
     if (this.#current === undefined) throw new Error("The harness has not begun");
     return this.#current;
@@ -54,7 +54,7 @@ export class Harness implements AsyncDisposable {
     await this.#current.start();
   }
 
-  /** A stale folder is the one of this moment. */
+  /** Copies the data folder, for later use by the "stale folder" fault. */
   backUp(): Promise<void> {
     const agent = this.current;
     return whileStopped(agent.pid, async () => {
@@ -63,7 +63,7 @@ export class Harness implements AsyncDisposable {
     });
   }
 
-  /** Writes to `events.log`, with the time as the agents' logs have it. */
+  /** Appends to `events.log`, with a timestamp that can be matched to the agents' logs. */
   note(event: string): void {
     appendFileSync(path.join(this.#options.folder, "events.log"), `${new Date().toISOString()} ${event}\n`);
   }
@@ -74,7 +74,7 @@ export class Harness implements AsyncDisposable {
     await sleep(fault.afterMs);
     if (!agent.isRunning) return;
     if (fault.kind === "zombie") return this.#wakeZombie(agent, fault);
-    // A folder is worth losing when it has checkpoints, and the backup is stale when they are newer.
+    // Wait for new checkpoints, so that a lost folder matters and the backup is really stale.
     const hasMovedOn = () => ![undefined, this.#backedUp].includes(agent.checkpoints());
     if (fault.kind !== "kill" && !fault.isEarly) await until(agent, hasMovedOn);
     await this.#kill(agent);
@@ -100,7 +100,7 @@ export class Harness implements AsyncDisposable {
     else wire.isMute = true;
     await sleep(forMs);
     if (wire.accepted > closedBefore) this.faults.networkCuts += 1;
-    // A connection that has lost bytes cannot go on.
+    // A connection that has lost bytes cannot continue.
     if (kind === "mute") wire.cut();
     wire.isMute = false;
     wire.heal();
@@ -150,7 +150,7 @@ function untilShipping(agent: Agent): Promise<boolean> {
   return until(agent, () => hasShipped(agent));
 }
 
-/** False: it did not come to that in the time that a fault waits. */
+/** Returns false if the agent exits or FAULT_WAIT_MS passes first. */
 async function until(agent: Agent, isSo: () => boolean | Promise<boolean>): Promise<boolean> {
   const endMs = performance.now() + FAULT_WAIT_MS;
   while (!(await isSo())) {

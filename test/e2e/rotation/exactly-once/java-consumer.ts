@@ -10,7 +10,7 @@ const ERROR_CHARACTERS_MAX = 4_000;
 
 export interface CommittedRecord {
   readonly partition: number;
-  /** The header `path`. */
+  /** The `path` header. */
   readonly path: string;
   readonly text: string;
 }
@@ -20,7 +20,7 @@ export interface Outcomes {
   aborts: number;
 }
 
-/** Kafka's own consumer, which shares no code with the agent. It answers one question after another. */
+/** Kafka's Java consumer, which shares no code with the agent. It handles one request at a time. */
 export class JavaConsumer implements AsyncDisposable {
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #closed: Promise<unknown>;
@@ -33,14 +33,14 @@ export class JavaConsumer implements AsyncDisposable {
     this.#child = child;
     this.#closed = once(child, "close");
     this.#lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-    // The next question tells that it has ended, and why.
+    // The next request reports the exit and its cause.
     child.stdin.on("error", () => undefined);
     child.stderr.on("data", (chunk) => {
       this.#errors = `${this.#errors}${chunk}`.slice(-ERROR_CHARACTERS_MAX);
     });
   }
 
-  /** It ends with its input, so it does not outlive this process. */
+  /** The JVM exits when its stdin closes, so it cannot outlive this process. */
   static async start(broker: string): Promise<JavaConsumer> {
     const part = await ensureKafka();
     if (part.kind !== "jars") throw new Error("Kafka's consumer cannot be run: install Java 17 and Maven");
@@ -50,7 +50,7 @@ export class JavaConsumer implements AsyncDisposable {
     return new JavaConsumer(child);
   }
 
-  /** What `read_committed` shows of a topic since the last call. */
+  /** The topic's new `read_committed` records since the last call. */
   async committed(topic: string): Promise<CommittedRecord[]> {
     return (await this.#ask(`committed ${topic}`)).map((line) => {
       const [partition, file = "", ...text] = line.split("\t");
@@ -58,7 +58,7 @@ export class JavaConsumer implements AsyncDisposable {
     });
   }
 
-  /** How many records `read_uncommitted` shows of a topic since the last call. */
+  /** The number of new `read_uncommitted` records since the last call. */
   async countAll(topic: string): Promise<number> {
     return Number(await this.#ask(`all ${topic}`));
   }
@@ -67,7 +67,7 @@ export class JavaConsumer implements AsyncDisposable {
     return Number(await this.#ask(`open ${topic}`)) > 0;
   }
 
-  /** What the coordinator's own log says of the transactions with this id. */
+  /** Counts this ID's commits and aborts in the coordinator's transaction log. */
   async outcomes(transactionalId: string): Promise<Outcomes> {
     for (const line of await this.#ask("outcomes")) {
       const [outcome, id = ""] = line.split("\t");

@@ -5,19 +5,19 @@ import { piecesOf } from "../pieces.ts";
 const EXAMPLES_MAX = 3;
 const CHARACTERS_SHOWN = 24;
 
-/** Each number counts records. A `foreign` one has a text that nobody wrote. */
+/** Delivery errors, as numbers of records. A `foreign` record has a text that was never written. */
 export type Flaws = Record<"missing" | "twice" | "outOfOrder" | "foreign", number>;
 
-/** The records that a log's files hold, in their order. A rotation in the middle of a line makes two records of it. */
+/** The records expected from a log's files, in order. A rotation in the middle of a line splits it into two. */
 export function recordsOf({ name, contents }: LogJournal): string[] {
   const { text, starts } = streamOf(name, contents.at(-1)?.to ?? 0);
   return piecesOf(contents, starts).map(({ from, to }) => text.slice(from, to).replace(/\n$/, ""));
 }
 
-/** Holds what a consumer reads of one log against what was written. It looks at nothing but the texts. */
+/** Checks the consumed records of one log against what was written, using only their texts. */
 export class LogCount {
   readonly written: number;
-  /** The places of a text that have not arrived yet. Short parts of lines can have the same text. */
+  /** For each text, the positions that have not arrived yet. Short line fragments can have equal texts. */
   readonly #awaited = new Map<string, number[]>();
   readonly #highestByPartition = new Map<number, number>();
   readonly #flawed = { twice: [] as string[], outOfOrder: [] as string[], foreign: [] as string[] };
@@ -30,7 +30,7 @@ export class LogCount {
       this.#awaited.set(text, [...(this.#awaited.get(text) ?? []), place]);
   }
 
-  /** The records of a partition must be added in the order of their offsets. */
+  /** Each partition's records must be added in offset order. */
   add({ partition, text }: { readonly partition: number; readonly text: string }): void {
     const places = this.#awaited.get(text);
     const place = places?.shift();
@@ -53,7 +53,7 @@ export class LogCount {
     };
   }
 
-  /** A sentence for each kind of flaw that there is. */
+  /** One message for each kind of error that occurred. */
   describe(): string[] {
     const missing = [...this.#awaited].flatMap(([text, places]) => places.map(() => text));
     const show = (texts: string[]) => JSON.stringify(texts.map((text) => text.slice(0, CHARACTERS_SHOWN)));

@@ -1,51 +1,51 @@
 import { seededRandom } from "../../../../base/random.ts";
 import { MODE_NAMES, MODES, type Mode, type ModeName } from "../modes.ts";
 
-/** All that happens in a round, as data. */
+/** The fault schedule of a round. */
 export interface Plan {
   readonly seed: number;
   readonly mode: ModeName;
-  /** The pauses between rotations. They repeat for as long as the faults last. */
+  /** Pauses between rotations, repeated until the faults are over. */
   readonly rotateAfterMs: readonly number[];
-  /** One after another. */
+  /** Injected sequentially. */
   readonly agentFaults: readonly AgentFault[];
-  /** One after another, and beside those of the agent. */
+  /** Injected sequentially, in parallel with the agent faults. */
   readonly cuts: readonly Cut[];
-  /** The kill also hits the other rounds on that broker. */
+  /** The kill also affects the other rounds on that broker. */
   readonly killBrokerAfterMs: number | undefined;
   readonly transactionTimeoutMs: number;
 }
 
 export type AgentFault = {
-  /** It counts from the agent's first acknowledged line, unless the fault is early. */
+  /** Measured from the agent's first acknowledged line, unless the fault is early. */
   readonly afterMs: number;
-  /** It may hit an agent that has not read its positions yet. */
+  /** Do not wait for shipping, so the fault may hit before the agent has read its positions. */
   readonly isEarly: boolean;
 } & (
   | { readonly kind: "kill" | "lost folder" | "stale folder" }
   | {
       readonly kind: "zombie";
       readonly successorHas: "no folder" | "a copy";
-      /** Who is killed after both have run side by side. */
+      /** Which agent is killed after both have run concurrently. */
       readonly dies: "zombie" | "successor" | "nobody";
     }
 );
 
 export interface Cut {
-  /** Connections break, or stand still and go on later, or lose the broker's answers. */
+  /** Connections are reset, stall and later resume, or drop the broker's responses. */
   readonly kind: "break" | "hang" | "mute";
   readonly afterMs: number;
   readonly forMs: number;
 }
 
-/** In these modes every byte stays in some file, so every line has to arrive. */
+/** In these modes every byte stays in some file, so every line must arrive. */
 const KEEPING_MODES = MODE_NAMES.filter((name) => {
   const mode: Mode = MODES[name];
   return mode.takes !== "files" && mode.unseenMs === undefined;
 });
-/** Each kill hits about a dozen rounds. */
+/** Low, because each kill affects about a dozen rounds. */
 const BROKER_KILL_SHARE = 0.04;
-/** The short one is over before a long cut is. */
+/** The short timeout expires during a long network cut. */
 const TRANSACTION_TIMEOUTS_MS = [2_000, 60_000, 60_000];
 
 export function planOf(seed: number): Plan {
@@ -64,9 +64,9 @@ export function planOf(seed: number): Plan {
   return {
     seed,
     mode: KEEPING_MODES[seed % KEEPING_MODES.length] as ModeName,
-    // With `dateext` the names go by the second.
+    // At least one second, because `dateext` names have that resolution.
     rotateAfterMs: Array.from({ length: 8 }, () => between(1_000, 4_000)),
-    // A zombie takes long to succeed its successor, so no fault waits for that.
+    // A zombie is slow to take over from a killed successor, so that fault comes last.
     agentFaults: agentFaults.toSpliced(dies === "successor" ? 2 : between(0, 2), 0, third),
     cuts: Array.from({ length: between(0, 2) }, () => ({
       kind: pick(["break", "hang", "mute"] as const),

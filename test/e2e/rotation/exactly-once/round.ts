@@ -17,13 +17,13 @@ import { LogCount, recordsOf } from "./log-count.ts";
 import type { Plan } from "./plan.ts";
 import { whileStopped } from "./stopped.ts";
 
-/** What has not come when nothing has come for so long does not come. A zombie waits for 45 s before it takes over. */
+/** Give up when nothing has arrived for this long. A zombie waits 45 s before it takes over. */
 const STILL_MS_MAX = 90_000;
 const START = { timeoutMs: 240_000, intervalMs: 500 };
 const POLL_MS = 500;
-/** The logs are rotated less often than `rotate 30` keeps files. */
+/** Below `rotate 30`, so that no file is deleted. */
 const ROTATIONS_MAX = 25;
-/** The shortest lease. A zombie takes over when its successor's is over. */
+/** The minimum TTL. A zombie takes over when its successor's lease expires. */
 const LEASE_SECONDS = 15;
 
 export interface RoundOptions {
@@ -32,7 +32,7 @@ export interface RoundOptions {
   readonly plan: Plan;
   readonly delivery: "exactly-once" | "at-least-once";
   readonly bytesPerSecond: number;
-  /** A round that breaks a promise leaves its files in the folder `<keepIn>.seed-N`. */
+  /** A failed round saves its files in the folder `<keepIn>.seed-N`. */
   readonly keepIn?: string | undefined;
 }
 
@@ -41,10 +41,10 @@ export interface RoundResult {
   readonly violations: readonly string[];
 }
 
-/** A program writes, logrotate rotates, and the plan's faults happen. Then each line must be in the topic once and in order. */
+/** Writes and rotates logs while the plan's faults are injected. Each line must then be in the topic once, in order. */
 export async function runRound(options: RoundOptions): Promise<RoundResult> {
   const { fixture, plan, keepIn } = options;
-  // It is the identity, the topic and the transactional id.
+  // Used as the agent's identity, the topic and the transactional ID.
   const name = uniqueTopic(`round-${plan.seed}`);
   const folder = temporaryFolder("round");
   const logs = path.join(folder, "logs");
@@ -53,7 +53,7 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
   await using writer = await startWriter(logs, options.bytesPerSecond);
   const rotate = await rotationOf(MODES[plan.mode], { logs, writer });
   const records: CommittedRecord[] = [];
-  // An agent that loses its folder before its first commit is a new one, and leaves the files that were rotated before it came.
+  // Wait for the first commit. An agent that loses its folder earlier counts as new, and skips rotated files.
   await eventually(async () => {
     records.push(...(await fixture.consumer.committed(name)));
     assert.equal(new Set(records.map(logOf)).size, 2, `no line of both logs: ${harness.current.output()}`);
@@ -104,11 +104,11 @@ async function rotationOf(
   { logs, writer }: { readonly logs: string; readonly writer: Writer },
 ): Promise<() => Promise<void>> {
   const rotate = await prepareLogrotate({ mode, logs, writerPid: writer.pid, reopened: writer.reopened });
-  // `copytruncate` itself loses what is written between the copy and the truncation.
+  // Pause the writer, because `copytruncate` loses what is written between the copy and the truncation.
   return mode.takes === "contents" ? () => whileStopped(writer.pid, rotate) : rotate;
 }
 
-/** The agent, the network and the broker have their faults at the same time. Returns the number of rotations. */
+/** Injects the agent, network and broker faults concurrently. Returns the number of rotations. */
 async function trouble(
   { plan, fixture }: RoundOptions,
   { harness, rotate }: { readonly harness: Harness; readonly rotate: () => Promise<void> },
@@ -150,7 +150,7 @@ async function judge(
     read += records.length;
     if (records.length > 0) arrivedAtMs = performance.now();
   };
-  // An agent that is behind although nothing is missing is about to repeat lines.
+  // An agent that is behind although nothing is missing is about to send duplicates.
   const isDone = async () =>
     total(({ flaws }) => flaws.missing) === 0 && (await caughtUp(harness)) !== undefined;
   take(round.records);
@@ -162,10 +162,10 @@ async function judge(
   const violations = shipper === undefined ? ["no agent has caught up"] : [];
   const running = harness.agents.filter((agent) => agent.isRunning);
   violations.push(...(await Promise.all(running.map((agent) => agent.stop()))).flat());
-  // The checkpoints of a fenced agent are stale, so they need not add up.
+  // Audit only the agent that shipped last, because a fenced agent's checkpoints are stale.
   violations.push(...((await shipper?.audit()) ?? []));
   violations.push(...harness.agents.flatMap((agent) => agent.crashes));
-  // An open transaction would hide all that follows it.
+  // An open transaction would hide all later records.
   await eventually(async () => assert.ok(!(await consumer.hasOpenTransaction(name))), START);
   take(await consumer.committed(name));
   for (const [log, count] of counts)
@@ -183,7 +183,7 @@ async function judge(
   return { figures, violations };
 }
 
-/** The agent that has looked at the files, and has nothing left to ship. */
+/** Returns an agent that has opened its files and has nothing left to ship. */
 async function caughtUp({ agents }: Harness): Promise<Agent | undefined> {
   for (const agent of agents.filter(({ isRunning }) => isRunning)) {
     const hasLooked = ((await agent.metric("logagent_open_files")) ?? 0) > 0;

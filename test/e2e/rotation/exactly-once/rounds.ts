@@ -4,7 +4,7 @@ import { startFixture } from "./fixture.ts";
 import { type Plan, planOf } from "./plan.ts";
 import { type RoundResult, runRound } from "./round.ts";
 
-/** Plays rounds until the state file has as many as are asked for. README.md tells the options. Ends with 1 when a round broke a promise. */
+/** Runs seeded rounds until the state file has `--rounds` of them. Exits with 1 if any failed. See README.md. */
 interface State {
   rounds: number;
   nextSeed: number;
@@ -14,7 +14,7 @@ interface State {
   failed: { seed: number; mode: string; violations: readonly string[] }[];
 }
 
-/** So many rounds share a broker. A broker that was killed reads all its partitions when it starts. */
+/** Rounds per broker. Limited, because a killed broker recovers all its partitions on startup. */
 const ROUNDS_OF_A_BROKER = 100;
 
 const { values } = parseArgs({
@@ -50,7 +50,7 @@ console.table(state.totals);
 for (const { seed, mode, violations } of state.failed) console.log(`seed ${seed}, ${mode}: ${violations[0]}`);
 if (state.failed.length > 0) process.exitCode = 1;
 
-/** Each wire has one round after another. */
+/** Runs one sequence of rounds per proxy. */
 async function playOnOneBroker(transactionVersion: 1 | 2): Promise<void> {
   await using fixture = await startFixture({ wires: together, transactionVersion });
   const last = begun + ROUNDS_OF_A_BROKER;

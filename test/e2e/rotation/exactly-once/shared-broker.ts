@@ -1,10 +1,10 @@
 import type { KafkaServer } from "../../../support/kafka/broker.ts";
 
-/** A broker that any round may kill, at any moment of the others. */
+/** A broker that any round may kill, whatever the other rounds are doing. */
 export class SharedBroker {
   kills = 0;
   readonly #kafka: KafkaServer;
-  /** No topic is made during a kill. */
+  /** Serializes topic creation with kills. */
   #turn: Promise<void> = Promise.resolve();
   #outage: Promise<void> | undefined;
 
@@ -16,7 +16,7 @@ export class SharedBroker {
     return this.#inTurn(() => this.#kafka.createTopic(name, { partitions: 2 }));
   }
 
-  /** SIGKILL, unless it is down already. Resolves when it serves again. */
+  /** Sends SIGKILL, unless the broker is already down. Resolves when it is back up. */
   killAndRestart(): Promise<void> {
     this.#outage ??= this.#inTurn(async () => {
       await this.#kafka.kill();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { eventually } from "../../../support/process.ts";
 
-/** Does something between SIGSTOP and SIGCONT of a process. */
+/** Runs `work` while a process is paused by SIGSTOP. */
 export async function whileStopped<T>(pid: number, work: () => Promise<T>): Promise<T> {
   process.kill(pid, "SIGSTOP");
   try {
