@@ -145,7 +145,7 @@ function conclude(): void {
 }
 
 /** Sums a metric's samples in the Prometheus text format. */
-export function metricOf(text: string, name: string): number {
+function metricOf(text: string, name: string): number {
   const samples = text
     .split("\n")
     .filter((line) => line.startsWith(`${name}{`) || line.startsWith(`${name} `));

@@ -9,7 +9,6 @@ import { cleanUpOnSignals } from "./runner/clean-up.ts";
 import { tableOf } from "./runner/table.ts";
 
 const EXIT_USAGE = 2;
-
 const PAGE = join(import.meta.dirname, "../docs/performance.md");
 const ENDING = ".bench.ts";
 
@@ -50,7 +49,7 @@ function updatePage(name: string, table: string): void {
 }
 
 /** Parses the command line of `npm run bench`. Exits after printing the help or a usage error. */
-export function parseOptions(
+function parseOptions(
   all: readonly string[],
 ): Pick<BenchContext, "rounds" | "isQuick"> & { readonly names: readonly string[] } {
   const command = new Command("npm run bench --")

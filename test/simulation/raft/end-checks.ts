@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { runAtOnce } from "../../../base/async/steps.ts";
 import { BUCKETS } from "../../../store/backend/backend.ts";
 import { KeyValue } from "../../../store/proto/gen/kv.ts";
@@ -5,7 +6,7 @@ import { RangeRequest } from "../../../store/proto/gen/rpc.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 import { assertRange } from "./checks/response-invariants.ts";
 import type { SimMember } from "./cluster/sim-member.ts";
-import { digestOf, type World } from "./world.ts";
+import type { World } from "./world.ts";
 
 const FROM_FIRST_KEY = Buffer.from([0]);
 
@@ -85,4 +86,12 @@ function describe({ invariants, history }: World, { replica }: Pick<SimMember, "
     `${id.toString(16)} ${role} of ${leader.toString(16)} t${term} last ${lastIndex} commit ${commit} of ${invariants.committedIndex} ` +
     `applied ${applied} flushed ${flushedIndex} revision ${revision} of ${history.revision}`
   );
+}
+
+/** Returns a short hash of a bucket's content. */
+function digestOf(pairs: Iterable<readonly [string, Uint8Array]>): string {
+  const hash = createHash("sha1");
+  for (const [key, value] of pairs)
+    hash.update(`${key.length} ${key} ${value.length} `, "latin1").update(value);
+  return hash.digest("hex").slice(0, 16);
 }

@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import type { Logger } from "pino";
 import { AlarmType, DeleteRangeResponse } from "../../../store/proto/gen/rpc.ts";
 import { Violation } from "../../support/simulation/violation.ts";
@@ -154,14 +153,6 @@ export class World {
     const range = end === "" ? key : `${key}..${end}`;
     if (deleted > 0) this.operations.deleted(range, outcome.revision, nowMs);
   }
-}
-
-/** Returns a short hash of a bucket's content. */
-export function digestOf(pairs: Iterable<readonly [string, Uint8Array]>): string {
-  const hash = createHash("sha1");
-  for (const [key, value] of pairs)
-    hash.update(`${key.length} ${key} ${value.length} `, "latin1").update(value);
-  return hash.digest("hex").slice(0, 16);
 }
 
 function times<T>(count: number, make: () => T): readonly T[] {

@@ -8,11 +8,6 @@ import { Agents } from "./sim-agent.ts";
 import { drainEventLoop } from "./timeline.ts";
 import { NO_FAULTS, TOPICS, World } from "./world.ts";
 
-const SEED_OFFSET = 1_000_000_007;
-const SHARE = 0.2;
-const BEGINS_WITHIN_MS = 3_000;
-const TIMEOUT_MS = 8_000;
-
 const EVENTS_MIN = 10;
 const EVENTS_MAX = 60;
 const GAPS_MS = [2, 20, 60, 200, 1_000];
@@ -21,6 +16,7 @@ const RECOVERY_MAX_MS = 180_000;
 const POLL_MS = 500;
 /** Longer than any transaction timeout. */
 const IDLE_MS = 30_000;
+const ABANDONED_TXN = { seedOffset: 1_000_000_007, rate: 0.2, beginsWithinMs: 3_000, timeoutMs: 8_000 };
 
 export interface Outcome {
   readonly seed: number;
@@ -153,14 +149,14 @@ function identitiesOf({ files }: World): ReadonlySet<string> {
  * In some sequences, another producer abandons a transaction in the positions topic. That holds back the last stable
  * offset until the transaction times out.
  */
-export function addAbandonedTransaction(world: World, seed: number): void {
+function addAbandonedTransaction(world: World, seed: number): void {
   const { cluster, timeline } = world;
-  const rng = new Rng(seed + SEED_OFFSET);
-  if (!rng.chance(SHARE)) return;
-  timeline.after(rng.below(BEGINS_WITHIN_MS), () => {
+  const rng = new Rng(seed + ABANDONED_TXN.seedOffset);
+  if (!rng.chance(ABANDONED_TXN.rate)) return;
+  timeline.after(rng.below(ABANDONED_TXN.beginsWithinMs), () => {
     const [partition] = cluster.topics.get(POSITIONS_TOPIC)?.partitions ?? [];
     if (partition === undefined) return;
-    const { producerId, epoch } = cluster.coordinator.init("stranger", TIMEOUT_MS, undefined);
+    const { producerId, epoch } = cluster.coordinator.init("stranger", ABANDONED_TXN.timeoutMs, undefined);
     const records = [{ delta: 0, key: Buffer.from("stranger/file"), value: Buffer.from("1") }];
     cluster.coordinator.add("stranger", { producerId, epoch }, [partition]);
     partition.append({

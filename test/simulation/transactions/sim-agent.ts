@@ -184,7 +184,7 @@ export class Agents {
 }
 
 /** Opens the real sink and Kafka client, with limits small enough for a few lines to reach them. */
-export function openModelSink(
+function openModelSink(
   world: World,
   { host, time, identity }: Client & { readonly identity: string },
 ): TransactionalSink {

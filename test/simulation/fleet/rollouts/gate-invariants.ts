@@ -4,8 +4,7 @@ import { keyOf } from "../store/key-versions.ts";
 import type { Host } from "./host.ts";
 import { keysAt, settingsIn } from "./moments.ts";
 import { isReached, type Keys, listOf, PREFIX, REFUSED, SWITCH_KEY, type Switch } from "./oracle.ts";
-import type { Intent } from "./rollout-invariants.ts";
-import type { World } from "./world.ts";
+import type { Intent, World } from "./world.ts";
 
 /** How long a host's outage can remain visible in the store: its lease, a backoff and a status write. */
 const AFTERMATH_MS = 50_000;

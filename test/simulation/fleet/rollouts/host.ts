@@ -15,9 +15,8 @@ import { Server } from "../identities/server.ts";
 import type { History } from "../store/history.ts";
 import { StoreLink } from "../store/store-link.ts";
 import { harmOf } from "./lists.ts";
-import type { Moment } from "./moments.ts";
 import { type HostSpec, ownKey, PREFIX } from "./oracle.ts";
-import { TaskInvariants } from "./task-invariants.ts";
+import { type StoreTimeline, TaskInvariants } from "./task-invariants.ts";
 
 const log = pino({ level: "silent" });
 const DATA_DIR = "/data";
@@ -28,19 +27,15 @@ const DEATH_MS = 4_000;
 const MACHINE = new Server("any");
 
 /** The host's view of the simulation. */
-export interface Environment {
+export interface Environment extends StoreTimeline {
   readonly clock: Clock;
   readonly random: Random;
   readonly store: History;
   /** Undefined while the store is offline. */
   readonly reachable: History | undefined;
-  /** Every revision at which a setting changed, oldest first. */
-  readonly moments: readonly Moment[];
-  readonly now: Moment;
   readonly isHealed: boolean;
   delayMs(): number;
   losesResponse(): boolean;
-  failed(error: unknown): void;
 }
 
 /** An agent process with the real config, status, lease and supervisor code. Tasks only report stats. */

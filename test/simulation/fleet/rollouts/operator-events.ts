@@ -16,9 +16,8 @@ import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { anySetting, type Setting, type WorldEvent } from "./fleet-events.ts";
 import { badList, FAULTS, type Fault, GROUPS, goodList, memberList } from "./lists.ts";
 import { groupKey, memberKey } from "./oracle.ts";
-import type { Intent } from "./rollout-invariants.ts";
 import { TERMINAL_FAULTS, Terminal, type Verb } from "./terminal.ts";
-import type { World } from "./world.ts";
+import type { Intent, World } from "./world.ts";
 
 const STEPS = [[100], [1, 100], [10, 50, 100]];
 /** Long enough for any harmful entry or dead host to show in the statuses. */

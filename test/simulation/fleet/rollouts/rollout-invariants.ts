@@ -3,10 +3,9 @@ import { checkInvariant } from "../../../support/simulation/violation.ts";
 import type { Commit } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
 import { GateInvariants } from "./gate-invariants.ts";
-import type { Fault } from "./lists.ts";
 import { keysAt, settingsIn } from "./moments.ts";
 import { effectiveIn, type Keys, PREFIX, SWITCH_KEY, type Switch, switchIn } from "./oracle.ts";
-import type { World } from "./world.ts";
+import type { Intent, World } from "./world.ts";
 
 const ROOT = `/.logagent/rollouts${PREFIX}`;
 export const STATE_KEY = `${ROOT}/state`;
@@ -14,19 +13,6 @@ const LOCK_KEY = `${ROOT}/lock`;
 const RECORDS = `${ROOT}/changes/`;
 /** The switch, the state and the lock. */
 const STEP_KEYS_MAX = 3;
-
-/** A change that an operator requested. Its message is the terminal's name. */
-export interface Intent {
-  readonly edits: readonly {
-    readonly key: string;
-    readonly before: string | undefined;
-    readonly after: string | undefined;
-  }[];
-  readonly isStepped: boolean;
-  readonly fault: Fault | undefined;
-  /** A change can have a second outcome after the store is restored from a backup. */
-  readonly outcomes: Set<string>;
-}
 
 /** A revision written by a terminal. */
 interface Write {

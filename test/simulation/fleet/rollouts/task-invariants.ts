@@ -1,14 +1,20 @@
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
-import type { Environment, Host } from "./host.ts";
 import { type Candidate, candidatesAt, type Moment } from "./moments.ts";
-import { lineOf } from "./oracle.ts";
+import { type HostSpec, lineOf } from "./oracle.ts";
 
 /** The maximum age of a read when it is applied. It covers a few slow calls. */
 const READ_AGE_MS_MAX = 10_000;
 
 /** The maximum time that an agent takes to save its last good config. */
 const SAVE_MS_MAX = 4_000;
+
+export interface StoreTimeline {
+  /** Every revision at which a setting changed, oldest first. */
+  readonly moments: readonly Moment[];
+  readonly now: Moment;
+  failed(error: unknown): void;
+}
 
 /** A list that an agent has applied. */
 interface Applied {
@@ -28,8 +34,8 @@ interface Task {
 
 /** The invariants of one host that must hold at all times. */
 export class TaskInvariants {
-  readonly #host: Host;
-  readonly #world: Environment;
+  readonly #host: HostSpec;
+  readonly #world: StoreTimeline;
   readonly #tasks = new Map<string, Task>();
   /** The index of the oldest moment that its last list can stem from. */
   #moment = 0;
@@ -38,7 +44,7 @@ export class TaskInvariants {
   /** The list that the current process has applied. */
   #applied: Applied | undefined;
 
-  constructor(host: Host, world: Environment) {
+  constructor(host: HostSpec, world: StoreTimeline) {
     this.#host = host;
     this.#world = world;
   }

@@ -1,10 +1,11 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import type { RolloutContext } from "../../../../ctl/fleet/rollout/storage/context.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
+import type { Rng } from "../../shared/rng.ts";
 import { ProcessClock } from "../../shared/world-clock.ts";
 import { StoreLink } from "../store/store-link.ts";
+import type { Environment } from "./host.ts";
 import { PREFIX } from "./oracle.ts";
-import type { World } from "./world.ts";
 
 export type Verb = "apply" | "pause" | "resume" | "undo";
 
@@ -20,17 +21,27 @@ export const TERMINAL_FAULTS = {
   interrupted: (terminal: Terminal) => terminal.interrupt(),
 };
 
+/** The terminal's view of the simulation. */
+export interface TerminalEnvironment extends Environment {
+  readonly rng: Rng;
+  readonly scenario: readonly string[];
+  readonly terminals: Set<Terminal>;
+  log(text: string): void;
+  count(what: string): void;
+  after(ms: number, act: () => void): void;
+}
+
 /** One invocation of `logctl`. Its name, which starts with the verb, is also its user name. */
 export class Terminal {
   readonly name: string;
-  readonly #world: World;
+  readonly #world: TerminalEnvironment;
   readonly #freezeMs: number;
   readonly #clock: ProcessClock;
   readonly #link: StoreLink;
   readonly #interruption = new AbortController();
   #scheduledFault: { readonly kind: keyof typeof TERMINAL_FAULTS; messagesLeft: number } | undefined;
 
-  constructor(verb: Verb, world: World) {
+  constructor(verb: Verb, world: TerminalEnvironment) {
     this.name = `${verb}${world.scenario.length}`;
     this.#world = world;
     this.#freezeMs = world.rng.pick(FREEZES_MS);

@@ -2,17 +2,30 @@ import type { Random } from "../../../../base/random.ts";
 import { Rng } from "../../shared/rng.ts";
 import { WorldClock } from "../../shared/world-clock.ts";
 import { type Commit, History } from "../store/history.ts";
-import type { Environment, Host } from "./host.ts";
+import type { Host } from "./host.ts";
+import type { Fault } from "./lists.ts";
 import { type Moment, settingsIn } from "./moments.ts";
-import type { Intent } from "./rollout-invariants.ts";
-import type { Terminal } from "./terminal.ts";
+import type { Terminal, TerminalEnvironment } from "./terminal.ts";
 
 /** Most messages take a few milliseconds. Some are slow enough for other events to interleave. */
 const DELAY = { usualMsMax: 10, slowShare: 0.03, slowMsMax: 1_500 };
 const LOST_RESPONSE_RATE = 0.03;
 
+/** A change that an operator requested. Its message is the terminal's name. */
+export interface Intent {
+  readonly edits: readonly {
+    readonly key: string;
+    readonly before: string | undefined;
+    readonly after: string | undefined;
+  }[];
+  readonly isStepped: boolean;
+  readonly fault: Fault | undefined;
+  /** A change can have a second outcome after the store is restored from a backup. */
+  readonly outcomes: Set<string>;
+}
+
 /** A fleet, its operators and its store, on one simulated clock. */
-export class World implements Environment {
+export class World implements TerminalEnvironment {
   readonly clock = new WorldClock();
   /** Drives the choice of events. */
   readonly rng: Rng;

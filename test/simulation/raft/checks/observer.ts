@@ -6,7 +6,6 @@ import type { Entry, RaftCore } from "../../../../store/raft/types.ts";
 import type { CreateCore } from "../../../../store/replica/open-replica.ts";
 import type { WatchHub, WatchOutput } from "../../../../store/watch/types.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
-import type { SimMachine } from "../cluster/sim-member.ts";
 import type { Timeline } from "../runtime/timeline.ts";
 import type { EntryLedger } from "./entry-ledger.ts";
 import type { KvHistory } from "./history.ts";
@@ -66,7 +65,7 @@ export class Observer {
 
   /** Instruments a state machine, so that the result of each entry is compared across members. */
   state(
-    { id, name }: Pick<SimMachine, "id" | "name">,
+    { id, name }: { readonly id: bigint; readonly name: string },
     { state, watchHub }: OpenedStateMachine,
     backend: Backend,
   ): void {

@@ -1,5 +1,5 @@
 import { Violation } from "../../../support/simulation/violation.ts";
-import type { Changeset, KeyState, KvHistory } from "./history.ts";
+import type { Changeset, KvHistory } from "./history.ts";
 
 /** A write that a client has invoked. Its value is unique, which identifies it in the history. */
 export interface WriteOperation {
@@ -148,10 +148,6 @@ export class Operations {
       free.delete(match);
     }
   }
-}
-
-export function textOf({ key, value, revision }: KeyState): string {
-  return `${key}${value === undefined ? " deleted" : `=${value}`} at ${revision}`;
 }
 
 function begin(what: string, invokedMs: number, floor: number): WriteOperation {

@@ -37,10 +37,6 @@ export class RaftInvariants {
     return this.#leaders.size;
   }
 
-  committedTerm(index: number): number | undefined {
-    return this.#committed[index]?.entry.term;
-  }
-
   /** Election Safety: at most one leader per term. */
   leads(id: bigint, term: number): void {
     const known = this.#leaders.get(term);
@@ -120,7 +116,7 @@ function hex(id: bigint): string {
 }
 
 /** Mirrors the terms of the entries that a member has handed to its disk, for comparison between members. */
-export class LogMirror {
+class LogMirror {
   #compacted: EntryId;
   /** The terms of the entries after `#compacted`. */
   #terms: number[];

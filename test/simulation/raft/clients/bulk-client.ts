@@ -16,7 +16,7 @@ import type { LeaseInvariants } from "../checks/lease-invariants.ts";
 import type { WriteOperation } from "../checks/operations.ts";
 import { assertCleared, assertRange, assertSerializable } from "../checks/response-invariants.ts";
 import type { CallResult } from "../runtime/caller.ts";
-import { type ClientWorld, EndpointPicker, isDefiniteFailure } from "./common.ts";
+import { asBuffer, type ClientWorld, EndpointPicker, isDefiniteFailure, latin1 } from "./common.ts";
 
 const SERVICE = "/etcdserverpb.";
 const TIMEOUT_MS = 5000;
@@ -210,12 +210,4 @@ function deleteRange(span: Span): DeleteRangeRequest {
 
 function asRange({ start, end }: Span): { readonly key: Buffer; readonly rangeEnd: Buffer } {
   return { key: latin1(start), rangeEnd: latin1(end ?? "") };
-}
-
-function latin1(text: string): Buffer {
-  return Buffer.from(text, "latin1");
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

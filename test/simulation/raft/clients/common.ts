@@ -55,3 +55,11 @@ export class EndpointPicker {
     this.#chosen = undefined;
   }
 }
+
+export function latin1(text: string): Buffer {
+  return Buffer.from(text, "latin1");
+}
+
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}

@@ -15,7 +15,7 @@ import {
 import type { WriteOperation } from "../checks/operations.ts";
 import { assertRange, assertSerializable, assertTxn } from "../checks/response-invariants.ts";
 import type { CallResult, Endpoint } from "../runtime/caller.ts";
-import { type ClientWorld, EndpointPicker, isDefiniteFailure } from "./common.ts";
+import { asBuffer, type ClientWorld, EndpointPicker, isDefiniteFailure, latin1 } from "./common.ts";
 
 const TIMEOUT_MS = 5000;
 const KV = "/etcdserverpb.KV/";
@@ -223,12 +223,4 @@ function putOp(key: string, value: string): RequestOp {
 function rangeRequest(span: { start: string; end: string | undefined }, serializable: boolean): Uint8Array {
   const request = { key: latin1(span.start), rangeEnd: latin1(span.end ?? ""), serializable };
   return RangeRequest.encode(RangeRequest.fromPartial(request)).finish();
-}
-
-function latin1(text: string): Buffer {
-  return Buffer.from(text, "latin1");
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -168,7 +168,7 @@ interface SnapshotTransfer {
 }
 
 /** Streams a snapshot to another process, chunk by chunk, over a dedicated connection that can break. */
-export async function transferSnapshot(transfer: SnapshotTransfer): Promise<void> {
+async function transferSnapshot(transfer: SnapshotTransfer): Promise<void> {
   const { sender, receiver, message, content, signal, peers } = transfer;
   const { network } = peers;
   const stream = new ChunkStream();

@@ -12,7 +12,7 @@ const READING: ReadonlySet<DiskOperation> = new Set(["open", "read"]);
 /** A machine's disk, with heavy-tailed sync latency, ENOSPC, EIO, and loss of unsynced data on power failure. */
 export class SimDisk {
   readonly #rng: SplittableRng;
-  #memory = new MemoryDisk();
+  readonly #memory = new MemoryDisk();
   /** Typical sync latency. */
   syncMs = 0.3;
   /** The number of failed operations. */
@@ -51,11 +51,6 @@ export class SimDisk {
   /** Each unsynced write is kept, lost or torn. */
   powerCut(): void {
     this.#memory.crash({ random: this.#rng });
-  }
-
-  /** Replaces the disk with an empty one. */
-  replace(): void {
-    this.#memory = new MemoryDisk();
   }
 
   async #turn(operation: DiskOperation, process: SimProcess): Promise<void> {

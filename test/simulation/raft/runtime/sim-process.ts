@@ -11,8 +11,6 @@ export class SimProcess implements Owner {
   readonly #onEnd = new Set<() => void>();
   #state: "alive" | "paused" | "dead" = "alive";
   #held: Timer[] = [];
-  /** Runs after each event. */
-  inspect: () => void = () => undefined;
 
   constructor(options: { readonly name: string; readonly number: number; readonly timeline: Timeline }) {
     this.name = options.name;
@@ -77,9 +75,5 @@ export class SimProcess implements Owner {
 
   hold(timer: Timer): void {
     this.#held.push(timer);
-  }
-
-  afterEvent(): void {
-    if (this.#state !== "dead") this.inspect();
   }
 }

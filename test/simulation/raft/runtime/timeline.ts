@@ -15,8 +15,6 @@ export interface Owner {
   readonly state: "alive" | "paused" | "dead";
   /** Holds an event that came due while the owner was paused. */
   hold(timer: Timer): void;
-  /** Called after each of the owner's events, once the microtasks are drained. */
-  afterEvent(): void;
 }
 
 /**
@@ -95,6 +93,5 @@ export class Timeline {
     timer.run = undefined;
     run();
     drainMicrotasks();
-    owner.afterEvent();
   }
 }
