@@ -33,21 +33,21 @@ export const benchmark: Benchmark = async (context) => {
     context,
   );
   const steady = "3,000 lines a second in 55 files that rotate";
-  const node = (figure: number) => ({ name: "Node, its modules and stat alone", figure });
+  const node = (value: number) => ({ name: "Node, its modules and stat alone", value });
   const rows: readonly Omit<Row, "better">[] = [
-    { work: "start, until the config runs", unit: "s", ours: ours.startSeconds, goal: { figure: 0.4 } },
+    { work: "start, until the config runs", unit: "s", ours: ours.startSeconds, goal: { value: 0.4 } },
     {
       work: "idle agent: memory",
       unit: "MB",
       ours: ours.idleMb,
-      goal: { figure: 80 },
+      goal: { value: 80 },
       floor: node(ours.bareIdleMb),
     },
     {
       work: "idle agent: CPU",
       unit: CPU,
       ours: ours.idleCpu,
-      goal: { figure: 0.2 },
+      goal: { value: 0.2 },
       floor: node(ours.bareIdleCpu),
     },
     { work: "idle agent after a scrape of its metrics: memory", unit: "MB", ours: ours.scrapedMb },
@@ -55,22 +55,22 @@ export const benchmark: Benchmark = async (context) => {
       work: "10,000 quiet files: memory",
       unit: "MB",
       ours: ours.quietMb,
-      goal: { figure: 150 },
+      goal: { value: 150 },
       floor: node(ours.bareQuietMb),
     },
     {
       work: "10,000 quiet files: CPU",
       unit: CPU,
       ours: ours.quietCpu,
-      goal: { figure: 1 },
+      goal: { value: 1 },
       floor: node(ours.bareQuietCpu),
     },
     {
       work: `${steady}: CPU`,
       unit: CPU,
       ours: ours.steadyCpu,
-      goal: { figure: 1 },
-      floor: { name: BARE_NAME, figure: ours.bareCpu },
+      goal: { value: 1 },
+      floor: { name: BARE_NAME, value: ours.bareCpu },
     },
     { work: `${steady}: memory`, unit: "MB", ours: ours.steadyMb },
     { work: `${steady}: growth in the last ${times.seconds / 2} s`, unit: "MB", ours: ours.grownMb },

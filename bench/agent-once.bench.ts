@@ -75,8 +75,8 @@ export const benchmark: Benchmark = async (context) => {
         work: `added delay, ${name}`,
         unit: "ms",
         better: "less",
-        ours: both.ours - both.peer.figure,
-        goal: { figure: 100 },
+        ours: both.ours - both.peer.value,
+        goal: { value: 100 },
       },
     );
   }
@@ -87,5 +87,5 @@ function pair<Metric extends string>(
   results: Record<"ours" | "peer", Record<Metric, number>>,
   metric: Metric,
 ) {
-  return { ours: results.ours[metric], peer: { name: PEER, figure: results.peer[metric] } };
+  return { ours: results.ours[metric], peer: { name: PEER, value: results.peer[metric] } };
 }

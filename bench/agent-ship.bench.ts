@@ -73,7 +73,7 @@ export const benchmark: Benchmark = async (context) => {
         ...(peer in SHIPPERS && { goal: { ratio: 5 } }),
       })),
     );
-    rows.push({ ...size(`peak memory, ${name}`, costs, "peakMb"), goal: { figure: 120 } });
+    rows.push({ ...size(`peak memory, ${name}`, costs, "peakMb"), goal: { value: 120 } });
     for (const peer of Object.keys(others).filter((one) => one in SHIPPERS))
       rows.push(size(`peak memory, ${name}`, costs, "peakMb", peer));
     if (variant.headers) rows.push(size(`at the broker, ${name}`, costs, "storedBytesPerLine"));
@@ -93,7 +93,7 @@ export const benchmark: Benchmark = async (context) => {
 type Costs = Record<string, Cost> & Record<"ours" | "kcat", Cost>;
 
 async function floorOf(log: LogFile, variant: Variant): Promise<NonNullable<Row["floor"]>> {
-  return { name: "read, codec, CRC and socket alone", figure: await measureBareShipping(log, variant) };
+  return { name: "read, codec, CRC and socket alone", value: await measureBareShipping(log, variant) };
 }
 
 function speed(work: string, costs: Costs, peer: string): Row {
@@ -102,7 +102,7 @@ function speed(work: string, costs: Costs, peer: string): Row {
     unit: "M lines a CPU second",
     better: "more",
     ours: costs.ours.millionsPerCpuSecond,
-    peer: { name: peer, figure: costs[peer]?.millionsPerCpuSecond ?? Number.NaN },
+    peer: { name: peer, value: costs[peer]?.millionsPerCpuSecond ?? Number.NaN },
   };
 }
 
@@ -112,6 +112,6 @@ function size(work: string, costs: Costs, metric: "peakMb" | "storedBytesPerLine
     unit: metric === "peakMb" ? "MB" : "bytes a line",
     better: "less",
     ours: costs.ours[metric],
-    peer: { name: peer, figure: costs[peer]?.[metric] ?? Number.NaN },
+    peer: { name: peer, value: costs[peer]?.[metric] ?? Number.NaN },
   };
 }

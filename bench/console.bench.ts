@@ -40,9 +40,9 @@ export const benchmark: Benchmark = async (context) => {
     },
     context,
   );
-  const agents = { name: "`logctl agents`", figure: ours.agentsMs };
-  const floor = { name: "`etcdctl get --prefix`", figure: ours.etcdctlMs };
-  const view = { ...TIME, peer: agents, goal: { figure: 1_000 } };
+  const agents = { name: "`logctl agents`", value: ours.agentsMs };
+  const floor = { name: "`etcdctl get --prefix`", value: ours.etcdctlMs };
+  const view = { ...TIME, peer: agents, goal: { value: 1_000 } };
   return [
     {
       work: `${size.toLocaleString("en-US")} hosts: first view, from a console that has just started`,
@@ -56,14 +56,14 @@ export const benchmark: Benchmark = async (context) => {
       unit: "a second",
       better: "more",
       ours: ours.framesPerSecond,
-      floor: { name: "while it stands still", figure: ours.stillFramesPerSecond },
+      floor: { name: "while it stands still", value: ours.stillFramesPerSecond },
     },
     { work: "the slowest of these frames", ...TIME, ours: ours.slowestFrameMs },
     {
       work: "memory of the console, with two pages",
       ...MEMORY,
       ours: ours.consoleMb,
-      peer: { name: "`logctl agents --watch`", figure: ours.watchMb },
+      peer: { name: "`logctl agents --watch`", value: ours.watchMb },
     },
     { work: "JavaScript heap of a page", ...MEMORY, ours: ours.pageMb },
   ];

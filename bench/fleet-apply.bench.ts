@@ -4,7 +4,7 @@ import type { Benchmark, Row } from "./runner/benchmark.ts";
 import { interleave } from "./runner/interleave.ts";
 import { bothStores, versusEtcd } from "./store/cluster.ts";
 
-const GOAL = { goal: { figure: 1_000 } };
+const GOAL = { goal: { value: 1_000 } };
 
 /** Measures `logctl apply --wait` with connected agents. The agents, the store and `logctl` share the CPU. */
 export const benchmark: Benchmark = async (context) => {

@@ -4,7 +4,7 @@ import { interleave } from "./runner/interleave.ts";
 import { bothStores, versusEtcd } from "./store/cluster.ts";
 
 const SHARE = { unit: "% of a core", better: "less" } as const;
-const goal = { figure: 5 };
+const goal = { value: 5 };
 
 /** Measures one member's CPU with busy agents and no config changes. Needs a hard limit above 10,000 open files. */
 export const benchmark: Benchmark = async (context) => {

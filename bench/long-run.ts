@@ -73,13 +73,13 @@ const rows: readonly Row[] = [
     better: "more",
     ours: millions / cpuSeconds,
   },
-  { work: "peak memory", unit: "MB", better: "less", ours: peakMb, goal: { figure: PEAK_MB_MAX } },
+  { work: "peak memory", unit: "MB", better: "less", ours: peakMb, goal: { value: PEAK_MB_MAX } },
   {
     work: "growth from the second quarter to the last",
     unit: "MB",
     better: "less",
     ours: grownMb,
-    goal: { figure: GROWTH_MB_MAX },
+    goal: { value: GROWTH_MB_MAX },
   },
 ];
 console.log(tableOf(rows));

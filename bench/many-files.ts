@@ -69,7 +69,7 @@ const deadlineMs = performance.now() + REST_MS;
 while (!arrivals.isComplete(written) && performance.now() < deadlineMs) await sleep(20);
 clearInterval(reporting);
 const cpu = usageOf(pid).cpuSeconds - found.cpuSeconds;
-const wall = (performance.now() - found.atMs) / 1000;
+const wallSeconds = (performance.now() - found.atMs) / 1000;
 const peak = inMiB(usageOf(pid).peakMb * 1e6);
 await agent.running().stop();
 arrivals.check(written);
@@ -125,9 +125,9 @@ function conclude(): void {
     console.log(`slowest line of each file, ${rate}: median, p99, max: ${shown}`);
     if (at(1) > STARVED_MS) problems.push(`a file was starved for ${at(1)} ms`);
   }
-  const cpuShare = ((cpu / wall) * 100).toFixed(0);
+  const cpuShare = ((cpu / wallSeconds) * 100).toFixed(0);
   console.log(
-    `CPU ${cpu.toFixed(1)} s in ${wall.toFixed(0)} s (${cpuShare} % of a core); event loop held up ${loopLagMaxMs.toFixed(0)} ms at most`,
+    `CPU ${cpu.toFixed(1)} s in ${wallSeconds.toFixed(0)} s (${cpuShare} % of a core); event loop held up ${loopLagMaxMs.toFixed(0)} ms at most`,
   );
   console.log(
     `RSS ${idle.rssMiB.toFixed(0)} MiB before the files, peak ${peak.toFixed(0)} MiB, limit ${limitMiB ?? "none"}`,

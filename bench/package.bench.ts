@@ -61,7 +61,7 @@ async function sizeRows({ isQuick }: BenchContext): Rows {
     work: `${PROGRAM_NAMES[index]}: to download, as ${isQuick ? "a weakly compressed" : "an"} .rpm`,
     unit: "MB",
     ours: statSync(file).size / 1e6,
-    ...(!isQuick && { goal: { figure: 45 } }),
+    ...(!isQuick && { goal: { value: 45 } }),
   }));
 }
 
@@ -172,6 +172,6 @@ function comparisonRows<Metric extends string>(
   return Object.entries(others).map(([name, results]) => ({
     ...row,
     ours: ours[metric],
-    peer: { name, figure: results[metric] },
+    peer: { name, value: results[metric] },
   }));
 }

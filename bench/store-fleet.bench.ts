@@ -24,22 +24,22 @@ export const benchmark: Benchmark = async (context) => {
         ...cells,
       });
     row("resident memory before the first one connects", "beforeMb", { unit: "MB" });
-    row("growth of resident memory for each", "kilobytes", { unit: "KB", goal: { figure: 20 } });
-    row("a put of its own key to the agent, p99", "ownMs", { unit: "ms", goal: { figure: 10 } });
+    row("growth of resident memory for each", "kilobytes", { unit: "KB", goal: { value: 20 } });
+    row("a put of its own key to the agent, p99", "ownMs", { unit: "ms", goal: { value: 10 } });
     row("a put of a shared key to the last agent", "sharedMs", {
       unit: "ms",
-      ...(size === 2000 && { goal: { figure: 200 } }),
+      ...(size === 2000 && { goal: { value: 200 } }),
     });
     row("all connect at once after a restart, until the last is served", "returnSeconds", {
       unit: "s",
-      goal: { figure: 10 },
+      goal: { value: 10 },
     });
     rows.push({
       work: `leases lost by that (etcd: ${results.etcd.lost})`,
       unit: "leases",
       better: "less",
       ours: lost,
-      goal: { figure: 0 },
+      goal: { value: 0 },
     });
   }
   return rows;

@@ -41,7 +41,7 @@ export const benchmark: Benchmark = async (context) => {
       work: "the same for each CPU second of the store, all threads counted",
       ...rate,
       ...versusEtcd(results, "putOnOneCore"),
-      goal: { figure: 100_000 },
+      goal: { value: 100_000 },
     },
     { work: "linearizable reads, lean client", ...rate, ...versusEtcd(results, "range") },
     { work: "renewals of leases on open streams, lean client", ...rate, ...versusEtcd(results, "renew") },

@@ -45,8 +45,8 @@ export const benchmark: Benchmark = async (context) => {
     unit: "ms",
     better: "less",
     ...versusEtcd(results, name),
-    ...(name !== "quiet" && { goal: { figure: 50 } }),
-    floor: { name: "a bare sync on the same disk meanwhile", figure: results.ours[`${name}Sync`] },
+    ...(name !== "quiet" && { goal: { value: 50 } }),
+    floor: { name: "a bare sync on the same disk meanwhile", value: results.ours[`${name}Sync`] },
   }));
 };
 

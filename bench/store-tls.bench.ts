@@ -23,12 +23,12 @@ export const benchmark: Benchmark = async (context) => {
     const { ours: plain } = await bothStores(context, { members }, measure);
     const results = await interleave({ ...secured, plain }, context);
     return (metric: Metric, row: Pick<Row, "work" | "unit" | "better">): Row[] => [
-      { ...row, ours: results.ours[metric], peer: { name: "we without", figure: results.plain[metric] } },
+      { ...row, ours: results.ours[metric], peer: { name: "we without", value: results.plain[metric] } },
       {
         ...row,
         work: "the same",
         ours: results.ours[metric],
-        peer: { name: "etcd with", figure: results.etcd[metric] },
+        peer: { name: "etcd with", value: results.etcd[metric] },
       },
     ];
   };

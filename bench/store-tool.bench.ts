@@ -51,7 +51,7 @@ export const benchmark: Benchmark = async (context) => {
   const cpu = { work: "the store's CPU for each of them", unit: "µs", better: "less" } as const;
   const withFloor = (metric: keyof typeof many.ours): Pick<Row, "ours" | "peer" | "floor"> => ({
     ...versusEtcd(many, metric),
-    floor: { name: EMPTY, figure: many.empty[metric] },
+    floor: { name: EMPTY, value: many.empty[metric] },
   });
   return [
     {
@@ -66,7 +66,7 @@ export const benchmark: Benchmark = async (context) => {
       ...rate,
       ...versusEtcd(one, "rate"),
       goal: { ratio: 1.3 },
-      floor: { name: "a server that only syncs a sector in the thread pool", figure: one.empty.rate },
+      floor: { name: "a server that only syncs a sector in the thread pool", value: one.empty.rate },
     },
     {
       work: "`put`, 1,000 clients, three members",

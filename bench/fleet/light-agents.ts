@@ -40,7 +40,7 @@ for (let at = Number(from); at < hosts.length; at += STARTING_MAX)
 async function start(host: Host, log: Logger): Promise<void> {
   const config = agentConfigSchema.parse({ ...agentConfigOf(host, endpoint), allow: ["/var/log/**"] });
   mkdirSync(config.dataDir, { recursive: true });
-  const clock = ownClock();
+  const clock = clockWithRandomUptime();
   const nothing = () => undefined;
   const ready = Promise.withResolvers<unknown>();
   const hooks = { onConfig: ready.resolve, onClose: nothing, onClosed: nothing };
@@ -74,7 +74,7 @@ async function start(host: Host, log: Logger): Promise<void> {
 }
 
 /** Real agents have different uptimes. With a shared clock they would wake together, which favors the store. */
-function ownClock(): Clock {
+function clockWithRandomUptime(): Clock {
   const uptimeMs = random.next() * UPTIME_MS_MAX;
   return { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + uptimeMs };
 }

@@ -7,11 +7,11 @@ export interface Row {
   readonly better: "more" | "less";
   readonly ours: number;
   /** Measured in the same run. */
-  readonly peer?: { readonly name: string; readonly figure: number };
+  readonly peer?: { readonly name: string; readonly value: number };
   /** A ratio to the peer, or an absolute value in `unit`. A row without a goal only explains another row. */
-  readonly goal?: { readonly ratio: number } | { readonly figure: number };
+  readonly goal?: { readonly ratio: number } | { readonly value: number };
   /** The cost of the same work if our code did nothing, in `unit`. Measured in the same run. */
-  readonly floor?: { readonly name: string; readonly figure: number };
+  readonly floor?: { readonly name: string; readonly value: number };
 }
 
 export interface BenchContext {

@@ -4,8 +4,7 @@ import type { Row } from "./benchmark.ts";
 export function tableOf(rows: readonly Row[]): string {
   const cells = rows.map((row) => {
     const { work, unit, ours, peer, floor } = row;
-    const named = (other: Row["peer"]) =>
-      other === undefined ? "" : `${other.name}: ${short(other.figure)}`;
+    const named = (other: Row["peer"]) => (other === undefined ? "" : `${other.name}: ${short(other.value)}`);
     return [
       work,
       peer === undefined ? "" : `**${ratioOf(row).toFixed(2)} ×**`,
@@ -20,7 +19,7 @@ export function tableOf(rows: readonly Row[]): string {
 }
 
 function ratioOf({ ours, peer, better }: Row): number {
-  const ratio = ours / (peer?.figure ?? Number.NaN);
+  const ratio = ours / (peer?.value ?? Number.NaN);
   return better === "more" ? ratio : 1 / ratio;
 }
 
@@ -30,10 +29,10 @@ function goalOf(row: Row): string {
   const verdict = (isMet: boolean) => (isMet ? "met" : "**missed**");
   if ("ratio" in goal) return `≥ ${goal.ratio} ×: ${verdict(ratioOf(row) >= goal.ratio)}`;
   return better === "more"
-    ? `≥ ${short(goal.figure)}: ${verdict(ours >= goal.figure)}`
-    : `≤ ${short(goal.figure)}: ${verdict(ours <= goal.figure)}`;
+    ? `≥ ${short(goal.value)}: ${verdict(ours >= goal.value)}`
+    : `≤ ${short(goal.value)}: ${verdict(ours <= goal.value)}`;
 }
 
-function short(figure: number): string {
-  return figure.toLocaleString("en-US", { maximumSignificantDigits: 3 });
+function short(value: number): string {
+  return value.toLocaleString("en-US", { maximumSignificantDigits: 3 });
 }

@@ -55,7 +55,7 @@ export function versusEtcd<Metric extends string>(
   { ours, etcd }: Record<"ours" | "etcd", Record<Metric, number>>,
   metric: NoInfer<Metric>,
 ): Pick<Row, "ours" | "peer"> {
-  return { ours: ours[metric], peer: { name: "etcd", figure: etcd[metric] } };
+  return { ours: ours[metric], peer: { name: "etcd", value: etcd[metric] } };
 }
 
 function contestantOf<Result>(

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Random } from "../../../base/random.ts";
-import { below, forSeeds, pick, type Seeds } from "./seeds.ts";
+import { below, forSeeds, pick, type SeedOptions } from "./seeds.ts";
 
 /** No input exceeds 1 MB. A parser that trusted a length field would far exceed these limits. */
 const CASE_BYTES_MAX = 128 * 1024 * 1024;
@@ -10,7 +10,7 @@ const EDGES = [0, 1, 0x7f, 0x80, 0xff, 0x7fff, 0xffff, 0x7fffffff, 0x80000000, 0
 
 /** Like {@link forSeeds}, with memory and CPU limits for each case. */
 export function fuzz<Outcome extends string>(
-  seeds: Seeds<NoInfer<Outcome>>,
+  seeds: SeedOptions<NoInfer<Outcome>>,
   runCase: (random: Random, seed: number) => Outcome | Promise<Outcome>,
 ): Promise<void> {
   return forSeeds<Outcome>(seeds, async (random, seed) => {

@@ -5,7 +5,7 @@ import { type Random, seededRandom } from "../../../base/random.ts";
 const TIMES = Number(process.env.FUZZ_TIMES ?? 1);
 const ONLY = process.env.FUZZ_SEED === undefined ? undefined : Number(process.env.FUZZ_SEED);
 
-export interface Seeds<Outcome extends string> {
+export interface SeedOptions<Outcome extends string> {
   readonly count: number;
   /** Each outcome must occur at least once, which shows that the cases reach the intended code. */
   readonly expected: readonly Outcome[];
@@ -14,7 +14,7 @@ export interface Seeds<Outcome extends string> {
 
 /** Runs one case per seed, starting at 1, and reports the count of each outcome. A failure includes its seed. */
 export async function forSeeds<Outcome extends string>(
-  { count, expected, report }: Seeds<NoInfer<Outcome>>,
+  { count, expected, report }: SeedOptions<NoInfer<Outcome>>,
   runCase: (random: Random, seed: number) => Outcome | Promise<Outcome>,
 ): Promise<void> {
   const outcomes = new Map<Outcome, number>();

@@ -33,9 +33,9 @@ export class Server implements Machine {
   }
 
   /** Returns a machine with a copy of this disk, whose fingerprint differs only in `mark`. */
-  async clone(name: string, mark: keyof MachineFingerprint): Promise<Server> {
+  async clone(name: string, field: keyof MachineFingerprint): Promise<Server> {
     const clone = new Server(name);
-    clone.hardware = { ...this.hardware, [mark]: clone.hardware[mark] };
+    clone.hardware = { ...this.hardware, [field]: clone.hardware[field] };
     clone.ip = this.ip;
     clone.hasProxy = this.hasProxy;
     clone.lines = this.lines;

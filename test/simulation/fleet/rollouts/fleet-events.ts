@@ -36,7 +36,7 @@ export const HOST_EVENTS: Readonly<Record<string, WorldEvent>> = {
       if (world.rng.chance(0.3)) host.shutDown();
       else host.kill();
       // Some come back as a newer version.
-      host.isOld &&= world.rng.chance(0.7);
+      host.isLegacy &&= world.rng.chance(0.7);
       return () => host.start();
     }),
   "cut off": (world) =>
@@ -79,11 +79,11 @@ export const STORE_LOSSES: Readonly<Record<string, WorldEvent>> = {
 export type Setting = readonly [key: string, value: string | undefined];
 
 export function anySetting({ rng, hosts }: World): Setting {
-  const { ip, isOld } = rng.pick(hosts);
+  const { ip, isLegacy } = rng.pick(hosts);
   const [key, value] = rng.pick<Setting>([
     [groupKey(rng.pick(GROUPS)), goodList(rng, { mayTurnOff: true })],
     [groupKey(rng.pick([...GROUPS, "all"])), goodList(rng, { mayTurnOff: true })],
-    [ownKey(ip), goodList(rng, { mayTurnOff: !isOld })],
+    [ownKey(ip), goodList(rng, { mayTurnOff: !isLegacy })],
     [memberKey(ip), memberList(rng)],
   ]);
   return [key, rng.chance(0.2) ? undefined : value];

@@ -52,7 +52,7 @@ export class Host implements HostSpec {
   readonly groups: readonly string[];
   readonly invariants: TaskInvariants;
   /** Whether it runs the released version. Takes effect at the next start. */
-  isOld: boolean;
+  isLegacy: boolean;
   /** When its latest injected outage ends. */
   outageEndMs = Number.NEGATIVE_INFINITY;
   /** It has run a harmful entry at least once. */
@@ -62,10 +62,10 @@ export class Host implements HostSpec {
   #agent: Agent | undefined;
   #isCutOff = false;
 
-  constructor({ ip, groups, isOld }: HostSpec, world: Environment) {
+  constructor({ ip, groups, isLegacy }: HostSpec, world: Environment) {
     this.ip = ip;
     this.groups = groups;
-    this.isOld = isOld;
+    this.isLegacy = isLegacy;
     this.#world = world;
     this.invariants = new TaskInvariants(this, world);
     this.#disk.turn = async () => undefined;
@@ -139,7 +139,7 @@ export class Host implements HostSpec {
       hasIdentityConflict: () => session.status.hasConflict,
     });
     // Without `%s` in the key, the agent ignores groups and follows only that key, like the released version.
-    const key = this.isOld ? ownKey(ip) : ownKey("%s");
+    const key = this.isLegacy ? ownKey(ip) : ownKey("%s");
     const store = { endpoints: ["store"], key, statusKey: `${PREFIX}/%s/status`, leaseSeconds: 30 };
     const deps: MemberDeps = {
       config: { ip, groups: [...groups], dataDir: DATA_DIR, allow: ["/var/log/**"], variables: {}, store },
@@ -147,7 +147,7 @@ export class Host implements HostSpec {
       machine: MACHINE,
       supervisor,
       checkpoints: { renewIds: () => undefined, persisted: async () => undefined, failure: undefined },
-      buildStatus: () => (this.isOld ? toReleasedFormat(buildStatus(view)) : buildStatus(view)),
+      buildStatus: () => (this.isLegacy ? toReleasedFormat(buildStatus(view)) : buildStatus(view)),
       disk: this.#disk,
       clock,
       random,

@@ -26,7 +26,7 @@ export interface HostSpec {
   /** The groups in its local config file. */
   readonly groups: readonly string[];
   /** The released agent reads only its own key, without groups or staged values. */
-  readonly isOld: boolean;
+  readonly isLegacy: boolean;
 }
 
 export const REFUSED = "refused";
@@ -39,9 +39,11 @@ export function listOf(host: HostSpec, keys: Keys): string {
 
 /** Like {@link listOf}, but `valueAt` already returns the effective values. */
 export function mergedList(host: HostSpec, valueAt: Keys): string {
-  const members = host.isOld ? [] : namesIn(valueAt(memberKey(host.ip)) ?? "");
+  const members = host.isLegacy ? [] : namesIn(valueAt(memberKey(host.ip)) ?? "");
   if (members === undefined) return REFUSED;
-  const groups = host.isOld ? [] : [...[...host.groups, ...members].filter((name) => name !== "all"), "all"];
+  const groups = host.isLegacy
+    ? []
+    : [...[...host.groups, ...members].filter((name) => name !== "all"), "all"];
   const byPath = new Map<string, WrittenEntry>();
   // Apply the lists from lowest to highest precedence.
   for (const key of [ownKey(host.ip), ...groups.map(groupKey)].reverse()) {
@@ -69,7 +71,7 @@ export interface EffectiveValue {
 /** Returns a lookup of each key's effective value for this host. */
 export function effectiveFor(host: HostSpec, keys: Keys): (key: string) => EffectiveValue | undefined {
   const rollout = switchIn(keys);
-  return effectiveIn(keys, !host.isOld && rollout && isReached(host, rollout) ? rollout.id : undefined);
+  return effectiveIn(keys, !host.isLegacy && rollout && isReached(host, rollout) ? rollout.id : undefined);
 }
 
 /** Like {@link effectiveFor}, for any host that rollout `id` has reached. */

@@ -59,10 +59,10 @@ function setUp(world: World, agents: number): void {
     store.put(groupKey(group), goodList(rng, { mayTurnOff: true }));
   for (let number = 0; number < agents; number += 1) {
     const ip = `10.0.${number >> 8}.${number & 255}`;
-    const isOld = rng.chance(0.1);
-    if (isOld || rng.chance(0.3)) store.put(ownKey(ip), goodList(rng, { mayTurnOff: !isOld }));
+    const isLegacy = rng.chance(0.1);
+    if (isLegacy || rng.chance(0.3)) store.put(ownKey(ip), goodList(rng, { mayTurnOff: !isLegacy }));
     if (rng.chance(0.4)) store.put(memberKey(ip), memberList(rng));
-    hosts.push(new Host({ ip, groups: rng.some(GROUPS, 0.25), isOld }, world));
+    hosts.push(new Host({ ip, groups: rng.some(GROUPS, 0.25), isLegacy }, world));
   }
   world.replaceStore(store);
   for (const host of hosts) world.after(rng.below(1_000), () => host.start());

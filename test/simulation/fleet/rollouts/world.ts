@@ -104,9 +104,9 @@ export class World implements TerminalEnvironment {
     return !this.isNetworkReliable && this.#networkRng.chance(LOST_RESPONSE_RATE);
   }
 
-  log(words: string): void {
+  log(text: string): void {
     const { atMs, revision } = this.now;
-    if (this.#failure === undefined) this.scenario.push(`${atMs / 1_000} s, revision ${revision}: ${words}`);
+    if (this.#failure === undefined) this.scenario.push(`${atMs / 1_000} s, revision ${revision}: ${text}`);
   }
 
   count(what: string): void {
