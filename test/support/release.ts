@@ -7,12 +7,15 @@ import { run, temporaryFolder } from "./process.ts";
 /** The commit whose flags, output and data must keep working. */
 export const RELEASED = "70310e8";
 
-/** Returns a folder with the sources of the release, and today's packages. */
+/** Checks out {@link RELEASED}. A test that needs only a release's data uses the fixtures in test/integration/upgrade/. */
 export function checkOutRelease(): Promise<string> {
   return checkOut(RELEASED);
 }
 
-/** The same for any commit. */
+/**
+ * Returns a folder with the commit's sources and today's node_modules. It needs git history. Paths and exports in that
+ * folder are those of the commit, so they must not follow later renames.
+ */
 export async function checkOut(commit: string): Promise<string> {
   const folder = temporaryFolder("released");
   const archived = await run("git", ["archive", "--output", path.join(folder, "sources.tar"), commit], {
@@ -21,7 +24,7 @@ export async function checkOut(commit: string): Promise<string> {
   assert.equal(
     archived.code,
     0,
-    `Commit ${commit} cannot be had: ${archived.stderr}Run git fetch --unshallow.`,
+    `Cannot check out commit ${commit}: ${archived.stderr}Run git fetch --unshallow.`,
   );
   const unpacked = await run("tar", ["-xf", "sources.tar"], { cwd: folder });
   assert.equal(unpacked.code, 0, unpacked.stderr);

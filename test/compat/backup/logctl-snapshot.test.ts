@@ -2,23 +2,21 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { before, test } from "node:test";
-import { etcdctl } from "../../support/etcd/etcd.ts";
-import { eventually, startProcess } from "../../support/process.ts";
-import { checkOutRelease } from "../../support/release.ts";
+import { extractFixture } from "../../integration/upgrade/fixture.ts";
+import { assertStoreState } from "../../integration/upgrade/store-state.ts";
+import { eventually } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 import {
   clientOf,
   fill,
   NEVER,
   newFile,
-  READY,
   type Seat,
   type State,
   seat,
   seats,
   snapshot,
   stateAt,
-  succeeded,
 } from "./backup-fixture.ts";
 
 const file = newFile();
@@ -124,20 +122,13 @@ test("a member that was started without the backup gets the state from the resto
 });
 
 test("snapshot restore takes the file that the released store gave to etcdctl", async () => {
-  const [old, target] = [await seat(), await seat()];
-  const program = path.join(await checkOutRelease(), "store", "bin.js");
-  await using _released = await startProcess(process.execPath, [program, ...old.serverFlags], {
-    readyLine: READY,
-  });
-  await fill(old);
-  const released = newFile();
-  succeeded(await etcdctl(["snapshot", "save", released], { endpoint: old.endpoint }));
-  const expected = await stateAt(old);
+  const target = await seat();
+  const released = path.join(extractFixture("70310e8", "snapshot"), "backup.db");
   const { revision, totalKey } = JSON.parse(await snapshot("status", released, "-w", "json"));
-  assert.deepEqual([revision, totalKey], [expected.revision, expected.keys.length]);
+  assert.deepEqual([revision, totalKey], [14, 305]);
   const cut = copyOf(released, (bytes) => bytes.subarray(0, 65_536));
   await refused(["restore", cut, ...target.flags, "--skip-hash-check"], 1, /it is cut off after 65536 bytes/);
   await snapshot("restore", released, ...target.flags);
   await using _store = await target.start("logstore");
-  assert.deepEqual(await stateAt(target), expected);
+  await assertStoreState("70310e8", target.endpoint);
 });
