@@ -5,7 +5,7 @@ import { runWithProgress } from "../../../scripts/build/progress.js";
 import { unpackPackages } from "../../support/deps/debian-packages.js";
 
 const SUITE = "bookworm";
-const recipes = path.join(import.meta.dirname, "parts");
+const recipes = path.join(import.meta.dirname, "recipes");
 
 /** A cached Debian root file system with systemd and rpm, but no Node. Copy it before making changes. */
 export async function ensureDebianRoot(): Promise<string> {

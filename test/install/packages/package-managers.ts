@@ -20,7 +20,7 @@ export const RPM_MANUAL = namedBlocks(INSTALL, "RHEL, Fedora and SUSE", [
 ]);
 
 export interface PackageManager {
-  readonly ending: "deb" | "rpm";
+  readonly format: "deb" | "rpm";
   /** The commands from docs/install.md. */
   readonly manual: Readonly<Record<"install" | "update" | "back" | "remove" | "purge", string>>;
   /** The command that removes one package as completely as the manager can. */
@@ -31,7 +31,7 @@ export interface PackageManager {
 }
 
 export const DPKG: PackageManager = {
-  ending: "deb",
+  format: "deb",
   manual: DEBIAN_MANUAL,
   drop: "apt-get purge -y",
   leftByRemove: [
@@ -60,7 +60,7 @@ rpmbuild --quiet -bb --define '_topdir /tmp/base' base.spec
 `;
 
 export const RPM: PackageManager = {
-  ending: "rpm",
+  format: "rpm",
   manual: RPM_MANUAL,
   drop: "rpm --erase",
   leftByRemove: ["/etc/logagent", "/etc/logagent/agent.yaml.rpmsave"],

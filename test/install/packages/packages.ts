@@ -15,9 +15,9 @@ export function packagesFolder(name: "old" | "new" | "npm"): string {
 }
 
 /** Copies one version's packages into HOME, as if downloaded, replacing any others of that format. */
-export function download(system: System, version: "old" | "new", ending: string): void {
-  for (const file of globSync(system.at(`${HOME}/*.${ending}`))) rmSync(file);
-  const files = globSync(path.join(packagesFolder(version), `*.${ending}`));
+export function download(system: System, version: "old" | "new", format: string): void {
+  for (const file of globSync(system.at(`${HOME}/*.${format}`))) rmSync(file);
+  const files = globSync(path.join(packagesFolder(version), `*.${format}`));
   assert.equal(files.length, 2, `${files}`);
   for (const file of files) copyFileSync(file, system.at(`${HOME}/${path.basename(file)}`));
 }

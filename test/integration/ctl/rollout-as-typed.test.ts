@@ -32,7 +32,7 @@ function newFleet() {
   };
   const json = async (words: string, stdin = "") =>
     JSON.parse(String((await run(`${words} -w json`, stdin)).stdout));
-  return { fixture, says: prints, json };
+  return { fixture, prints, json };
 }
 
 function file(topic: string, revision?: number): string {
@@ -40,7 +40,7 @@ function file(topic: string, revision?: number): string {
 }
 
 test("plan and apply both refuse to overwrite a manual put, and their advice works", async () => {
-  const { fixture, says: prints } = newFleet();
+  const { fixture, prints } = newFleet();
   await prints("apply -f -", [0, /is applied/], file("a"));
   const hand = await fixture.put(WEB, list("hand"));
   const advice = new RegExp(`by hand.*"revision: ${hand}"`);
@@ -52,7 +52,7 @@ test("plan and apply both refuse to overwrite a manual put, and their advice wor
 });
 
 test("plan and apply warn when an export predates another user's change", async () => {
-  const { fixture, says: prints, json } = newFleet();
+  const { fixture, prints, json } = newFleet();
   const { revision } = await json("apply -f -", file("a"));
   await applyChanges(fixture.context(), await fixture.request({ [WEB]: list("ann") }));
   for (const verb of ["plan --ask 0", "apply"])
@@ -78,7 +78,7 @@ test("-w json prints one object with the outcome, even for a failed change", asy
 });
 
 test("during a rollout, plan reports the conflict, and each rollout command accepts a group", async () => {
-  const { fixture, says: prints, json } = newFleet();
+  const { fixture, prints, json } = newFleet();
   await json("apply -f -", file("a"));
   await fixture.put("groups/eu/collect_config", "[]");
   const request = await fixture.request({ [WEB]: list("b") }, { pace: paceOf([1, 100], HOUR_MS) });
@@ -98,7 +98,7 @@ test("during a rollout, plan reports the conflict, and each rollout command acce
 });
 
 test("a command-line mistake changes nothing, and a misspelled name gets a hint", async () => {
-  const { fixture, says: prints, json } = newFleet();
+  const { fixture, prints, json } = newFleet();
   await json("apply -f -", file("a"));
   await fixture.put("2001:db8::7/groups", "web");
   for (const [words, ...expected] of [
@@ -135,7 +135,7 @@ test("put warns about group keys that reach no host", async () => {
 });
 
 test("agents escapes the control characters of an identity", async () => {
-  const { fixture, says: prints } = newFleet();
+  const { fixture, prints } = newFleet();
   await fixture.put("a\x1b[2Jb/collect_config", "[]");
   await prints("agents", [0, /a\\u001b\[2Jb/]);
   await prints("agents --check", [1, /a\\u001b\[2Jb/]);
@@ -144,7 +144,7 @@ test("agents escapes the control characters of an identity", async () => {
 
 // Must be the last test, because it enables authentication.
 test("a user without enough permissions is told which are needed, and no rollout is mentioned", async () => {
-  const { fixture, says: prints } = newFleet();
+  const { fixture, prints } = newFleet();
   const reader = (name: string, folder: string) => [
     `user add ${name}:secret`,
     `role add ${name}`,

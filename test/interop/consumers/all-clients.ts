@@ -6,7 +6,7 @@ import { shipMixed, type Topic } from "./topics.ts";
 const CASES = [
   { title: "with the agent's defaults", entry: {}, clients: CLIENTS },
   {
-    title: "with zstd, and what the page names for it",
+    title: "with zstd and the documented codecs",
     entry: { compression: "zstd" },
     clients: ZSTD_CLIENTS,
   },

@@ -66,7 +66,7 @@ export async function outputOf(program: Program, place: TopicRef, lines: number)
     const count = readFileSync(output, "latin1").split("\n").length - 1;
     assert.ok(
       count >= lines,
-      `The reader printed ${count} of ${lines} lines. It said:\n${consumer.output().slice(-4_000)}`,
+      `The consumer printed ${count} of ${lines} lines. Its log:\n${consumer.output().slice(-4_000)}`,
     );
   };
   await eventually(() => ended || assertAllRead(), { ...LONG_WAIT, intervalMs: 200 });

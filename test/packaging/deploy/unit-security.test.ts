@@ -10,15 +10,15 @@ import { root, units } from "./deployed-files.ts";
 const EXPOSURE_MAX = 2.0;
 
 const recipe = path.join(root, "test/support/deps/recipes/systemd-analyze");
-const part = await ensureDependency("systemd-analyze", recipe, (target) =>
+const unpacked = await ensureDependency("systemd-analyze", recipe, (target) =>
   unpackPackages("systemd-analyze", recipe, target),
 );
-const libraries = (await librariesIn(part)).flatMap((folder) => [folder, path.join(folder, "systemd")]);
+const libraries = (await librariesIn(unpacked)).flatMap((folder) => [folder, path.join(folder, "systemd")]);
 
 for (const { name } of units) {
   test(`systemd-analyze security accepts ${name}.service and rates its exposure at most ${EXPOSURE_MAX}`, async () => {
     const { code, stdout, stderr } = await run(
-      path.join(part, "usr/bin/systemd-analyze"),
+      path.join(unpacked, "usr/bin/systemd-analyze"),
       ["security", "--offline=true", path.join(root, `deploy/systemd/${name}.service`)],
       { env: { LD_LIBRARY_PATH: libraries.join(":") } },
     );

@@ -79,7 +79,7 @@ export async function ensureOldestKafka() {
   if (onPath("java") && (built !== undefined || onPath("mvn")))
     return ensureJars(OLDEST_KAFKA_VERSION, recipe);
   throw new DependencyError(
-    `Kafka ${OLDEST_KAFKA_VERSION} cannot be had: ${onPath("java") ? "mvn" : "java"} is not on the PATH. Install Java 17 and Maven 3.6 or newer.`,
+    `Kafka ${OLDEST_KAFKA_VERSION} is unavailable: ${onPath("java") ? "mvn" : "java"} is not on the PATH. Install Java 17 and Maven 3.6 or newer.`,
   );
 }
 
@@ -243,7 +243,7 @@ export async function ensureLogrotate() {
     const program = ["/usr/sbin/logrotate", "/usr/bin/logrotate"].find((file) => existsSync(file));
     if (program !== undefined) return { program, libraries: [] };
     throw new DependencyError(
-      "logrotate cannot be had: it is not installed, and neither are apt-get and dpkg, which fetch it. Install logrotate.",
+      "logrotate is unavailable: it is not installed, and neither are apt-get and dpkg, which fetch it. Install logrotate.",
     );
   }
   const folder =
@@ -264,7 +264,7 @@ async function main(names) {
     else if (name === "chromium") await ensureChromium();
     else
       throw new DependencyError(
-        `Unknown part "${name}": the parts are kafka, oldest-kafka, etcd, raft, logrotate and chromium`,
+        `Unknown dependency "${name}": expected one of kafka, oldest-kafka, etcd, raft, logrotate, chromium`,
       );
   }
 }

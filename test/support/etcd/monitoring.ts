@@ -52,7 +52,7 @@ export async function promtoolProgram(): Promise<string> {
   const folder = await ensureDependency("promtool", recipe, async (target) => {
     if (!(onPath("apt-get") && onPath("dpkg")))
       throw new DependencyError(
-        "promtool cannot be had: apt-get and dpkg, which fetch it, are not on the PATH. Run the test on Debian.",
+        "promtool cannot be fetched: apt-get and dpkg, which fetch it, are not on the PATH. Run the test on Debian.",
       );
     await unpackPackages("promtool", recipe, target);
     await rm(path.join(target, "usr", "bin", "prometheus"));

@@ -70,7 +70,7 @@ export async function oldEtcdProgram(name: "etcd" | "etcdctl"): Promise<string> 
   const folder = await ensureDependency("old-etcd", recipe, (target) => {
     if (!(onPath("apt-get") && onPath("dpkg")))
       throw new DependencyError(
-        "etcd 3.4 cannot be had: apt-get and dpkg, which fetch it, are not on the PATH. Run the test on Debian 12.",
+        "etcd 3.4 cannot be fetched: apt-get and dpkg, which fetch it, are not on the PATH. Run the test on Debian 12.",
       );
     return unpackPackages("etcd 3.4", recipe, target);
   });

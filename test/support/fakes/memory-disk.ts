@@ -219,7 +219,7 @@ type FolderChange =
   | { readonly kind: "rename"; readonly from: string; readonly to: string; readonly file: MemoryFile };
 
 /** A folder's live entries, as a process sees them, and its durable entries. */
-export class MemoryFolder {
+class MemoryFolder {
   entries = new Map<string, MemoryFile>();
   #durable = new Map<string, MemoryFile>();
   #changes: FolderChange[] = [];
@@ -267,7 +267,7 @@ type FileChange =
   | { readonly kind: "truncate"; readonly length: number };
 
 /** A file's live content, as a process sees it, and its durable content. */
-export class MemoryFile {
+class MemoryFile {
   #live = new Content();
   #durable = new Content();
   #changes: FileChange[] = [];

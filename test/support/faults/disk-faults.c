@@ -1,8 +1,7 @@
 /*
- * A disk that is slow, or full, for one process: preloaded, it stands between the process and the calls that write. What
- * it does is in a file of two 64-bit numbers, "disk-faults", beside the folder that --data-dir= or DISK_FAULTS_FOLDER
- * names: microseconds that each sync takes longer, and bytes by which files may still grow (negative: any number). Only
- * files below that folder are held to it.
+ * An LD_PRELOAD library that makes the disk slow or full for one process. It affects only the files under the folder
+ * named by --data-dir= or DISK_FAULTS_FOLDER. The control file "disk-faults", next to that folder, holds two 64-bit
+ * numbers: the extra delay of each sync in microseconds, and the bytes by which files may still grow (negative: no limit).
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -28,7 +27,7 @@ static char folder[4096];
 
 static void obey(const char *data) {
   snprintf(folder, sizeof folder, "%s/", data);
-  /* The data folder itself may not be there yet. */
+  /* The data folder itself may not exist yet. */
   char path[4200];
   const char *last = strrchr(data, '/');
   snprintf(path, sizeof path, "%.*s/disk-faults", last == NULL ? 0 : (int)(last - data), data);
@@ -64,11 +63,11 @@ static int is_ours(int file) {
   return strncmp(path, folder, strlen(folder)) == 0;
 }
 
-/* How much of what is to be written at `position` there is room for; -1 where there is room for none of it. */
+/* How many bytes of a write at `position` fit, or -1 if none do. */
 static int64_t room(int file, int64_t position, int64_t length) {
   struct stat now;
   if (faults == NULL || faults->free_bytes < 0 || !is_ours(file) || fstat(file, &now) != 0) return length;
-  /* Blocks that are there are written over; holes and what lies behind the end need new ones. */
+  /* Overwriting allocated blocks is free. Holes and appends need new blocks. */
   int64_t there = (int64_t)now.st_blocks * 512;
   int64_t end = there < now.st_size ? there : now.st_size;
   int64_t grows = position + length - end;

@@ -59,12 +59,9 @@ function build(): string {
       stdio: ["ignore", "ignore", "pipe"],
     });
   } catch (error) {
-    throw new Error(
-      "Cannot build the disk that is slow or full: the tests need a C compiler, `cc` on the PATH",
-      {
-        cause: error,
-      },
-    );
+    throw new Error("Cannot build disk-faults.c: the tests need a C compiler, `cc` on the PATH", {
+      cause: error,
+    });
   }
   return target;
 }

@@ -19,7 +19,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /**
- * Kafka's own consumer, for the broker that the argument names. It takes a command a line, and ends each answer with an empty line.
+ * Kafka's Java consumer for the given broker. It reads one command per line, and ends each response with an empty line.
  *
  * <pre>
  * committed TOPIC   the records that are new for read_committed: partition, header path and value, with tabs between them
@@ -78,7 +78,7 @@ public class ReadCommitted {
     }
   }
 
-  /** It goes on in each partition where it stopped. */
+  /** Resumes each partition where the last read stopped. */
   static class Reader {
     final KafkaConsumer<byte[], byte[]> consumer;
     final Map<TopicPartition, Long> next = new HashMap<>();
@@ -100,7 +100,7 @@ public class ReadCommitted {
       return consumer.endOffsets(partitions.toList());
     }
 
-    /** Reads at least up to the ends of this moment, and returns the number of records. */
+    /** Reads at least up to the current end offsets, and returns the number of records. */
     long read(String topic, Consumer<ConsumerRecord<byte[], byte[]>> onRecord) {
       long count = 0;
       for (var end : ends(topic).entrySet()) {

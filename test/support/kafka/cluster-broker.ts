@@ -17,7 +17,7 @@ export interface ClusterContext {
   readonly settings: Settings;
 }
 
-type Ports = Readonly<Record<"client" | "peer" | "peerDoor" | "direct", number>>;
+type Ports = Readonly<Record<"client" | "peer" | "peerProxy" | "direct", number>>;
 
 /** One broker of a cluster. It has separate listeners for the client under test, its peers, and the test itself. */
 export class ClusterBroker implements AsyncDisposable {
@@ -51,10 +51,10 @@ export class ClusterBroker implements AsyncDisposable {
     const ports = {
       client: await freePort(),
       peer: await freePort(),
-      peerDoor: await freePort(),
+      peerProxy: await freePort(),
       direct: await freePort(),
     };
-    await network.open({ nodeId: id, port: ports.peerDoor, targetPort: ports.peer });
+    await network.open({ nodeId: id, port: ports.peerProxy, targetPort: ports.peer });
     const advertised = await TcpProxy.start(`http://127.0.0.1:${ports.client}`, { port: await freePort() });
     const bootstrap = await TcpProxy.start(advertised.endpoint);
     const broker = new ClusterBroker({
@@ -102,7 +102,7 @@ export class ClusterBroker implements AsyncDisposable {
   /** Starts the broker, after a SIGTERM if it is running. `settings` apply to this start only. */
   async restart(settings: Settings = {}): Promise<void> {
     await this.#process?.stop();
-    const { client, peer, peerDoor: peerProxy } = this.#ports;
+    const { client, peer, peerProxy } = this.#ports;
     const direct = `DIRECT://${this.directAddress}`;
     this.#process = await startKafkaNode({
       distribution: this.#cluster.distribution,

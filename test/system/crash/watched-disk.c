@@ -1,7 +1,7 @@
 /*
- * Preloaded, it stands between a process and the files whose paths begin with WATCHED_PATH.
+ * An LD_PRELOAD library that intercepts I/O on the files whose paths start with WATCHED_PATH.
  * With WRITES_JOURNAL, each write and sync is appended to that file: three 64-bit numbers (kind, position, length), then the bytes.
- * With SHORT_READS_SEED, a read of more than a sector gives only a part of its bytes.
+ * With SHORT_READS_SEED, reads of more than a sector return short.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

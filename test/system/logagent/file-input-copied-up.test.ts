@@ -124,7 +124,7 @@ function inside(): void {
 
     for (const [what, happens] of [
       ["was written", () => undefined],
-      ["got other rights, and was written", (fixture) => chmodSync(fixture.path("app.log"), 0o600)],
+      ["had its mode changed and was written", (fixture) => chmodSync(fixture.path("app.log"), 0o600)],
       [
         "was rotated",
         (fixture) => {

@@ -9,7 +9,7 @@ import { download } from "../packages.ts";
 import { BOTH, processIds, restarts, untilShown } from "../shipping.ts";
 
 /** Installs on systems that are not booted, or that have earlier manual changes. */
-export function unusualSystems({ ending, manual, drop, createSystem }: PackageManager): void {
+export function unusualSystems({ format, manual, drop, createSystem }: PackageManager): void {
   suite(`the ${format} packages`, () => {
     test("install, update and uninstall in a chroot; the image boots with both, and one can be removed alone", async () => {
       await using system = await createSystem();
@@ -20,7 +20,7 @@ export function unusualSystems({ ending, manual, drop, createSystem }: PackageMa
         ["new", "purge"],
         ["new", "install"],
       ] as const) {
-        download(system, version, ending);
+        download(system, version, format);
         assert.doesNotMatch(await system.sh(manual[step]), /fail|not been booted|not started/i);
       }
       await system.sh("systemctl enable logagent logstore");
@@ -42,14 +42,14 @@ export function unusualSystems({ ending, manual, drop, createSystem }: PackageMa
       await system.sh(
         "groupadd --force --system adm && useradd --system --uid 777 logagent && systemctl enable logagent",
       );
-      download(system, "old", ending);
+      download(system, "old", format);
       assert.match(
         await system.sh(manual.install),
         /\/etc\/systemd\/system\/logagent.service is used, and not/,
       );
       await system.boot();
       await untilShown(system, "logagent", "ActiveState", /^active$/);
-      download(system, "new", ending);
+      download(system, "new", format);
       await restarts(system, ["logagent"], () => system.sh(manual.update));
       assert.equal(await system.sh("id -u logagent"), "777");
       assert.equal(system.read("/etc/logagent/agent.yaml"), config);
@@ -65,14 +65,14 @@ export function unusualSystems({ ending, manual, drop, createSystem }: PackageMa
       assert.equal(system.read("/etc/systemd/system/logagent.service"), unit.stdout);
     });
 
-    if (ending !== "deb") return;
+    if (format !== "deb") return;
     test("restore a deleted config only with --force-confmiss, and keep an edited one", async () => {
       await using system = await createSystem();
-      download(system, "old", ending);
+      download(system, "old", format);
       await system.sh(manual.install);
       const config = system.read("/etc/logagent/agent.yaml");
       await system.sh("rm /etc/logagent/agent.yaml && echo ETCD_NAME=edited > /etc/logagent/logstore.env");
-      download(system, "new", ending);
+      download(system, "new", format);
       await system.sh(manual.update);
       assert.equal(existsSync(system.at("/etc/logagent/agent.yaml")), false);
       await system.sh(DEBIAN_MANUAL.restoreConfig);
@@ -84,13 +84,13 @@ export function unusualSystems({ ending, manual, drop, createSystem }: PackageMa
     test("obey policy-rc.d, and a purge keeps the data of a store that was installed another way", async () => {
       await using system = await createSystem();
       await system.boot();
-      download(system, "old", ending);
+      download(system, "old", format);
       await system.sh(`${manual.install}systemctl enable --now logstore`);
       const ran = await processIds(system);
       await system.sh(
         "printf '#!/bin/sh\\nexit 101\\n' > /usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d",
       );
-      download(system, "new", ending);
+      download(system, "new", format);
       await system.sh(manual.update);
       assert.deepEqual(await processIds(system), ran);
       await system.sh(`rm /usr/sbin/policy-rc.d\n${manual.remove}touch /usr/local/bin/logstore`);

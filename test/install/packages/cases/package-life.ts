@@ -13,7 +13,7 @@ import { HOME, LONG_WAIT, type System } from "../system.ts";
 
 /** Takes one booted system from the first install to the purge. Each test builds on the previous one. */
 export function packageLifecycle(
-  { ending, manual, leftByRemove, createSystem }: PackageManager,
+  { format, manual, leftByRemove, createSystem }: PackageManager,
   kafka: KafkaServer,
 ): void {
   suite(`the lifecycle of the ${format} packages`, () => {
@@ -29,13 +29,13 @@ export function packageLifecycle(
     const step = steps();
     const left = async () => differences({ before: fresh, after: await fileTree(system) });
     const change = (version: "old" | "new") => {
-      download(system, version, ending);
+      download(system, version, format);
       return system.sh(version === "old" ? manual.back : manual.update);
     };
 
-    step("they install without Node, make users and folders, and start nothing", async () => {
+    step("they install without Node, create users and folders, and start nothing", async () => {
       assert.equal((await system.try("command -v node")).code, 1);
-      download(system, "new", ending);
+      download(system, "new", format);
       await system.sh(manual.install);
       for (const unit of BOTH) {
         assert.equal(await system.show(unit, "ActiveState"), "inactive");
@@ -47,11 +47,11 @@ export function packageLifecycle(
         await system.sh("stat -c '%a %U:%G' /etc/logagent/{agent.yaml,logstore.env}"),
         "640 root:logagent\n640 root:logstore",
       );
-      const groups = ending === "deb" ? "logagent adm systemd-journal" : "logagent systemd-journal";
+      const groups = format === "deb" ? "logagent adm systemd-journal" : "logagent systemd-journal";
       assert.equal(await system.sh("id -Gn logagent"), groups);
     });
 
-    step("two edited lines later a log is in Kafka, and no port is open beyond the loopback", async () => {
+    step("the documented start ships a log to Kafka, and only loopback ports are open", async () => {
       await startAsDocumented(system, kafka);
       const rows = (await system.sh("ss --listening --tcp --udp --numeric --processes --no-header")).split(
         "\n",
@@ -62,37 +62,31 @@ export function packageLifecycle(
       assert.deepEqual([...new Set(ports)].sort(), ["2379", "2380", "2381"]);
     });
 
-    step(
-      "under load, back to the old version and up again, twice: nothing is lost, nothing comes twice",
-      async (context) => {
-        // The old unit does not start without this group.
-        await system.sh("groupadd --force --system adm");
-        using log = await startLoad(system, kafka);
-        const config = system.read("/etc/logagent/agent.yaml");
-        for (const [round, version] of (["old", "new", "old", "new"] as const).entries()) {
-          await system.sh(`logctl put /round/${round} ${version}`);
-          await restarts(system, BOTH, () => change(version));
-          assert.equal(await system.show("logagent", "Type"), version === "old" ? "simple" : "notify");
-          assert.equal(
-            await system.sh("logagent --version"),
-            version === "old" ? OLD.version : packageVersion(),
-          );
-          await log.flows();
-          const keys = await eventually(
-            () => system.sh("logctl get --prefix --keys-only /round/"),
-            LONG_WAIT,
-          );
-          assert.equal(keys.split(/\n+/).length, round + 1);
-        }
-        const { written, lost, twice } = await log.account();
-        context.diagnostic(`${written} lines written, ${lost} lost, ${twice} twice`);
-        assert.deepEqual({ lost, twice }, { lost: 0, twice: 0 });
-        assert.equal(system.read("/etc/logagent/agent.yaml"), config);
-      },
-    );
+    step("two downgrades and upgrades under load cause no loss and no duplicates", async (context) => {
+      // The old unit does not start without this group.
+      await system.sh("groupadd --force --system adm");
+      using log = await startLoad(system, kafka);
+      const config = system.read("/etc/logagent/agent.yaml");
+      for (const [round, version] of (["old", "new", "old", "new"] as const).entries()) {
+        await system.sh(`logctl put /round/${round} ${version}`);
+        await restarts(system, BOTH, () => change(version));
+        assert.equal(await system.show("logagent", "Type"), version === "old" ? "simple" : "notify");
+        assert.equal(
+          await system.sh("logagent --version"),
+          version === "old" ? OLD.version : packageVersion(),
+        );
+        await log.flows();
+        const keys = await eventually(() => system.sh("logctl get --prefix --keys-only /round/"), LONG_WAIT);
+        assert.equal(keys.split(/\n+/).length, round + 1);
+      }
+      const { written, lost, twice } = await log.account();
+      context.diagnostic(`${written} lines written, ${lost} lost, ${twice} twice`);
+      assert.deepEqual({ lost, twice }, { lost: 0, twice: 0 });
+      assert.equal(system.read("/etc/logagent/agent.yaml"), config);
+    });
 
     step(
-      "an update while Kafka is away loses nothing, and repeats at most what was not acknowledged",
+      "an update while Kafka is offline loses nothing, and resends only unacknowledged lines",
       async (context) => {
         await change("old");
         using log = await startLoad(system, kafka);
@@ -111,20 +105,20 @@ export function packageLifecycle(
       },
     );
 
-    step("a damaged package changes nothing, and both programs run on", async () => {
+    step("a corrupt package changes nothing, and both programs keep running", async () => {
       const ran = await processIds(system);
-      download(system, "old", ending);
-      for (const file of globSync(system.at(`${HOME}/*.${ending}`)))
+      download(system, "old", format);
+      for (const file of globSync(system.at(`${HOME}/*.${format}`)))
         truncateSync(file, statSync(file).size >> 1);
       // apt would refuse them before any script has run.
-      const { code } = await system.try(ending === "deb" ? "dpkg --install ./*.deb" : manual.back);
+      const { code } = await system.try(format === "deb" ? "dpkg --install ./*.deb" : manual.back);
       assert.notEqual(code, 0);
       assert.deepEqual(await processIds(system), ran);
       assert.equal(await system.sh("logagent --version"), packageVersion());
     });
 
     step(
-      "an update does not start what was stopped, and it ends well if the agent can't start, and says so",
+      "an update leaves a stopped unit stopped, and succeeds with a warning if the agent can't start",
       async () => {
         await system.sh("systemctl stop logstore");
         await change("old");

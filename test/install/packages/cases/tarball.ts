@@ -43,7 +43,7 @@ export function tarball(kafka: KafkaServer): void {
       assert.notEqual(code, 0);
     };
 
-    step("without root the program runs where it is, and the script changes nothing", async () => {
+    step("without root, the program runs in place and the install script changes nothing", async () => {
       download(system, "new", "tar.gz");
       await system.sh("mkdir /tmp/agent && tar -xf logagent-*.tar.gz -C /tmp/agent --strip-components=1");
       const asNobody = "runuser -u nobody -- /tmp/agent";
@@ -54,14 +54,14 @@ export function tarball(kafka: KafkaServer): void {
       assert.deepEqual(differences({ before: fresh, after: await fileTree(system) }), []);
     });
 
-    step("a full disk gets no file", async () => {
+    step("an install on a full disk leaves no files", async () => {
       await system.sh("mount -t tmpfs -o size=1m small /usr/local");
       await refuses("/tmp/agent/install", /No space left/);
       assert.equal(await system.sh("find /usr/local -type f && umount /usr/local"), "");
     });
 
     step(
-      "they install under a strict umask and start nothing; two edited lines later a log is in Kafka",
+      "they install under a strict umask and start nothing; the documented start ships a log to Kafka",
       async () => {
         download(system, "new", "tar.gz");
         await system.sh(`umask 077\n${manual.install}`);
@@ -77,25 +77,22 @@ export function tarball(kafka: KafkaServer): void {
       },
     );
 
-    step(
-      "under load, back to the old version and up again: nothing is lost, nothing comes twice",
-      async () => {
-        using log = await startLoad(system, kafka);
-        const config = system.read("/etc/logagent/agent.yaml");
-        for (const version of ["old", "new"] as const) {
-          await restarts(system, BOTH, () => install(version));
-          assert.equal(await system.show("logagent", "Type"), version === "old" ? "simple" : "notify");
-          assert.equal(
-            await system.sh("logagent --version"),
-            version === "old" ? OLD.version : packageVersion(),
-          );
-          await log.flows();
-        }
-        const { lost, twice } = await log.account();
-        assert.deepEqual({ lost, twice }, { lost: 0, twice: 0 });
-        assert.equal(system.read("/etc/logagent/agent.yaml"), config);
-      },
-    );
+    step("a downgrade and an upgrade under load cause no loss and no duplicates", async () => {
+      using log = await startLoad(system, kafka);
+      const config = system.read("/etc/logagent/agent.yaml");
+      for (const version of ["old", "new"] as const) {
+        await restarts(system, BOTH, () => install(version));
+        assert.equal(await system.show("logagent", "Type"), version === "old" ? "simple" : "notify");
+        assert.equal(
+          await system.sh("logagent --version"),
+          version === "old" ? OLD.version : packageVersion(),
+        );
+        await log.flows();
+      }
+      const { lost, twice } = await log.account();
+      assert.deepEqual({ lost, twice }, { lost: 0, twice: 0 });
+      assert.equal(system.read("/etc/logagent/agent.yaml"), config);
+    });
 
     step("both run after a boot", async () => {
       await system.shutDown();
@@ -103,7 +100,7 @@ export function tarball(kafka: KafkaServer): void {
       for (const unit of BOTH) await untilShown(system, unit, "ActiveState", /^active$/);
     });
 
-    step("the packages take over in the middle of a log, and the script does not hide them", async () => {
+    step("the packages take over under load, and the install script refuses to shadow them", async () => {
       using log = await startLoad(system, kafka);
       download(system, "new", "deb");
       await system.sh(`${manual.remove}${DEBIAN_MANUAL.install}systemctl enable --now logstore logagent`);
@@ -113,7 +110,7 @@ export function tarball(kafka: KafkaServer): void {
       await system.sh(`${DEBIAN_MANUAL.remove}systemctl disable logstore logagent`);
     });
 
-    step("a package says that a tarball hides it, and its advice mends that", async () => {
+    step("a package warns that a tarball shadows it, and its advice fixes that", async () => {
       await install("new");
       await system.sh("systemctl enable --now logagent");
       const output = await system.sh(DEBIAN_MANUAL.install);
@@ -125,7 +122,7 @@ export function tarball(kafka: KafkaServer): void {
       await system.sh(DEBIAN_MANUAL.remove);
     });
 
-    step("a late purge of the package spares the tarball's data, but deletes the config", async () => {
+    step("a later purge of the package keeps the tarball's data, but deletes the config", async () => {
       await install("new");
       assert.match(await system.sh(DEBIAN_MANUAL.purge), /\/var\/lib\/logagent stays/);
       await refuses("cat /etc/logagent/agent.yaml", /No such file/);
