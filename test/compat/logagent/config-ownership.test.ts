@@ -6,7 +6,7 @@ import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import type { HarnessStore } from "../../support/harness.ts";
 import { openClient, STORES } from "../../support/harness.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../../support/process.ts";
-import { callOptions, LifecycleFixture, LONG_WAIT } from "../../system/agent-lifecycle/life-fixture.ts";
+import { callOptions, LifecycleFixture, LONG_WAIT } from "../../system/agent-lifecycle/lifecycle-fixture.ts";
 
 /** A fixed address whose store a test can replace. */
 async function replaceableStore(start: () => Promise<HarnessStore>) {

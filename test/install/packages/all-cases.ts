@@ -3,11 +3,11 @@ import { after } from "node:test";
 import { startKafka } from "../../support/kafka/broker.ts";
 import { mustRun } from "../../support/namespace.ts";
 import { npm } from "./cases/npm.ts";
-import { unusualSystems } from "./cases/other-starts.ts";
-import { packageLifecycle } from "./cases/package-life.ts";
+import { packageLifecycle } from "./cases/package-lifecycle.ts";
 import { rpmFrontEnds } from "./cases/rpm-front-ends.ts";
 import { tarball } from "./cases/tarball.ts";
 import { ADDRESS, units } from "./cases/units.ts";
+import { unusualSystems } from "./cases/unusual-systems.ts";
 import { DPKG, RPM } from "./package-managers.ts";
 
 mustRun("ip", "link", "set", "lo", "up");

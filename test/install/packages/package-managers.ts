@@ -1,4 +1,4 @@
-import { INSTALL, namedBlocks } from "./manual.ts";
+import { INSTALL, namedBlocks } from "./doc-blocks.ts";
 import { System } from "./system.ts";
 
 export const DEBIAN_MANUAL = namedBlocks(INSTALL, "Debian and Ubuntu", [

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type KafkaServer, uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
-import { INSTALL, namedBlocks } from "./manual.ts";
+import { INSTALL, namedBlocks } from "./doc-blocks.ts";
 import { NumberedLog } from "./numbered-log.ts";
 import { HOME, LONG_WAIT, type System } from "./system.ts";
 

@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { suite, test } from "node:test";
 import { isFolderLocked } from "../../../base/fs/folder-lock.ts";
 import { eventually, freePort } from "../../support/process.ts";
-import { LifecycleFixture, LONG_WAIT } from "../../system/agent-lifecycle/life-fixture.ts";
+import { LifecycleFixture, LONG_WAIT } from "../../system/agent-lifecycle/lifecycle-fixture.ts";
 
 suite("the agent's own files and resources", { concurrency: 3 }, () => {
   test("an agent does not read its own output, log or data, even through a symlink or after a topic change", async () => {

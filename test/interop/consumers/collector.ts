@@ -2,8 +2,8 @@ import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { ensureGoProgram } from "../../support/deps/language-packages.js";
 import { type RunningProcess, startProcess, temporaryFolder } from "../../support/process.ts";
-import { pointedAt, snippet, type TopicRef } from "./page.ts";
 import { here } from "./programs.ts";
+import { pointedAt, snippet, type TopicRef } from "./snippets.ts";
 import { LONG_WAIT } from "./topics.ts";
 
 /** Starts the OpenTelemetry Collector with the config under `heading` in the docs, exporting to local `port`. */

@@ -4,7 +4,7 @@ import path from "node:path";
 import { root } from "../../../scripts/build/dependency-cache.js";
 import { ensureJavaProgram, ensurePythonPackages } from "../../support/deps/language-packages.js";
 import { eventually, run, startProcess, temporaryFolder } from "../../support/process.ts";
-import { pointedAt, snippet, type TopicRef } from "./page.ts";
+import { pointedAt, snippet, type TopicRef } from "./snippets.ts";
 import { LONG_WAIT } from "./topics.ts";
 
 const BUILD_MS = 600_000;

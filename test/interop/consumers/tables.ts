@@ -5,8 +5,8 @@ import { ensurePythonPackages } from "../../support/deps/language-packages.js";
 import type { ConsumedRecord } from "../../support/kafka/consume.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { assertSameLines, asText, fileOf, joined, LINES, printed } from "./lines.ts";
-import { pointedAt, snippet } from "./page.ts";
 import { FLINK, here, ONLY_ONCE, outputOf, type Program, ZSTD_FLINK } from "./programs.ts";
+import { pointedAt, snippet } from "./snippets.ts";
 import { LONG_WAIT, ship, shipWithRepeats, type Topic, type TopicWithRepeats } from "./topics.ts";
 
 type Row = Readonly<Record<"pos" | "time" | "host" | "part" | "line", string>>;

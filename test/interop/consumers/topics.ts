@@ -6,7 +6,7 @@ import { sharedKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.
 import { type ConsumedRecord, consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { assertSameLines, asText, fileOf, joined, LAST_LINE, LINES } from "./lines.ts";
-import type { TopicRef } from "./page.ts";
+import type { TopicRef } from "./snippets.ts";
 
 /** Allows for a busy machine. */
 export const LONG_WAIT = { timeoutMs: 120_000 };

@@ -4,10 +4,10 @@ import { ensureKafka } from "../../support/deps/programs.js";
 import { startKafka } from "../../support/kafka/broker.ts";
 import { inNamespace } from "../../support/namespace.ts";
 import { BROKER, type Harness } from "./checks.ts";
+import { testContainerSection, testKubernetesSection } from "./docs-suite.ts";
 import { ensureBase, runBuildStage, runLastStage } from "./image.ts";
 import { testImage } from "./image-suite.ts";
 import { ensureKustomize } from "./manifests.ts";
-import { testContainerSection, testKubernetesSection } from "./manual-suite.ts";
 import { BRIDGE_ADDRESS, Network } from "./network.ts";
 import { testPods } from "./pods-suite.ts";
 

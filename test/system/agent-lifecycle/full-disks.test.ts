@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { inNamespace, mustRun } from "../../support/namespace.ts";
 import { eventually } from "../../support/process.ts";
-import { LifecycleFixture, LONG_WAIT } from "./life-fixture.ts";
+import { LifecycleFixture, LONG_WAIT } from "./lifecycle-fixture.ts";
 
 const LINES = Array.from({ length: 3000 }, (_, at) => `line ${at} ${"x".repeat(30)}`);
 

@@ -6,7 +6,7 @@ import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { checkWritten } from "../../simulation/file-input/written-accounts.ts";
 import { inNamespace, mustRun } from "../../support/namespace.ts";
 import { eventually, startProcess } from "../../support/process.ts";
-import { LifecycleFixture, LONG_WAIT } from "./life-fixture.ts";
+import { LifecycleFixture, LONG_WAIT } from "./lifecycle-fixture.ts";
 
 const STORE_HOST = "10.9.0.1";
 const AUTO = { ip: "auto" };

@@ -5,7 +5,7 @@ import { Certificates } from "../../../support/certificates.ts";
 import { type KafkaServer, uniqueTopic } from "../../../support/kafka/broker.ts";
 import { consumeAll } from "../../../support/kafka/consume.ts";
 import { eventually } from "../../../support/process.ts";
-import { namedBlocks, SYSTEMD } from "../manual.ts";
+import { namedBlocks, SYSTEMD } from "../doc-blocks.ts";
 import { DPKG } from "../package-managers.ts";
 import { download } from "../packages.ts";
 import { collect, startLoad, untilShown } from "../shipping.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { builtPackage } from "../support/built-package.ts";
-import { freePort, PROGRAMS, run, startProcess, temporaryFolder } from "../support/process.ts";
+import { builtPackage } from "../../support/built-package.ts";
+import { freePort, PROGRAMS, run, startProcess, temporaryFolder } from "../../support/process.ts";
 
 const built = readdirSync(PROGRAMS).includes("usr") ? PROGRAMS : await builtPackage();
 const logctl = path.join(built, "usr/bin/logctl");

@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { hostname } from "node:os";
 import path from "node:path";
 import { after, before, test } from "node:test";
-import { INSTALL, namedBlocks } from "../../install/packages/manual.ts";
+import { INSTALL, namedBlocks } from "../../install/packages/doc-blocks.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { mustRun } from "../../support/namespace.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";

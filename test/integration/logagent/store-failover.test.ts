@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { localAddresses } from "../../scripts/demo/cluster/local-addresses.ts";
-import { LocalCluster } from "../../scripts/demo/cluster/local-cluster.ts";
-import type { LocalMember } from "../../scripts/demo/cluster/local-member.ts";
-import { StoreClient } from "../../store/client/client.ts";
-import { AgentWorkload } from "../compat/cluster/agent-witness.ts";
-import { AGENT_IP } from "../support/harness.ts";
-import { eventually, runBin, temporaryFolder } from "../support/process.ts";
+import { localAddresses } from "../../../scripts/demo/cluster/local-addresses.ts";
+import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
+import type { LocalMember } from "../../../scripts/demo/cluster/local-member.ts";
+import { StoreClient } from "../../../store/client/client.ts";
+import { AgentWorkload } from "../../compat/cluster/agent-witness.ts";
+import { AGENT_IP } from "../../support/harness.ts";
+import { eventually, runBin, temporaryFolder } from "../../support/process.ts";
 
 const CALL_TIMEOUT_MS = 20_000;
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
-import { DiskFaults, diskFaultsEnv } from "../support/faults/disk-faults.ts";
-import { run, temporaryFolder } from "../support/process.ts";
+import { DiskFaults, diskFaultsEnv } from "../../support/faults/disk-faults.ts";
+import { run, temporaryFolder } from "../../support/process.ts";
 
 /** Writes 100 bytes to a file in the data folder, overwrites them, appends 100 more, and writes a file outside. */
 const PROGRAM = `

@@ -3,10 +3,10 @@ import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
-import { eventually, freePort, run, startProcess, temporaryFolder } from "../support/process.ts";
+import { eventually, freePort, run, startProcess, temporaryFolder } from "../../support/process.ts";
 
 const node = process.execPath;
-const support = path.join(import.meta.dirname, "../support");
+const support = path.join(import.meta.dirname, "../../support");
 
 function isRunning(pid: number): boolean {
   try {
