@@ -16,7 +16,7 @@ const SETUP = [
   "auth enable",
 ];
 
-async function requireRights({ endpoint }: Seat): Promise<void> {
+async function assertPermissions({ endpoint }: Seat): Promise<void> {
   assert.equal(succeeded(await etcdctl(["get", "/a/1", "--user=ann:hers"], { endpoint })), "/a/1\none\n");
   assert.match(
     (await etcdctl(["put", "/a/1", "x", "--user=ann:hers"], { endpoint })).stderr,
@@ -36,9 +36,9 @@ test("a restored snapshot keeps auth enabled, with its users and permissions", a
   const restored = await logctl(["snapshot", "restore", file, ...ours.flags]);
   assert.equal(restored.code, 0, restored.stderr);
   await using _store = await ours.start("logstore");
-  await requireRights(ours);
+  await assertPermissions(ours);
   await snapshot("save", second, "--user=root:secret", `--endpoints=${ours.endpoint}`);
   succeeded(await etcdutl(["snapshot", "restore", second, ...back.flags]));
   await using _back = await back.start("etcd", QUICK);
-  await requireRights(back);
+  await assertPermissions(back);
 });

@@ -155,9 +155,9 @@ test("a folder that cannot be taken over is rejected with advice and left unchan
       (folder) => renameSync(path.join(folder, "member"), path.join(folder, "member.part")),
     ],
   ];
-  for (const [message, spoil] of cases) {
+  for (const [message, corrupt] of cases) {
     const folder = copyOf(killed.dataFolder);
-    spoil(folder);
+    corrupt(folder);
     await refusedUntouched(folder, message);
   }
 });

@@ -35,8 +35,8 @@ suite("a snapshot of logstore", () => {
     // Enough keys for a B+tree with two levels of branch pages.
     await fill(origin, 30);
     saved = await stateAt(origin);
-    const said = succeeded(await etcdctl(["snapshot", "save", file], { endpoint: origin.endpoint }));
-    assert.equal(said, `Snapshot saved at ${file}\nServer version 3.7.0\n`);
+    const output = succeeded(await etcdctl(["snapshot", "save", file], { endpoint: origin.endpoint }));
+    assert.equal(output, `Snapshot saved at ${file}\nServer version 3.7.0\n`);
   });
 
   test("passes etcdutl's check, and logctl prints the same status", async () => {
@@ -96,8 +96,8 @@ suite("a snapshot of etcd", () => {
     await using _etcd = await origin.start("etcd", QUICK);
     await fill(origin, 30);
     saved = await stateAt(origin);
-    const said = await snapshot("save", file, `--endpoints=${origin.endpoint}`);
-    assert.equal(said, succeeded(await etcdctl(["snapshot", "save", file], { endpoint: origin.endpoint })));
+    const output = await snapshot("save", file, `--endpoints=${origin.endpoint}`);
+    assert.equal(output, succeeded(await etcdctl(["snapshot", "save", file], { endpoint: origin.endpoint })));
   });
 
   test("has the same status in logctl as in etcdutl", () => sameStatus(file));

@@ -128,8 +128,8 @@ for (const [name, start] of Object.entries(STORES)) {
       const key = "/logagent/elder/collect_config";
       const { kv } = await client.get(STATUS_KEY, { signal });
       const status = JSON.parse(kv?.value.toString() ?? "");
-      const elder = { ...status, ip: "elder", version: "0.0.1", knownFields: ["path", "topic"] };
-      await client.put("/logagent/elder/status", JSON.stringify(elder), { signal });
+      const older = { ...status, ip: "elder", version: "0.0.1", knownFields: ["path", "topic"] };
+      await client.put("/logagent/elder/status", JSON.stringify(older), { signal });
       const value = JSON.stringify([{ path: `${agent.logs}/a`, topic: "t", from: "end" }]);
       const { code, stderr } = await logctl(["put", key, value], { endpoint });
       assert.equal(code, 1);

@@ -28,7 +28,7 @@ for (const { name, start } of STORES) {
       `${prefix}cert=${cert}`,
       `${prefix}key=${key}`,
     ];
-    const said = async (who: typeof root, line: string) => {
+    const outputOf = async (who: typeof root, line: string) => {
       const { stdout, stderr } = await logctl([...line.split(" "), ...flags(who)], { endpoint: address });
       return `${stdout}${stderr}`;
     };
@@ -42,10 +42,12 @@ for (const { name, start } of STORES) {
       ...flags(root),
     ]);
     assert.deepEqual(added, { code: 0, stdout: "User root created\n", stderr: "" });
-    assert.equal(await said(root, "auth enable"), "Authentication Enabled\n");
-    assert.ok((await said(root, "defrag")).startsWith(`Finished defragmenting etcd member[${address}]. `));
+    assert.equal(await outputOf(root, "auth enable"), "Authentication Enabled\n");
+    assert.ok(
+      (await outputOf(root, "defrag")).startsWith(`Finished defragmenting etcd member[${address}]. `),
+    );
 
-    assert.ok((await said(root, "endpoint health")).startsWith(`${address} is healthy`));
+    assert.ok((await outputOf(root, "endpoint health")).startsWith(`${address} is healthy`));
     // Used by `check datascale`. etcdctl fetches /metrics without TLS here and fails (etcd#16699).
     const options = {
       endpoints: [address],
@@ -54,16 +56,19 @@ for (const { name, start } of STORES) {
     };
     assert.ok((await residentBytes(options, { signal: AbortSignal.timeout(60_000) })) > 2 ** 20);
 
-    const enrolled = await said(root, "fleet enroll --ip=web1 --no-password -w json");
+    const enrolled = await outputOf(root, "fleet enroll --ip=web1 --no-password -w json");
     const store = { endpoints: [`https://${address}`], tls: { ca: certificates.ca.cert } };
     assert.deepEqual(JSON.parse(enrolled.split("\n")[0] ?? ""), { ip: "web1", store });
-    assert.equal(await said(agent, "del /logagent/web1/status"), "0\n");
-    assert.equal(await said(agent, "del /logagent/web2/status"), "Error: etcdserver: permission denied\n");
+    assert.equal(await outputOf(agent, "del /logagent/web1/status"), "0\n");
+    assert.equal(
+      await outputOf(agent, "del /logagent/web2/status"),
+      "Error: etcdserver: permission denied\n",
+    );
 
     await using source = await start();
     await logctl(["put", "key", "value"], { endpoint: source.endpoint });
     await using _mirror = startLogctl(["make-mirror", address, ...flags(root, "--dest-")], source.endpoint);
-    await eventually(async () => assert.equal(await said(root, "get key"), "key\nvalue\n"), {
+    await eventually(async () => assert.equal(await outputOf(root, "get key"), "key\nvalue\n"), {
       timeoutMs: 60_000,
     });
   });

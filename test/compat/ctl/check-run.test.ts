@@ -46,13 +46,13 @@ suite("logctl check", () => {
     check: (session: Session) => Promise<void>,
     { ending = signal, endpoint = store.endpoint } = {},
   ) {
-    const said = { stdout: "", stderr: "" };
+    const output = { stdout: "", stderr: "" };
     const io = {
       out: (text: string | Uint8Array) => {
-        said.stdout += text;
+        output.stdout += text;
       },
       err: (text: string) => {
-        said.stderr += text;
+        output.stderr += text;
       },
       input: Readable.from([]),
       isTerminal: true,
@@ -61,7 +61,7 @@ suite("logctl check", () => {
     };
     using session = new Session(createProgram(io), io);
     await check(session);
-    return { ...said, code: session.exitCode };
+    return { ...output, code: session.exitCode };
   }
 
   test("perf terminates, respects its rate limit, and releases the space (etcd issue 9326)", async () => {

@@ -44,14 +44,14 @@ for (const [name, start] of Object.entries(STORES)) {
       await fleet.put("b/groups", "web");
       await fleet.apply("a", { groups: ["eu"], accepts: ACCEPTS });
       await fleet.apply("b", { accepts: ACCEPTS });
-      const ask = (...args: string[]) => run(...args, "--prefix", fleet.prefix);
-      const text = async (...args: string[]) => (await ask(...args)).stdout.replaceAll(fleet.prefix, "");
+      const exec = (...args: string[]) => run(...args, "--prefix", fleet.prefix);
+      const text = async (...args: string[]) => (await exec(...args)).stdout.replaceAll(fleet.prefix, "");
       const json = async (...args: string[]) => JSON.parse(await text(...args, "-w", "json"));
       const ids = async (...args: string[]) =>
         (await json("agents", ...args)).map(({ agent }: { agent: string }) => agent).join();
       const set = (key: string, value: unknown) =>
         run("put", `${fleet.prefix}/${key}`, typeof value === "string" ? value : JSON.stringify(value));
-      return { ...fleet, revisions, ask, text, json, ids, set };
+      return { ...fleet, revisions, exec, text, json, ids, set };
     };
 
     test("agents reports conflicts, groups without a list, outdated agents, and hosts that have only groups", async () => {
@@ -126,13 +126,13 @@ for (const [name, start] of Object.entries(STORES)) {
         counts.map(({ group, agents, waiting, problems }) => [group, agents, waiting, problems].join()),
         ["eu,1,0,1", "web,2,1,1", "all,3,1,1"],
       );
-      assert.deepEqual(await fleet.ask("agents", "--check", "--group", "wbe"), {
+      assert.deepEqual(await fleet.exec("agents", "--check", "--group", "wbe"), {
         code: 1,
         stdout: "FAILED: no agent is in group wbe, did you mean web?\n",
         stderr: "",
       });
       for (const wrong of ["--behind soon", "--state dead", "--sort x", "a --count", "--check --watch"])
-        assert.equal((await fleet.ask("agents", ...wrong.split(" "))).code, 2, wrong);
+        assert.equal((await fleet.exec("agents", ...wrong.split(" "))).code, 2, wrong);
     });
 
     test("agents --watch prints changes, including an agent that no longer matches", async () => {
@@ -196,7 +196,7 @@ for (const [name, start] of Object.entries(STORES)) {
       );
       await fleet.remove("b/status");
       assert.match(await fleet.text("explain", "b"), /^note: it is away.*^the keys say:\n.*one\.log/ms);
-      assert.equal((await fleet.ask("explain", "nobody")).code, 1);
+      assert.equal((await fleet.exec("explain", "nobody")).code, 1);
     });
 
     test("explain follows a rollout, and put warns when it overrides one", async () => {

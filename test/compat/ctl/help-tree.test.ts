@@ -11,7 +11,7 @@ import { addVerbs, createProgram } from "../../../ctl/program.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 import { type Flag, helpTree, type Verb } from "./help-tree.ts";
 import { EVERY_VERB } from "./parity/every-verb.ts";
-import { inFull } from "./parity/steps.ts";
+import { toFullStep } from "./parity/steps.ts";
 
 suite("logctl supports everything in etcdctl's help", () => {
   let verbs: Verb[];
@@ -52,7 +52,7 @@ suite("logctl supports everything in etcdctl's help", () => {
 
   test("the parity tests cover each command in each format", () => {
     const names = verbs.filter(({ below }) => below.length === 0).map(({ path }) => path.join(" "));
-    const steps = Object.values(EVERY_VERB).flat().map(inFull);
+    const steps = Object.values(EVERY_VERB).flat().map(toFullStep);
     const missing = FORMATS.flatMap((format) => names.map((name) => `-w ${format} ${name} `)).filter(
       (begun) => !steps.some(({ line }) => `${line} `.startsWith(begun)),
     );

@@ -98,8 +98,8 @@ suite("logctl", () => {
   });
 
   test("endpoint status and health report every endpoint, including an unreachable one", async () => {
-    const away = `127.0.0.1:${await freePort()}`;
-    const args = [`--endpoints=${store().endpoint},${away}`, "--command-timeout=300ms"];
+    const unreachable = `127.0.0.1:${await freePort()}`;
+    const args = [`--endpoints=${store().endpoint},${unreachable}`, "--command-timeout=300ms"];
     const status = await logctl(["endpoint", "status", ...args]);
     assert.equal(status.code, 1);
     assert.match(
@@ -107,7 +107,9 @@ suite("logctl", () => {
       /^http:\S+, [0-9a-f]+, 3\.\d+\.\d+, .*, true, false, \d+, \d+, \d+, , , false\n$/,
     );
     assert.ok(
-      status.stderr.startsWith(`Failed to get the status of endpoint ${away} (context deadline exceeded: `),
+      status.stderr.startsWith(
+        `Failed to get the status of endpoint ${unreachable} (context deadline exceeded: `,
+      ),
     );
     const health = await logctl(["endpoint", "health", ...args]);
     assert.equal(health.code, 1);

@@ -15,7 +15,7 @@ for (const { name, start } of STORES) {
     let store: RunningStore;
     let endpoint: string;
 
-    const said = async (...args: string[]) => {
+    const outputOf = async (...args: string[]) => {
       const { code, stdout, stderr } = await logctl(args, { endpoint });
       return `${code} ${stdout}${stderr}`;
     };
@@ -28,24 +28,24 @@ for (const { name, start } of STORES) {
 
     test("--max-request-bytes and --max-recv-bytes limit the message size", async () => {
       assert.match(
-        await said("put", "large", "x".repeat(200), "--max-request-bytes=100"),
+        await outputOf("put", "large", "x".repeat(200), "--max-request-bytes=100"),
         /^1 Error: .*larger than/,
       );
-      assert.equal(await said("put", "large", "x".repeat(200)), "0 OK\n");
-      assert.match(await said("get", "large", "--max-recv-bytes=100"), /^1 Error: .*larger than/);
+      assert.equal(await outputOf("put", "large", "x".repeat(200)), "0 OK\n");
+      assert.match(await outputOf("get", "large", "--max-recv-bytes=100"), /^1 Error: .*larger than/);
     });
 
     test("defrag continues with the next member after an unreachable one", async () => {
       assert.match(
-        await said("defrag", "--cluster"),
+        await outputOf("defrag", "--cluster"),
         new RegExp(`^0 Finished defragmenting etcd member\\[${endpoint}\\]. took \\S+\n$`),
       );
-      const away = `127.0.0.1:${await freePort()}`;
-      const both = await said("defrag", `--endpoints=${away},${endpoint}`, "--command-timeout=3s");
+      const unreachable = `127.0.0.1:${await freePort()}`;
+      const both = await outputOf("defrag", `--endpoints=${unreachable},${endpoint}`, "--command-timeout=3s");
       assert.match(
         both,
         new RegExp(
-          `^1 Finished .*\nFailed to defragment etcd member\\[${away}\\]. took \\S+ \\(context deadline exceeded: .*\\)\n$`,
+          `^1 Finished .*\nFailed to defragment etcd member\\[${unreachable}\\]. took \\S+ \\(context deadline exceeded: .*\\)\n$`,
         ),
       );
     });
@@ -60,7 +60,7 @@ for (const { name, start } of STORES) {
         [code, output],
         [0, "Password of root: \r\nType password of root again for confirmation: \r\nUser root created\r\n"],
       );
-      assert.equal(await said("auth", "enable"), "0 Authentication Enabled\n");
+      assert.equal(await outputOf("auth", "enable"), "0 Authentication Enabled\n");
     });
 
     test("terminal echo is restored after a password prompt", async () => {
@@ -92,7 +92,7 @@ for (const { name, start } of STORES) {
 
     test("a prompt without input is a usage error", async () => {
       const message = "Error: --user root has no password, expected --user root:PASSWORD or --password\n";
-      assert.equal(await said("get", "a", "--user=root"), `2 Password: \n${message}`);
+      assert.equal(await outputOf("get", "a", "--user=root"), `2 Password: \n${message}`);
     });
 
     test("--auth-jwt-token uses a token that was obtained elsewhere", async () => {
@@ -105,9 +105,9 @@ for (const { name, start } of STORES) {
         call,
       );
       connection.close();
-      assert.equal(await said("put", "a", "1", `--auth-jwt-token=${token}`), "0 OK\n");
+      assert.equal(await outputOf("put", "a", "1", `--auth-jwt-token=${token}`), "0 OK\n");
       assert.equal(
-        await said("get", "a", "--auth-jwt-token=other"),
+        await outputOf("get", "a", "--auth-jwt-token=other"),
         "1 Error: etcdserver: invalid auth token\n",
       );
     });

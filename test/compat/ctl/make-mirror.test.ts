@@ -158,9 +158,9 @@ suite("logctl make-mirror", () => {
     const source = { endpoint: side(1).store.endpoint };
     const nobody = await logctl(args, source);
     assert.deepEqual([nobody.code, nobody.stderr], [1, "Error: etcdserver: user name is empty\n"]);
-    const asked = await logctl([...args, "--dest-user=root"], { ...source, stdin: "wrong\n" });
-    assert.equal(asked.stdout.toString(), "Destination Password: \n");
-    assert.match(asked.stderr, /authentication failed/);
+    const prompted = await logctl([...args, "--dest-user=root"], { ...source, stdin: "wrong\n" });
+    assert.equal(prompted.stdout.toString(), "Destination Password: \n");
+    assert.match(prompted.stderr, /authentication failed/);
     await using _mirror = startLogctl(
       [...args, "--dest-user=root", "--dest-password=secret"],
       source.endpoint,

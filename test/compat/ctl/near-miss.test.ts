@@ -147,14 +147,14 @@ suite("a near miss of an agent's key", () => {
 
   test("put and txn reject a collect config at an agent's key prefix", async () => {
     const key = "/logagent/10.0.0.7";
-    const told =
+    const message =
       /^Error: refused to put \/logagent\/10\.0\.0\.7: .* did you mean \/logagent\/10\.0\.0\.7\/collect_config\?/;
     for (const refused of [
       await run(["put", key], VALUE),
       await run(["txn"], `\nput ${key} '${VALUE}'\n\n\n`),
     ]) {
       assert.deepEqual([refused.code, refused.stdout], [1, ""]);
-      assert.match(refused.stderr, told);
+      assert.match(refused.stderr, message);
     }
     assert.deepEqual(await run(["put", key, "web server"]), { code: 0, stdout: "OK\n", stderr: "" });
     await run(["del", key]);

@@ -117,16 +117,19 @@ for (const [name, start] of Object.entries(STORES)) {
 }
 
 test("logctl plan reports unreadable files and usage errors without a store", async () => {
-  const told = async (args: readonly string[], stdin: string | Buffer = "") => {
+  const errorOf = async (args: readonly string[], stdin: string | Buffer = "") => {
     const { code, stderr } = await logctl(["plan", ...args], { stdin });
     return `${code} ${stderr}`;
   };
   assert.equal(
-    await told(["-f", "/no/such.yaml"]),
+    await errorOf(["-f", "/no/such.yaml"]),
     "1 Error: Cannot use /no/such.yaml: there is no such file\n",
   );
-  assert.match(await told(["-f", "-", "--prune"]), /^1 Error: Cannot use standard input: it names no group/);
-  assert.match(await told(["-f", "-"], Buffer.alloc(FILE_BYTES_MAX + 1)), /^1 .* it has more than 16 MiB/);
-  assert.match(await told(["-f", "-", "--ask", "some"]), /^2 .* expected a number of hosts, or all/);
-  assert.match(await told([]), /^2 .*--file/);
+  assert.match(
+    await errorOf(["-f", "-", "--prune"]),
+    /^1 Error: Cannot use standard input: it names no group/,
+  );
+  assert.match(await errorOf(["-f", "-"], Buffer.alloc(FILE_BYTES_MAX + 1)), /^1 .* it has more than 16 MiB/);
+  assert.match(await errorOf(["-f", "-", "--ask", "some"]), /^2 .* expected a number of hosts, or all/);
+  assert.match(await errorOf([]), /^2 .*--file/);
 });

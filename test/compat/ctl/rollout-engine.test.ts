@@ -310,20 +310,20 @@ for (const [name, start] of Object.entries(STORES)) {
     test("a driver that lost its lease cannot write, and reacquires the lock only if it is free", async () => {
       const { fixture, interrupt } = await baking();
       await interrupt();
-      const seatOf = async (user: string) => {
+      const lockOf = async (user: string) => {
         const seen = await readRolloutSnapshot(fixture.context());
         return new RolloutLock(fixture.context({ user }), { id: seen.state?.change.id ?? "", seen });
       };
       const loseLease = async () =>
         client.leaseRevoke((await readRolloutSnapshot(fixture.context())).lease ?? 0n, { signal });
       const write = { success: [{ kind: "delete" as const, key: `${fixture.prefix}/${ALL}` }] };
-      await using ann = await seatOf("ann");
+      await using ann = await lockOf("ann");
       assert.ok(await ann.refresh());
       await loseLease();
       assert.equal(await ann.write(write), false);
       assert.ok(await ann.refresh());
       await loseLease();
-      await using bob = await seatOf("bob");
+      await using bob = await lockOf("bob");
       assert.ok(await bob.refresh());
       assert.deepEqual([await ann.write(write), await ann.refresh()], [false, undefined]);
       assert.equal((await fixture.values())[ALL], list("old"));

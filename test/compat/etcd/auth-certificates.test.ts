@@ -17,15 +17,15 @@ const SETUP = [
 
 for (const transport of ["own", "grpc-js"]) {
   test(`etcdctl authenticates by its certificate, and its watch ends when the role is revoked (${transport})`, async () => {
-    const [authority, place] = await Promise.all([TestCa.make(), memberSpec("m1", "http")]);
+    const [ca, place] = await Promise.all([TestCa.make(), memberSpec("m1", "http")]);
     await using member = await startMember(place, [
-      ...authority.memberFlags("m1", ""),
+      ...ca.memberFlags("m1", ""),
       `--grpc-transport=${transport}`,
     ]);
     await member.waitForLine(READY);
-    const root = ctlAt(place, authority.clientFlags("root"));
+    const root = ctlAt(place, ca.clientFlags("root"));
     for (const line of SETUP) assert.equal((await root(...line.split(" "))).code, 0, line);
-    const flags = authority.clientFlags("agents/web1");
+    const flags = ca.clientFlags("agents/web1");
     assert.match((await ctlAt(place, flags)("put", "/a", "x")).stderr, /etcdserver: permission denied/);
     await using watch = await startProcess(
       await etcdProgram("etcdctl"),

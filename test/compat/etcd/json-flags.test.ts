@@ -75,10 +75,10 @@ test("a JSON watch gets an error when the member stops", async () => {
 });
 
 test("over TLS any Host is served, and a certificate with a common name is rejected once auth is enabled", async () => {
-  const authority = await TestCa.make();
+  const ca = await TestCa.make();
   const urls = [`https://127.0.0.1:${await freePort()}`, `https://127.0.0.1:${await freePort()}`] as const;
   const flagsFor = (url: string) => [
-    ...authority.memberFlags("m1", ""),
+    ...ca.memberFlags("m1", ""),
     `--listen-client-urls=${url}`,
     `--advertise-client-urls=${url}`,
     "--host-whitelist=store.example",
@@ -90,7 +90,7 @@ test("over TLS any Host is served, and a certificate with a common name is rejec
   });
   const scenario = async (url: string) => {
     const call = (path: string, request: object) =>
-      send(`${url}/${path}`, JSON.stringify(request), authority.contents("root"));
+      send(`${url}/${path}`, JSON.stringify(request), ca.contents("root"));
     const responses = [
       await call("v3/auth/user/add", { name: "root", options: { no_password: true } }),
       await call("v3/auth/user/grant", { user: "root", role: "root" }),

@@ -20,8 +20,8 @@ function memberFlags(name: string, { client, peer }: { client: string; peer: str
 
 suite("Unix sockets", () => {
   test("carry client and peer traffic, with and without TLS, using etcd's URL syntax", async () => {
-    const authority = await TestCa.make();
-    await authority.issue(["a", "b"].flatMap((name) => ["--member", `${name}=localhost`]));
+    const ca = await TestCa.make();
+    await ca.issue(["a", "b"].flatMap((name) => ["--member", `${name}=localhost`]));
     const cwd = temporaryFolder("sockets");
     const places = {
       a: { client: `unix://${cwd}/a.sock`, peer: "unixs://localhost:1" },
@@ -32,8 +32,8 @@ suite("Unix sockets", () => {
         "logstore",
         [
           ...memberFlags(name, places[name]),
-          ...authority.memberFlags(name, "peer-"),
-          ...(name === "b" ? authority.memberFlags(name, "") : []),
+          ...ca.memberFlags(name, "peer-"),
+          ...(name === "b" ? ca.memberFlags(name, "") : []),
           `--initial-cluster=a=${places.a.peer},b=${places.b.peer}`,
         ],
         { cwd },
@@ -44,7 +44,7 @@ suite("Unix sockets", () => {
     assert.equal((await etcdctl(["put", "k", "v"], { endpoint: places.a.client })).stdout, "OK\n");
     // The handshakes overlap, and the clients have no remote address to tell them apart.
     const read = () =>
-      etcdctl([...authority.clientFlags("root"), "--command-timeout=30s", "get", "k"], {
+      etcdctl([...ca.clientFlags("root"), "--command-timeout=30s", "get", "k"], {
         endpoint: places.b.client,
         cwd,
       });

@@ -184,10 +184,10 @@ suite("examples/", { concurrency: true }, () => {
     );
 
     // The worker resumes with a job that another worker has already reported.
-    const said = frozen.output();
+    const outputBefore = frozen.output();
     frozen.signal("SIGCONT");
     await fixture.until(() =>
-      assert.match(frozen.output().slice(said.length), /claim was lost|starting over/),
+      assert.match(frozen.output().slice(outputBefore.length), /claim was lost|starting over/),
     );
     assert.deepEqual(await fixture.keys("/workers/"), reports);
     assert.doesNotMatch(

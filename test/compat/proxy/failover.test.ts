@@ -6,7 +6,16 @@ import { startEtcd } from "../../support/etcd/etcd.ts";
 import { TcpProxy } from "../../support/faults/tcp-proxy.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { PEER_URL } from "../etcd/both-stores.ts";
-import { becomes, bytes, hasHad, metric, PATIENT, Peer, revisionsOf, startProxy } from "./proxy-fixture.ts";
+import {
+  becomes,
+  bytes,
+  metric,
+  PATIENT,
+  Peer,
+  receivesRevisions,
+  revisionsOf,
+  startProxy,
+} from "./proxy-fixture.ts";
 
 const SLOW = { timeout: 300_000 };
 
@@ -90,12 +99,12 @@ test(
     ]);
     using peer = new Peer(proxy.endpoint);
     const stream = await peer.watch("/a");
-    await hasHad(stream, [await peer.put("/a"), await peer.put("/a")]);
+    await receivesRevisions(stream, [await peer.put("/a"), await peer.put("/a")]);
     const read = { key: bytes("/a"), serializable: true };
-    const asked = async ({ endpoint }: { endpoint: string }, name: string) =>
+    const handledCount = async ({ endpoint }: { endpoint: string }, name: string) =>
       metric(`${endpoint}/metrics`, "grpc_server_handled_total", `"${name}"`);
     await peer.call("Range", read);
-    assert.equal(await asked(first, "Range"), 1);
+    assert.equal(await handledCount(first, "Range"), 1);
 
     wire.target = older.endpoint;
     wire.cut();
@@ -104,7 +113,11 @@ test(
     await peer.call("Txn", { success: [{ request: { $case: "requestRange", value: read } }] });
     await peer.put("/a");
     assert.deepEqual(
-      [await asked(older, "Range"), await asked(older, "Txn"), await asked(older, "Put")],
+      [
+        await handledCount(older, "Range"),
+        await handledCount(older, "Txn"),
+        await handledCount(older, "Put"),
+      ],
       [2, 2, 1],
     );
   },
@@ -118,5 +131,5 @@ test("a call beyond the member's stream limit is rejected instead of hanging", S
   const [anns] = [await ann.watch("/a"), await bob.watch("/a")];
   await assert.rejects(ann.put("/a"), /8 .*only 3 streams/);
   bob[Symbol.dispose]();
-  await hasHad(anns, [await eventually(() => ann.put("/a"), PATIENT)]);
+  await receivesRevisions(anns, [await eventually(() => ann.put("/a"), PATIENT)]);
 });

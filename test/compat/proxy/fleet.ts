@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Peer, type Watching } from "./proxy-fixture.ts";
 
 /** A simulated agent, with its own connection, watch and lease. Each renewal opens a new stream. */
-export interface Simulated {
+export interface SimulatedAgent {
   readonly peer: Peer;
   readonly key: string;
   readonly lease: bigint;
@@ -14,8 +14,8 @@ export interface Simulated {
 export const GROUP_KEY = "/fleet/group";
 const AT_ONCE = 100;
 
-export async function startFleet(endpoint: string, size: number): Promise<Simulated[]> {
-  const fleet: Simulated[] = [];
+export async function startFleet(endpoint: string, size: number): Promise<SimulatedAgent[]> {
+  const fleet: SimulatedAgent[] = [];
   await forAll(
     Array.from({ length: size }, (_, index) => `/fleet/${index}`),
     async (key) => {
@@ -31,7 +31,7 @@ export async function startFleet(endpoint: string, size: number): Promise<Simula
   return fleet;
 }
 
-export async function renew({ peer, lease }: Simulated): Promise<void> {
+export async function renew({ peer, lease }: SimulatedAgent): Promise<void> {
   const { ID, TTL } = await peer.call("LeaseKeepAlive", { ID: lease });
   assert.deepEqual({ ID, TTL }, { ID: lease, TTL: 3_600 });
 }

@@ -16,11 +16,11 @@ import {
   becomes,
   bytes,
   createOn,
-  hasHad,
   metric,
   PATIENT,
   Peer,
   type RunningProxy,
+  receivesRevisions,
   revisionsOf,
   STORES,
   type Store,
@@ -71,8 +71,8 @@ for (const [kind, start] of Object.entries(STORES)) {
       await forAll(fleet, renew, 30);
       const revision = await direct.put(GROUP_KEY);
       await forAll(fleet, async ({ key, own, group }) => {
-        await hasHad(own, [await direct.put(key)]);
-        await hasHad(group, [revision]);
+        await receivesRevisions(own, [await direct.put(key)]);
+        await receivesRevisions(group, [revision]);
       });
       assert.equal(
         await metric(`${proxy.endpoint}/proxy/metrics`, "etcd_grpc_proxy_events_coalescing_total"),
@@ -139,13 +139,13 @@ for (const [kind, start] of Object.entries(STORES)) {
         await direct.put(key, "2");
         await direct.call("DeleteRange", { key: bytes(key) });
         await becomes(() => revisionsOf(stream).length, 6);
-        await stream.ask({ requestUnion: { $case: "cancelRequest", value: { watchId: 7 } } });
-        const told = stream.answers.flatMap(({ watchId, events, created, canceled, cancelReason }) =>
+        await stream.request({ requestUnion: { $case: "cancelRequest", value: { watchId: 7 } } });
+        const reported = stream.responses.flatMap(({ watchId, events, created, canceled, cancelReason }) =>
           events.length === 0
             ? [`${watchId} ${created} ${canceled} ${cancelReason}`]
             : events.map(({ type, kv, prevKv }) => `${watchId} ${type} ${kv?.value} ${prevKv?.value}`),
         );
-        return Object.groupBy(told, (line) => line.split(" ")[0] ?? "");
+        return Object.groupBy(reported, (line) => line.split(" ")[0] ?? "");
       };
       assert.deepEqual(await transcript(proxy.endpoint, "/t1"), await transcript(store.endpoint, "/t2"));
       await becomes(watchers, 0);
@@ -158,9 +158,9 @@ for (const [kind, start] of Object.entries(STORES)) {
       const late = await Promise.all(revisions.map((startRevision) => peer.watch("/j", { startRevision })));
       const future = await peer.watch("/j", { startRevision: (revisions[2] ?? 0) + 3 });
       for (let count = 0; count < 4; count++) revisions.push(await direct.put("/j"));
-      await hasHad(now, revisions.slice(3));
-      await hasHad(future, revisions.slice(5));
-      for (const [index, stream] of late.entries()) await hasHad(stream, revisions.slice(index));
+      await receivesRevisions(now, revisions.slice(3));
+      await receivesRevisions(future, revisions.slice(5));
+      for (const [index, stream] of late.entries()) await receivesRevisions(stream, revisions.slice(index));
       await becomes(watchers, 1);
     });
 
@@ -169,11 +169,11 @@ for (const [kind, start] of Object.entries(STORES)) {
       using peer = new Peer(proxy.endpoint);
       const live = await peer.watch("/c");
       const [old, , kept] = [await direct.put("/c"), await direct.put("/c"), await direct.put("/c")];
-      await hasHad(live, [old, old + 1, kept]);
+      await receivesRevisions(live, [old, old + 1, kept]);
       await direct.call("Compact", { revision: kept });
       const stream = await peer.watch("/c", { startRevision: old });
       await becomes(
-        () => stream.answers.map(({ canceled, compactRevision }) => [canceled, compactRevision]),
+        () => stream.responses.map(({ canceled, compactRevision }) => [canceled, compactRevision]),
         [
           [false, 0],
           [true, kept],
@@ -181,8 +181,8 @@ for (const [kind, start] of Object.entries(STORES)) {
       );
       await createOn(stream, "/c", { startRevision: kept });
       const next = await direct.put("/c");
-      await hasHad(stream, [kept, next]);
-      await hasHad(live, [old, old + 1, kept, next]);
+      await receivesRevisions(stream, [kept, next]);
+      await receivesRevisions(live, [old, old + 1, kept, next]);
     });
 
     // etcd issue 19710.
@@ -190,7 +190,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       using peer = new Peer(proxy.endpoint);
       const revision = await direct.put("/p");
       const future = await peer.watch("/p", { startRevision: revision + 1_000 });
-      const [asking, notified, quiet] = [
+      const [requesting, notified, quiet] = [
         await peer.watch("/p2", { startRevision: revision }),
         await peer.watch("/p3", { progressNotify: true }),
         await peer.watch("/p3"),
@@ -199,13 +199,13 @@ for (const [kind, start] of Object.entries(STORES)) {
       const isNewest = ({ header, created }: WatchResponse) => !created && header?.revision === newest;
       await eventually(
         () => {
-          asking.send(PROGRESS);
-          assert.equal(asking.answers.find(isNewest)?.watchId, -1);
+          requesting.send(PROGRESS);
+          assert.equal(requesting.responses.find(isNewest)?.watchId, -1);
         },
         { ...PATIENT, intervalMs: 200 },
       );
-      await becomes(() => notified.answers.find(isNewest)?.watchId, 0);
-      assert.deepEqual([future.answers.length, quiet.answers.length], [1, 1]);
+      await becomes(() => notified.responses.find(isNewest)?.watchId, 0);
+      assert.deepEqual([future.responses.length, quiet.responses.length], [1, 1]);
     });
 
     test("a slow client is detached without blocking others, and later catches up", async () => {
@@ -216,11 +216,11 @@ for (const [kind, start] of Object.entries(STORES)) {
       slow.raw.pause();
       const revisions: number[] = [];
       for (let count = 0; count < 24; count++) revisions.push(await direct.put("/s", "x".repeat(100_000)));
-      await hasHad(fast, revisions);
+      await receivesRevisions(fast, revisions);
       assert.ok((await proxy.count("slow_watchers_total")) > before);
       slow.raw.resume();
       revisions.push(await direct.put("/s"));
-      await hasHad(slow, revisions);
+      await receivesRevisions(slow, revisions);
       await becomes(watchers, 1);
     });
 
@@ -240,8 +240,8 @@ for (const [kind, start] of Object.entries(STORES)) {
         key: bytes("/f/"),
         rangeEnd: range.rangeEnd,
       });
-      await hasHad(cut, Array(3).fill(header?.revision));
-      assert.deepEqual([cut.answers[2]?.fragment, cut.answers.at(-1)?.fragment], [true, false]);
+      await receivesRevisions(cut, Array(3).fill(header?.revision));
+      assert.deepEqual([cut.responses[2]?.fragment, cut.responses.at(-1)?.fragment], [true, false]);
       assert.match(await whole.ended, /8 .*--max-recv-bytes/);
     });
 
@@ -252,17 +252,17 @@ for (const [kind, start] of Object.entries(STORES)) {
       using peer = new Peer(other.endpoint);
       const [busy, quiet] = [await peer.watch("/w"), await peer.watch("/quiet", { progressNotify: true })];
       const revisions = [await direct.put("/w"), await direct.put("/w")];
-      await hasHad(busy, revisions);
-      await becomes(() => quiet.answers.at(-1)?.header?.revision, revisions[1]);
+      await receivesRevisions(busy, revisions);
+      await becomes(() => quiet.responses.at(-1)?.header?.revision, revisions[1]);
       wire.cut({ refuse: true });
       await direct.call("Compact", { revision: revisions[1] });
       revisions.push(await direct.put("/w"));
       await assert.rejects(peer.put("/w"), /^Error: 14 /);
       assert.equal((await fetch(`${other.endpoint}/health`)).status, 503);
       wire.heal();
-      await hasHad(quiet, [await direct.put("/quiet")]);
-      await hasHad(busy, revisions);
-      assert.equal(busy.answers.filter(({ created }) => created).length, 1);
+      await receivesRevisions(quiet, [await direct.put("/quiet")]);
+      await receivesRevisions(busy, revisions);
+      assert.equal(busy.responses.filter(({ created }) => created).length, 1);
     });
 
     test("keep-alive responses stay in order, and a lease expires when its client is gone", async () => {
@@ -272,9 +272,9 @@ for (const [kind, start] of Object.entries(STORES)) {
         const stream = peer.open<LeaseKeepAliveResponse>("LeaseKeepAlive");
         const ids = Array.from({ length: 150 }, (_, index) => [long, 12345n, short][index % 3]);
         for (const ID of ids) stream.send({ ID });
-        await becomes(() => stream.answers.map(({ ID }) => ID), ids);
+        await becomes(() => stream.responses.map(({ ID }) => ID), ids);
         assert.deepEqual(
-          stream.answers.slice(0, 2).map(({ TTL }) => TTL),
+          stream.responses.slice(0, 2).map(({ TTL }) => TTL),
           [600, 0],
         );
       }
@@ -305,7 +305,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       assert.equal(await ctl(inside, "del --prev-kv --from-key b"), "1\nb\n2\n");
       await assert.rejects(peer.put(""), /key is not provided/);
       const keys = () =>
-        stream.answers.flatMap(({ events }) => events.map(({ kv, prevKv }) => `${kv?.key} ${prevKv?.key}`));
+        stream.responses.flatMap(({ events }) => events.map(({ kv, prevKv }) => `${kv?.key} ${prevKv?.key}`));
       await becomes(keys, ["a undefined", "b undefined", "b b"]);
       assert.equal(await ctl(store, "get nt"), "nt\noutside\n");
     });
@@ -320,7 +320,7 @@ for (const [kind, start] of Object.entries(STORES)) {
           {
             path: `/v3lockpb.Lock/${name}`,
             encode: () => request,
-            decode: (answer) => new ProtoFields(answer).bytes(2),
+            decode: (response) => new ProtoFields(response).bytes(2),
           },
         );
       const field = (value: Buffer) => Buffer.concat([Buffer.of(10, value.length), value]);
@@ -418,12 +418,12 @@ for (const [kind, start] of Object.entries(STORES)) {
       for (const [peer, reason] of refusals) {
         await assert.rejects(peer.call("Range", read), reason);
         refused.push(await peer.watch("/ann"));
-        assert.match(refused.at(-1)?.answers[0]?.cancelReason ?? "", reason);
+        assert.match(refused.at(-1)?.responses[0]?.cancelReason ?? "", reason);
       }
       await assert.rejects(huge.watch("/ann"), /invalid auth token/);
       const [annsLease, bobsLease] = [await ann.grant(600), await bob.grant(600)];
       const revision = await ann.put("/ann", "secret", { lease: annsLease });
-      for (const stream of [anns, annsToo]) await hasHad(stream, [revision]);
+      for (const stream of [anns, annsToo]) await receivesRevisions(stream, [revision]);
       assert.deepEqual(refused.flatMap(revisionsOf), []);
       assert.equal((await fetch(`${guarded.endpoint}/health`)).status, 200);
       assert.equal(await ctl(guarded, "--user=ann:secret get /ann"), "/ann\nsecret\n");
@@ -447,7 +447,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       wire.heal();
       assert.match(await bobs.ended, /^14 .*invalid auth token/);
       using again = await logIn("bob");
-      await hasHad(await again.watch("/bob", { startRevision: revision }), [missed]);
+      await receivesRevisions(await again.watch("/bob", { startRevision: revision }), [missed]);
     });
   });
 }

@@ -90,7 +90,7 @@ export class Peer implements Disposable {
     this.#headers = headers;
   }
 
-  open<Answer = Message>(name: string, codec: Codec = method(name)): Stream<Answer> {
+  open<Response = Message>(name: string, codec: Codec = method(name)): Stream<Response> {
     const head = {
       ":method": "POST",
       ":path": codec.path,
@@ -101,13 +101,13 @@ export class Peer implements Disposable {
   }
 
   /** Rejects with the gRPC status as the message, such as "14 etcdserver: no leader". */
-  async call<Answer = Message>(name: string, request: object = {}, codec?: Codec): Promise<Answer> {
-    const stream = this.open<Answer>(name, codec);
+  async call<Response = Message>(name: string, request: object = {}, codec?: Codec): Promise<Response> {
+    const stream = this.open<Response>(name, codec);
     stream.send(request);
     stream.raw.end();
     const status = await stream.ended;
     if (status !== "0 ") throw new Error(status);
-    return stream.answers[0] as Answer;
+    return stream.responses[0] as Response;
   }
 
   /** Resolves with the revision. */
@@ -138,9 +138,9 @@ export interface Codec {
   decode(bytes: Uint8Array): unknown;
 }
 
-export class Stream<Answer> {
+export class Stream<Response> {
   readonly raw: ClientHttp2Stream;
-  readonly answers: Answer[] = [];
+  readonly responses: Response[] = [];
   /** Resolves with the status code and message. */
   readonly ended: Promise<string>;
   status: string | undefined;
@@ -179,16 +179,16 @@ export class Stream<Answer> {
   }
 
   /** Sends a request and resolves with the first new matching response. Rejects if the stream ends first. */
-  ask(request: object, fits: (answer: Answer) => boolean = () => true): Promise<Answer> {
-    const { length } = this.answers;
+  request(request: object, fits: (response: Response) => boolean = () => true): Promise<Response> {
+    const { length } = this.responses;
     this.send(request);
-    return this.until(() => this.answers.slice(length).find(fits));
+    return this.until(() => this.responses.slice(length).find(fits));
   }
 
   /** Calls `find` after each response until it returns a value. Rejects with the status if the stream ends first. */
-  async until<Found>(look: () => Found | undefined): Promise<Found> {
+  async until<Found>(find: () => Found | undefined): Promise<Found> {
     for (;;) {
-      const found = look();
+      const found = find();
       if (found !== undefined) return found;
       if (this.status !== undefined) throw new Error(this.status);
       await new Promise<void>((resolve) => {
@@ -201,7 +201,7 @@ export class Stream<Answer> {
     this.#unread = Buffer.concat([this.#unread, chunk]);
     while (this.#unread.length >= 5 && this.#unread.length >= 5 + this.#unread.readUInt32BE(1)) {
       const end = 5 + this.#unread.readUInt32BE(1);
-      this.answers.push(this.#codec.decode(this.#unread.subarray(5, end)) as Answer);
+      this.responses.push(this.#codec.decode(this.#unread.subarray(5, end)) as Response);
       this.#unread = this.#unread.subarray(end);
     }
     this.#onChange?.();
@@ -212,15 +212,15 @@ export type Watching = Stream<WatchResponse>;
 
 export function createOn(stream: Watching, key: string, more: object = {}): Promise<WatchResponse> {
   const requestUnion = { $case: "createRequest", value: { key: bytes(key), ...more } };
-  return stream.ask({ requestUnion }, ({ created }) => created);
+  return stream.request({ requestUnion }, ({ created }) => created);
 }
 
-export function revisionsOf({ answers }: Watching): number[] {
-  return answers.flatMap(({ events }) => events.map(({ kv }) => kv?.modRevision ?? 0));
+export function revisionsOf({ responses }: Watching): number[] {
+  return responses.flatMap(({ events }) => events.map(({ kv }) => kv?.modRevision ?? 0));
 }
 
 /** Waits until a stream has received events for exactly these revisions. */
-export async function hasHad(stream: Watching, revisions: readonly number[]): Promise<void> {
+export async function receivesRevisions(stream: Watching, revisions: readonly number[]): Promise<void> {
   await stream.until(() => revisionsOf(stream).length >= revisions.length || undefined);
   assert.deepEqual(revisionsOf(stream), revisions);
 }

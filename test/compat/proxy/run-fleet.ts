@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePort, spawnBin } from "../../support/process.ts";
 import { forAll, GROUP_KEY, renew, startFleet } from "./fleet.ts";
-import { becomes, hasHad, metric, Peer, STORES } from "./proxy-fixture.ts";
+import { becomes, metric, Peer, receivesRevisions, STORES } from "./proxy-fixture.ts";
 
 /** An agent renews its lease this often. */
 const RENEW_EVERY_MS = 10_000;
@@ -41,10 +41,10 @@ await timed(`renewed, spread over ${RENEW_EVERY_MS} ms`, () =>
 console.log(`streams of renewals at the end: ${await ofProxy("logstore_proxy_member_lease_streams")}`);
 await timed("one change has reached all", async () => {
   const revision = await writer.put(GROUP_KEY);
-  for (const { group } of fleet) await hasHad(group, [revision]);
+  for (const { group } of fleet) await receivesRevisions(group, [revision]);
 });
 await timed("each has had a change of its own key", () =>
-  forAll(fleet, async ({ key, own }) => hasHad(own, [await writer.put(key)])),
+  forAll(fleet, async ({ key, own }) => receivesRevisions(own, [await writer.put(key)])),
 );
 console.log(
   `memory of the proxy: ${Math.round((await ofProxy("process_resident_memory_bytes")) / 2 ** 20)} MiB`,

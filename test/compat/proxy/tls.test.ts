@@ -8,23 +8,23 @@ import { TestCa } from "../../support/store-tls.ts";
 import { becomes, bytes, metric, PATIENT, Peer, STORES, startProxy } from "./proxy-fixture.ts";
 
 suite("the proxies with TLS", { timeout: 300_000 }, () => {
-  let authority: TestCa;
+  let ca: TestCa;
   const secureStore = async (kind: string) => {
     const port = await freePort();
     const url = `https://127.0.0.1:${port}`;
     const flags = [`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`, "--bcrypt-cost=4"];
-    const store = await (STORES[kind] ?? assert.fail(kind))([...flags, ...authority.memberFlags("m1", "")]);
+    const store = await (STORES[kind] ?? assert.fail(kind))([...flags, ...ca.memberFlags("m1", "")]);
     return { url, port, [Symbol.asyncDispose]: () => store[Symbol.asyncDispose]() };
   };
 
   before(async () => {
-    authority = await TestCa.make();
+    ca = await TestCa.make();
   });
 
   for (const kind of Object.keys(STORES)) {
     test(`a proxy with root's certificate uses it to register, but never on behalf of clients (${kind})`, async () => {
       await using store = await secureStore(kind);
-      const upstream = [`--endpoints=127.0.0.1:${store.port}`, ...authority.clientFlags("root")];
+      const upstream = [`--endpoints=127.0.0.1:${store.port}`, ...ca.clientFlags("root")];
       await using plain = await startProxy("grpc-proxy", upstream);
       using nobody = new Peer(plain.endpoint);
       await nobody.put("/a", "secret");
@@ -37,31 +37,30 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
       const unlock = { path: "/v3lockpb.Lock/Unlock", encode: () => bytes("\n\x02/a"), decode: String };
       await assert.rejects(nobody.call("", {}, unlock), empty);
       await assert.rejects(nobody.call("LeaseKeepAlive", { ID: 1n }), empty);
-      assert.match((await nobody.watch("/a")).answers[0]?.cancelReason ?? "", empty);
+      assert.match((await nobody.watch("/a")).responses[0]?.cancelReason ?? "", empty);
       assert.equal(await metric(`${plain.endpoint}/metrics`, "etcd_server_has_leader"), 1);
 
-      const own = authority.pair("members/m2");
+      const own = ca.pair("members/m2");
       await using secure = await startProxy("grpc-proxy", [
         ...upstream,
-        ...[`--cert-file=${own.cert}`, `--key-file=${own.key}`, `--trusted-ca-file=${authority.ca}`],
+        ...[`--cert-file=${own.cert}`, `--key-file=${own.key}`, `--trusted-ca-file=${ca.ca}`],
         ...["--resolver-prefix=/proxies", "--resolver-ttl=600", "--advertise-client-url=proxy:1"],
       ]);
       const ctl = (flags: readonly string[], line: string) =>
         etcdctl([...flags, ...line.split(" ")], { endpoint: `https://${secure.address}` });
-      const agent = authority.clientFlags("agents/web1");
+      const agent = ca.clientFlags("agents/web1");
       await becomes(
         async () => (await ctl(agent, "--user=root:pw get --keys-only --prefix /")).stdout,
         "/a\n\n/proxies/proxy:1\n\n",
       );
       // The member cannot see a client's certificate, so that does not authenticate it either.
       await eventually(
-        async () => assert.match((await ctl(authority.clientFlags("root"), "get /a")).stderr, empty),
+        async () => assert.match((await ctl(ca.clientFlags("root"), "get /a")).stderr, empty),
         PATIENT,
       );
       await eventually(async () => {
         assert.notEqual(
-          (await ctl([`--cacert=${authority.ca}`], "--command-timeout=300ms --dial-timeout=300ms get /a"))
-            .code,
+          (await ctl([`--cacert=${ca.ca}`], "--command-timeout=300ms --dial-timeout=300ms get /a")).code,
           0,
         );
         assert.ok(secure.lines.some(({ msg }) => msg === "rejected connection"));
@@ -71,7 +70,7 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
 
   test("the member's certificate is verified by default, --auto-tls works, and DNS discovery requires TLS members", async () => {
     await using store = await secureStore("etcd");
-    const { cert, key } = authority.pair("root");
+    const { cert, key } = ca.pair("root");
     const upstream = [`--endpoints=${store.url}`, `--cert=${cert}`, `--key=${key}`];
     await using wary = await startProxy("grpc-proxy", upstream);
     using peer = new Peer(wary.endpoint);
@@ -96,11 +95,7 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
       })),
       "_etcd-client-blue._tcp.example.test": [{ host: "127.0.0.1", port: plainPort }],
     });
-    const flags = [
-      "--discovery-srv=example.test",
-      "--discovery-srv-name=blue",
-      `--trusted-ca-file=${authority.ca}`,
-    ];
+    const flags = ["--discovery-srv=example.test", "--discovery-srv-name=blue", `--trusted-ca-file=${ca.ca}`];
     await using gateway = await spawnBin(
       "logstore",
       ["gateway", "start", "--listen-addr=127.0.0.1:0", `--endpoints=${store.url}`, ...flags],
@@ -111,7 +106,7 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
     assert.match(gateway.output(), /it has no TLS; --insecure-discovery/);
     assert.match(gateway.output(), /no trusted authority/);
     assert.doesNotMatch(gateway.output(), /--endpoints counts/);
-    await becomes(() => put(`https://${address}`, authority.clientFlags("root")), "OK\n");
+    await becomes(() => put(`https://${address}`, ca.clientFlags("root")), "OK\n");
     assert.equal((await gateway.stop()).code, 0);
   });
 });

@@ -17,7 +17,7 @@ import { Scrape } from "../etcd/scrape.ts";
 export const PATIENT = { timeoutMs: 90_000, intervalMs: 50 };
 export const signal = AbortSignal.timeout(280_000);
 
-interface Told {
+interface TasksReport {
   readonly flags: readonly string[];
   readonly config: { readonly applied?: { readonly revision: number; readonly origin: string } };
   readonly tasks: readonly { readonly path: string; readonly topic: string }[];
@@ -94,24 +94,24 @@ export class Server implements AsyncDisposable {
     return Scrape.of({ endpoint: `http://${this.#http}` });
   }
 
-  async told(): Promise<Told> {
-    return (await (await fetch(`http://${this.#http}/tasks`)).json()) as Told;
+  async report(): Promise<TasksReport> {
+    return (await (await fetch(`http://${this.#http}/tasks`)).json()) as TasksReport;
   }
 
   /** Waits until the agent has exactly these tasks (log to topic) and these flags. */
   runs(topics: Readonly<Record<string, string>>, flags: readonly string[] = []): Promise<void> {
     return eventually(async () => {
-      const told = await this.told();
+      const report = await this.report();
       const running = Object.fromEntries(
-        told.tasks.map((task) => [path.basename(task.path, ".log"), task.topic]),
+        report.tasks.map((task) => [path.basename(task.path, ".log"), task.topic]),
       );
-      assert.deepEqual({ running, flags: told.flags }, { running: topics, flags });
+      assert.deepEqual({ running, flags: report.flags }, { running: topics, flags });
     }, PATIENT);
   }
 
   applies(revision: number): Promise<void> {
     return eventually(
-      async () => assert.equal((await this.told()).config.applied?.revision, revision),
+      async () => assert.equal((await this.report()).config.applied?.revision, revision),
       PATIENT,
     );
   }

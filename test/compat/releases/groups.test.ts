@@ -17,7 +17,7 @@ const { list: OWN, groups: MEMBER } = hostKeys("/logagent", "one");
 const WEB = groupListKey("/logagent", "web");
 const EU = groupListKey("/logagent", "eu");
 const ALL = groupListKey("/logagent", "all");
-const placeIn = (ip: string) => rolloutPercentile({ ip }, { id: "r" });
+const percentileOf = (ip: string) => rolloutPercentile({ ip }, { id: "r" });
 const UNTOUCHED = { start: 0, replace: 0, stop: 0 };
 
 async function ctl(endpoint: string, command: string): Promise<string> {
@@ -131,7 +131,7 @@ for (const { name, start } of STORES) {
     test("a staged list runs while the switch is on, and the applied revision reverts when it is deleted", async () => {
       const [old, next] = [server.list({ a: "t" }), server.list({ a: "t", b: "t" })];
       await beginWith({ [WEB]: old }, { a: "t" });
-      const revision = (await server.told()).config.applied?.revision ?? assert.fail();
+      const revision = (await server.report()).config.applied?.revision ?? assert.fail();
       await change(root, {
         [stagedKey(WEB)]: JSON.stringify({ rollout: "r", replaces: digestOf(old), value: next }),
       });
@@ -259,7 +259,7 @@ suite("agents with groups, across restarts and versions", () => {
   test("a rollout that repopulates a wiped store stops no task, whether or not it has reached the host", async () => {
     await using wire = await TcpProxy.start(store.endpoint);
     const logs = temporaryFolder("logs");
-    const [ahead = "", behind = ""] = ["x", "y"].sort((a, b) => placeIn(a) - placeIn(b));
+    const [ahead = "", behind = ""] = ["x", "y"].sort((a, b) => percentileOf(a) - percentileOf(b));
     await using first = new Server({ ip: ahead, store: storeOf("/again", wire.endpoint) }, logs);
     await using second = new Server({ ip: behind, store: storeOf("/again", wire.endpoint) }, logs);
     const key = groupListKey("/again", "all");
@@ -275,7 +275,7 @@ suite("agents with groups, across restarts and versions", () => {
     wire.target = wiped.endpoint;
     wire.cut();
     for (const server of [first, second]) await server.runs({ a: "t" }, ["store-older-than-config"]);
-    await step(placeIn(behind));
+    await step(percentileOf(behind));
     await first.runs({ a: "t", b: "t" });
     await eventually(async () => assert.ok((await wipedClient.get(seenKey(key), { signal })).kv), PATIENT);
     // The second agent rereads its keys, and finds the first agent's marker.

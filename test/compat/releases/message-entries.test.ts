@@ -59,7 +59,7 @@ suite("an agent with entries for a file, the journal and syslog", () => {
 
   const hasTasks = (paths: readonly string[]) =>
     eventually(
-      async () => assert.deepEqual((await server.told()).tasks.map(({ path }) => path).sort(), paths),
+      async () => assert.deepEqual((await server.report()).tasks.map(({ path }) => path).sort(), paths),
       PATIENT,
     );
 

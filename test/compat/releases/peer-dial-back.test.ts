@@ -87,8 +87,10 @@ suite("TcpTransport, when only one of two members can dial", () => {
     await connected(one, moved);
     await sendEverything(one, moved);
     await sendEverything(moved, one);
-    const answers = await Promise.all(Array.from({ length: 20 }, () => one.transport.call(2n, WHO, CALLING)));
-    assert.deepEqual(new Set(answers.map(String)), new Set(["2"]));
+    const responses = await Promise.all(
+      Array.from({ length: 20 }, () => one.transport.call(2n, WHO, CALLING)),
+    );
+    assert.deepEqual(new Set(responses.map(String)), new Set(["2"]));
     assert.match(one.logged(DIALLED_BACK)[0]?.msg ?? "", /run member update/);
     assert.match(String(one.logged(DIALLED_BACK)[0]?.reason), /ECONNREFUSED/);
     assert.deepEqual(moved.logged(DIALLED_BACK), []);
@@ -184,16 +186,18 @@ suite("TcpTransport, when only one of two members can dial", () => {
     await using one = await start(1n, { limits: { dialBacksMax: 2, dialMs: 60_000 } });
     one.setPeers([2n, await nowhere()]);
     const channel = await dialAs(2n, one);
-    const asked: number[] = [];
-    channel.consume(({ type, body }) => void (type === FRAME_TYPE.dialBack && asked.push(body.readUInt8())));
+    const requested: number[] = [];
+    channel.consume(
+      ({ type, body }) => void (type === FRAME_TYPE.dialBack && requested.push(body.readUInt8())),
+    );
     channel.write(OFFERING_PING);
-    await until(() => asked.length === 1, "it was asked for a connection for messages");
+    await until(() => requested.length === 1, "it was asked for a connection for messages");
     const waiting = assert.rejects(one.transport.call(2n, WHO, CALLING), /ECONNREFUSED/);
-    await until(() => asked.length === 2, "it was asked for a call");
+    await until(() => requested.length === 2, "it was asked for a call");
     await assert.rejects(one.transport.call(2n, WHO, CALLING), /ECONNREFUSED/);
     await one.transport.close();
     await Promise.all([waiting, channel.closed]);
-    assert.deepEqual(asked, [0, 2]);
+    assert.deepEqual(requested, [0, 2]);
   });
 
   test("a dial-back request on an inbound connection closes that connection", async () => {

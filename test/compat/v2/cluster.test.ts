@@ -4,7 +4,7 @@ import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { initialCluster, memberSpec, READY, startMember } from "../../support/store-tls.ts";
-import { summaryOf, type V2Answer, V2Client, type Waiter } from "./v2-client.ts";
+import { summaryOf, V2Client, type V2Response, type Waiter } from "./v2-client.ts";
 
 const SLOW = { timeoutMs: 60_000, intervalMs: 100 };
 
@@ -14,11 +14,11 @@ const clients = cluster.endpoints.map((endpoint) => new V2Client(endpoint));
 const [first = assert.fail()] = clients;
 
 /** Retries on error 300 (outcome unknown), which an election on a busy machine can cause. */
-function decided(ask: () => Promise<V2Answer>): Promise<V2Answer> {
+function withRetries(ask: () => Promise<V2Response>): Promise<V2Response> {
   return eventually(async () => {
-    const answer = await ask();
-    assert.notEqual(answer.status, 500, answer.text);
-    return answer;
+    const response = await ask();
+    assert.notEqual(response.status, 500, response.text);
+    return response;
   }, SLOW);
 }
 
@@ -38,7 +38,7 @@ async function everywhere<Result>(
 
 /** All events under `key`, up to a marker that is written now. */
 async function historyOf(key: string): Promise<Pick<Waiter, "events">> {
-  await decided(() => first.put(`${key}/end`));
+  await withRetries(() => first.put(`${key}/end`));
   using waiter = await first.wait(`${key}?wait=true&recursive=true&stream=true&waitIndex=1`);
   const end = () => waiter.events.findIndex(({ node }) => node.key === `${key}/end`);
   await eventually(() => assert.ok(end() >= 0), SLOW);
@@ -46,12 +46,12 @@ async function historyOf(key: string): Promise<Pick<Waiter, "events">> {
 }
 
 test("compare-and-swap on three members loses no increment", async () => {
-  await decided(() => first.put("/count/n", "value=0"));
+  await withRetries(() => first.put("/count/n", "value=0"));
   await everywhere(4, async (client) => {
     for (let status = 412; status === 412; ) {
-      const { node } = (await decided(() => client.get("/count/n"))).body;
+      const { node } = (await withRetries(() => client.get("/count/n"))).body;
       const form = `value=${Number(node.value) + 1}&prevIndex=${node.modifiedIndex}`;
-      ({ status } = await decided(() => client.put("/count/n", form)));
+      ({ status } = await withRetries(() => client.put("/count/n", form)));
     }
   });
   const swaps = (await historyOf("/count")).events.filter(({ action }) => action === "compareAndSwap");
@@ -64,9 +64,9 @@ test("compare-and-swap on three members loses no increment", async () => {
 
 test("in-order keys from three members have increasing names, even if each is deleted immediately", async () => {
   await everywhere(10, async (client) => {
-    const { status, body } = await decided(() => client.post("/queue", "value=job"));
+    const { status, body } = await withRetries(() => client.post("/queue", "value=job"));
     assert.equal(status, 201);
-    await decided(() => client.delete(body.node.key));
+    await withRetries(() => client.delete(body.node.key));
   });
   const names = (await historyOf("/queue")).events
     .filter(({ action }) => action === "create")
@@ -77,7 +77,7 @@ test("in-order keys from three members have increasing names, even if each is de
 
 test("racing writes of a file and a directory leave a valid tree, and each reports the node that it replaced", async () => {
   let turn = 0;
-  const answers = await everywhere(25, (client) => {
+  const responses = await everywhere(25, (client) => {
     turn += 1;
     const writes = [
       () => client.put("/race/x", `value=${turn}`),
@@ -88,7 +88,7 @@ test("racing writes of a file and a directory leave a valid tree, and each repor
       () => client.delete("/race/x/y/z"),
       () => client.delete("/race/x/y?dir=true"),
     ];
-    return decided(writes[turn % writes.length] ?? assert.fail());
+    return withRetries(writes[turn % writes.length] ?? assert.fail());
   });
   const { events } = await historyOf("/race");
   const files = new Map<string, number>();
@@ -100,7 +100,7 @@ test("racing writes of a file and a directory leave a valid tree, and each repor
     files.clear();
     if (action === "set") files.set(node.key, node.modifiedIndex);
   }
-  for (const { body, index } of answers.filter(({ status }) => status < 300))
+  for (const { body, index } of responses.filter(({ status }) => status < 300))
     assert.deepEqual(
       body,
       events.find(({ node }) => node.modifiedIndex === index),
@@ -110,8 +110,8 @@ test("racing writes of a file and a directory leave a valid tree, and each repor
 test("each node expires once, across the loss of the leader and a restart of all members", async () => {
   const keys = Array.from({ length: 12 }, (_, at) => `/lease/${10 + at}`);
   for (const [at, key] of keys.entries())
-    await decided(() => first.put(key, `ttl=${1 + (at % 6)}&dir=${at % 2}&prevExist=false`));
-  await decided(() => first.put("/lease/stays", "ttl=3600"));
+    await withRetries(() => first.put(key, `ttl=${1 + (at % 6)}&dir=${at % 2}&prevExist=false`));
+  await withRetries(() => first.put("/lease/stays", "ttl=3600"));
   await (await cluster.waitForLeader()).kill();
   await cluster.waitForLeader();
   await Promise.all(cluster.members.map((member) => member.kill()));
@@ -155,6 +155,6 @@ test("a follower deletes expired nodes if the leader runs without --enable-v2", 
     async () => assert.equal((await etcdctl(["move-leader", id], { endpoint })).code, 0),
     SLOW,
   );
-  await decided(() => client.put("/key", "ttl=0"));
+  await withRetries(() => client.put("/key", "ttl=0"));
   await eventually(async () => assert.equal((await client.get("/key")).status, 404), SLOW);
 });

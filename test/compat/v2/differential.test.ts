@@ -6,7 +6,7 @@ import { startOldEtcd } from "../../support/etcd/old-etcd.ts";
 import { eventually } from "../../support/process.ts";
 import { type Known, RandomRequests } from "./random-requests.ts";
 import { Side } from "./side.ts";
-import { type Ask, startV2Store, summaryOf, v2ctl, type Waiter } from "./v2-client.ts";
+import { startV2Store, summaryOf, type V2Request, v2ctl, type Waiter } from "./v2-client.ts";
 
 const SEED = Number(process.env.TEST_SEED ?? 1);
 const REQUESTS = Number(process.env.V2_REQUESTS ?? 900);
@@ -17,7 +17,7 @@ const [etcd, store] = await Promise.all([startOldEtcd(), startV2Store()]);
 after(() => Promise.all([etcd, store].map((server) => server[Symbol.asyncDispose]())));
 const [theirs, ours] = [new Side(etcd.endpoint), new Side(store.endpoint)];
 
-async function askBoth(ask: Ask): Promise<{ readonly status: number; readonly body: unknown }> {
+async function sendToBoth(ask: V2Request): Promise<{ readonly status: number; readonly body: unknown }> {
   const [expected, actual] = await Promise.all([theirs.ask(ask), ours.ask(ask)]);
   assert.deepEqual({ seed: SEED, ask, ...actual }, { seed: SEED, ask, ...expected });
   return actual;
@@ -25,12 +25,12 @@ async function askBoth(ask: Ask): Promise<{ readonly status: number; readonly bo
 
 /** Deduplicates, because etcd sends a removal twice to a stream that watches the removed key itself. */
 function eventsOf(side: Side, { events }: Waiter): readonly string[] {
-  return [...new Set(events.map((event) => side.neutral(event)))];
+  return [...new Set(events.map((event) => side.normalize(event)))];
 }
 
 test("random requests get the same responses as from etcd 3.4, and waiters get the same events", async () => {
   const random = new RandomRequests(seededRandom(SEED));
-  await askBoth({ method: "PUT", path: "/v2/keys/a", form: "dir=true" });
+  await sendToBoth({ method: "PUT", path: "/v2/keys/a", form: "dir=true" });
   let nodes: Known["nodes"] = [{ key: "/a", modifiedIndex: "{1}" }];
   const outcomes = new Set<string | number>();
   for (let done = 0; done < REQUESTS; done += ROUND_REQUESTS) {
@@ -46,7 +46,7 @@ test("random requests get the same responses as from etcd 3.4, and waiters get t
     }
     const first = ours.writes + 1;
     for (let count = 0; count < ROUND_REQUESTS; count += 1) {
-      const { body } = await askBoth(random.next({ writes: ours.writes, nodes }));
+      const { body } = await sendToBoth(random.next({ writes: ours.writes, nodes }));
       const { action, errorCode, node } = JSON.parse(String(body) || "{}");
       outcomes.add(action ?? errorCode);
       if (node?.key !== undefined) nodes = [node, ...nodes.slice(0, 5)];
@@ -55,13 +55,13 @@ test("random requests get the same responses as from etcd 3.4, and waiters get t
       // A watch from a past index must get the same events as the live watch.
       const late = waiters.use(await ours.client.wait(ours.fill(`${key}&waitIndex={${first}}`)));
       await eventually(() => {
-        const all = [actual, late].map(({ events }) => events.map((event) => ours.neutral(event)));
+        const all = [actual, late].map(({ events }) => events.map((event) => ours.normalize(event)));
         const wanted = eventsOf(theirs, expected);
         assert.deepEqual({ seed: SEED, key, all }, { seed: SEED, key, all: [wanted, wanted] });
         assert.equal(actual.hasEnded, expected.hasEnded);
       });
     }
-    await askBoth({ method: "GET", path: "/v2/keys?recursive=true&sorted=true" });
+    await sendToBoth({ method: "GET", path: "/v2/keys?recursive=true&sorted=true" });
   }
   const actions = ["get", "set", "create", "update", "delete", "compareAndSwap", "compareAndDelete"];
   for (const outcome of [...actions, 100, 101, 102, 104, 105, 107, 108, 201, 203, 209, 211, 212])
@@ -79,14 +79,14 @@ test("unusual paths and methods get the same responses as from etcd 3.4", async 
     "/v2/keys/q%2Fr",
     "/v2/members/nobody",
   ];
-  for (const path of paths) await askBoth({ method: "GET", path });
-  await askBoth({ method: "GET", path: "/v2/keys/%zz" });
-  await askBoth({ method: "PATCH", path: "/v2/keys/a" });
-  await askBoth({ method: "GET", path: "/v2/keys/none?wait=true&quorum=true" });
-  await askBoth({ method: "PUT", path: "/v2/keys/twice?value=query", form: "value=first&value=second" });
-  await askBoth({ method: "PUT", path: `/v2/keys${"/d".repeat(300)}`, form: "value=deep" });
-  await askBoth({ method: "GET", path: "/v2/keys/d?recursive=true" });
-  await askBoth({ method: "DELETE", path: "/v2/keys/d?recursive=true" });
+  for (const path of paths) await sendToBoth({ method: "GET", path });
+  await sendToBoth({ method: "GET", path: "/v2/keys/%zz" });
+  await sendToBoth({ method: "PATCH", path: "/v2/keys/a" });
+  await sendToBoth({ method: "GET", path: "/v2/keys/none?wait=true&quorum=true" });
+  await sendToBoth({ method: "PUT", path: "/v2/keys/twice?value=query", form: "value=first&value=second" });
+  await sendToBoth({ method: "PUT", path: `/v2/keys${"/d".repeat(300)}`, form: "value=deep" });
+  await sendToBoth({ method: "GET", path: "/v2/keys/d?recursive=true" });
+  await sendToBoth({ method: "DELETE", path: "/v2/keys/d?recursive=true" });
 });
 
 test("etcdctl's v2 commands print the same on both servers", async () => {
@@ -119,7 +119,7 @@ test("etcdctl's v2 commands print the same on both servers", async () => {
 });
 
 test("a file and a directory expire as in etcd 3.4, and a refresh extends a TTL without an event", async () => {
-  const play = async ({ client }: Side) => {
+  const scenario = async ({ client }: Side) => {
     await client.put("/ttl/dir/key", "value=inside");
     await client.put("/ttl/kept", "value=kept&ttl=3600");
     await client.put("/ttl/file", "value=short&ttl=3600");
@@ -137,6 +137,6 @@ test("a file and a directory expire as in etcd 3.4, and a refresh extends a TTL 
       return masked.includes(name) ? typeof value : value;
     });
   };
-  const [expected, actual] = await Promise.all([play(theirs), play(ours)]);
+  const [expected, actual] = await Promise.all([scenario(theirs), scenario(ours)]);
   assert.equal(actual, expected);
 });

@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { eventually } from "../../support/process.ts";
 import { ctlAt, memberSpec, READY, startMember, TestCa } from "../../support/store-tls.ts";
-import { startV2Store, summaryOf, type V2Answer, V2Client, v2ctl } from "./v2-client.ts";
+import { startV2Store, summaryOf, V2Client, type V2Response, v2ctl } from "./v2-client.ts";
 
 const GRANTS = { writer: "readwrite __v2/", reader: "read __v2/", other: "readwrite /other/" };
 
-function assertRefused({ status, text }: V2Answer): void {
+function assertRefused({ status, text }: V2Response): void {
   const refusal =
     '{"errorCode":110,"message":"The request requires user authentication","cause":"Insufficient credentials","index":0}\n';
   assert.deepEqual([status, text], [401, refusal]);
@@ -69,15 +69,15 @@ test("a v2 client has the permissions of its v3 user, and loses them when they a
 });
 
 test("a client certificate identifies the user, unless the request has a password", async () => {
-  const [authority, place] = await Promise.all([TestCa.make(), memberSpec("m1", "http")]);
-  await using member = await startMember(place, [...authority.memberFlags("m1", ""), "--enable-v2"]);
+  const [ca, place] = await Promise.all([TestCa.make(), memberSpec("m1", "http")]);
+  await using member = await startMember(place, [...ca.memberFlags("m1", ""), "--enable-v2"]);
   await member.waitForLine(READY);
-  const root = ctlAt(place, authority.clientFlags("root"));
+  const root = ctlAt(place, ca.clientFlags("root"));
   for (const line of ["user add root --no-password", "user grant-role root root", "auth enable"])
     assert.equal((await root(...line.split(" "))).code, 0, line);
   const set = (holder: string, ...more: string[]) => {
-    const { cert, key } = authority.pair(holder);
-    const flags = ["--no-sync", `--ca-file=${authority.ca}`, `--cert-file=${cert}`, `--key-file=${key}`];
+    const { cert, key } = ca.pair(holder);
+    const flags = ["--no-sync", `--ca-file=${ca.ca}`, `--cert-file=${cert}`, `--key-file=${key}`];
     return v2ctl(place.clientUrl, [...flags, ...more, "set", "/key", "value"]);
   };
   assert.equal((await set("root")).stdout, "value\n");

@@ -27,8 +27,8 @@ test("/v2/ returns 404 without --enable-v2, and a config file can enable it", as
   const folder = temporaryFolder("v2");
   const plain = await startLogstore({ folder });
   const other = new V2Client(plain.endpoint);
-  for (const answer of [await other.get("/"), await other.put("/a", "value=1")])
-    assert.deepEqual([answer.status, answer.text], [404, "404 page not found\n"]);
+  for (const response of [await other.get("/"), await other.put("/a", "value=1")])
+    assert.deepEqual([response.status, response.text], [404, "404 page not found\n"]);
   await plain.process.stop();
   const file = path.join(folder, "config.yaml");
   const urls = `listen-client-urls: ${plain.endpoint}\nadvertise-client-urls: ${plain.endpoint}\nlisten-peer-urls: http://127.0.0.1:0\n`;

@@ -1,11 +1,11 @@
 import type { Random } from "../../../base/random.ts";
-import type { Ask } from "./v2-client.ts";
+import type { V2Request } from "./v2-client.ts";
 
 /** Few names, so that requests collide. Some sort just before or after the slash, and one is hidden. */
 const NAMES = ["a", "a", "a", "b", "b", "a-", "a0", "_h", "%C3%BC%20%3F"];
 const VALUES = ["x", "x", "y", "", "%3C%26%22%0A+%E2%82%AC", "dir+%7B%7D%0A", "%FF%00"];
 const TRUE = ["true", "true", "true", "1", "T"];
-const NONSENSE = [
+const INVALID_FIELDS = [
   ...[
     "prevIndex",
     "waitIndex",
@@ -54,7 +54,7 @@ export class RandomRequests {
     ).join("");
   }
 
-  next({ writes, nodes }: Known): Ask {
+  next({ writes, nodes }: Known): V2Request {
     const method = this.pick([
       "GET",
       "GET",
@@ -91,8 +91,8 @@ export class RandomRequests {
       // The response to a POST is needed to learn the generated name.
       [method === "POST" ? 0 : 0.1, "noValueOnSuccess=true"],
       [method === "GET" ? 0 : 0.01, "wait=true"],
-      [0.05, this.pick(NONSENSE)],
-      [0.02, this.pick(NONSENSE)],
+      [0.05, this.pick(INVALID_FIELDS)],
+      [0.02, this.pick(INVALID_FIELDS)],
     ];
     const fields = chances.filter(([chance]) => this.chance(chance)).map(([, field]) => field);
     const hasForm = method === "PUT" || method === "POST";

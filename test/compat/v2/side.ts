@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type Ask, type V2Answer, type V2Body, V2Client, type V2Node } from "./v2-client.ts";
+import { type V2Body, V2Client, type V2Node, type V2Request, type V2Response } from "./v2-client.ts";
 
 const COMPARED_HEADERS = ["content-type", "allow", "location"];
 const PRESENT_HEADERS = ["x-etcd-cluster-id", "x-raft-index", "x-raft-term"];
@@ -24,17 +24,17 @@ export class Side {
   }
 
   /** Sends a request, and returns the parts of the response that must match on both servers. */
-  async ask({ method, path, form }: Ask): Promise<{ readonly status: number; readonly body: unknown }> {
-    const answer = await this.client.ask({
+  async ask({ method, path, form }: V2Request): Promise<{ readonly status: number; readonly body: unknown }> {
+    const response = await this.client.ask({
       method,
       path: this.fill(path),
       ...(form !== undefined && { form: this.fill(form) }),
     });
-    const { status, headers, index } = answer;
+    const { status, headers, index } = response;
     if (!["GET", "HEAD"].includes(method) && status < 300) {
       assert.ok(index > (this.#indexes.at(-1) ?? 0), "each write has a higher index");
       this.#indexes.push(index);
-      const name = method === "POST" ? answer.body.node.key.split("/").at(-1) : undefined;
+      const name = method === "POST" ? response.body.node.key.split("/").at(-1) : undefined;
       if (name !== undefined) this.#names.set(name, this.writes);
     }
     return {
@@ -47,7 +47,7 @@ export class Side {
       ),
       ...Object.fromEntries(PRESENT_HEADERS.map((name) => [name, name in headers])),
       ...("x-etcd-index" in headers && { index: this.#numberOf(index) }),
-      body: this.#bodyOf(answer, path.includes("sorted=true")),
+      body: this.#bodyOf(response, path.includes("sorted=true")),
     };
   }
 
@@ -59,7 +59,7 @@ export class Side {
   }
 
   /** Serializes the body in its field order, with indexes mapped and times masked. */
-  neutral(body: V2Body, isSorted = true): string {
+  normalize(body: V2Body, isSorted = true): string {
     return JSON.stringify(body, (name, value) => {
       if (/^(?:modifiedIndex|createdIndex|index)$/.test(name)) return this.#numberOf(value);
       if (name === "expiration") return Number.isNaN(Date.parse(value)) ? value : "a time";
@@ -73,10 +73,10 @@ export class Side {
     });
   }
 
-  #bodyOf({ status, headers, text, body }: V2Answer, isSorted: boolean): string {
+  #bodyOf({ status, headers, text, body }: V2Response, isSorted: boolean): string {
     if (status === 301) return "";
     return headers["content-type"] === "application/json" && text !== ""
-      ? this.neutral(body, isSorted)
+      ? this.normalize(body, isSorted)
       : text;
   }
 
@@ -84,7 +84,7 @@ export class Side {
     if (errorCode !== 101) return this.#withNames(cause);
     return cause.replace(
       /\[(\d+) != (\d+)\]/,
-      (_, asked, found) => `[${this.#numberOf(Number(asked))} != ${this.#numberOf(Number(found))}]`,
+      (_, requested, found) => `[${this.#numberOf(Number(requested))} != ${this.#numberOf(Number(found))}]`,
     );
   }
 

@@ -25,7 +25,7 @@ export interface V2Body {
   readonly cause?: string;
 }
 
-export interface V2Answer {
+export interface V2Response {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly text: string;
@@ -34,7 +34,7 @@ export interface V2Answer {
   readonly index: number;
 }
 
-export interface Ask {
+export interface V2Request {
   readonly method: string;
   /** Includes the query. It is sent without normalization. */
   readonly path: string;
@@ -71,23 +71,23 @@ export class V2Client {
     this.#login = login;
   }
 
-  get(key: string): Promise<V2Answer> {
+  get(key: string): Promise<V2Response> {
     return this.ask({ method: "GET", path: `/v2/keys${key}` });
   }
 
-  put(key: string, form = ""): Promise<V2Answer> {
+  put(key: string, form = ""): Promise<V2Response> {
     return this.ask({ method: "PUT", path: `/v2/keys${key}`, form });
   }
 
-  post(key: string, form = ""): Promise<V2Answer> {
+  post(key: string, form = ""): Promise<V2Response> {
     return this.ask({ method: "POST", path: `/v2/keys${key}`, form });
   }
 
-  delete(key: string): Promise<V2Answer> {
+  delete(key: string): Promise<V2Response> {
     return this.ask({ method: "DELETE", path: `/v2/keys${key}` });
   }
 
-  async ask(ask: Ask): Promise<V2Answer> {
+  async ask(ask: V2Request): Promise<V2Response> {
     const response = await this.#send(ask);
     const text = Buffer.concat(await response.toArray()).toString();
     const { statusCode: status = 0, headers } = response;
@@ -113,7 +113,7 @@ export class V2Client {
     return waiter;
   }
 
-  async #send({ method, path, form }: Ask): Promise<IncomingMessage> {
+  async #send({ method, path, form }: V2Request): Promise<IncomingMessage> {
     const headers = form === undefined ? {} : { "content-type": "application/x-www-form-urlencoded" };
     const sent = request(this.#endpoint, { method, path, headers, agent, auth: this.#login });
     const [response] = await once(sent.end(form), "response");

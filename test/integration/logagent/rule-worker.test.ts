@@ -57,7 +57,7 @@ test("an agent ships other entries, reports cpu-limited and stops while one line
   const redact = Array.from({ length: 32 }, () => ({ pattern: "(?:\\w?){200}\\b[!?]", replacement: "x!" }));
   const server = await startAgent(resources, root, { redact, maxLineBytes: 8 * 1024 * 1024 });
   server.write("a", `${FILLER.repeat(80)}x!`);
-  await eventually(async () => assert.match(JSON.stringify(await server.told()), /cpu-limited/), PATIENT);
+  await eventually(async () => assert.match(JSON.stringify(await server.report()), /cpu-limited/), PATIENT);
   server.write("b", "not held up");
   await server.ships("b", ["not held up"]);
   await server.stop();

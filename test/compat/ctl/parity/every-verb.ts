@@ -1,10 +1,10 @@
 import { FORMATS, type FormatName } from "../../../../ctl/format/format.ts";
-import { type FullStep, inFull, type Parts, type Step } from "./steps.ts";
+import { type FullStep, type Parts, type Step, toFullStep } from "./steps.ts";
 
 const signal = new AbortController().signal;
 
 /** `lock` and `elect` print their key and then block. In JSON the key is base64 and contains the lease ID. */
-const HOLDS: Omit<FullStep, "line"> = {
+const BLOCKING: Omit<FullStep, "line"> = {
   until: ({ stdout }) => stdout !== "",
   revokesLeases: true,
   same: (text) => text.replace(/"key":"cXVldWUv[^"]+"(.*"lease":)\d+/, '"key":"<key>"$1<id>'),
@@ -15,7 +15,7 @@ export const EVERY_VERB: Parts = Object.fromEntries(
   FORMATS.map((format, index) => [
     `every verb as ${format}`,
     [...keys(format), ...cluster(index), ...logins(format), ...tools()]
-      .map(inFull)
+      .map(toFullStep)
       .map((step) => ({ ...step, line: `-w ${format} ${step.line}` })),
   ]),
 );
@@ -42,10 +42,10 @@ function keys(format: FormatName): Step[] {
     format === "protobuf"
       ? { line: "lease revoke $LEASE", differs: "tools", same: (text) => text.replace(/ \(&\{.*/, "") }
       : "lease revoke $LEASE",
-    { line: "lock queue --ttl 600", ...HOLDS },
-    { line: "elect queue me", ...HOLDS },
+    { line: "lock queue --ttl 600", ...BLOCKING },
+    { line: "elect queue me", ...BLOCKING },
     "put round/led/1 leader",
-    { line: "elect round/led --listen", ...HOLDS },
+    { line: "elect round/led --listen", ...BLOCKING },
     "del round/ --prefix --prev-kv",
     "compaction $REVISION --physical",
   ];

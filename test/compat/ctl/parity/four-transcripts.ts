@@ -5,12 +5,12 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { after, before, suite, test } from "node:test";
 import { Side } from "./side.ts";
-import { type FullStep, inFull, type Parts } from "./steps.ts";
+import { type FullStep, type Parts, toFullStep } from "./steps.ts";
 
 const PEER_URLS = 10;
 
 /** Declares one test per part. All parts share the same four stores. */
-export function tour(name: string, parts: Parts): void {
+export function paritySuite(name: string, parts: Parts): void {
   suite(name, () => {
     const sides: Side[] = [];
     /** Peer URLs for added members. Each closes connections immediately. */
@@ -29,7 +29,8 @@ export function tour(name: string, parts: Parts): void {
       await Promise.all(sides.map((side) => side[Symbol.asyncDispose]()));
       for (const peer of peers) peer.close();
     });
-    for (const [part, steps] of Object.entries(parts)) test(part, () => compare(sides, steps.map(inFull)));
+    for (const [part, steps] of Object.entries(parts))
+      test(part, () => compare(sides, steps.map(toFullStep)));
   });
 }
 
@@ -43,14 +44,14 @@ async function compare(sides: readonly Side[], steps: readonly FullStep[]): Prom
     );
     for (const { tool, server, output } of results) {
       assert.doesNotMatch(output.stderr, /goroutine|unknown (?:flag|command|option)/, step.line);
-      const judge = results.find(
+      const reference = results.find(
         (one) =>
           (step.differs !== "tools" || one.tool === tool) &&
           (step.differs !== "servers" || one.server === server),
       );
-      if (JSON.stringify(output) === JSON.stringify(judge?.output)) continue;
+      if (JSON.stringify(output) === JSON.stringify(reference?.output)) continue;
       const what = `${tool} on ${server}: ${step.line}`;
-      expected.push({ what, ...judge?.output });
+      expected.push({ what, ...reference?.output });
       actual.push({ what, ...output });
     }
   }

@@ -1,5 +1,5 @@
-import { tour } from "./four-transcripts.ts";
-import { inFormats, inHex, type Parts, type Step, wrong } from "./steps.ts";
+import { paritySuite } from "./four-transcripts.ts";
+import { inFormats, inHex, type Parts, type Step, usageErrors } from "./steps.ts";
 
 const txn = (stdin: string, flags = ""): Step => ({ line: `txn ${flags}`, stdin });
 
@@ -125,7 +125,7 @@ const KEYS: Parts = {
     ].map((version) => `downgrade validate ${version}`),
     "downgrade enable 3.x",
   ],
-  "wrong usage": wrong(
+  "wrong usage": usageErrors(
     ...[
       "get",
       "put",
@@ -184,4 +184,4 @@ const KEYS: Parts = {
   ],
 };
 
-tour("the tour of keys gives four equal transcripts", KEYS);
+paritySuite("the tour of keys gives four equal transcripts", KEYS);

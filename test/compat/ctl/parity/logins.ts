@@ -1,9 +1,9 @@
-import { inFormats, type Parts, wrong } from "./steps.ts";
+import { inFormats, type Parts, usageErrors } from "./steps.ts";
 
 const ROOT = "--user root:secret";
 
 /** Requires stores without users and roles. */
-export const LOGINS: Parts = {
+export const AUTH: Parts = {
   "an empty store": [
     ...inFormats("auth status", ["simple", "json"]),
     ...inFormats("user list", ["simple", "json"]),
@@ -95,7 +95,7 @@ export const LOGINS: Parts = {
     `auth status ${ROOT}`,
     ...["user delete root", "role delete root", "role delete simple", "role delete json"],
   ],
-  "wrong usage of auth, user and role": wrong(
+  "wrong usage of auth, user and role": usageErrors(
     ...["enable", "disable", "status"].map((verb) => `auth ${verb} more`),
     ...["add", "delete", "get", "passwd", "grant-role a", "revoke-role a", "list a", "add a b"].map(
       (verb) => `user ${verb}`,

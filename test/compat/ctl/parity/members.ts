@@ -1,5 +1,5 @@
 import { FIRST_PEER_URL } from "./side.ts";
-import { inFormats, inHex, type Parts, wrong } from "./steps.ts";
+import { inFormats, inHex, type Parts, usageErrors } from "./steps.ts";
 
 /** These steps leave the stores without a quorum, so they must run last. */
 export const MEMBERS: Parts = {
@@ -27,7 +27,7 @@ export const MEMBERS: Parts = {
     ...inHex("alarm list"),
     ...inHex("endpoint status"),
   ],
-  "wrong usage of member and move-leader": wrong(
+  "wrong usage of member and move-leader": usageErrors(
     ...["add", "add a http://a:1 HTTP://b:1", "add a", "update", "update $FIRST", "promote 1 2"].map(
       (more) => `member ${more}`,
     ),

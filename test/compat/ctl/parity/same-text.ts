@@ -2,7 +2,7 @@
 
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 
-export interface Own {
+export interface SideValues {
   /** Values such as the endpoint, keyed by their placeholder. */
   readonly texts: Readonly<Record<string, string>>;
   /** IDs of leases and added members, in the order in which the store assigned them. */
@@ -27,7 +27,7 @@ const RULES: readonly (readonly [RegExp, string])[] = [
   [/\b(?:etcdctl|logctl)(?= version:| del )/g, "<tool>"],
 ];
 
-export function sameText(text: string, { texts, ids }: Own): string {
+export function normalize(text: string, { texts, ids }: SideValues): string {
   let same = text;
   for (const [word, own] of Object.entries(texts)) same = same.replaceAll(own, word);
   for (const [index, id] of ids.entries()) {

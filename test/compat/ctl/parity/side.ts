@@ -5,7 +5,7 @@ import { StoreClient } from "../../../../store/client/client.ts";
 import { memberId } from "../../../../store/membership/member-id.ts";
 import { type RunningStore, STORES } from "../../../support/etcd/stores.ts";
 import { eventually, temporaryFolder } from "../../../support/process.ts";
-import { protobufText, sameText } from "./same-text.ts";
+import { normalize, protobufText } from "./same-text.ts";
 import type { FullStep } from "./steps.ts";
 import { type Output, TOOLS } from "./tools.ts";
 
@@ -63,7 +63,7 @@ export class Side implements AsyncDisposable {
       for (const id of (await this.#client.leases(CALL)).ids) await this.#client.leaseRevoke(id, CALL);
     }
     const own = { texts: { $ENDPOINT: this.#store.endpoint, $FILE: this.#file }, ids: this.#ids };
-    const same = (text: string): string => (step.same ?? String)(sameText(text, own));
+    const same = (text: string): string => (step.same ?? String)(normalize(text, own));
     const isBinary = step.line.includes("-w protobuf");
     const code =
       output.code !== 0 && this.options.tool === "etcdctl" ? (step.code ?? output.code) : output.code;
@@ -97,8 +97,8 @@ export class Side implements AsyncDisposable {
     const seen = { stdout: "", client: this.#client };
     let hasEnded = false;
     const running = TOOLS[this.options.tool]({
-      args: splitWords(await this.#filled(line)),
-      stdin: await this.#filled(stdin),
+      args: splitWords(await this.#substitute(line)),
+      stdin: await this.#substitute(stdin),
       env: {
         // etcdctl rejects a variable that is also set by a flag.
         ...(line.includes("--endpoints") ? {} : { ETCDCTL_ENDPOINTS: this.#store.endpoint }),
@@ -120,7 +120,7 @@ export class Side implements AsyncDisposable {
     return running;
   }
 
-  async #filled(text: string): Promise<string> {
+  async #substitute(text: string): Promise<string> {
     const revision = text.includes("$REVISION") ? (await this.#client.get("any", CALL)).header.revision : 0;
     return text
       .replaceAll("$ENDPOINT", this.#store.endpoint)

@@ -1,4 +1,4 @@
-import { inFormats, type Parts, wrong } from "./steps.ts";
+import { inFormats, type Parts, usageErrors } from "./steps.ts";
 
 export const SPELLINGS: Parts = {
   "a verb may be cut short": [
@@ -45,7 +45,7 @@ export const SPELLINGS: Parts = {
     "get a --stream --rev 1000",
   ],
   defrag: ["defrag --cluster", "defrag --endpoints $ENDPOINT,$ENDPOINT"],
-  "wrong usage of lock, elect and make-mirror": wrong(
+  "wrong usage of lock, elect and make-mirror": usageErrors(
     "lock",
     "elect",
     "elect a b c",

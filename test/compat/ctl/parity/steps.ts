@@ -32,7 +32,7 @@ export interface FullStep {
 /** Named groups of steps. Each continues from the state that the previous ones left. */
 export type Parts = Readonly<Record<string, readonly Step[]>>;
 
-export function inFull(step: Step): FullStep {
+export function toFullStep(step: Step): FullStep {
   return typeof step === "string" ? { line: step } : step;
 }
 
@@ -50,6 +50,6 @@ export function inHex(line: string): Step[] {
 }
 
 /** Commands that are usage errors. */
-export function wrong(...lines: readonly string[]): Step[] {
+export function usageErrors(...lines: readonly string[]): Step[] {
   return lines.map((line) => ({ line, code: 2 }));
 }

@@ -1,12 +1,12 @@
 import { EVERY_VERB } from "./every-verb.ts";
-import { tour } from "./four-transcripts.ts";
-import { LOGINS } from "./logins.ts";
+import { paritySuite } from "./four-transcripts.ts";
+import { AUTH } from "./logins.ts";
 import { MEMBERS } from "./members.ts";
 import { SPELLINGS } from "./spellings.ts";
 
-tour("the tour of every verb gives four equal transcripts", {
+paritySuite("the tour of every verb gives four equal transcripts", {
   ...SPELLINGS,
-  ...LOGINS,
+  ...AUTH,
   ...EVERY_VERB,
   ...MEMBERS,
 });

@@ -67,11 +67,11 @@ for (const { name, start } of STORES) {
     test("it reports each disconnect, each reconnect, and the new endpoint", async () => {
       await using one = await TcpProxy.start(store.endpoint);
       await using other = await TcpProxy.start(store.endpoint);
-      const told: string[] = [];
+      const events: string[] = [];
       const broken = Promise.withResolvers<void>();
       using client = open([one.endpoint, other.endpoint], {
         onConnectionState: ({ kind, endpoint }) => {
-          told.push(`${kind} ${endpoint}`);
+          events.push(`${kind} ${endpoint}`);
           if (kind === "disconnected") broken.resolve();
         },
       });
@@ -82,7 +82,7 @@ for (const { name, start } of STORES) {
       one.hang();
       await client.get("a", { signal });
       const [connected, disconnected] = [`connected ${one.endpoint}`, `disconnected ${one.endpoint}`];
-      assert.deepEqual(told, [
+      assert.deepEqual(events, [
         ...[connected, disconnected, connected, disconnected],
         `connected ${other.endpoint}`,
       ]);

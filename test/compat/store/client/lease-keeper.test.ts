@@ -137,18 +137,18 @@ for (const { name, start } of STORES) {
     test("waits for a store that is not up yet, and reports the error", async () => {
       await using proxy = await TcpProxy.start(store.endpoint);
       proxy.cut({ refuse: true });
-      using away = StoreClient.create({
+      using offline = StoreClient.create({
         endpoints: [proxy.endpoint],
         limits: { ...LIMITS, callTimeoutMs: 200 },
       });
-      const troubles: string[] = [];
+      const errors: string[] = [];
       await using keeper = LeaseKeeper.start({
-        client: away,
+        client: offline,
         ttlSeconds: 60,
-        onError: (message) => troubles.push(message),
+        onError: (message) => errors.push(message),
       });
-      await eventually(() => assert.ok(troubles.length > 0));
-      assert.match(troubles[0] ?? "", /^Cannot grant a lease of 60 s: no endpoint answered/);
+      await eventually(() => assert.ok(errors.length > 0));
+      assert.match(errors[0] ?? "", /^Cannot grant a lease of 60 s: no endpoint answered/);
       await assert.rejects(keeper.held({ signal: AbortSignal.abort(new Error("enough")) }), /enough/);
       proxy.heal();
       assert.ok((await keeper.held({ signal })) > 0n);

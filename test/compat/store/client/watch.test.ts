@@ -142,8 +142,8 @@ for (const { name, start } of STORES) {
       await direct.put("silent/1", "one", { signal });
       assert.deepEqual(await waiting, ["put silent/1 one"]);
       assert.equal(good.accepted, 1);
-      const told = states.map((state) => `${state.kind} ${state.endpoint}`);
-      assert.deepEqual(told, [
+      const reported = states.map((state) => `${state.kind} ${state.endpoint}`);
+      assert.deepEqual(reported, [
         `connected ${silent.endpoint}`,
         `disconnected ${silent.endpoint}`,
         `connected ${good.endpoint}`,
@@ -285,16 +285,16 @@ suite("StoreClient.watch()", () => {
   test("keeps retrying while the store is down, and reports the disconnect once", async () => {
     const port = await freePort();
     using client = StoreClient.create({ endpoints: [`127.0.0.1:${port}`], limits: LIMITS });
-    const told: string[] = [];
+    const reported: string[] = [];
     using observed = StoreClient.create({
       endpoints: [`127.0.0.1:${port}`],
       limits: LIMITS,
-      onConnectionState: (state) => told.push(state.kind === "disconnected" ? state.reason : state.kind),
+      onConnectionState: (state) => reported.push(state.kind === "disconnected" ? state.reason : state.kind),
     });
     const stopping = AbortSignal.timeout(1_000);
     await assert.rejects(client.get("a", { signal: stopping }));
     const watch = observed.watch({ key: "a", signal: AbortSignal.timeout(500) })[Symbol.asyncIterator]();
     await assert.rejects(Promise.resolve(watch.next()), { name: "TimeoutError" });
-    assert.deepEqual(told, [`connect ECONNREFUSED 127.0.0.1:${port}`]);
+    assert.deepEqual(reported, [`connect ECONNREFUSED 127.0.0.1:${port}`]);
   });
 });

@@ -33,7 +33,7 @@ function portOf({ clientUrl }: MemberSpec): number {
 }
 
 /** Resolves once the member has responded to a request. In TLS 1.3 a client learns of a rejection only then. */
-async function ask(place: MemberSpec, options: ConnectionOptions): Promise<TLSSocket> {
+async function probe(place: MemberSpec, options: ConnectionOptions): Promise<TLSSocket> {
   const socket = connect({ host: "127.0.0.1", port: portOf(place), ...options });
   socket.write("GET /livez HTTP/1.1\r\nHost: store\r\n\r\n");
   await new Promise((resolve, reject) => {
@@ -46,7 +46,7 @@ async function ask(place: MemberSpec, options: ConnectionOptions): Promise<TLSSo
 }
 
 async function serialSeenBy(place: MemberSpec, options: ConnectionOptions): Promise<string> {
-  const socket = await ask(place, options);
+  const socket = await probe(place, options);
   const { serialNumber } = socket.getPeerCertificate();
   socket.destroy();
   return serialNumber;
@@ -55,12 +55,9 @@ async function serialSeenBy(place: MemberSpec, options: ConnectionOptions): Prom
 suite("a client port with TLS", () => {
   for (const transport of ["own", "grpc-js"]) {
     test(`serves etcdctl and logctl, with --grpc-transport ${transport}`, async () => {
-      const authority = await TestCa.make();
-      await using member = await startOne([
-        ...authority.memberFlags("m1", ""),
-        `--grpc-transport=${transport}`,
-      ]);
-      const flags = authority.clientFlags("root");
+      const ca = await TestCa.make();
+      await using member = await startOne([...ca.memberFlags("m1", ""), `--grpc-transport=${transport}`]);
+      const flags = ca.clientFlags("root");
       assert.equal((await ctlAt(member, flags)("put", "k", "v")).stdout, "OK\n");
       assert.equal(
         (await runBin("logctl", [`--endpoints=${member.clientUrl}`, ...flags, "get", "k"])).stdout,
@@ -74,13 +71,10 @@ suite("a client port with TLS", () => {
   }
 
   test("serves health and metrics over HTTP/1 and HTTP/2, and on a metrics port", async () => {
-    const authority = await TestCa.make();
+    const ca = await TestCa.make();
     const metricsUrl = `https://127.0.0.1:${await freePort()}`;
-    await using member = await startOne([
-      ...authority.memberFlags("m1", ""),
-      `--listen-metrics-urls=${metricsUrl}`,
-    ]);
-    const tls = authority.contents("root");
+    await using member = await startOne([...ca.memberFlags("m1", ""), `--listen-metrics-urls=${metricsUrl}`]);
+    const tls = ca.contents("root");
     for (const url of [member.clientUrl, metricsUrl]) {
       const [response] = await once(get(`${url}/health`, { ...tls, agent: false }), "response");
       assert.equal(await text(response), '{"health":"true","reason":""}');
@@ -91,9 +85,9 @@ suite("a client port with TLS", () => {
   });
 
   test("rejects invalid clients, and logs the reason", async () => {
-    const [authority, foreign] = await Promise.all([TestCa.make(), TestCa.make()]);
-    await authority.openssl(["req", "-new", "-key", "root.key", "-subj", "/CN=root", "-out", "old.csr"]);
-    await authority.opensslCa([
+    const [ca, foreign] = await Promise.all([TestCa.make(), TestCa.make()]);
+    await ca.openssl(["req", "-new", "-key", "root.key", "-subj", "/CN=root", "-out", "old.csr"]);
+    await ca.opensslCa([
       "-in",
       "old.csr",
       "-out",
@@ -105,49 +99,49 @@ suite("a client port with TLS", () => {
       "20210101000000Z",
     ]);
     await using member = await startOne([
-      ...authority.memberFlags("m1", ""),
+      ...ca.memberFlags("m1", ""),
       "--client-cert-allowed-cn=root",
       "--tls-min-version=TLS1.3",
     ]);
-    const good = authority.contents("root");
+    const good = ca.contents("root");
     const cases: readonly (readonly [ConnectionOptions, string])[] = [
       [{ ca: good.ca }, "it has shown no certificate"],
       [{ ...foreign.contents("root"), ca: good.ca }, "no trusted authority has signed its certificate"],
-      [{ ...good, cert: readFileSync(join(authority.folder, "old.pem")) }, "its certificate has expired"],
-      [authority.contents("agents/web1"), "its certificate has the common name"],
+      [{ ...good, cert: readFileSync(join(ca.folder, "old.pem")) }, "its certificate has expired"],
+      [ca.contents("agents/web1"), "its certificate has the common name"],
       [{ ...good, maxVersion: "TLSv1.2" }, "its version of TLS is outside"],
     ];
     for (const [options, reason] of cases) {
-      await assert.rejects(ask(member, options), reason);
+      await assert.rejects(probe(member, options), reason);
       await member.process.waitForLine(reason);
     }
     await assert.rejects(fetch(`${member.clientUrl.replace("https", "http")}/health`));
     await member.process.waitForLine("it speaks without TLS");
-    (await ask(member, good)).destroy();
+    (await probe(member, good)).destroy();
   });
 
   test("offers only the configured cipher suites", async () => {
-    const authority = await TestCa.make();
+    const ca = await TestCa.make();
     const suites = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305,TLS_RSA_WITH_3DES_EDE_CBC_SHA";
-    await using member = await startOne([...authority.memberFlags("m1", ""), `--cipher-suites=${suites}`]);
-    const old = { ...authority.contents("root"), maxVersion: "TLSv1.2" } as const;
-    const [socket, newer] = await Promise.all([ask(member, old), ask(member, authority.contents("root"))]);
+    await using member = await startOne([...ca.memberFlags("m1", ""), `--cipher-suites=${suites}`]);
+    const old = { ...ca.contents("root"), maxVersion: "TLSv1.2" } as const;
+    const [socket, newer] = await Promise.all([probe(member, old), probe(member, ca.contents("root"))]);
     assert.deepEqual(
       [socket.getCipher().name, newer.getProtocol()],
       ["ECDHE-ECDSA-CHACHA20-POLY1305", "TLSv1.3"],
     );
     for (const one of [socket, newer]) one.destroy();
-    await assert.rejects(ask(member, { ...old, ciphers: "ECDHE-ECDSA-AES128-GCM-SHA256" }));
+    await assert.rejects(probe(member, { ...old, ciphers: "ECDHE-ECDSA-AES128-GCM-SHA256" }));
   });
 
   test("reloads its certificate and CA, and keeps the old pair while the new one is incomplete", async () => {
-    const [authority, next] = await Promise.all([TestCa.make(), TestCa.make()]);
-    await using member = await startOne(authority.memberFlags("m1", ""));
-    const [own, replacement] = [authority.pair("members/m1"), next.pair("members/m1")];
+    const [ca, next] = await Promise.all([TestCa.make(), TestCa.make()]);
+    await using member = await startOne(ca.memberFlags("m1", ""));
+    const [own, replacement] = [ca.pair("members/m1"), next.pair("members/m1")];
     const serialOf = (path: string) => new X509Certificate(readFileSync(path)).serialNumber;
     const [before, after] = [serialOf(own.cert), serialOf(replacement.cert)];
-    const both = [readFileSync(authority.ca), readFileSync(next.ca)];
-    const oldClient = { ...authority.contents("root"), ca: both };
+    const both = [readFileSync(ca.ca), readFileSync(next.ca)];
+    const oldClient = { ...ca.contents("root"), ca: both };
     const newClient = { ...next.contents("root"), ca: both };
 
     copyFileSync(replacement.cert, own.cert);
@@ -156,43 +150,43 @@ suite("a client port with TLS", () => {
     copyFileSync(replacement.key, own.key);
     assert.equal(await serialSeenBy(member, oldClient), after);
 
-    await assert.rejects(ask(member, newClient));
-    copyFileSync(next.ca, authority.ca);
+    await assert.rejects(probe(member, newClient));
+    copyFileSync(next.ca, ca.ca);
     assert.equal(await serialSeenBy(member, newClient), after);
-    await assert.rejects(ask(member, oldClient));
+    await assert.rejects(probe(member, oldClient));
   });
 
   test("closes the connection of a revoked certificate, and keeps the CRL when its file is deleted", async () => {
-    const authority = await TestCa.make();
-    const list = join(authority.folder, "revoked");
-    await authority.opensslCa(["-gencrl", "-out", list]);
-    await using member = await startOne([...authority.memberFlags("m1", ""), `--client-crl-file=${list}`]);
+    const ca = await TestCa.make();
+    const list = join(ca.folder, "revoked");
+    await ca.opensslCa(["-gencrl", "-out", list]);
+    await using member = await startOne([...ca.memberFlags("m1", ""), `--client-crl-file=${list}`]);
     const sessionOf = async (holder: string) => {
-      const session = connectHttp2(member.clientUrl, authority.contents(holder)).on("error", () => undefined);
+      const session = connectHttp2(member.clientUrl, ca.contents(holder)).on("error", () => undefined);
       await text(session.request({ ":path": "/livez" }));
       return session;
     };
     const [agent, other] = [await sessionOf("agents/web1"), await sessionOf("root")];
 
-    await authority.opensslCa(["-revoke", "agents/web1.pem"]);
-    await authority.opensslCa(["-gencrl", "-out", "next.pem"]);
-    await authority.openssl(["crl", "-in", "next.pem", "-outform", "der", "-out", list]);
+    await ca.opensslCa(["-revoke", "agents/web1.pem"]);
+    await ca.opensslCa(["-gencrl", "-out", "next.pem"]);
+    await ca.openssl(["crl", "-in", "next.pem", "-outform", "der", "-out", list]);
     await eventually(() => assert.ok(agent.destroyed));
     assert.equal(await text(other.request({ ":path": "/livez" })), "ok\n");
     other.close();
 
     rmSync(list);
-    await assert.rejects(ask(member, authority.contents("agents/web1")));
+    await assert.rejects(probe(member, ca.contents("agents/web1")));
     await member.process.waitForLine(/certificate serial [\da-f]+ is revoked/);
   });
 
   test("fails to start with an unusable file, and names its flag", async () => {
-    const authority = await TestCa.make();
-    const list = join(authority.folder, "revoked");
+    const ca = await TestCa.make();
+    const list = join(ca.folder, "revoked");
     writeFileSync(list, "nonsense");
     const cases = [
       [
-        `--key-file=${authority.pair("root").key}`,
+        `--key-file=${ca.pair("root").key}`,
         /Cannot use --key-file \S+: it is not the key of the certificate/,
       ],
       ["--trusted-ca-file=/nowhere/ca.pem", /Cannot use --trusted-ca-file \/nowhere\/ca.pem: ENOENT/],
@@ -200,7 +194,7 @@ suite("a client port with TLS", () => {
     ] as const;
     for (const [flag, message] of cases) {
       await using process = await startMember(await memberSpec("m1", "http"), [
-        ...authority.memberFlags("m1", ""),
+        ...ca.memberFlags("m1", ""),
         flag,
       ]);
       assert.equal((await process.exited).code, 1);

@@ -10,11 +10,11 @@ const ONLY_MEMBERS = "--peer-cert-allowed-cn=logstore-member";
 
 suite("members with TLS", () => {
   test("replicate, forward lease renewals, and send a snapshot to a new member", async () => {
-    const authority = await TestCa.make();
+    const ca = await TestCa.make();
     const [m1, m2, m3] = [await memberSpec("m1"), await memberSpec("m2"), await memberSpec("m3")];
     const flagsOf = (name: string) => [
-      ...authority.memberFlags(name, ""),
-      ...authority.memberFlags(name, "peer-"),
+      ...ca.memberFlags(name, ""),
+      ...ca.memberFlags(name, "peer-"),
       ONLY_MEMBERS,
       "--snapshot-count=1",
       "--strict-reconfig-check=false",
@@ -22,7 +22,7 @@ suite("members with TLS", () => {
     await using first = await startMember(m1, [...flagsOf("m1"), initialCluster([m1, m2])]);
     await using second = await startMember(m2, [...flagsOf("m2"), initialCluster([m1, m2])]);
     for (const member of [first, second]) await member.waitForLine(READY, PATIENCE);
-    const asRoot = authority.clientFlags("root");
+    const asRoot = ca.clientFlags("root");
     assert.equal((await ctlAt(m1, asRoot)("put", "k", "v")).stdout, "OK\n");
     const lease = (await ctlAt(m2, asRoot)("lease", "grant", "600")).stdout.split(" ")[1] ?? "";
     for (const place of [m1, m2])
@@ -43,8 +43,8 @@ suite("members with TLS", () => {
   });
 
   test("reject a peer with an agent's certificate, and one whose address does not match its certificate", async () => {
-    const authority = await TestCa.make();
-    await authority.openssl([
+    const ca = await TestCa.make();
+    await ca.openssl([
       "req",
       "-new",
       "-key",
@@ -56,7 +56,7 @@ suite("members with TLS", () => {
       "-out",
       "far.csr",
     ]);
-    await authority.openssl([
+    await ca.openssl([
       "x509",
       "-req",
       "-in",
@@ -73,17 +73,17 @@ suite("members with TLS", () => {
       "far.pem",
     ]);
     const cases = [
-      [authority.pair("agents/web1"), "its certificate has the common name"],
+      [ca.pair("agents/web1"), "its certificate has the common name"],
       [
-        { ...authority.pair("root"), cert: join(authority.folder, "far.pem") },
+        { ...ca.pair("root"), cert: join(ca.folder, "far.pem") },
         "it connects from 127.0.0.1, and its certificate is for IP Address:192.0.2.7",
       ],
     ] as const;
     for (const [{ cert, key }, reason] of cases) {
       const [m1, m2] = [await memberSpec("m1"), await memberSpec("m2")];
       const flagsOf = (name: string) => [
-        ...authority.memberFlags(name, ""),
-        ...authority.memberFlags(name, "peer-"),
+        ...ca.memberFlags(name, ""),
+        ...ca.memberFlags(name, "peer-"),
         ONLY_MEMBERS,
         initialCluster([m1, m2]),
       ];
@@ -100,9 +100,9 @@ suite("members with TLS", () => {
   test("reject a member with a different CA, and log the reason", async () => {
     const [ours, foreign] = await Promise.all([TestCa.make(), TestCa.make()]);
     const [m1, m2] = [await memberSpec("m1"), await memberSpec("m2")];
-    const flagsOf = (authority: TestCa, name: string) => [
-      ...authority.memberFlags(name, ""),
-      ...authority.memberFlags(name, "peer-"),
+    const flagsOf = (ca: TestCa, name: string) => [
+      ...ca.memberFlags(name, ""),
+      ...ca.memberFlags(name, "peer-"),
       initialCluster([m1, m2]),
     ];
     await using first = await startMember(m1, flagsOf(ours, "m1"));

@@ -6,11 +6,11 @@ import { ctlAt, initialCluster, memberSpec, startMember, TestCa } from "../../..
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 
 test("members with TLS dial back, for messages and for lease renewals", async () => {
-  const authority = await TestCa.make();
+  const ca = await TestCa.make();
   const [m1, m2] = [await memberSpec("m1"), await memberSpec("m2")];
   const flagsOf = (name: string) => [
-    ...authority.memberFlags(name, ""),
-    ...authority.memberFlags(name, "peer-"),
+    ...ca.memberFlags(name, ""),
+    ...ca.memberFlags(name, "peer-"),
     initialCluster([m1, m2]),
   ];
   await using first = await startMember(m1, flagsOf("m1"));
@@ -21,7 +21,7 @@ test("members with TLS dial back, for messages and for lease renewals", async ()
   await first.waitForLine("so it has dialled back", PATIENCE);
   const ctl = (place: typeof m1, ...args: string[]) =>
     eventually(async () => {
-      const { code, stdout, stderr } = await ctlAt(place, authority.clientFlags("root"))(...args);
+      const { code, stdout, stderr } = await ctlAt(place, ca.clientFlags("root"))(...args);
       assert.equal(code, 0, stderr);
       return stdout;
     }, PATIENCE);
