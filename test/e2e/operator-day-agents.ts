@@ -70,19 +70,19 @@ export class LoggingServer {
   }
 
   /** The agent's log lines that report another agent with its identity. */
-  rivals(): string[] {
+  identityConflicts(): string[] {
     return this.#agent?.output().match(/^.*another agent has the same identity.*$/gm) ?? [];
   }
 
   /** The tail of the agent's log, for failure messages. */
-  said(): string {
+  logTail(): string {
     return this.#agent?.output().split("\n").slice(-25).join("\n") ?? "";
   }
 
   /** Also asserts that the agent has not crashed. */
   async stop(): Promise<void> {
     this.stopWriting();
-    if (this.#agent !== undefined) assert.equal((await this.#agent.stop()).code, 0, this.said());
+    if (this.#agent !== undefined) assert.equal((await this.#agent.stop()).code, 0, this.logTail());
   }
 
   #write(): void {

@@ -18,8 +18,8 @@ import { LoggingServer } from "./operator-day-agents.ts";
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 const QUOTA_BYTES = 4 * 1024 * 1024;
 
-const desk = temporaryFolder("operator");
-const pem = (name: string) => path.join(desk, "certificates", name);
+const workDir = temporaryFolder("operator");
+const pem = (name: string) => path.join(workDir, "certificates", name);
 const peerUrl = ({ address }: GuideMachine) => `https://${address}:2380`;
 const clientUrl = ({ address }: GuideMachine) => `https://${address}:2379`;
 const words = (text: string) => text.trim().split(/\s+/);
@@ -71,7 +71,7 @@ suite("an operator's day, following etcd's guides", () => {
       etcdctl user grant-role myusername myrolename
       etcdctl auth enable`);
     assert.equal(await sh("etcdctl --user root:rootpw user list"), "myusername\nroot\n");
-    await assertRightsHold();
+    await assertPermissions();
   });
 
   step("two agents are enrolled with the least rights, and get their config", async () => {
@@ -104,8 +104,8 @@ suite("an operator's day, following etcd's guides", () => {
       etcdctl compact $rev`);
     assert.match(compacted, /^compacted revision \d+$/m);
     // Compaction runs in the background, so the first defrag may come too early.
-    const mended = await untilDone("etcdctl defrag --cluster; etcdctl alarm disarm; etcdctl put newkey 123");
-    assert.match(mended, /^(Finished defragmenting .*\n){3}(memberID.*NOSPACE *\n)+OK\n$/);
+    const output = await untilDone("etcdctl defrag --cluster; etcdctl alarm disarm; etcdctl put newkey 123");
+    assert.match(output, /^(Finished defragmenting .*\n){3}(memberID.*NOSPACE *\n)+OK\n$/);
     assert.match((await trySh("etcdctl get --rev=2 somekey")).stderr, /required revision has been compacted/);
     backedUp = await changeConfigs();
   });
@@ -150,7 +150,7 @@ suite("an operator's day, following etcd's guides", () => {
     await agentsRun(backedUp);
     const revisions = await changeConfigs();
     assert.ok(Math.max(...revisions) < Math.min(...lost), `${revisions} are not before ${lost}`);
-    await assertRightsHold();
+    await assertPermissions();
   });
 
   step("recovery: the same with --bump-revision, and an agent starts while there is no store", async () => {
@@ -158,7 +158,7 @@ suite("an operator's day, following etcd's guides", () => {
     await loseAllAndRestore(flags, () => servers[0].startAgent());
     await agentsRun(backedUp);
     assert.ok(Math.min(...(await changeConfigs())) > 1_000_000_000);
-    await assertRightsHold();
+    await assertPermissions();
   });
 
   step("every line has arrived", async () => {
@@ -223,7 +223,7 @@ async function loseAllAndRestore(flags: string, meanwhile?: () => Promise<void>)
   members = threeMachines();
   const restoreAndStart = async (member: GuideMachine) => {
     const home = path.dirname(member.dataFolder);
-    await sh(`cd ${home}; etcdutl snapshot restore ${desk}/backup.db ${placeFlags(member)} ${flags}`);
+    await sh(`cd ${home}; etcdutl snapshot restore ${workDir}/backup.db ${placeFlags(member)} ${flags}`);
     await member.start(["--name", member.name, ...ownFlags(member)]);
   };
   await Promise.all(members.map(restoreAndStart));
@@ -245,19 +245,19 @@ async function changeConfigs(): Promise<number[]> {
 async function agentsRun(revisions: readonly number[]): Promise<void> {
   for (const [index, server] of servers.entries()) {
     await eventually(async () => {
-      assert.equal(server.appliedRevision(), revisions[index], server.said());
+      assert.equal(server.appliedRevision(), revisions[index], server.logTail());
     }, PATIENCE);
     await eventually(async () => {
       const text = await sh(`etcdctl get /logagent/${server.name}/status --print-value-only`);
-      assert.notEqual(text, "", server.said());
+      assert.notEqual(text, "", server.logTail());
       const { config } = agentStatusSchema.parse(JSON.parse(text));
-      assert.equal(config.applied, revisions[index], `${text}${server.said()}`);
+      assert.equal(config.applied, revisions[index], `${text}${server.logTail()}`);
     }, PATIENCE);
-    assert.deepEqual(server.rivals(), []);
+    assert.deepEqual(server.identityConflicts(), []);
   }
 }
 
-async function assertRightsHold(): Promise<void> {
+async function assertPermissions(): Promise<void> {
   assert.equal(await sh("etcdctl --user myusername --password mypw put /pub/a 1"), "OK\n");
   assert.match(
     (await trySh("etcdctl --user myusername:mypw get foo")).stderr,
@@ -279,7 +279,7 @@ function operatorVariables(): Record<string, string> {
 
 async function trySh(script: string): Promise<RunResult> {
   const PATH = `${path.dirname(await etcdProgram("etcdctl"))}${path.delimiter}${process.env.PATH}`;
-  return run("sh", ["-ec", script], { cwd: desk, env: { PATH, ...operatorVariables() } });
+  return run("sh", ["-ec", script], { cwd: workDir, env: { PATH, ...operatorVariables() } });
 }
 
 async function sh(script: string): Promise<string> {

@@ -26,25 +26,27 @@ test("the positions topic gets three replicas where the default is one, even whi
 
   await cluster.brokers[2].kill();
   const positionsTopic = `${fixture.options.positionsTopic}-later`;
-  await fixture.fence(fixture.newLog({ positionsTopic }));
+  await fixture.fence(fixture.newDestination({ positionsTopic }));
   assert.equal(await replicasOf(fixture.brokers, positionsTopic), 3);
 });
 
 test("the positions topic keeps a default replication factor above three, and falls back on a single broker", async (t) => {
   await using fixture = await TransactionFixture.start((await sharedKafka()).brokers);
-  const asked: unknown[] = [];
+  const requested: unknown[] = [];
   const defaults: unknown[] = [];
   intercept(t, async (api, body, send) => {
     const response = await send();
     if (api.name !== "CreateTopics") return response;
-    if (Reflect.get(body, "validateOnly") !== true) asked.push(Reflect.get(body, "replicas"));
+    if (Reflect.get(body, "validateOnly") !== true) requested.push(Reflect.get(body, "replicas"));
     else if (defaults.push((response as { replicas: number }).replicas) === 2) return { replicas: 4 };
     return response;
   });
   await fixture.fence();
-  assert.deepEqual(asked.splice(0), [3, 2, undefined]);
-  await fixture.fence(fixture.newLog({ positionsTopic: `${fixture.options.positionsTopic}-stretched` }));
-  assert.deepEqual([asked, defaults], [[undefined], [1, 1]]);
+  assert.deepEqual(requested.splice(0), [3, 2, undefined]);
+  await fixture.fence(
+    fixture.newDestination({ positionsTopic: `${fixture.options.positionsTopic}-stretched` }),
+  );
+  assert.deepEqual([requested, defaults], [[undefined], [1, 1]]);
 });
 
 test("on Kafka 2.1, a positions topic with fewer replicas than min.insync.replicas gets an error with the fix", async () => {
@@ -52,7 +54,7 @@ test("on Kafka 2.1, a positions topic with fewer replicas than min.insync.replic
   await using fixture = await TransactionFixture.start(kafka.brokers);
   await eventually(
     () =>
-      assert.rejects(fixture.log.fence(soon()), (error: Error) => {
+      assert.rejects(fixture.destination.fence(soon()), (error: Error) => {
         assert.equal(errorCode(error), "EPOSITIONSTOPIC", error.message);
         assert.match(error.message, /--add-config=min\.insync\.replicas=1$/);
         return true;

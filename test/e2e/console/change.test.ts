@@ -35,12 +35,12 @@ const logctl = (...args: string[]) => runBin("logctl", ["--endpoints", harness.s
 
 async function post(action: string, body: object): Promise<{ code?: string; message?: string }> {
   const headers = { "content-type": "application/json", origin: harness.url };
-  const answer = await fetch(`${harness.url}/api/actions/change/${action}`, {
+  const response = await fetch(`${harness.url}/api/actions/change/${action}`, {
     method: "POST",
     headers,
     body: JSON.stringify(body),
   });
-  return answer.json() as Promise<object>;
+  return response.json() as Promise<object>;
 }
 
 test("a rejected change shows line numbers, and can be fixed using only the page", async () => {
@@ -172,7 +172,7 @@ test("after kill -9 of logctl, the page and rollout status show the failing cana
   assert.deepEqual([healthy.failingHosts, healthy.failedGates], [[], []]);
 
   // Only a comparison with the status before the step shows that these errors are new.
-  await hosts.tell(canary, { totals: { sinkErrors: 50 } });
+  await hosts.update(canary, { totals: { sinkErrors: 50 } });
   const failed = await status();
   assert.deepEqual([failed.failingHosts, failed.failedGates[0].gate], [[canary], "sink"]);
   assert.deepEqual(failed.hosts, healthy.hosts);

@@ -56,10 +56,10 @@ test("Fleet lists the worst hosts first, each with a reason and advice", async (
   await page.getByText("No agent has reported yet").waitFor();
   for (const group of ["web", "db"]) await harness.put(`groups/${group}/collect_config`, []);
   await hosts.add(5, { status: (at) => ({ groups: [at < 3 ? "web" : "db"], linesPerSecond: 1_000 }) });
-  await hosts.tell("10.0.0.5", { worst: task({ problems: [`Cannot open ${MARKUP}: EACCES`] }) });
+  await hosts.update("10.0.0.5", { worst: task({ problems: [`Cannot open ${MARKUP}: EACCES`] }) });
   const lag = { bytesBehind: 31e6 };
-  await hosts.tell("10.0.0.3", { totals: lag, worst: task({ ...lag, isHeldByRate: true }) });
-  await hosts.tell("10.0.0.4", { worst: task({ state: "waiting for file" }) });
+  await hosts.update("10.0.0.3", { totals: lag, worst: task({ ...lag, isHeldByRate: true }) });
+  await hosts.update("10.0.0.4", { worst: task({ state: "waiting for file" }) });
 
   await listed(["10.0.0.5", "10.0.0.3", "10.0.0.4", "10.0.0.1", "10.0.0.2"]);
   assert.match(await seenIn(rowOf("10.0.0.3")), /Behind\s+Its rateLimit holds back 31 MB.*\s+Raise the/);
@@ -128,7 +128,7 @@ test("Store shows the member, and the page reports when the store or the console
 
   await harness.store.restart();
   await alert.waitFor({ state: "detached" });
-  await eventually(() => hosts.tell("10.0.0.5", { worst: [] }), PATIENT);
+  await eventually(() => hosts.update("10.0.0.5", { worst: [] }), PATIENT);
   await rowOf("10.0.0.5").getByText("Healthy").waitFor();
 
   await harness.stopConsole();
@@ -141,12 +141,12 @@ test("with 10,000 hosts the worst come first, few rows are rendered, and the key
   await page.goto("about:blank");
   await hosts.add(9_995);
   const last = hosts.ips.at(-1) ?? "";
-  await hosts.tell(last, { flags: ["checkpoints-not-written"] });
+  await hosts.update(last, { flags: ["checkpoints-not-written"] });
   await eventually(async () => {
     const { rows, counts, hasMore } = await firstMessage();
     assert.deepEqual([rows.length, rows[1]?.id, counts.healthy, hasMore], [60, last, 9_996, true]);
   }, PATIENT);
-  await hosts.tell(last, { flags: [] });
+  await hosts.update(last, { flags: [] });
 
   await page.goto(harness.url);
   await page.locator('table[aria-rowcount="10001"]').waitFor();
@@ -161,10 +161,10 @@ test("with 10,000 hosts the worst come first, few rows are rendered, and the key
 
   // The stream is closed and reopened, as happens for a hidden tab.
   const place = await page.evaluate("scrollY");
-  const answer = page.waitForResponse(/api\/stream/);
+  const response = page.waitForResponse(/api\/stream/);
   await page.evaluate("stop()");
-  await answer;
-  await hosts.tell(last, { linesPerSecond: 777 });
+  await response;
+  await hosts.update(last, { linesPerSecond: 777 });
   await rowOf(last).getByText("777").waitFor();
   assert.equal(await page.evaluate("scrollY"), place);
 
@@ -176,7 +176,7 @@ test("with 10,000 hosts the worst come first, few rows are rendered, and the key
     to: 9e6,
     reason: "truncated below what was read",
   };
-  await hosts.tell(last, { losses: [{ ...loss, at: "2020-01-02T03:04:05.678Z" }] });
+  await hosts.update(last, { losses: [{ ...loss, at: "2020-01-02T03:04:05.678Z" }] });
   await page.setViewportSize(PHONE);
   const size = await page.getByRole("cell", { name: "9.0 MB" }).boundingBox();
   assert.ok(size !== null && size.x + size.width <= PHONE.width);

@@ -9,51 +9,51 @@ import { CHECKS } from "../../../logagent/diagnostics/checks/finding.ts";
 import { startLogstore } from "../../support/harness.ts";
 import { sharedKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
 import { eventually, runBin } from "../../support/process.ts";
-import { Practice, RUN } from "./practice.ts";
+import { DoctorFixture, RUN } from "./practice.ts";
 
 test("logagent doctor detects a missing list and topic, changes nothing, and passes once they exist", async () => {
   await using store = await startLogstore();
   const kafka = await sharedKafka();
-  const practice = new Practice(store.endpoint);
+  const fixture = new DoctorFixture(store.endpoint);
   const topic = uniqueTopic("doctor");
-  practice.configure({ sink: { brokers: kafka.brokers } });
+  fixture.configure({ sink: { brokers: kafka.brokers } });
 
-  const empty = await practice.doctor();
+  const empty = await fixture.doctor();
   empty.all("skipped", "sources", "topics", "open-files", "inotify");
   writeFileSync(
-    path.join(practice.folder, "doctor-list.json"),
-    JSON.stringify([{ path: practice.log("app.log"), topic }]),
+    path.join(fixture.folder, "doctor-list.json"),
+    JSON.stringify([{ path: fixture.log("app.log"), topic }]),
   );
-  await practice.sh(empty.has("list", "failed", /no list/).commands, { EDITOR: "true" });
+  await fixture.sh(empty.has("list", "failed", /no list/).commands, { EDITOR: "true" });
 
-  const state = () => practice.sh([`logctl --endpoints=${store.endpoint} get '' --prefix -w json`]);
+  const state = () => fixture.sh([`logctl --endpoints=${store.endpoint} get '' --prefix -w json`]);
   const before = await state();
-  const missing = await practice.doctor();
+  const missing = await fixture.doctor();
   assert.match(
     missing.has("topics", "failed", /does not exist/).commands.join(),
     /^kafka-topics.sh .* --create /,
   );
   assert.equal(await state(), before);
-  assert.match(await practice.logctl("lease", "list"), /found 0 leases/);
+  assert.match(await fixture.logctl("lease", "list"), /found 0 leases/);
   assert.ok(!(await withAdmin(kafka.brokers, (admin) => admin.listTopics())).includes(topic));
-  assert.ok(!existsSync(practice.dataDir));
+  assert.ok(!existsSync(fixture.dataDir));
 
   await kafka.createTopic(topic);
-  await using agent = await practice.startAgent();
+  await using agent = await fixture.startAgent();
   await eventually(async () => assert.match(await state(), /"count":3/), RUN);
   // The first status may report that the agent is still waiting for the topic.
-  await eventually(async () => (await practice.doctor()).all("ok", "identity"), RUN);
-  const well = await practice.doctor();
-  well.has("agent", "ok", new RegExp(`runs as process ${agent.pid}$`));
-  well.all("ok", ...CHECKS.filter((check) => !["agent", "clock", "disk"].includes(check)));
-  well.has("clock", "ok", /of the clock of http:/);
-  well.has("topics", "ok", /may be written/);
+  await eventually(async () => (await fixture.doctor()).all("ok", "identity"), RUN);
+  const healthy = await fixture.doctor();
+  healthy.has("agent", "ok", new RegExp(`runs as process ${agent.pid}$`));
+  healthy.all("ok", ...CHECKS.filter((check) => !["agent", "clock", "disk"].includes(check)));
+  healthy.has("clock", "ok", /of the clock of http:/);
+  healthy.has("topics", "ok", /may be written/);
 
-  const twin = new Practice(store.endpoint);
+  const twin = new DoctorFixture(store.endpoint);
   (await twin.doctor()).has("identity", "failed", new RegExp(`another agent .* process ${agent.pid} on `));
 
-  await practice.put([{ path: "/etc/passwd", topic }]);
-  const refused = await practice.doctor();
+  await fixture.put([{ path: "/etc/passwd", topic }]);
+  const refused = await fixture.doctor();
   refused.has(
     "list",
     "failed",
@@ -64,72 +64,72 @@ test("logagent doctor detects a missing list and topic, changes nothing, and pas
   // Allow the path in the config file, which the running agent has not reloaded.
   assert.match(refused.has("list", "failed").advice ?? "", /add it to allow:/);
   await eventually(
-    async () => assert.match(await practice.logctl("get", "/logagent/web1/status"), /"failed"/),
+    async () => assert.match(await fixture.logctl("get", "/logagent/web1/status"), /"failed"/),
     RUN,
   );
-  practice.configure({ sink: { brokers: kafka.brokers }, allow: ["/etc/passwd"] });
-  const stale = await practice.doctor();
+  fixture.configure({ sink: { brokers: kafka.brokers }, allow: ["/etc/passwd"] });
+  const stale = await fixture.doctor();
   stale.all("ok", "list");
   stale.has("identity", "failed", /the running agent has refused .*allow/);
 });
 
 test("logagent doctor warns about an empty list, only compressed files, and an .rpmsave config", async () => {
   await using store = await startLogstore();
-  const practice = new Practice(store.endpoint);
-  await practice.put([]);
-  writeFileSync(`${practice.configFile}.rpmsave`, "ip: web2\n");
-  const empty = await practice.doctor();
+  const fixture = new DoctorFixture(store.endpoint);
+  await fixture.put([]);
+  writeFileSync(`${fixture.configFile}.rpmsave`, "ip: web2\n");
+  const empty = await fixture.doctor();
   empty.has("sources", "warning", /nothing is shipped/);
   empty.has("config", "warning", /agent\.yaml\.rpmsave/);
 
-  writeFileSync(practice.log("app.log.1.gz"), gzipSync("a line\n"));
-  writeFileSync(practice.log("web.log"), "");
-  writeFileSync(practice.log("web.log.1.gz"), gzipSync("a line\n"));
-  await practice.put(["app", "web"].map((topic) => ({ path: `${practice.logs}/${topic}*`, topic })));
-  const packed = await practice.doctor();
-  packed.has("sources", "warning", /app\*: only compressed files/);
-  packed.has("sources", "ok", /web\*: 2 files/);
+  writeFileSync(fixture.log("app.log.1.gz"), gzipSync("a line\n"));
+  writeFileSync(fixture.log("web.log"), "");
+  writeFileSync(fixture.log("web.log.1.gz"), gzipSync("a line\n"));
+  await fixture.put(["app", "web"].map((topic) => ({ path: `${fixture.logs}/${topic}*`, topic })));
+  const compressed = await fixture.doctor();
+  compressed.has("sources", "warning", /app\*: only compressed files/);
+  compressed.has("sources", "ok", /web\*: 2 files/);
 });
 
 test("logagent doctor prints commands that fix a user's permissions, and never prints a password", async () => {
   await using store = await startLogstore();
-  const practice = new Practice(store.endpoint);
+  const fixture = new DoctorFixture(store.endpoint);
   const root = { types: "of-root" };
-  await practice.put([]);
-  await practice.logctl("user", "add", "root:of-root");
-  await practice.logctl("user", "add", "web:a-good-secret");
-  await practice.logctl("auth", "enable");
+  await fixture.put([]);
+  await fixture.logctl("user", "add", "root:of-root");
+  await fixture.logctl("user", "add", "web:a-good-secret");
+  await fixture.logctl("auth", "enable");
 
-  practice.configure({ store: { username: "web", password: "a-wrong-secret" } });
-  const wrong = await practice.doctor();
+  fixture.configure({ store: { username: "web", password: "a-wrong-secret" } });
+  const wrong = await fixture.doctor();
   wrong.has("login", "failed", /refuses user web/);
   wrong.all("ok", "store");
   wrong.all("skipped", "list", "identity");
 
-  practice.configure({ store: { username: "web", password: "a-good-secret" } });
-  const bare = await practice.doctor();
-  await practice.sh(bare.has("login", "failed", /user web may not read .* and 4 more/).commands, root);
-  const mended = await practice.doctor();
-  mended.all("ok", "login", "list", "identity");
+  fixture.configure({ store: { username: "web", password: "a-good-secret" } });
+  const bare = await fixture.doctor();
+  await fixture.sh(bare.has("login", "failed", /user web may not read .* and 4 more/).commands, root);
+  const fixed = await fixture.doctor();
+  fixed.all("ok", "login", "list", "identity");
 
   const revoke = "role revoke-permission logagent-web1 /logagent/web1/status";
-  await practice.logctl("--user=root:of-root", ...revoke.split(" "));
-  (await practice.doctor()).has("login", "failed", /may not write \/logagent\/web1\/status$/);
+  await fixture.logctl("--user=root:of-root", ...revoke.split(" "));
+  (await fixture.doctor()).has("login", "failed", /may not write \/logagent\/web1\/status$/);
 
-  writeFileSync(practice.configFile, 'store:\n  password: "a-torn-secret\n  username: [web\n');
-  const torn = await practice.doctor();
-  torn.all("failed", "config");
-  torn.all("skipped", "data", "store", "login", "sink", "disk");
-  for (const report of [wrong, bare, mended, torn]) assert.doesNotMatch(report.printed, /-secret/);
+  writeFileSync(fixture.configFile, 'store:\n  password: "a-torn-secret\n  username: [web\n');
+  const malformed = await fixture.doctor();
+  malformed.all("failed", "config");
+  malformed.all("skipped", "data", "store", "login", "sink", "disk");
+  for (const report of [wrong, bare, fixed, malformed]) assert.doesNotMatch(report.printed, /-secret/);
 });
 
 test("logagent doctor times out on silent servers, and skips the checks that need them", async () => {
   await using silent = createServer((socket) => socket.on("error", () => undefined).resume());
   await once(silent.listen(0, "127.0.0.1"), "listening");
   const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
-  const practice = new Practice(`http://${address}`);
-  practice.configure({ sink: { brokers: [address] } });
-  const report = await practice.doctor("--timeout", "2");
+  const fixture = new DoctorFixture(`http://${address}`);
+  fixture.configure({ sink: { brokers: [address] } });
+  const report = await fixture.doctor("--timeout", "2");
   report.has("store", "failed", /no answer|no connection/);
   report.has("sink", "failed", /no answer within 2 s/);
   report.all("skipped", "login", "list", "identity", "sources", "topics");

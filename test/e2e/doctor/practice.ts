@@ -9,7 +9,7 @@ import { binOf, type RunningProcess, run, startProcess, temporaryFolder } from "
 const PATIENT = ["--timeout", "60"];
 export const RUN = { timeoutMs: 300_000 } as const;
 
-export interface Found {
+export interface Finding {
   readonly check: Check;
   readonly status: Status;
   readonly text: string;
@@ -20,7 +20,7 @@ export interface Found {
 /** The output of `logagent doctor --json`. */
 export class Report {
   readonly printed: string;
-  readonly findings: readonly Found[];
+  readonly findings: readonly Finding[];
 
   constructor({ code, stdout, stderr }: { code: number | null; stdout: string; stderr: string }) {
     this.printed = stdout + stderr;
@@ -29,7 +29,7 @@ export class Report {
     assert.equal(code, this.findings.some(({ status }) => status === "failed") ? 1 : 0, this.printed);
   }
 
-  has(check: Check, status: Status, text = /./): Found {
+  has(check: Check, status: Status, text = /./): Finding {
     const found = this.findings.find(
       (one) => one.check === check && one.status === status && text.test(one.text),
     );
@@ -50,7 +50,7 @@ export class Report {
 }
 
 /** The config and folders of an agent named `web1`, and a shell with our commands on its PATH. */
-export class Practice {
+export class DoctorFixture {
   readonly folder = temporaryFolder("doctor");
   readonly configFile = path.join(this.folder, "agent.yaml");
   readonly dataDir = path.join(this.folder, "data");

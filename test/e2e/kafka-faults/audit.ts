@@ -60,7 +60,7 @@ export class Audit {
         await this.#start(consumer).catch(onFailure);
         do {
           await sleep(POLL_MS);
-          const verdict = { ...this.#judge(written), waitedMs: performance.now() - startMs };
+          const verdict = { ...this.#evaluate(written), waitedMs: performance.now() - startMs };
           if (verdict.missing === 0 || verdict.waitedMs > limitMs) return verdict;
         } while (performance.now() < endMs);
       } finally {
@@ -96,7 +96,7 @@ export class Audit {
     }
   }
 
-  #judge(written: number): Omit<Verdict, "waitedMs"> {
+  #evaluate(written: number): Omit<Verdict, "waitedMs"> {
     const flawed = [...this.#counts]
       .map(([file, count]) => ({ file, count, ...count.flaws(written) }))
       .filter(({ missing, twice, outOfOrder }) => missing + twice + outOfOrder > 0);

@@ -35,7 +35,7 @@ export async function openFaultFixture(): Promise<FaultFixture> {
   const cluster = stack.use(await startKafkaCluster({ settings }));
   for (const [index, topic] of TOPICS.entries()) {
     const replicas = [replicasFor(index), replicasFor(index + 1)];
-    await cluster.createTopic(topic, { replicas, configs: usualConfigs(topic) });
+    await cluster.createTopic(topic, { replicas, configs: baselineConfigs(topic) });
   }
   const clockFile = path.join(temporaryFolder("clock"), "offset-ms");
   const setClock = (offsetMs: number): void => {
@@ -45,7 +45,7 @@ export async function openFaultFixture(): Promise<FaultFixture> {
   setClock(0);
   const { endpoint } = stack.use(await startLogstore());
   const sink = { type: "kafka", brokers: cluster.brokers.map(({ bootstrapAddress }) => bootstrapAddress) };
-  const agent = stack.use(await withMovedClock(clockFile, () => startAgent({ endpoint, sink })));
+  const agent = stack.use(await withClockSkew(clockFile, () => startAgent({ endpoint, sink })));
   const entries = TOPICS.map((topic) => ({ path: path.join(agent.logs, `${topic}.*.log`), topic }));
   await putConfig(stack.use(openClient(endpoint)), agent, entries);
   const logs = new NumberedLogs(agent.logs);
@@ -55,7 +55,7 @@ export async function openFaultFixture(): Promise<FaultFixture> {
 }
 
 /** A topic's configs between faults. */
-export function usualConfigs(topic: string): Record<string, string> {
+export function baselineConfigs(topic: string): Record<string, string> {
   return { "message.timestamp.type": GROWING_TOPICS.includes(topic) ? "LogAppendTime" : "CreateTime" };
 }
 
@@ -64,7 +64,7 @@ export function replicasFor(turn: number): number[] {
   return [0, 1, 2].map((place) => ((turn + place) % 3) + 1);
 }
 
-async function withMovedClock(file: string, start: () => Promise<HarnessAgent>): Promise<HarnessAgent> {
+async function withClockSkew(file: string, start: () => Promise<HarnessAgent>): Promise<HarnessAgent> {
   const preload = new URL("./moved-clock.ts", import.meta.url);
   preload.searchParams.set("file", file);
   const usual = process.env.NODE_OPTIONS ?? "";

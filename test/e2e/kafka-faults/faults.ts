@@ -3,7 +3,7 @@ import kafkajs, { type AclEntry } from "kafkajs";
 import type { Random } from "../../../base/random.ts";
 import { withAdmin } from "../../support/kafka/broker.ts";
 import type { ClusterBroker } from "../../support/kafka/cluster-broker.ts";
-import { type FaultFixture, HOUR_MS, replicasFor, usualConfigs } from "./fault-fixture.ts";
+import { baselineConfigs, type FaultFixture, HOUR_MS, replicasFor } from "./fault-fixture.ts";
 import { GROWING_TOPICS, STAMPED_TOPICS, TOPICS } from "./numbered-logs.ts";
 
 const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, ConfigResourceTypes, ResourcePatternTypes } =
@@ -12,23 +12,23 @@ const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, ConfigResourceT
 /** This many lines of one file exceed every lowered limit, even when compressed. */
 const BURST_LINES = 250;
 /** Time for a change to reach all brokers, or the agent's clock. */
-const SPREAD_MS = 2_000;
+const PROPAGATION_MS = 2_000;
 
-export interface Turn {
+export interface FaultContext {
   readonly fixture: FaultFixture;
   readonly random: Random;
   /** The target, for faults that need a broker. */
   readonly broker: ClusterBroker;
 }
 
-export interface Ended {
+export interface FaultOutcome {
   readonly detail: string;
   /** Undoes a lowered limit or a clock offset. It is called only after all lines have arrived. */
   readonly restore?: () => void | Promise<void>;
 }
 
 /** Resolves when the fault has ended. The agent then has one minute to catch up. */
-export type Fault = (turn: Turn) => Promise<Ended>;
+export type Fault = (context: FaultContext) => Promise<FaultOutcome>;
 
 export const FAULTS: Readonly<Record<string, Fault>> = {
   restart: async ({ broker }) => {
@@ -46,15 +46,15 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     await broker.replace();
     return { detail: `broker ${broker.id}` };
   },
-  "clients-break": (turn) => cut(turn, () => turn.broker.cutFromClients("break")),
-  "clients-hang": (turn) => cut(turn, () => turn.broker.cutFromClients("hang")),
-  "clients-mute": (turn) => cut(turn, () => turn.broker.cutFromClients("mute")),
-  "cluster-cut": (turn) => cut(turn, () => turn.broker.cutFromCluster()),
+  "clients-break": (context) => cut(context, () => context.broker.cutFromClients("break")),
+  "clients-hang": (context) => cut(context, () => context.broker.cutFromClients("hang")),
+  "clients-mute": (context) => cut(context, () => context.broker.cutFromClients("mute")),
+  "cluster-cut": (context) => cut(context, () => context.broker.cutFromCluster()),
   "message-bytes": lowerMessageBytes,
   "request-bytes": lowerRequestBytes,
   "timestamp-limit": lowerTimestampLimit,
-  "deny-write": (turn) => deny(turn, AclOperationTypes.WRITE),
-  "deny-all": (turn) => deny(turn, AclOperationTypes.ALL),
+  "deny-write": (context) => deny(context, AclOperationTypes.WRITE),
+  "deny-all": (context) => deny(context, AclOperationTypes.ALL),
   partitions: addPartitions,
   "clock-ahead": ({ fixture, random }) => moveClock(fixture, between(random, [2, 12])),
   "clock-behind": ({ fixture, random }) => moveClock(fixture, -between(random, [2, 12])),
@@ -68,7 +68,7 @@ export function shuffled<T>(items: readonly T[], random: Random): T[] {
 }
 
 /** Some outages are shorter than the agent's request timeout, and some are longer. */
-async function cut({ broker, random }: Turn, begin: () => void): Promise<Ended> {
+async function cut({ broker, random }: FaultContext, begin: () => void): Promise<FaultOutcome> {
   const seconds = between(random, [8, 40]);
   begin();
   await sleep(seconds * 1_000);
@@ -76,7 +76,7 @@ async function cut({ broker, random }: Turn, begin: () => void): Promise<Ended> 
   return { detail: `broker ${broker.id} for ${seconds} s` };
 }
 
-async function lowerMessageBytes({ fixture, random }: Turn): Promise<Ended> {
+async function lowerMessageBytes({ fixture, random }: FaultContext): Promise<FaultOutcome> {
   const topics = half(TOPICS, random);
   const bytes = between(random, [2_000, 20_000]);
   await configure(fixture, topics, { "max.message.bytes": String(bytes) });
@@ -84,7 +84,7 @@ async function lowerMessageBytes({ fixture, random }: Turn): Promise<Ended> {
   return { detail: `${bytes} bytes`, restore: () => configure(fixture, topics, {}) };
 }
 
-async function lowerRequestBytes({ fixture, broker, random }: Turn): Promise<Ended> {
+async function lowerRequestBytes({ fixture, broker, random }: FaultContext): Promise<FaultOutcome> {
   const bytes = between(random, [30_000, 70_000]);
   await broker.restart({ "socket.request.max.bytes": String(bytes) });
   // The limit matters only once the broker leads partitions again.
@@ -94,7 +94,7 @@ async function lowerRequestBytes({ fixture, broker, random }: Turn): Promise<End
 }
 
 /** An outage makes the pending lines older than the new limit. */
-async function lowerTimestampLimit({ fixture, broker, random }: Turn): Promise<Ended> {
+async function lowerTimestampLimit({ fixture, broker, random }: FaultContext): Promise<FaultOutcome> {
   const topics = half(STAMPED_TOPICS, random);
   const limitMs = between(random, [5_000, 10_000]);
   await configure(fixture, topics, {
@@ -102,12 +102,15 @@ async function lowerTimestampLimit({ fixture, broker, random }: Turn): Promise<E
     "message.timestamp.after.max.ms": String(limitMs),
   });
   broker.cutFromClients("break");
-  await sleep(limitMs + SPREAD_MS);
+  await sleep(limitMs + PROPAGATION_MS);
   broker.heal();
   return { detail: `broker ${broker.id}, ${limitMs} ms`, restore: () => configure(fixture, topics, {}) };
 }
 
-async function deny({ fixture, random }: Turn, operation: AclEntry["operation"]): Promise<Ended> {
+async function deny(
+  { fixture, random }: FaultContext,
+  operation: AclEntry["operation"],
+): Promise<FaultOutcome> {
   const seconds = between(random, [5, 20]);
   const acl = half(TOPICS, random).flatMap((resourceName): AclEntry[] => {
     const subject = {
@@ -130,10 +133,10 @@ async function deny({ fixture, random }: Turn, operation: AclEntry["operation"])
 }
 
 /** Cuts off a broker meanwhile, so that the agent refreshes metadata and has pending lines that could be reordered. */
-async function addPartitions({ fixture, broker, random }: Turn): Promise<Ended> {
+async function addPartitions({ fixture, broker, random }: FaultContext): Promise<FaultOutcome> {
   const names = half(GROWING_TOPICS, random);
   broker.cutFromClients("break");
-  await sleep(SPREAD_MS);
+  await sleep(PROPAGATION_MS);
   await withAdmin(fixture.cluster.direct, async (admin) => {
     const { topics } = await admin.fetchTopicMetadata({ topics: names });
     const topicPartitions = topics.map(({ name, partitions: { length } }) => ({
@@ -148,9 +151,9 @@ async function addPartitions({ fixture, broker, random }: Turn): Promise<Ended> 
   return { detail: `${names.join(" ")}, broker ${broker.id} out of reach` };
 }
 
-async function moveClock(fixture: FaultFixture, hours: number): Promise<Ended> {
+async function moveClock(fixture: FaultFixture, hours: number): Promise<FaultOutcome> {
   fixture.setClock(hours * HOUR_MS);
-  await sleep(SPREAD_MS);
+  await sleep(PROPAGATION_MS);
   return { detail: `${hours} h`, restore: () => fixture.setClock(0) };
 }
 
@@ -163,13 +166,13 @@ async function configure(
   const resources = topics.map((topic) => ({
     type: ConfigResourceTypes.TOPIC,
     name: topic,
-    configEntries: Object.entries({ ...usualConfigs(topic), ...configs }).map(([name, value]) => ({
+    configEntries: Object.entries({ ...baselineConfigs(topic), ...configs }).map(([name, value]) => ({
       name,
       value,
     })),
   }));
   await withAdmin(fixture.cluster.direct, (admin) => admin.alterConfigs({ validateOnly: false, resources }));
-  await sleep(SPREAD_MS);
+  await sleep(PROPAGATION_MS);
 }
 
 function half(topics: readonly string[], random: Random): string[] {

@@ -56,7 +56,7 @@ async function run(plan: Plan): Promise<boolean> {
   await ensureClassArchive();
   await using fixture = await openFaultFixture();
   try {
-    const hasPassed = await play(fixture, plan);
+    const hasPassed = await runFaults(fixture, plan);
     console.log(
       `Seed ${plan.seed} has ${hasPassed ? "passed" : "FAILED"}. ${fixture.logs.written * FILES.length} lines were written.`,
     );
@@ -67,19 +67,19 @@ async function run(plan: Plan): Promise<boolean> {
 }
 
 /** Stops at the first violation, because every later check would report it again. */
-async function play(fixture: FaultFixture, plan: Plan): Promise<boolean> {
+async function runFaults(fixture: FaultFixture, plan: Plan): Promise<boolean> {
   const { cluster } = fixture;
   const random = seededRandom(plan.seed);
   const audit = new Audit(cluster.direct);
   if (!(await check(fixture, audit, { title: "start", detail: "no fault" }))) return false;
-  for (let played = 0; played < plan.faults; ) {
-    for (const [kind, fault] of shuffled(plan.kinds, random).slice(0, plan.faults - played)) {
-      played += 1;
+  for (let injected = 0; injected < plan.faults; ) {
+    for (const [kind, fault] of shuffled(plan.kinds, random).slice(0, plan.faults - injected)) {
+      injected += 1;
       // Two overlapping broker faults could lose lines through no fault of the agent.
       await cluster.settled();
       const [broker = cluster.brokers[0]] = shuffled(cluster.brokers, random);
       const { detail, restore } = await fault({ fixture, random, broker });
-      if (!(await check(fixture, audit, { title: `${played} ${kind}`, detail }))) return false;
+      if (!(await check(fixture, audit, { title: `${injected} ${kind}`, detail }))) return false;
       await restore?.();
     }
   }
@@ -108,8 +108,8 @@ async function check(
   if (missing + twice + outOfOrder + foreign === 0 && waitedMs <= limitMs) return true;
   console.log(verdict.flawedFiles.join("\n"));
   if (audit.readerError !== undefined) console.log(`The reader had a failure: ${audit.readerError}`);
-  const said = fixture.agent.running().output().trimEnd().split("\n").slice(-LOG_LINES_SHOWN);
-  console.log(`The agent said last:\n${said.join("\n")}`);
+  const logTail = fixture.agent.running().output().trimEnd().split("\n").slice(-LOG_LINES_SHOWN);
+  console.log(`The agent said last:\n${logTail.join("\n")}`);
   console.log(`The agent counts:\n${await unacknowledged(fixture)}`);
   return false;
 }

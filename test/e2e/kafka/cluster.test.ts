@@ -41,7 +41,7 @@ suite("an agent that ships to three brokers", () => {
   after(() => cluster?.[Symbol.asyncDispose]());
 
   test("finds the new leader while the old one is cut off from the controller but still responds", async () => {
-    const [old, , witness] = cluster.brokers;
+    const [old, , observer] = cluster.brokers;
     const topic = "cut-off";
     await cluster.createTopic(topic, { replicas: [[1, 2, 3]], configs: { "min.insync.replicas": "2" } });
     await using stack = new AsyncDisposableStack();
@@ -49,7 +49,7 @@ suite("an agent that ships to three brokers", () => {
     const file = path.join(agent.logs, "a.log");
     const arrived = (lines: readonly string[]): Promise<void> =>
       shipped(agent, async () => {
-        const records = await consumeAll({ brokers: [witness.directAddress], topic });
+        const records = await consumeAll({ brokers: [observer.directAddress], topic });
         assert.deepEqual(
           records.map(({ value }) => value.toString()),
           lines,
@@ -60,18 +60,18 @@ suite("an agent that ships to three brokers", () => {
 
     old.cutFromCluster();
     appendFileSync(file, "cut off\n");
-    await eventually(async () => assert.ok(!(await brokersKnownTo(witness)).includes(old.id)), PATIENCE);
+    await eventually(async () => assert.ok(!(await brokersKnownTo(observer)).includes(old.id)), PATIENCE);
     appendFileSync(file, "deposed\n");
     await arrived(["before", "cut off", "deposed"]);
     assert.ok((await brokersKnownTo(old)).includes(old.id), "The old leader has heard from its controller");
   });
 
   test("holds back only the files of an unreachable broker when partitions are added", async () => {
-    const [, away, staying] = cluster.brokers;
+    const [, unreachable, staying] = cluster.brokers;
     const brokers = [staying.directAddress];
     const topic = "growing";
     await cluster.createTopic(topic, {
-      replicas: [[staying.id], [away.id]],
+      replicas: [[staying.id], [unreachable.id]],
       configs: { "message.timestamp.type": "LogAppendTime" },
     });
     await using stack = new AsyncDisposableStack();
@@ -94,7 +94,7 @@ suite("an agent that ships to three brokers", () => {
     const free = (await shipped(agent, all)).filter(({ partition }) => partition === 0).length;
 
     // Only the agent loses the broker, because kafkajs cannot fetch offsets while a partition has no leader.
-    away.cutFromClients("break");
+    unreachable.cutFromClients("break");
     const freeArrived = async (): Promise<void> => {
       const [first = 0, , third = 0] = await recordCounts(brokers, topic);
       assert.equal(first + third, free * rounds);
@@ -110,7 +110,7 @@ suite("an agent that ships to three brokers", () => {
     });
     await shipped(agent, freeArrived);
 
-    away.heal();
+    unreachable.heal();
     const stored = (await shipped(agent, all)).sort((a, b) => a.storedMs - b.storedMs);
     const inOrder = Array.from({ length: rounds }, (_, round) => round);
     for (const lines of Map.groupBy(stored, ({ file }) => file).values()) {

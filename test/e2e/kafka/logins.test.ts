@@ -108,9 +108,11 @@ for (const mechanism of ["scram-sha-256", "scram-sha-512"] as const)
   test(`${mechanism} over TLS survives session expiry`, () => shipThroughSessions({ mechanism, ...user }));
 
 test("oauthbearer fetches a new token before the current one expires", async () => {
-  const asked: string[] = [];
+  const requested: string[] = [];
   await using endpoint = createServer(async (request, response) => {
-    asked.push(`${atob(request.headers.authorization?.slice("Basic ".length) ?? "")} ${await text(request)}`);
+    requested.push(
+      `${atob(request.headers.authorization?.slice("Basic ".length) ?? "")} ${await text(request)}`,
+    );
     response.end(JSON.stringify({ access_token: token(30), expires_in: 2 }));
   });
   const port = await freePort();
@@ -122,8 +124,8 @@ test("oauthbearer fetches a new token before the current one expires", async () 
     scope: "a b",
     extensions: ["cluster=one"],
   });
-  assert.ok(asked.length > 1);
-  assert.equal(asked[0], "agent:s%C3%A9%3Dc%2Cret grant_type=client_credentials&scope=a+b");
+  assert.ok(requested.length > 1);
+  assert.equal(requested[0], "agent:s%C3%A9%3Dc%2Cret grant_type=client_credentials&scope=a+b");
 });
 
 for (const type of ["kafka", "kafkajs"]) {

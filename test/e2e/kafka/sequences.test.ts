@@ -21,7 +21,7 @@ const within = (ms: number) => AbortSignal.timeout(ms);
 type QuotaOp = Parameters<typeof alterClientQuotasV1.createRequest>[0][number]["ops"][number];
 
 interface Attempt {
-  readonly stamp: ProducerState;
+  readonly producer: ProducerState;
   readonly lines: readonly string[];
 }
 
@@ -74,30 +74,30 @@ describe("Kafka sink, idempotent producer against a real broker", () => {
       const known = next.get(id) ?? { producerId, epoch, baseSequence: 0 };
       const lines = Array.from({ length: 1 + pick(3) }, (_, line) => `${i}.${line}`);
       const dice = random.next();
-      let attempt: Attempt = { stamp: known, lines };
+      let attempt: Attempt = { producer: known, lines };
       if (dice < 0.25 && sent.length > 0) attempt = sent[Math.max(0, sent.length - 1 - pick(8))] ?? attempt;
       else if (dice < 0.35)
-        attempt = { lines, stamp: { ...known, baseSequence: known.baseSequence + 1 + pick(2) } };
+        attempt = { lines, producer: { ...known, baseSequence: known.baseSequence + 1 + pick(2) } };
       else if (dice < 0.42)
-        attempt = { lines, stamp: { ...known, epoch: known.epoch + 1, baseSequence: pick(2) } };
+        attempt = { lines, producer: { ...known, epoch: known.epoch + 1, baseSequence: pick(2) } };
       else if (dice < 0.47 && known.epoch > 0)
-        attempt = { lines, stamp: { ...known, epoch: known.epoch - 1 } };
+        attempt = { lines, producer: { ...known, epoch: known.epoch - 1 } };
       const batch = destination.newBatch(info);
       batch.append(file.next(topic, attempt.lines), { first: 0, lineOverheadBytes: 0 });
       await batch.prepare();
-      const code = await destination.send({ topic, partition: 0 }, batch, attempt.stamp).then(
+      const code = await destination.send({ topic, partition: 0 }, batch, attempt.producer).then(
         () => NONE,
         (error: unknown) => {
           if (!(error instanceof DeliveryError)) throw error;
           return NAMES.get(error.code) ?? error.code;
         },
       );
-      const expected = model.append(attempt.stamp, attempt.lines);
+      const expected = model.append(attempt.producer, attempt.lines);
       assert.equal(code, expected, `batch ${i}, ${JSON.stringify(attempt, (_, value) => String(value))}`);
       if (code !== NONE || sent.includes(attempt)) continue;
       sent.push(attempt);
-      const { stamp } = attempt;
-      next.set(id, { ...stamp, baseSequence: stamp.baseSequence + attempt.lines.length });
+      const { producer } = attempt;
+      next.set(id, { ...producer, baseSequence: producer.baseSequence + attempt.lines.length });
     }
     await destination.close();
     assert.deepEqual(await linesOf(topic), model.lines);

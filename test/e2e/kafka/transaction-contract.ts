@@ -48,9 +48,9 @@ export function transactionContract(
     const former = await fixture.fence();
     await fixture.commit(former, ["one"]);
     await fixture.write(former, ["open"]);
-    const log = fixture.newLog();
-    const successor = await fixture.fence(log);
-    assert.deepEqual(await fixture.positions(log), { "a/file": "one" });
+    const destination = fixture.newDestination();
+    const successor = await fixture.fence(destination);
+    assert.deepEqual(await fixture.positions(destination), { "a/file": "one" });
     await fixture.commit(successor, ["two"]);
     await assert.rejects(former.commit(soon()), /another agent has taken the transactional id/);
     assert.ok((await fixture.write(former, ["zombie"])).every((error) => error instanceof ProducerLost));
@@ -62,8 +62,8 @@ export function transactionContract(
   test("aborts the open transaction of a retiring producer, so that consumers are not blocked", async (t) => {
     await using fixture = await TransactionFixture.start(await start(t));
     assert.deepEqual(await fixture.write(await fixture.fence(), ["open"]), []);
-    await fixture.log.retire(soon());
-    await fixture.commit(await fixture.fence(fixture.newLog({ id: `${fixture.options.id}-other` })), [
+    await fixture.destination.retire(soon());
+    await fixture.commit(await fixture.fence(fixture.newDestination({ id: `${fixture.options.id}-other` })), [
       "behind it",
     ]);
     await fixture.assertLines(["behind it"]);
@@ -107,9 +107,9 @@ export function transactionContract(
     const producer = await fixture.fence();
     let calls = 0;
     intercept(t, async (_api, body, send) => {
-      const answer = await send();
+      const response = await send();
       if (body.batches?.[0]?.topic === fixture.topic && [1, 4].includes(++calls)) throw reset();
-      return answer;
+      return response;
     });
     const lines = ["one", "two", "three", "four"];
     await fixture.commit(producer, lines);

@@ -25,12 +25,12 @@ export class TransactionFixture implements AsyncDisposable {
     timeoutMs: 120_000,
   };
   readonly brokers: readonly string[];
-  readonly log: KafkaTransactionalDestination;
-  readonly #logs: KafkaTransactionalDestination[] = [];
+  readonly destination: KafkaTransactionalDestination;
+  readonly #destinations: KafkaTransactionalDestination[] = [];
 
   private constructor(brokers: readonly string[]) {
     this.brokers = brokers;
-    this.log = this.newLog();
+    this.destination = this.newDestination();
   }
 
   static async start(brokers: readonly string[]): Promise<TransactionFixture> {
@@ -40,18 +40,18 @@ export class TransactionFixture implements AsyncDisposable {
   }
 
   /** Simulates another agent, by default with the same transactional ID. */
-  newLog(
+  newDestination(
     more: Partial<TransactionOptions> = {},
     sink: Partial<SinkOptions> = {},
   ): KafkaTransactionalDestination {
     const kafka = sinkOptions({ brokers: this.brokers, compression: "none", ...sink });
-    const log = new KafkaTransactionalDestination(kafka, { ...this.options, ...more }, testDeps());
-    this.#logs.push(log);
-    return log;
+    const destination = new KafkaTransactionalDestination(kafka, { ...this.options, ...more }, testDeps());
+    this.#destinations.push(destination);
+    return destination;
   }
 
-  fence(log = this.log): Promise<Producer> {
-    return eventually(() => log.fence(soon()), PATIENCE);
+  fence(destination = this.destination): Promise<Producer> {
+    return eventually(() => destination.fence(soon()), PATIENCE);
   }
 
   /** Sends each line in its own batch, and the last line as the position `key`. Resolves with the errors. */
@@ -70,14 +70,19 @@ export class TransactionFixture implements AsyncDisposable {
   }
 
   async batchOf(line: string): Promise<Batch> {
-    const batch = this.log.newBatch({ name: this.topic, partitions: 1, batchBytesMax: 10_000, warnings: [] });
+    const batch = this.destination.newBatch({
+      name: this.topic,
+      partitions: 1,
+      batchBytesMax: 10_000,
+      warnings: [],
+    });
     batch.append(new RecordedFile("file").next(this.topic, [line]), { first: 0, lineOverheadBytes: 0 });
     await batch.prepare();
     return batch;
   }
 
-  async positions(log = this.log): Promise<Record<string, string>> {
-    const found = await eventually(() => log.read(Buffer.from("a/"), soon()), PATIENCE);
+  async positions(destination = this.destination): Promise<Record<string, string>> {
+    const found = await eventually(() => destination.read(Buffer.from("a/"), soon()), PATIENCE);
     return Object.fromEntries(found.map(({ key, value }) => [String(key), String(value)]));
   }
 
@@ -96,6 +101,6 @@ export class TransactionFixture implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#logs.map((log) => log.close()));
+    await Promise.all(this.#destinations.map((destination) => destination.close()));
   }
 }

@@ -29,15 +29,15 @@ after(() => kafka.stop());
 function grant(
   resource: keyof typeof RESOURCES,
   resourceName: string,
-  ...rights: (keyof typeof OPERATIONS)[]
+  ...operations: (keyof typeof OPERATIONS)[]
 ) {
-  const acl = rights.map((right) => ({
+  const acl = operations.map((operation) => ({
     resourceType: RESOURCES[resource],
     resourceName,
     resourcePatternType: ResourcePatternTypes.LITERAL,
     principal: "User:ANONYMOUS",
     host: "*",
-    operation: OPERATIONS[right],
+    operation: OPERATIONS[operation],
     permissionType: AclPermissionTypes.ALLOW,
   }));
   return withAdmin(kafka.brokers, (admin) => admin.createAcls({ acl }));
@@ -50,7 +50,7 @@ function refuses(attempt: () => Promise<unknown>, message: RegExp): Promise<void
 test("KafkaTransactionalDestination names each ACL that it lacks, and needs no others", async () => {
   await using fixture = await TransactionFixture.start(kafka.brokers);
   const { id, positionsTopic } = fixture.options;
-  const fence = () => fixture.log.fence(soon());
+  const fence = () => fixture.destination.fence(soon());
   await grant("CLUSTER", "kafka-cluster", "CLUSTER_ACTION", "ALTER");
   await grant("TRANSACTIONAL_ID", id, "ALTER_CONFIGS");
   await grant("TOPIC", fixture.topic, "READ");
@@ -69,7 +69,10 @@ test("KafkaTransactionalDestination names each ACL that it lacks, and needs no o
   await refuses(fence, /positions topic .*grant this agent Read, Write/);
   await grant("TOPIC", positionsTopic, "WRITE");
   const producer = await fixture.fence();
-  await refuses(() => fixture.log.read(Buffer.from("a/"), soon()), /positions topic .*grant this agent Read/);
+  await refuses(
+    () => fixture.destination.read(Buffer.from("a/"), soon()),
+    /positions topic .*grant this agent Read/,
+  );
   await grant("TOPIC", positionsTopic, "READ");
   assert.deepEqual(await fixture.positions(), {});
 
@@ -88,7 +91,7 @@ test("KafkaTransactionalDestination names each ACL that it lacks, and needs no o
   const hidden = `${positionsTopic}-hidden`;
   await grant("TOPIC", hidden, "CREATE", "READ", "WRITE");
   await refuses(
-    () => fixture.newLog({ positionsTopic: hidden }).fence(soon()),
+    () => fixture.newDestination({ positionsTopic: hidden }).fence(soon()),
     /Grant this agent DescribeConfigs/,
   );
 });
@@ -96,7 +99,7 @@ test("KafkaTransactionalDestination names each ACL that it lacks, and needs no o
 test("KafkaTransactionalDestination loses its producer when a transaction times out, and continues with a new one", async () => {
   await using fixture = await TransactionFixture.start(kafka.brokers);
   await grant("TOPIC", fixture.options.positionsTopic, "ALL");
-  const slow = await fixture.fence(fixture.newLog({ timeoutMs: 3_000 }));
+  const slow = await fixture.fence(fixture.newDestination({ timeoutMs: 3_000 }));
   await fixture.write(slow, ["too slow"]);
   // The read waits for the open transaction.
   assert.deepEqual(await fixture.positions(), {});

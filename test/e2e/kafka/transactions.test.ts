@@ -37,7 +37,7 @@ suite("KafkaTransactionalDestination", () => {
   test("reads its own commits that follow another agent's open transaction", async (t) => {
     await using fixture = await TransactionFixture.start(await brokers());
     const ours = await fixture.fence();
-    const other = await fixture.fence(fixture.newLog({ id: `${fixture.options.id}-other` }));
+    const other = await fixture.fence(fixture.newDestination({ id: `${fixture.options.id}-other` }));
     await fixture.write(other, ["open"], "b/file");
     await fixture.commit(ours, ["hidden"]);
     let fetches = 0;
@@ -65,7 +65,7 @@ suite("KafkaTransactionalDestination", () => {
     }));
     await producer.put(records);
     await producer.commit(soon());
-    assert.deepEqual(await fixture.log.read(Buffer.from("a/"), soon()), records);
+    assert.deepEqual(await fixture.destination.read(Buffer.from("a/"), soon()), records);
   });
 
   test("does not read from a leader whose log ends before the fencing transaction", async (t) => {
@@ -74,7 +74,10 @@ suite("KafkaTransactionalDestination", () => {
     intercept(t, async (api, _body, send) =>
       api.name === "ListOffsets" ? { errorCode: 0, offset: 0 } : send(),
     );
-    await assert.rejects(fixture.log.read(Buffer.from("a/"), soon()), /ends at offset 0, expected 1 or more/);
+    await assert.rejects(
+      fixture.destination.read(Buffer.from("a/"), soon()),
+      /ends at offset 0, expected 1 or more/,
+    );
   });
 
   test("rediscovers a coordinator that has moved", async (t) => {
@@ -116,7 +119,10 @@ suite("KafkaTransactionalDestination", () => {
     intercept(t, async (api, _body, send) =>
       api.name === "FindCoordinator" ? { errorCode: CODES.COORDINATOR_NOT_AVAILABLE } : send(),
     );
-    await assert.rejects(fixture.log.fence(soon()), /needs a lower transaction.state.log.replication.factor/);
+    await assert.rejects(
+      fixture.destination.fence(soon()),
+      /needs a lower transaction.state.log.replication.factor/,
+    );
   });
 
   test("loses its producer when the positions topic is deleted, and recreates the topic", async () => {
@@ -139,7 +145,7 @@ suite("KafkaTransactionalDestination", () => {
   test("suggests the fix for a timeout above the maximum, and for a topic that would lose positions", async () => {
     await using fixture = await TransactionFixture.start(await brokers());
     await eventually(() =>
-      assert.rejects(fixture.newLog({ timeoutMs: 3_600_000 }).fence(soon()), {
+      assert.rejects(fixture.newDestination({ timeoutMs: 3_600_000 }).fence(soon()), {
         remedy: "wait",
         message: /timeoutMs is 3600000, which is above the brokers' transaction.max.timeout.ms/,
       }),
@@ -151,7 +157,10 @@ suite("KafkaTransactionalDestination", () => {
     ] as const) {
       const positionsTopic = `${fixture.topic}-${Object.values(configs).join().length}`;
       await (await sharedKafka()).createTopic(positionsTopic, { configs });
-      await assert.rejects(fixture.newLog({ positionsTopic }).fence(soon()), { remedy: "wait", message });
+      await assert.rejects(fixture.newDestination({ positionsTopic }).fence(soon()), {
+        remedy: "wait",
+        message,
+      });
     }
   });
 });

@@ -15,7 +15,7 @@ import {
 const READY_LINE = "agent is ready";
 
 /** A loss record from the agent's log. */
-export interface SaidLoss {
+export interface LoggedLoss {
   readonly file: string;
   readonly path: string;
   readonly from: number;
@@ -23,7 +23,7 @@ export interface SaidLoss {
 }
 
 /** One incarnation of the agent, from its start to its SIGKILL. */
-interface Life {
+interface Incarnation {
   /** Milliseconds since the Unix epoch. */
   readonly startedAtMs: number;
   readonly process: RunningProcess;
@@ -40,7 +40,7 @@ export interface DurableFile {
 }
 
 /** The agent's log entry that it continues a truncated file in its copy. */
-export interface SaidCopy {
+export interface LoggedCopy {
   readonly file: string;
   readonly bytes: number;
 }
@@ -48,18 +48,18 @@ export interface SaidCopy {
 type Checkpoints = ReadonlyMap<string, DurableFile>;
 
 /** An agent that is killed and restarted repeatedly. Keeps the checkpoints and logs of each incarnation. */
-export class AgentLives implements AsyncDisposable {
+export class RestartableAgent implements AsyncDisposable {
   readonly logs = temporaryFolder("logs");
   readonly #folder = temporaryFolder("agent");
-  readonly #lives: Life[] = [];
+  readonly #incarnations: Incarnation[] = [];
   #http = "";
   #configFile = "";
 
   static async start(options: {
     readonly endpoint: string;
     readonly brokers: readonly string[];
-  }): Promise<AgentLives> {
-    const agent = new AgentLives();
+  }): Promise<RestartableAgent> {
+    const agent = new RestartableAgent();
     agent.#http = `127.0.0.1:${await freePort()}`;
     agent.#configFile = path.join(agent.#folder, "agent.yaml");
     const config = {
@@ -76,34 +76,34 @@ export class AgentLives implements AsyncDisposable {
   }
 
   get lives(): number {
-    return this.#lives.length;
+    return this.#incarnations.length;
   }
 
   /** The zero-based incarnation that was running at a time. */
-  lifeAt(timeMs: number): number {
-    return this.#lives.findLastIndex(({ startedAtMs }) => startedAtMs <= timeMs);
+  incarnationAt(timeMs: number): number {
+    return this.#incarnations.findLastIndex(({ startedAtMs }) => startedAtMs <= timeMs);
   }
 
   /** A file's checkpointed offset at the start of an incarnation. */
-  readonly durableAt = (life: number, id: string): number | undefined =>
-    this.#lives[life]?.checkpoints.get(id)?.offset;
+  readonly durableAt = (incarnation: number, id: string): number | undefined =>
+    this.#incarnations[incarnation]?.checkpoints.get(id)?.offset;
 
   /** Every file in the checkpoints of any incarnation. */
   *knownFiles(): Iterable<DurableFile> {
-    for (const { checkpoints } of this.#lives) yield* checkpoints.values();
+    for (const { checkpoints } of this.#incarnations) yield* checkpoints.values();
     yield* this.#checkpoints().values();
   }
 
   /** Waits until the current incarnation is ready, or `timeoutMs` has passed. */
   async ready(timeoutMs: number): Promise<void> {
-    const output = () => this.#lives.at(-1)?.process.output() ?? "";
+    const output = () => this.#incarnations.at(-1)?.process.output() ?? "";
     const deadlineMs = performance.now() + timeoutMs;
     while (!output().includes(READY_LINE) && performance.now() < deadlineMs) await sleep(20);
   }
 
   /** SIGKILL. */
   async kill(): Promise<void> {
-    await this.#lives.at(-1)?.process.kill();
+    await this.#incarnations.at(-1)?.process.kill();
   }
 
   /** Starts the next incarnation. */
@@ -112,17 +112,17 @@ export class AgentLives implements AsyncDisposable {
   }
 
   /** The logged loss records of all incarnations. */
-  losses(): readonly SaidLoss[] {
-    return this.#lives.flatMap(({ process }) => lossesIn(process.output()));
+  losses(): readonly LoggedLoss[] {
+    return this.#incarnations.flatMap(({ process }) => lossesIn(process.output()));
   }
 
-  lossesOfThisLife(): readonly SaidLoss[] {
-    return lossesIn(this.#lives.at(-1)?.process.output() ?? "");
+  currentLosses(): readonly LoggedLoss[] {
+    return lossesIn(this.#incarnations.at(-1)?.process.output() ?? "");
   }
 
   /** Indexed by incarnation. */
-  copies(): readonly (readonly SaidCopy[])[] {
-    return this.#lives.map(({ process }) => linesWith<SaidCopy>('"copy":"', process.output()));
+  copies(): readonly (readonly LoggedCopy[])[] {
+    return this.#incarnations.map(({ process }) => linesWith<LoggedCopy>('"copy":"', process.output()));
   }
 
   async tasks(): Promise<string> {
@@ -146,19 +146,22 @@ export class AgentLives implements AsyncDisposable {
 
   /** Number of incarnations that became ready. */
   get readyLives(): number {
-    return this.#lives.filter(({ process }) => process.output().includes(READY_LINE)).length;
+    return this.#incarnations.filter(({ process }) => process.output().includes(READY_LINE)).length;
   }
 
   /** Saves the data folder and the logs of all incarnations, for debugging. */
   keep(folder: string): void {
     cpSync(this.#folder, path.join(folder, "agent"), { recursive: true });
-    for (const [life, { process, startedAtMs }] of this.#lives.entries()) {
-      writeFileSync(path.join(folder, `life-${life}.log`), `started at ${startedAtMs}\n${process.output()}`);
+    for (const [incarnation, { process, startedAtMs }] of this.#incarnations.entries()) {
+      writeFileSync(
+        path.join(folder, `life-${incarnation}.log`),
+        `started at ${startedAtMs}\n${process.output()}`,
+      );
     }
   }
 
   async stop(): Promise<Exit | undefined> {
-    return this.#lives.at(-1)?.process.stop();
+    return this.#incarnations.at(-1)?.process.stop();
   }
 
   /** The output of `logagent audit` if it fails. Call after `stop()`. */
@@ -175,7 +178,7 @@ export class AgentLives implements AsyncDisposable {
     const checkpoints = this.#checkpoints();
     const startedAtMs = Date.now();
     const process = await spawnBin("logagent", ["run", "--config", this.#configFile], options);
-    this.#lives.push({ startedAtMs, process, checkpoints });
+    this.#incarnations.push({ startedAtMs, process, checkpoints });
   }
 
   #checkpoints(): Checkpoints {
@@ -200,8 +203,8 @@ export class AgentLives implements AsyncDisposable {
   }
 }
 
-function lossesIn(output: string): readonly SaidLoss[] {
-  return linesWith<{ readonly loss: SaidLoss }>('"loss":{', output).map(({ loss }) => loss);
+function lossesIn(output: string): readonly LoggedLoss[] {
+  return linesWith<{ readonly loss: LoggedLoss }>('"loss":{', output).map(({ loss }) => loss);
 }
 
 function linesWith<Line>(text: string, output: string): readonly Line[] {

@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync, readdirSync, readSync } from "node:fs";
 import path from "node:path";
-import type { DurableFile, SaidCopy } from "./agent-lives.ts";
+import type { DurableFile, LoggedCopy } from "./agent-lives.ts";
 import type { WrittenContent } from "./journal.ts";
 
 /** The gzip trailer ends with ISIZE, the uncompressed size (RFC 1952). */
@@ -33,7 +33,7 @@ function sizeOf(file: string): readonly [string, number] {
  */
 export function copiesOf(
   contents: readonly WrittenContent[],
-  agent: { readonly files: readonly Omit<DurableFile, "offset">[]; readonly said: readonly SaidCopy[] },
+  agent: { readonly files: readonly Omit<DurableFile, "offset">[]; readonly reported: readonly LoggedCopy[] },
   sizes: ReadonlyMap<string, number>,
 ): ReadonlyMap<string, number> {
   const own = new Set(contents.map(({ ino, birthtimeNs }) => `${ino}:${birthtimeNs}`));
@@ -41,7 +41,7 @@ export function copiesOf(
   for (const { id, ino, birthtimeNs, seen } of agent.files) {
     if (!own.has(`${ino}:${birthtimeNs}`)) copies.set(id, sizes.get(`${ino}:${birthtimeNs}`) ?? seen);
   }
-  for (const { file, bytes } of agent.said) copies.set(file, bytes);
+  for (const { file, bytes } of agent.reported) copies.set(file, bytes);
   const present = new Set(sizes.values());
   return new Map(copies.entries().filter(([, bytes]) => present.has(bytes)));
 }

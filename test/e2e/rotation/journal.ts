@@ -1,9 +1,9 @@
 /** The writer's final record of exactly which bytes went to which file. */
-export interface Journal {
-  readonly logs: readonly LogJournal[];
+export interface WriterManifest {
+  readonly logs: readonly LogManifest[];
 }
 
-export interface LogJournal {
+export interface LogManifest {
   readonly name: string;
   /** The successive contents at the log's path. Together they cover the log's whole stream. */
   readonly contents: readonly WrittenContent[];

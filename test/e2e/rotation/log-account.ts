@@ -1,5 +1,5 @@
-import type { SaidLoss } from "./agent-lives.ts";
-import type { LogJournal, WrittenContent } from "./journal.ts";
+import type { LoggedLoss } from "./agent-lives.ts";
+import type { LogManifest, WrittenContent } from "./journal.ts";
 import { numberIn, streamOf } from "./line-stream.ts";
 import type { Mode } from "./modes.ts";
 import { type Piece, piecesOf } from "./pieces.ts";
@@ -12,11 +12,11 @@ export interface Arrival {
   readonly offset: number;
   readonly text: string;
   /** The incarnation of the agent that read it. */
-  readonly life: number;
+  readonly incarnation: number;
 }
 
 /** A file's checkpointed offset at the start of an incarnation, or undefined if it had none. */
-export type DurableAt = (life: number, id: string) => number | undefined;
+export type DurableAt = (incarnation: number, id: string) => number | undefined;
 
 /** What the round has observed of the agent and the disk. */
 export interface Evidence {
@@ -25,14 +25,14 @@ export interface Evidence {
   /** Maps each checkpointed ID to `inode:btime`. */
   readonly identities: ReadonlyMap<string, string>;
   /** Loss records for this log's path. */
-  readonly losses: readonly SaidLoss[];
+  readonly losses: readonly LoggedLoss[];
   /** `inode:btime` of every file that still exists. */
   readonly present: Pick<ReadonlySet<string>, "has">;
   /** Maps each ID that was read from a copytruncate copy to the copy's size. */
   readonly copies: ReadonlyMap<string, number>;
 }
 
-export interface LogFigures {
+export interface LogStats {
   lines: number;
   bytes: number;
   contents: number;
@@ -52,12 +52,12 @@ export class LogAccount {
   readonly #pieces: readonly Piece[];
   readonly #pieceAt: ReadonlyMap<number, number>;
   /** For each piece, the incarnation that delivered it first, or -1 if it has not arrived. */
-  readonly #firstLife: Int16Array;
+  readonly #firstIncarnation: Int16Array;
   readonly #contentOf = new Map<string, number>();
   /** Records whose ID is not yet mapped to a content, because none was a complete line. */
   readonly #unplaced = new Map<string, Arrival[]>();
   /** Records whose text differs from what was written at their offset. */
-  readonly #misfits: Arrival[] = [];
+  readonly #mismatches: Arrival[] = [];
   #arrived = 0;
   #duplicates = 0;
   /** By path: the highest piece among first deliveries. */
@@ -65,15 +65,15 @@ export class LogAccount {
   /** By incarnation and path: the highest piece delivered. */
   readonly #lastOf = new Map<string, number>();
 
-  constructor(journal: LogJournal) {
-    this.name = journal.name;
-    this.contents = journal.contents;
-    const { text, starts } = streamOf(journal.name, journal.contents.at(-1)?.to ?? 0);
+  constructor(manifest: LogManifest) {
+    this.name = manifest.name;
+    this.contents = manifest.contents;
+    const { text, starts } = streamOf(manifest.name, manifest.contents.at(-1)?.to ?? 0);
     this.#text = text;
     this.#starts = starts;
     this.#pieces = piecesOf(this.contents, starts);
     this.#pieceAt = new Map(this.#pieces.map(({ from }, index) => [from, index]));
-    this.#firstLife = new Int16Array(this.#pieces.length).fill(-1);
+    this.#firstIncarnation = new Int16Array(this.#pieces.length).fill(-1);
   }
 
   get isComplete(): boolean {
@@ -93,9 +93,9 @@ export class LogAccount {
   }
 
   /** Evaluates the records so far. */
-  settle(evidence: Evidence): {
+  evaluate(evidence: Evidence): {
     readonly violations: readonly string[];
-    readonly figures: LogFigures;
+    readonly stats: LogStats;
   } {
     const contentOf = this.#contentsByIdentity(evidence);
     this.#placeRest(contentOf, evidence.durableAt);
@@ -104,12 +104,12 @@ export class LogAccount {
       if (this.#contentsWith(arrival).length > 0) continue;
       violations.push(`nobody wrote ${show(arrival.text)}, at ${arrival.id}:${arrival.offset}`);
     }
-    for (const misfit of this.#misfits) {
-      if (this.#endsWithCopy(misfit, evidence)) continue;
-      const { id, offset, text, life } = misfit;
-      violations.push(`${id}:${offset} is not ${show(text)}, as it came from life ${life}`);
+    for (const mismatch of this.#mismatches) {
+      if (this.#endsWithCopy(mismatch, evidence)) continue;
+      const { id, offset, text, incarnation } = mismatch;
+      violations.push(`${id}:${offset} is not ${show(text)}, as it came from life ${incarnation}`);
     }
-    const figures: LogFigures = {
+    const stats: LogStats = {
       lines: this.#pieces.length,
       bytes: this.#text.length,
       contents: this.contents.length,
@@ -117,21 +117,21 @@ export class LogAccount {
       lostLines: 0,
       lostBytes: 0,
     };
-    const unsaid: Piece[] = [];
+    const unreported: Piece[] = [];
     for (const [index, piece] of this.#pieces.entries()) {
-      if (this.#firstLife[index] !== -1) continue;
-      if (this.#isSaid(piece, contentOf, evidence)) {
-        figures.lostLines += 1;
-        figures.lostBytes += piece.to - piece.from;
-      } else unsaid.push(piece);
+      if (this.#firstIncarnation[index] !== -1) continue;
+      if (this.#isReported(piece, contentOf, evidence)) {
+        stats.lostLines += 1;
+        stats.lostBytes += piece.to - piece.from;
+      } else unreported.push(piece);
     }
-    violations.push(...this.#describeLost(unsaid, contentOf));
+    violations.push(...this.#describeLost(unreported, contentOf));
     for (const loss of evidence.losses) {
       const content = contentOf.get(loss.file);
-      if (evidence.mode.takes === "nothing" || (content !== undefined && !this.#isGone(content, evidence)))
+      if (evidence.mode.destroys === "nothing" || (content !== undefined && !this.#isGone(content, evidence)))
         violations.push(`said to be lost, and is there: ${JSON.stringify(loss)} of content ${content}`);
     }
-    return { violations, figures };
+    return { violations, stats };
   }
 
   /** Maps an ID to its content, by the number of a complete line or by a text that occurs in only one content. */
@@ -160,27 +160,27 @@ export class LogAccount {
   }
 
   #enter(arrival: Arrival, content: number, durableAt: DurableAt): void {
-    const { path, id, offset, text, life } = arrival;
+    const { path, id, offset, text, incarnation } = arrival;
     const index = this.#indexAt(content, offset);
     const piece = index === undefined ? undefined : this.#pieces[index];
     if (index === undefined || piece === undefined || this.#textOf(piece) !== text) {
-      this.#misfits.push(arrival);
+      this.#mismatches.push(arrival);
       return;
     }
-    const first = this.#firstLife[index] ?? -1;
+    const first = this.#firstIncarnation[index] ?? -1;
     if (first === -1) {
       this.#arrived += 1;
-      this.#firstLife[index] = life;
-      this.#inOrder(this.#furthest, path, index, () => `from life ${life}, after later ones`);
+      this.#firstIncarnation[index] = incarnation;
+      this.#inOrder(this.#furthest, path, index, () => `from life ${incarnation}, after later ones`);
     } else {
       this.#duplicates += 1;
-      const durable = durableAt(life, id) ?? 0;
+      const durable = durableAt(incarnation, id) ?? 0;
       if (offset < durable)
         this.violations.push(
-          `twice, though ${durable} bytes of ${id} were durable: ${this.#describe(piece)} from lives ${first} and ${life}`,
+          `twice, though ${durable} bytes of ${id} were durable: ${this.#describe(piece)} from lives ${first} and ${incarnation}`,
         );
     }
-    this.#inOrder(this.#lastOf, `${life} ${path}`, index, () => `within life ${life}`);
+    this.#inOrder(this.#lastOf, `${incarnation} ${path}`, index, () => `within life ${incarnation}`);
   }
 
   /** Index of the piece that starts at this offset of a content. */
@@ -208,10 +208,10 @@ export class LogAccount {
   }
 
   /** Whether a missing piece is covered by a loss record, or could not have been seen. */
-  #isSaid(piece: Piece, contentOf: ReadonlyMap<string, number>, evidence: Evidence): boolean {
+  #isReported(piece: Piece, contentOf: ReadonlyMap<string, number>, evidence: Evidence): boolean {
     const { mode, losses } = evidence;
     const { content, from, to } = piece;
-    if (mode.takes === "nothing" || !this.#isGone(content, evidence)) return false;
+    if (mode.destroys === "nothing" || !this.#isGone(content, evidence)) return false;
     const base = this.contents[content]?.from ?? 0;
     const ids = [...contentOf].flatMap(([id, other]) => (other === content ? [id] : []));
     const isKnown = ids.length > 0;
@@ -232,7 +232,7 @@ export class LogAccount {
 
   /** Whether a content was truncated or its file deleted. */
   #isGone(content: number, { mode, present }: Evidence): boolean {
-    if (mode.takes === "contents") return content < this.contents.length - 1;
+    if (mode.destroys === "contents") return content < this.contents.length - 1;
     const written = this.contents[content];
     return written === undefined || !present.has(`${written.ino}:${written.birthtimeNs}`);
   }
@@ -240,7 +240,7 @@ export class LogAccount {
   /** Without truncation, a checkpoint's inode and btime identify a content even if none of its records arrived. */
   #contentsByIdentity({ mode, identities }: Evidence): ReadonlyMap<string, number> {
     const all = new Map(this.#contentOf);
-    if (mode.takes === "contents") return all;
+    if (mode.destroys === "contents") return all;
     for (const [id, identity] of identities) {
       const content = this.contents.findIndex(({ ino, birthtimeNs }) => `${ino}:${birthtimeNs}` === identity);
       if (content !== -1) all.set(id, content);
@@ -281,7 +281,7 @@ export class LogAccount {
   }
 }
 
-function isCovered(losses: readonly SaidLoss[], from: number, to: number): boolean {
+function isCovered(losses: readonly LoggedLoss[], from: number, to: number): boolean {
   let at = from;
   for (const loss of losses.toSorted((a, b) => a.from - b.from)) {
     const end = loss.to === "unknown" ? Number.POSITIVE_INFINITY : loss.to;

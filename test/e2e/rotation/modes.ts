@@ -16,15 +16,15 @@ export interface Mode {
    * `nothing`: every byte stays in some file, possibly compressed, for the whole round. `files`: old files are deleted.
    * `contents`: files are truncated.
    */
-  readonly takes: "nothing" | "files" | "contents";
+  readonly destroys: "nothing" | "files" | "contents";
 }
 
 /** Enough for one or two rotations. */
 const UNSEEN_MS = 3_000;
 
-const renaming = { reopens: true, pattern: "*.log", takes: "nothing" } as const;
-const deleting = { ...renaming, takes: "files" } as const;
-const truncating = { reopens: false, pattern: "*.log", takes: "contents" } as const;
+const renaming = { reopens: true, pattern: "*.log", destroys: "nothing" } as const;
+const deleting = { ...renaming, destroys: "files" } as const;
+const truncating = { reopens: false, pattern: "*.log", destroys: "contents" } as const;
 
 export const MODES = {
   create: { ...renaming, directives: ["create", "rotate 30"] },

@@ -15,17 +15,14 @@ test("rotated logs arrive once and in order, or are reported as lost, while the 
   const random = seededRandom(seed);
   await using fixture = await RotationFixture.start();
   for (const mode of ROUNDS) {
-    const { violations, ...figures } = await runRound({
+    const { violations, ...stats } = await runRound({
       fixture,
       mode,
       random,
       bytesPerSecond: BYTES_PER_SECOND,
     });
-    t.diagnostic(`${mode}: ${JSON.stringify(figures)}`);
+    t.diagnostic(`${mode}: ${JSON.stringify(stats)}`);
     assert.deepEqual(violations, []);
-    assert.ok(
-      figures.lines > 1_000 && figures.rotations > 0 && figures.lives > 2,
-      "there was work and trouble",
-    );
+    assert.ok(stats.lines > 1_000 && stats.rotations > 0 && stats.lives > 2, "there was work and trouble");
   }
 });

@@ -5,10 +5,10 @@ import type { KafkaMessage } from "kafkajs";
 import type { Random } from "../../../base/random.ts";
 import type { KafkaServer } from "../../support/kafka/broker.ts";
 import { eventually } from "../../support/process.ts";
-import { AgentLives } from "./agent-lives.ts";
+import { RestartableAgent } from "./agent-lives.ts";
 import { copiesOf, sizesIn } from "./copies.ts";
-import type { Journal } from "./journal.ts";
-import { type Evidence, LogAccount, type LogFigures } from "./log-account.ts";
+import type { WriterManifest } from "./journal.ts";
+import { type Evidence, LogAccount, type LogStats } from "./log-account.ts";
 import { prepareLogrotate } from "./logrotate.ts";
 import { MODES, type Mode, type ModeName } from "./modes.ts";
 import type { RotationFixture } from "./rotation-fixture.ts";
@@ -19,10 +19,10 @@ import { TopicReader } from "./topic-reader.ts";
  * Duration of the fault phase. The rest of a round, which should take at most 15 s, is for catching up. Rotations and
  * kills stop slightly earlier, so that their recovery starts within this phase.
  */
-const TROUBLE_MS = 7_000;
-const ROTATE_UNTIL_MS = TROUBLE_MS - 1_000;
+const FAULT_PHASE_MS = 7_000;
+const ROTATE_UNTIL_MS = FAULT_PHASE_MS - 1_000;
 const KILL_EVERY_MS = 2_000;
-const KILL_UNTIL_MS = TROUBLE_MS - 500;
+const KILL_UNTIL_MS = FAULT_PHASE_MS - 500;
 /**
  * A rotated file must be idle for two seconds before its successor is read. With only short pauses, little would be in
  * flight.
@@ -34,7 +34,7 @@ const BROKER_DOWN_MS_MAX = 1_500;
 /** In the other rounds the broker stays up, so that each incarnation of the agent makes more progress. */
 const OUTAGE_SHARE = 0.75;
 /** Give up when nothing has arrived for this long. It is generous, because a slow machine is not a failure. */
-const STILL_MS_MAX = 45_000;
+const STALL_MS_MAX = 45_000;
 
 export interface RoundOptions {
   readonly fixture: RotationFixture;
@@ -45,7 +45,7 @@ export interface RoundOptions {
   readonly keepIn?: string;
 }
 
-export interface RoundResult extends LogFigures {
+export interface RoundResult extends LogStats {
   readonly violations: readonly string[];
   readonly lives: number;
   readonly readyLives: number;
@@ -66,7 +66,7 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
   const mode: Mode = MODES[name];
   const topic = await fixture.newTopic();
   await fixture.putConfig([]);
-  await using agent = await AgentLives.start({
+  await using agent = await RestartableAgent.start({
     endpoint: fixture.store.endpoint,
     brokers: fixture.kafka.brokers,
   });
@@ -76,7 +76,7 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
     if (!(await agent.tasks()).includes(topic)) throw new Error("the agent has no such task");
     if (!agent.hasApplied(pattern)) throw new Error("its checkpoints do not know the entry");
   };
-  await eventually(isApplied, { timeoutMs: STILL_MS_MAX });
+  await eventually(isApplied, { timeoutMs: STALL_MS_MAX });
   if (mode.unseenMs !== undefined) await agent.kill();
   await using writer = await startWriter(agent.logs, bytesPerSecond);
   const rotate = await prepareLogrotate({
@@ -85,12 +85,12 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
     writerPid: writer.pid,
     reopened: writer.reopened,
   });
-  const rotations = await trouble({ agent, kafka: fixture.kafka, rotate, mode, random });
-  const journal = await writer.finish();
+  const rotations = await injectFaults({ agent, kafka: fixture.kafka, rotate, mode, random });
+  const manifest = await writer.finish();
 
   const quietMs = performance.now();
   let arrivedAtMs = quietMs;
-  const accounts = journal.logs.map((log) => new LogAccount(log));
+  const accounts = manifest.logs.map((log) => new LogAccount(log));
   const onRecord = (_: number, message: KafkaMessage) => {
     arrivedAtMs = performance.now();
     const { path: file = "", pos = "" } = textsOf(message);
@@ -102,27 +102,27 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
         id: pos.slice(0, colon),
         offset: Number(pos.slice(colon + 1)),
         text: message.value?.toString("latin1") ?? "",
-        life: agent.lifeAt(Number(message.timestamp)),
+        incarnation: agent.incarnationAt(Number(message.timestamp)),
       },
       agent.durableAt,
     );
   };
   await using _reader = await TopicReader.start({ brokers: fixture.kafka.brokers, topic, onRecord });
-  const verdict = () => accounts.map((account) => account.settle(evidenceOf(account, agent, mode)));
+  const verdict = () => accounts.map((account) => account.evaluate(evidenceOf(account, agent, mode)));
   const isDone = () => accounts.every((account) => account.isComplete) || verdict().every(isFine);
-  const isAccountedFor = await until(isDone, () => performance.now() - arrivedAtMs >= STILL_MS_MAX);
+  const isAccountedFor = await until(isDone, () => performance.now() - arrivedAtMs >= STALL_MS_MAX);
   const catchUpMs = performance.now() - quietMs;
 
-  const violations = isAccountedFor ? [] : [`not accounted for, and nothing came for ${STILL_MS_MAX} ms`];
-  violations.push(...(await figuresHold(agent)));
+  const violations = isAccountedFor ? [] : [`not accounted for, and nothing came for ${STALL_MS_MAX} ms`];
+  violations.push(...(await checkMetrics(agent)));
   const exit = await agent.stop();
   if (exit?.code !== 0) violations.push(`the agent ended with ${JSON.stringify(exit)} at SIGTERM`);
   violations.push(...[await agent.auditFailure()].filter((text) => text !== undefined));
   const settled = verdict();
   violations.push(...settled.flatMap((one) => one.violations));
-  if (violations.length > 0 && keepIn !== undefined) keep(keepIn, { agent, journal });
+  if (violations.length > 0 && keepIn !== undefined) keep(keepIn, { agent, manifest });
   return {
-    ...sum(settled.map(({ figures }) => figures)),
+    ...sum(settled.map(({ stats }) => stats)),
     violations,
     lives: agent.lives,
     readyLives: agent.readyLives,
@@ -134,8 +134,8 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
 }
 
 /** Runs rotations, agent kills and the broker outage concurrently. Returns the number of rotations. */
-async function trouble(parts: {
-  readonly agent: AgentLives;
+async function injectFaults(parts: {
+  readonly agent: RestartableAgent;
   readonly kafka: KafkaServer;
   readonly rotate: () => Promise<void>;
   readonly mode: Mode;
@@ -184,11 +184,11 @@ async function trouble(parts: {
     }
     return pauses.length;
   };
-  const [rotated] = await Promise.all([rotations(), kills(), outage(), sleep(TROUBLE_MS)]);
+  const [rotated] = await Promise.all([rotations(), kills(), outage(), sleep(FAULT_PHASE_MS)]);
   return rotated;
 }
 
-function evidenceOf(account: LogAccount, agent: AgentLives, mode: Mode): Evidence {
+function evidenceOf(account: LogAccount, agent: RestartableAgent, mode: Mode): Evidence {
   const identities = new Map(
     [...agent.knownFiles()].map(({ id, ino, birthtimeNs }) => [id, `${ino}:${birthtimeNs}`]),
   );
@@ -200,38 +200,42 @@ function evidenceOf(account: LogAccount, agent: AgentLives, mode: Mode): Evidenc
     losses: agent.losses().filter((loss) => path.basename(loss.path).startsWith(`${account.name}.log`)),
     present,
     copies:
-      mode.takes === "contents"
-        ? copiesOf(account.contents, { files: [...agent.knownFiles()], said: agent.copies().flat() }, present)
+      mode.destroys === "contents"
+        ? copiesOf(
+            account.contents,
+            { files: [...agent.knownFiles()], reported: agent.copies().flat() },
+            present,
+          )
         : new Map(),
   };
 }
 
 function keep(
   folder: string,
-  { agent, journal }: { readonly agent: AgentLives; readonly journal: Journal },
+  { agent, manifest }: { readonly agent: RestartableAgent; readonly manifest: WriterManifest },
 ): void {
   mkdirSync(folder, { recursive: true });
   agent.keep(folder);
-  writeFileSync(path.join(folder, "journal.json"), JSON.stringify(journal, undefined, 1));
+  writeFileSync(path.join(folder, "journal.json"), JSON.stringify(manifest, undefined, 1));
 }
 
 /** Checks that the last incarnation has caught up, and that its loss metrics match its log. */
-async function figuresHold(agent: AgentLives): Promise<string[]> {
+async function checkMetrics(agent: RestartableAgent): Promise<string[]> {
   const failures: string[] = [];
   try {
     await eventually(async () => {
       const behind = await agent.metric("logagent_bytes_behind");
       if (behind !== 0) throw new Error(`logagent_bytes_behind is ${behind}, and nothing is missing`);
     });
-    const losses = agent.lossesOfThisLife();
+    const losses = agent.currentLosses();
     const known = losses.reduce((bytes, { from, to }) => bytes + (to === "unknown" ? 0 : to - from), 0);
     const unknown = losses.filter(({ to }) => to === "unknown").length + (agent.copies().at(-1)?.length ?? 0);
-    const said = [
+    const reported = [
       await agent.metric("logagent_bytes_lost_total"),
       await agent.metric("logagent_losses_of_unknown_extent_total"),
     ];
-    if (said[0] !== known || said[1] !== unknown)
-      failures.push(`metrics say ${said.join(" and ")} lost, the log ${known} and ${unknown}`);
+    if (reported[0] !== known || reported[1] !== unknown)
+      failures.push(`metrics say ${reported.join(" and ")} lost, the log ${known} and ${unknown}`);
   } catch (error) {
     failures.push(String(error));
   }
@@ -255,7 +259,7 @@ function textsOf({ headers }: KafkaMessage): Readonly<Record<string, string>> {
   return Object.fromEntries(Object.entries(headers ?? {}).map(([name, value]) => [name, String(value)]));
 }
 
-function sum(all: readonly LogFigures[]): LogFigures {
+function sum(all: readonly LogStats[]): LogStats {
   const total = {
     lines: 0,
     bytes: 0,
@@ -264,8 +268,8 @@ function sum(all: readonly LogFigures[]): LogFigures {
     lostLines: 0,
     lostBytes: 0,
   };
-  for (const figures of all) {
-    for (const key of Object.keys(total) as (keyof LogFigures)[]) total[key] += figures[key];
+  for (const stats of all) {
+    for (const key of Object.keys(total) as (keyof LogStats)[]) total[key] += stats[key];
   }
   return total;
 }

@@ -62,20 +62,20 @@ async function runBatch(): Promise<void> {
     const result = await runRound({ fixture, mode, random: seededRandom(seed), bytesPerSecond, ...keepIn });
     add(seed, mode, result);
     if (values.state !== undefined) writeFileSync(values.state, `${JSON.stringify(state, undefined, 1)}\n`);
-    const { violations, ...figures } = result;
-    console.log(`seed ${seed}, ${mode}: ${JSON.stringify(figures)}, ${violations.length} violations`);
+    const { violations, ...stats } = result;
+    console.log(`seed ${seed}, ${mode}: ${JSON.stringify(stats)}, ${violations.length} violations`);
     for (const text of violations.slice(0, EXAMPLES_MAX)) console.log(`  VIOLATION ${text}`);
   }
 }
 
 function add(seed: number, mode: ModeName, result: RoundResult): void {
-  const { violations, catchUpMs, roundMs, ...figures } = result;
+  const { violations, catchUpMs, roundMs, ...stats } = result;
   state.rounds += 1;
   state.nextSeed = seed + 1;
   state.byMode[mode] = (state.byMode[mode] ?? 0) + 1;
   state.catchUpMs.push(Math.round(catchUpMs));
   state.roundMs.push(Math.round(roundMs));
-  for (const [name, value] of Object.entries(figures)) state.totals[name] = (state.totals[name] ?? 0) + value;
+  for (const [name, value] of Object.entries(stats)) state.totals[name] = (state.totals[name] ?? 0) + value;
   if (violations.length === 0) return;
   const examples = violations.slice(0, EXAMPLES_MAX);
   state.failed.push({ seed, mode, violations: violations.length, examples });
@@ -84,15 +84,15 @@ function add(seed: number, mode: ModeName, result: RoundResult): void {
 function report(): void {
   const { rounds, byMode, totals, catchUpMs, roundMs, failed } = state;
   console.log(
-    `${rounds} rounds (${JSON.stringify(byMode)}): ${JSON.stringify(totals)}; caught up after ${part(catchUpMs, 0.5)} ms ` +
-      `(median), ${part(catchUpMs, 1)} ms (most); a round took ${part(roundMs, 0.5)} ms (median), ${part(roundMs, 1)} ms ` +
+    `${rounds} rounds (${JSON.stringify(byMode)}): ${JSON.stringify(totals)}; caught up after ${percentile(catchUpMs, 0.5)} ms ` +
+      `(median), ${percentile(catchUpMs, 1)} ms (most); a round took ${percentile(roundMs, 0.5)} ms (median), ${percentile(roundMs, 1)} ms ` +
       `(most), ${roundMs.filter((ms) => ms > ROUND_MS).length} of them more than ${ROUND_MS} ms; ${failed.length} broke a promise`,
   );
   for (const { seed, mode, violations, examples } of failed)
     console.log(`  seed ${seed}, ${mode}: ${violations}, such as ${examples[0]}`);
 }
 
-function part(numbers: readonly number[], share: number): number {
+function percentile(numbers: readonly number[], share: number): number {
   return numbers.toSorted((a, b) => a - b)[Math.ceil(numbers.length * share) - 1] ?? 0;
 }
 

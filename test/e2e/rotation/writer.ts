@@ -2,7 +2,7 @@ import { closeSync, fstatSync, openSync, renameSync, writeFileSync, writeSync } 
 import path from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import type { Journal, LogJournal, WrittenContent } from "./journal.ts";
+import type { LogManifest, WriterManifest, WrittenContent } from "./journal.ts";
 import { lineOf } from "./line-stream.ts";
 
 /**
@@ -18,7 +18,7 @@ const BLOCK_BYTES_MAX = 512 * 1024;
 const { values } = parseArgs({
   options: {
     folder: { type: "string", default: "." },
-    journal: { type: "string", default: "journal.json" },
+    manifest: { type: "string", default: "journal.json" },
     /** A marker file, created after the logs are reopened. */
     reopened: { type: "string", default: "reopened" },
     log: { type: "string", multiple: true, default: [] },
@@ -67,7 +67,7 @@ class LogFile {
     this.#owed -= bytes;
   }
 
-  close(): LogJournal {
+  close(): LogManifest {
     if (this.#rest.length > 0) this.#append(this.#rest);
     this.#end();
     closeSync(this.#fd);
@@ -130,9 +130,9 @@ process.on("SIGHUP", () => {
 });
 process.once("SIGTERM", () => {
   clearInterval(timer);
-  const journal: Journal = { logs: files.map((file) => file.close()) };
-  writeFileSync(`${values.journal}.new`, JSON.stringify(journal));
-  renameSync(`${values.journal}.new`, values.journal);
+  const manifest: WriterManifest = { logs: files.map((file) => file.close()) };
+  writeFileSync(`${values.manifest}.new`, JSON.stringify(manifest));
+  renameSync(`${values.manifest}.new`, values.manifest);
   process.exit(0);
 });
 console.log("writing");

@@ -3,7 +3,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSy
 import path from "node:path";
 import { suite, test } from "node:test";
 import { escapeGlob } from "../../../base/patterns/glob.ts";
-import { Practice } from "../../e2e/doctor/practice.ts";
+import { DoctorFixture } from "../../e2e/doctor/practice.ts";
 import { startLogstore } from "../../support/harness.ts";
 import { mustRun } from "../../support/namespace.ts";
 
@@ -13,7 +13,7 @@ export function fileFixes(): void {
   suite("file access as another user", () => {
     test("fixes access to a config, a folder with shell metacharacters in its name, and a symlink target", async () => {
       await using store = await startLogstore();
-      const practice = new Practice(store.endpoint);
+      const practice = new DoctorFixture(store.endpoint);
       const odd = "it's $(touch hit) `touch hit`; a\nb";
       const log = practice.log(`outer/${odd}/app.log`, 0o640);
       const target = practice.log("hidden/real.txt", 0o600);
@@ -48,7 +48,7 @@ export function fileFixes(): void {
 
     test("diagnoses a root-owned data folder, a corrupt file in it, and a full disk", async () => {
       await using store = await startLogstore();
-      const practice = new Practice(store.endpoint);
+      const practice = new DoctorFixture(store.endpoint);
       await practice.put([{ path: practice.log("app.log"), topic: "app" }]);
       mkdirSync(practice.dataDir);
       mustRun("mount", "-t", "tmpfs", "-o", "size=2m,mode=0700", "none", practice.dataDir);
@@ -69,7 +69,7 @@ export function fileFixes(): void {
     });
 
     test("times out on a file that blocks in open()", async () => {
-      const practice = new Practice("http://127.0.0.1:1");
+      const practice = new DoctorFixture("http://127.0.0.1:1");
       const ca = path.join(practice.folder, "ca.pem");
       mustRun("mkfifo", ca);
       practice.configure({ store: { tls: { ca } } });
@@ -80,7 +80,7 @@ export function fileFixes(): void {
 
     test("diagnoses an agent in another PID namespace", async () => {
       await using store = await startLogstore();
-      const practice = new Practice(store.endpoint);
+      const practice = new DoctorFixture(store.endpoint);
       await practice.put([]);
       const agent = await practice.startAgent(["unshare", "--pid", "--kill-child", "--mount-proc"]);
       await using _end = { [Symbol.asyncDispose]: async () => void (await agent.kill()) };
@@ -99,7 +99,7 @@ export function fileFixes(): void {
 
     test("detects an agent stopped by SIGSTOP, and a config edited since the agent started", async () => {
       await using store = await startLogstore();
-      const practice = new Practice(store.endpoint);
+      const practice = new DoctorFixture(store.endpoint);
       await practice.put([]);
       await using agent = await practice.startAgent();
       process.kill(agent.pid, "SIGSTOP");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { Practice, RUN } from "../../e2e/doctor/practice.ts";
+import { DoctorFixture, RUN } from "../../e2e/doctor/practice.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { ensureKafka } from "../../support/deps/programs.js";
 import { startLogstore } from "../../support/harness.ts";
@@ -80,7 +80,7 @@ export function kafkaFixes(): void {
     test("skips the ACL check on Kafka 2.1, which does not report authorized operations", async () => {
       await using store = await startLogstore();
       await using kafka = await startOldestKafka();
-      const practice = new Practice(store.endpoint);
+      const practice = new DoctorFixture(store.endpoint);
       await kafka.createTopic("app");
       await practice.put([{ path: practice.log("app.log"), topic: "app" }]);
       practice.configure({ sink: { brokers: kafka.brokers } });
@@ -116,8 +116,8 @@ export function kafkaFixes(): void {
   });
 }
 
-async function practiceWithTools(endpoint: string): Promise<Practice> {
-  const practice = new Practice(endpoint);
+async function practiceWithTools(endpoint: string): Promise<DoctorFixture> {
+  const practice = new DoctorFixture(endpoint);
   const distribution = await ensureKafka();
   assert.equal(distribution.kind, "jars");
   for (const [name, main] of Object.entries(TOOLS))
@@ -126,7 +126,7 @@ async function practiceWithTools(endpoint: string): Promise<Practice> {
 }
 
 /** Starts a broker with TLS, SASL and ACLs. `misadvertised` is a listener that advertises an unreachable address. */
-async function startSecuredKafka({ folder }: Practice) {
+async function startSecuredKafka({ folder }: DoctorFixture) {
   const certificates = new Certificates(folder);
   const own = certificates.sign("broker");
   const keystore = path.join(folder, "keystore.pem");

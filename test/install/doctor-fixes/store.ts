@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { Practice, RUN } from "../../e2e/doctor/practice.ts";
+import { DoctorFixture, RUN } from "../../e2e/doctor/practice.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { startEtcd } from "../../support/etcd/etcd.ts";
 import { startLogstore } from "../../support/harness.ts";
@@ -44,7 +44,7 @@ export function storeFixes(): void {
         "--client-cert-auth",
       ];
       await using _store = await startStore(endpoint, tlsFlags);
-      const practice = new Practice(endpoint);
+      const practice = new DoctorFixture(endpoint);
       const withTls = (tls: object) => {
         practice.configure({ store: { tls } });
         return practice.doctor();
@@ -82,7 +82,7 @@ export function storeFixes(): void {
         `--initial-cluster=a=${peer},b=${lost}`,
       ];
       await using _alone = await startStore(`${alone}`, cluster, /./);
-      const practice = new Practice(store.endpoint);
+      const practice = new DoctorFixture(store.endpoint);
       await practice.put([]);
       practice.configure({ store: { endpoints: [offline, alone, store.endpoint] } });
       const report = await practice.doctor("--timeout", "10");
@@ -103,7 +103,7 @@ export function storeFixes(): void {
       await using _store = await startStore(endpoint, ["--quota-backend-bytes=100000"], undefined, {
         NODE_OPTIONS: `--require=${late}`,
       });
-      const practice = new Practice(endpoint);
+      const practice = new DoctorFixture(endpoint);
       await assert.rejects(practice.logctl("put", "large", "x".repeat(120_000)), /space exceeded/);
       const report = await practice.doctor();
       report.has("clock", "failed", /(2 h|120 min) ahead of the clock of/);
@@ -113,7 +113,7 @@ export function storeFixes(): void {
 
     test("on etcd, fixes a missing login, a lost password, an invalid group config and missing key permissions", async () => {
       await using etcd = await startEtcd();
-      const practice = new Practice(etcd.endpoint);
+      const practice = new DoctorFixture(etcd.endpoint);
       const root = { types: "of-root", EDITOR: "sed -i s/topik/topic/" };
       await practice.logctl(
         "put",

@@ -3,14 +3,14 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { command } from "../../../logagent/diagnostics/checks/format.ts";
-import { Practice } from "../../e2e/doctor/practice.ts";
+import { DoctorFixture } from "../../e2e/doctor/practice.ts";
 import { startLogstore } from "../../support/harness.ts";
 import { inNamespace, mustRun } from "../../support/namespace.ts";
 
 inNamespace(import.meta.filename, () => {
   test("logagent doctor uses the running agent's capabilities, mounts, limits and environment, not root's", async () => {
     await using store = await startLogstore();
-    const practice = new Practice(store.endpoint);
+    const practice = new DoctorFixture(store.endpoint);
     const [closed, covered] = [practice.log("closed.log", 0o000), practice.log("covered/app.log")];
     for (let number = 0; number < 60; number += 1) practice.log(`many/${number}.log`);
     const paths = [closed, covered, `${practice.logs}/many/*.log`];
@@ -44,7 +44,7 @@ inNamespace(import.meta.filename, () => {
   });
 
   test("logagent doctor detects a data folder that is read-only and short of inodes", async () => {
-    const practice = new Practice("http://127.0.0.1:1");
+    const practice = new DoctorFixture("http://127.0.0.1:1");
     mkdirSync(practice.dataDir);
     mustRun("mount", "-t", "tmpfs", "-o", "size=200m,nr_inodes=4,ro", "none", practice.dataDir);
     try {

@@ -40,7 +40,7 @@ function settle({ file, to = COPIED, without }: Shipped) {
     let offset = 0;
     for (const line of text.slice(from, end).split("\n")) {
       const isShipped = line !== "" && !line.startsWith(`${LOG} #${without} `);
-      const arrival = { path: `/logs/${LOG}.log`, id, offset, text: line, life: 1 };
+      const arrival = { path: `/logs/${LOG}.log`, id, offset, text: line, incarnation: 1 };
       if (isShipped) account.arrived(arrival, () => undefined);
       offset += line.length + 1;
     }
@@ -59,8 +59,8 @@ function settle({ file, to = COPIED, without }: Shipped) {
     const [ino = "", birthtimeNs = ""] = identity.split(":");
     return { id, ino, birthtimeNs, seen: 0 };
   });
-  const copies = copiesOf(contents, { files, said: [] }, present);
-  const { violations, figures } = account.settle({
+  const copies = copiesOf(contents, { files, reported: [] }, present);
+  const { violations, stats } = account.evaluate({
     durableAt: () => undefined,
     mode: MODES.copytruncate,
     identities,
@@ -68,7 +68,7 @@ function settle({ file, to = COPIED, without }: Shipped) {
     present,
     copies,
   });
-  return { violations: violations.map((one) => one.replace(/(?<=^[^:]*:).*/, "")), lost: figures.lostLines };
+  return { violations: violations.map((one) => one.replace(/(?<=^[^:]*:).*/, "")), lost: stats.lostLines };
 }
 
 function identityOf({ ino, birthtimeNs }: typeof FILE): string {

@@ -53,7 +53,7 @@ export class Browser implements AsyncDisposable {
     const context = await this.chromium.newContext({ ...same, ...options });
     context.setDefaultTimeout(WAIT_MS);
     const tab = new Tab(await context.newPage(), new URL(url).origin);
-    await tellViolations(context);
+    await logViolations(context);
     await tab.page.goto(url);
     return tab;
   }
@@ -137,7 +137,7 @@ export class Tab implements AsyncDisposable {
 }
 
 /** Chromium does not log every CSP violation on its own. */
-async function tellViolations(context: BrowserContext): Promise<void> {
+async function logViolations(context: BrowserContext): Promise<void> {
   await context.addInitScript(`addEventListener("securitypolicyviolation", (event) =>
     console.error("a violation of", event.violatedDirective, "by", event.blockedURI, "in", event.sourceFile))`);
 }

@@ -57,7 +57,7 @@ export class SimulatedHosts implements AsyncDisposable {
     this.#closing = closing;
     live.listen((keys) => {
       if (keys?.every((key) => key.endsWith("/status"))) return;
-      this.#inTurn(() => this.#write([...this.#hosts.values()].filter((host) => this.#follow(host)))).catch(
+      this.#enqueue(() => this.#write([...this.#hosts.values()].filter((host) => this.#follow(host)))).catch(
         (error) => {
           if (!closing.signal.aborted) this.#failure ??= { error };
         },
@@ -87,7 +87,7 @@ export class SimulatedHosts implements AsyncDisposable {
 
   /** Resolves when the store has their statuses. */
   add(count: number, options: HostOptions = {}): Promise<void> {
-    return this.#inTurn(() => {
+    return this.#enqueue(() => {
       const added = Array.from({ length: count }, () => newHost(this.#added++, options));
       for (const host of added) this.#follow(host);
       for (const host of added) this.#hosts.set(host.ip, host);
@@ -96,8 +96,8 @@ export class SimulatedHosts implements AsyncDisposable {
   }
 
   /** Applies a lasting change to these hosts' statuses, and rewrites them. */
-  tell(ips: string | readonly string[], change: StatusChange = {}): Promise<void> {
-    return this.#inTurn(() => {
+  update(ips: string | readonly string[], change: StatusChange = {}): Promise<void> {
+    return this.#enqueue(() => {
       const hosts = [ips].flat().map((ip) => this.#host(ip));
       for (const host of hosts) host.own = changed(host.own, change);
       return this.#write(hosts);
@@ -106,7 +106,7 @@ export class SimulatedHosts implements AsyncDisposable {
 
   /** Deletes the host's status, as a lease expiry would. Only its own list or groups key, if any, remains. */
   kill(ip: string): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       this.#hosts.delete(this.#host(ip).ip);
       const { client, prefix, signal } = this.#store;
       await client.delete(`${prefix}/${ip}/status`, { signal });
@@ -127,7 +127,7 @@ export class SimulatedHosts implements AsyncDisposable {
     return host;
   }
 
-  #inTurn(write: () => Promise<void>): Promise<void> {
+  #enqueue(write: () => Promise<void>): Promise<void> {
     const done = this.#writes.then(write);
     this.#writes = done.catch(() => undefined);
     return done;
@@ -138,7 +138,7 @@ export class SimulatedHosts implements AsyncDisposable {
     const lists = assignedLists({ ip: host.ip, status: host.own }, this.#live.current);
     if (lists.digest === host.seenDigest) return false;
     host.seenDigest = lists.digest;
-    if (lists.revision !== 0) take(host, lists);
+    if (lists.revision !== 0) applyLists(host, lists);
     return true;
   }
 
@@ -156,7 +156,7 @@ export class SimulatedHosts implements AsyncDisposable {
 
 function newHost(number: number, options: HostOptions): Host {
   const ip = `10.0.${Math.floor(number / NETWORK_HOSTS)}.${(number % NETWORK_HOSTS) + 1}`;
-  const { asOf: _, ...calm } = statusOf({
+  const { asOf: _, ...base } = statusOf({
     ip,
     instance: { id: number.toString(16).padStart(16, "0"), host: `web-${number + 1}`, pid: 1000 + number },
     startedAt: new Date(Date.now() - 3_600_000).toISOString(),
@@ -171,12 +171,12 @@ function newHost(number: number, options: HostOptions): Host {
   return {
     ...options,
     ip,
-    own: changed(changed(calm, { totals }), options.status?.(number) ?? {}),
+    own: changed(changed(base, { totals }), options.status?.(number) ?? {}),
     running: "",
   };
 }
 
-function take(host: Host, lists: HostLists): void {
+function applyLists(host: Host, lists: HostLists): void {
   const text = lists.lists.map(({ value }) => String(value)).join("\n");
   const { own } = host;
   try {

@@ -10,11 +10,11 @@ import { Harness, PATIENT } from "../harness/harness.ts";
 import { HOSTS, orderLine, Shop, TYPO } from "./shop.ts";
 
 /** Set by `RENEW_SCREENSHOT=1 node test/run.ts test/e2e/console/operator`. Only then is docs/console.png updated. */
-const RENEWS_PICTURE = process.env.RENEW_SCREENSHOT === "1";
-const PICTURE = path.resolve(import.meta.dirname, "../../../../docs/console.png");
+const UPDATES_SCREENSHOT = process.env.RENEW_SCREENSHOT === "1";
+const DOCS_SCREENSHOT = path.resolve(import.meta.dirname, "../../../../docs/console.png");
 /** Traffic to generate before that screenshot, so that its charts have data. */
-const BUSINESS = { turns: 45, turnMs: 2_000, orders: 800 } as const;
-const SCREEN = { viewport: { width: 1280, height: 630 }, deviceScaleFactor: RENEWS_PICTURE ? 1.5 : 1 };
+const TRAFFIC = { turns: 45, turnMs: 2_000, orders: 800 } as const;
+const SCREEN = { viewport: { width: 1280, height: 630 }, deviceScaleFactor: UPDATES_SCREENSHOT ? 1.5 : 1 };
 
 test("a new operator finds out why a host is behind, fixes its list, and sees it catch up", async () => {
   const kafka = await sharedKafka();
@@ -32,7 +32,7 @@ test("a new operator finds out why a host is behind, fixes its list, and sees it
     .filter({ hasText: /correct its name/i })
     .waitFor();
   await worst.getByText(TYPO).waitFor();
-  if (RENEWS_PICTURE) await doBusiness(shop);
+  if (UPDATES_SCREENSHOT) await generateTraffic(shop);
   const picture = await tab.screenshot("operator-1-fleet");
 
   await worst.getByRole("link", { name: HOSTS.behind }).click();
@@ -67,13 +67,13 @@ test("a new operator finds out why a host is behind, fixes its list, and sees it
     [...linesOf(await consumeAll({ brokers: kafka.brokers, topic: shop.topic, until, ...PATIENT }))],
     written,
   );
-  if (RENEWS_PICTURE) copyFileSync(picture, PICTURE);
+  if (UPDATES_SCREENSHOT) copyFileSync(picture, DOCS_SCREENSHOT);
 });
 
-async function doBusiness(shop: Shop): Promise<void> {
-  for (let turn = 1; turn <= BUSINESS.turns; turn += 1) {
-    shop.takeOrders(BUSINESS.orders);
+async function generateTraffic(shop: Shop): Promise<void> {
+  for (let turn = 1; turn <= TRAFFIC.turns; turn += 1) {
+    shop.takeOrders(TRAFFIC.orders);
     await shop.othersReport(turn);
-    await sleep(BUSINESS.turnMs);
+    await sleep(TRAFFIC.turnMs);
   }
 }

@@ -9,7 +9,7 @@ import type { SimulatedHosts } from "../harness/simulated-hosts.ts";
 /** A topic that does not exist. */
 export const TYPO = "ordres";
 /** The real agents. The first one's list has the typo. */
-export const HOSTS = { behind: "10.0.1.7", well: "10.0.1.8" } as const;
+export const HOSTS = { behind: "10.0.1.7", healthy: "10.0.1.8" } as const;
 const LOG = "/var/log/shop/orders.log";
 const OTHER_HOSTS = 46;
 const GROUPS = ["web", "web", "api"] as const;
@@ -55,7 +55,7 @@ export class Shop {
     };
     const shop = new Shop(topic, logs, await harness.simulate(OTHER_HOSTS, { status }));
     await shop.othersReport(0);
-    await shop.#others.tell(QUIET_HOST, { worst: [WITHOUT_FILE] });
+    await shop.#others.update(QUIET_HOST, { worst: [WITHOUT_FILE] });
     return shop;
   }
 
@@ -74,7 +74,7 @@ export class Shop {
         ip === QUIET_HOST
           ? 0
           : Math.round((200 + ((i * 137) % 700)) * (1 + Math.sin(turn / 5) / 8 + Math.sin(turn * i) / 5));
-      await this.#others.tell(ip, { linesPerSecond });
+      await this.#others.update(ip, { linesPerSecond });
     }
   }
 }

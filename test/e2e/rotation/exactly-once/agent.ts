@@ -19,7 +19,7 @@ export class Agent implements AsyncDisposable {
   readonly #options: AgentOptions;
   readonly #http: string;
   readonly #configFile: string;
-  readonly #lives: RunningProcess[] = [];
+  readonly #incarnations: RunningProcess[] = [];
   #isRunning = false;
   /** Descriptions of unexpected exits. */
   readonly crashes: string[] = [];
@@ -44,23 +44,23 @@ export class Agent implements AsyncDisposable {
   }
 
   get pid(): number {
-    const life = this.#lives.at(-1);
-    if (life === undefined) throw new Error("The agent has not been started");
-    return life.pid;
+    const incarnation = this.#incarnations.at(-1);
+    if (incarnation === undefined) throw new Error("The agent has not been started");
+    return incarnation.pid;
   }
 
   /** The logs of all incarnations. */
   output(): string {
-    return this.#lives.map((life) => life.output()).join("");
+    return this.#incarnations.map((incarnation) => incarnation.output()).join("");
   }
 
   async start(): Promise<void> {
-    const logFile = path.join(this.#options.folder, `life-${this.#lives.length}.log`);
-    const life = await startProcess(process.execPath, this.#command("run"), { logFile });
-    this.#lives.push(life);
+    const logFile = path.join(this.#options.folder, `life-${this.#incarnations.length}.log`);
+    const incarnation = await startProcess(process.execPath, this.#command("run"), { logFile });
+    this.#incarnations.push(incarnation);
     this.#isRunning = true;
-    void life.exited.then((exit) => {
-      if (!this.#isRunning || life !== this.#lives.at(-1)) return;
+    void incarnation.exited.then((exit) => {
+      if (!this.#isRunning || incarnation !== this.#incarnations.at(-1)) return;
       this.#isRunning = false;
       this.crashes.push(`the agent of ${logFile} ended by itself with ${JSON.stringify(exit)}`);
     });
@@ -68,13 +68,13 @@ export class Agent implements AsyncDisposable {
 
   async kill(): Promise<void> {
     this.#isRunning = false;
-    await this.#lives.at(-1)?.kill();
+    await this.#incarnations.at(-1)?.kill();
   }
 
   /** Sends SIGTERM. Returns a violation unless the agent exits with 0. */
   async stop(): Promise<string[]> {
     this.#isRunning = false;
-    const exit = await this.#lives.at(-1)?.stop();
+    const exit = await this.#incarnations.at(-1)?.stop();
     return exit?.code === 0 ? [] : [`the agent ended with ${JSON.stringify(exit)} at SIGTERM`];
   }
 
@@ -88,7 +88,7 @@ export class Agent implements AsyncDisposable {
   async metric(name: string): Promise<number | undefined> {
     const signal = AbortSignal.timeout(METRICS_TIMEOUT_MS);
     const text = await fetch(`http://${this.#http}/metrics`, { signal })
-      .then((answer) => answer.text())
+      .then((response) => response.text())
       .catch(() => undefined);
     return text
       ?.split("\n")

@@ -6,12 +6,17 @@ import { runRound } from "./round.ts";
 
 const BYTES_PER_SECOND = 100_000;
 const moment = { afterMs: 300, isEarly: false };
-const calm = { rotateAfterMs: [2_500], cuts: [], killBrokerAfterMs: undefined, transactionTimeoutMs: 60_000 };
+const quiet = {
+  rotateAfterMs: [2_500],
+  cuts: [],
+  killBrokerAfterMs: undefined,
+  transactionTimeoutMs: 60_000,
+};
 
 /** Each fault occurs once here. `rounds.ts` runs hundreds of seeded rounds. */
 const PLANS: readonly Plan[] = [
   {
-    ...calm,
+    ...quiet,
     seed: 1,
     mode: "create, compress",
     // The second incarnation writes newer checkpoints than the stale folder has.
@@ -22,7 +27,7 @@ const PLANS: readonly Plan[] = [
     killBrokerAfterMs: 1_000,
   },
   {
-    ...calm,
+    ...quiet,
     seed: 2,
     mode: "copytruncate",
     agentFaults: [
@@ -34,12 +39,14 @@ const PLANS: readonly Plan[] = [
 ];
 
 test("a read_committed consumer sees each line once and in order, despite kills, a network cut, lost and stale folders and a zombie", async (t) => {
-  await using fixture = await startFixture({ wires: PLANS.length, transactionVersion: 2 });
+  await using fixture = await startFixture({ proxies: PLANS.length, transactionVersion: 2 });
   const options = { fixture, delivery: "exactly-once", bytesPerSecond: BYTES_PER_SECOND } as const;
   const rounds = await Promise.all(
-    PLANS.map((plan, index) => runRound({ ...options, plan, wire: fixture.wires[index] ?? assert.fail() })),
+    PLANS.map((plan, index) =>
+      runRound({ ...options, plan, proxy: fixture.proxies[index] ?? assert.fail() }),
+    ),
   );
-  for (const { figures } of rounds) t.diagnostic(JSON.stringify(figures));
+  for (const { stats } of rounds) t.diagnostic(JSON.stringify(stats));
   assert.deepEqual(
     rounds.flatMap(({ violations }) => violations),
     [],
@@ -47,7 +54,7 @@ test("a read_committed consumer sees each line once and in order, despite kills,
   const faults = ["killsWhileShipping", "networkCuts", "lostFolders", "staleFolders", "zombies"];
   for (const name of ["lines", "commits", "rotations", "roundsWithBrokerKill", ...faults])
     assert.ok(
-      rounds.some(({ figures }) => (figures[name] ?? 0) > 0),
+      rounds.some(({ stats }) => (stats[name] ?? 0) > 0),
       `there were no ${name}`,
     );
 });

@@ -14,7 +14,7 @@ const HOST = "127.0.0.1";
 export interface Fixture extends AsyncDisposable {
   readonly broker: SharedBroker;
   /** Each proxy fronts its own listener, which advertises it. So one round's network can be cut in isolation. */
-  readonly wires: readonly TcpProxy[];
+  readonly proxies: readonly TcpProxy[];
   readonly consumer: JavaConsumer;
   readonly storeEndpoint: string;
   readonly store: StoreClient;
@@ -24,19 +24,19 @@ export interface Fixture extends AsyncDisposable {
 
 export async function startFixture(options: {
   /** One for each concurrent round. */
-  readonly wires: number;
+  readonly proxies: number;
   /** The cluster's `transaction.version`. 2 is KIP-890. */
   readonly transactionVersion: 1 | 2;
 }): Promise<Fixture> {
   await using stack = new AsyncDisposableStack();
-  const doors: Door[] = [];
-  for (let index = 0; index < options.wires; index += 1) {
+  const listeners: Listener[] = [];
+  for (let index = 0; index < options.proxies; index += 1) {
     const port = await freePort();
-    const wire = stack.use(await TcpProxy.start(`http://${HOST}:${port}`));
-    doors.push({ name: `WIRE${index}`, port, wire });
+    const proxy = stack.use(await TcpProxy.start(`http://${HOST}:${port}`));
+    listeners.push({ name: `WIRE${index}`, port, proxy });
   }
   const port = await freePort();
-  const settings = brokerSettings(doors, { port, controllerPort: await freePort() });
+  const settings = brokerSettings(listeners, { port, controllerPort: await freePort() });
   const consumer = stack.use(await JavaConsumer.start(`${HOST}:${port}`));
   const kafka = stack.use(await startKafka({ own: true, port, settings }));
   if (options.transactionVersion < 2) await consumer.lowerTransactionVersion(options.transactionVersion);
@@ -46,7 +46,7 @@ export async function startFixture(options: {
   const owned = stack.move();
   return {
     broker: new SharedBroker(kafka),
-    wires: doors.map(({ wire }) => wire),
+    proxies: listeners.map(({ proxy }) => proxy),
     consumer,
     storeEndpoint: endpoint,
     store,
@@ -55,20 +55,20 @@ export async function startFixture(options: {
   };
 }
 
-interface Door {
+interface Listener {
   readonly name: string;
   readonly port: number;
-  readonly wire: TcpProxy;
+  readonly proxy: TcpProxy;
 }
 
 function brokerSettings(
-  doors: readonly Door[],
+  listeners: readonly Listener[],
   { port, controllerPort }: { readonly port: number; readonly controllerPort: number },
 ): Record<string, string> {
   const direct = `PLAINTEXT://${HOST}:${port}`;
-  const names = ["PLAINTEXT", "CONTROLLER", ...doors.map(({ name }) => name)];
-  const listening = doors.map((door) => `${door.name}://${HOST}:${door.port}`);
-  const advertised = doors.map(({ name, wire }) => `${name}://${new URL(wire.endpoint).host}`);
+  const names = ["PLAINTEXT", "CONTROLLER", ...listeners.map(({ name }) => name)];
+  const listening = listeners.map((listener) => `${listener.name}://${HOST}:${listener.port}`);
+  const advertised = listeners.map(({ name, proxy }) => `${name}://${new URL(proxy.endpoint).host}`);
   return {
     "controller.quorum.voters": `1@${HOST}:${controllerPort}`,
     listeners: [direct, `CONTROLLER://${HOST}:${controllerPort}`, ...listening].join(),

@@ -32,14 +32,14 @@ export class Harness implements AsyncDisposable {
   readonly faults = { ...NO_FAULTS };
   readonly agents: Agent[] = [];
   readonly #options: AgentOptions;
-  readonly #wire: TcpProxy;
+  readonly #proxy: TcpProxy;
   readonly #backup: string;
   #backedUp: string | undefined;
   #current: Agent | undefined;
 
-  constructor(options: AgentOptions, wire: TcpProxy) {
+  constructor(options: AgentOptions, proxy: TcpProxy) {
     this.#options = options;
-    this.#wire = wire;
+    this.#proxy = proxy;
     this.#backup = path.join(options.folder, "backup");
   }
 
@@ -91,19 +91,19 @@ export class Harness implements AsyncDisposable {
   }
 
   async cut({ kind, afterMs, forMs }: Cut): Promise<void> {
-    const wire = this.#wire;
+    const proxy = this.#proxy;
     await sleep(afterMs);
-    const closedBefore = wire.closedByClient;
+    const closedBefore = proxy.closedByClient;
     this.note(`network: ${kind}`);
-    if (kind === "break") wire.cut({ refuse: true });
-    else if (kind === "hang") wire.hang();
-    else wire.isMute = true;
+    if (kind === "break") proxy.cut({ refuse: true });
+    else if (kind === "hang") proxy.hang();
+    else proxy.isMute = true;
     await sleep(forMs);
-    if (wire.accepted > closedBefore) this.faults.networkCuts += 1;
+    if (proxy.accepted > closedBefore) this.faults.networkCuts += 1;
     // A connection that has lost bytes cannot continue.
-    if (kind === "mute") wire.cut();
-    wire.isMute = false;
-    wire.heal();
+    if (kind === "mute") proxy.cut();
+    proxy.isMute = false;
+    proxy.heal();
     this.note("network: whole");
   }
 

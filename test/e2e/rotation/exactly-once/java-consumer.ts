@@ -52,7 +52,7 @@ export class JavaConsumer implements AsyncDisposable {
 
   /** The topic's new `read_committed` records since the last call. */
   async committed(topic: string): Promise<CommittedRecord[]> {
-    return (await this.#ask(`committed ${topic}`)).map((line) => {
+    return (await this.#request(`committed ${topic}`)).map((line) => {
       const [partition, file = "", ...text] = line.split("\t");
       return { partition: Number(partition), path: file, text: text.join("\t") };
     });
@@ -60,16 +60,16 @@ export class JavaConsumer implements AsyncDisposable {
 
   /** The number of new `read_uncommitted` records since the last call. */
   async countAll(topic: string): Promise<number> {
-    return Number(await this.#ask(`all ${topic}`));
+    return Number(await this.#request(`all ${topic}`));
   }
 
   async hasOpenTransaction(topic: string): Promise<boolean> {
-    return Number(await this.#ask(`open ${topic}`)) > 0;
+    return Number(await this.#request(`open ${topic}`)) > 0;
   }
 
   /** Counts this ID's commits and aborts in the coordinator's transaction log. */
   async outcomes(transactionalId: string): Promise<Outcomes> {
-    for (const line of await this.#ask("outcomes")) {
+    for (const line of await this.#request("outcomes")) {
       const [outcome, id = ""] = line.split("\t");
       const counts = this.#outcomes.get(id) ?? { commits: 0, aborts: 0 };
       counts[outcome === "commit" ? "commits" : "aborts"] += 1;
@@ -79,7 +79,7 @@ export class JavaConsumer implements AsyncDisposable {
   }
 
   async lowerTransactionVersion(version: number): Promise<void> {
-    await this.#ask(`version ${version}`);
+    await this.#request(`version ${version}`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -87,8 +87,8 @@ export class JavaConsumer implements AsyncDisposable {
     await this.#closed;
   }
 
-  #ask(command: string): Promise<string[]> {
-    const answer = this.#turn.then(async () => {
+  #request(command: string): Promise<string[]> {
+    const response = this.#turn.then(async () => {
       this.#child.stdin.write(`${command}\n`);
       const lines: string[] = [];
       for (let next = await this.#lines.next(); !next.done; next = await this.#lines.next()) {
@@ -98,7 +98,7 @@ export class JavaConsumer implements AsyncDisposable {
       await this.#closed;
       throw new Error(`Kafka's consumer ended at "${command}": ${this.#errors}`);
     });
-    this.#turn = answer;
-    return answer;
+    this.#turn = response;
+    return response;
   }
 }

@@ -1,4 +1,4 @@
-import type { LogJournal } from "../journal.ts";
+import type { LogManifest } from "../journal.ts";
 import { streamOf } from "../line-stream.ts";
 import { piecesOf } from "../pieces.ts";
 
@@ -9,7 +9,7 @@ const CHARACTERS_SHOWN = 24;
 export type Flaws = Record<"missing" | "twice" | "outOfOrder" | "foreign", number>;
 
 /** The records expected from a log's files, in order. A rotation in the middle of a line splits it into two. */
-export function recordsOf({ name, contents }: LogJournal): string[] {
+export function recordsOf({ name, contents }: LogManifest): string[] {
   const { text, starts } = streamOf(name, contents.at(-1)?.to ?? 0);
   return piecesOf(contents, starts).map(({ from, to }) => text.slice(from, to).replace(/\n$/, ""));
 }

@@ -41,7 +41,7 @@ export interface Cut {
 /** In these modes every byte stays in some file, so every line must arrive. */
 const KEEPING_MODES = MODE_NAMES.filter((name) => {
   const mode: Mode = MODES[name];
-  return mode.takes !== "files" && mode.unseenMs === undefined;
+  return mode.destroys !== "files" && mode.unseenMs === undefined;
 });
 /** Low, because each kill affects about a dozen rounds. */
 const BROKER_KILL_SHARE = 0.04;

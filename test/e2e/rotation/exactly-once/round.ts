@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { uniqueTopic } from "../../../support/kafka/broker.ts";
 import { eventually, temporaryFolder } from "../../../support/process.ts";
-import type { Journal } from "../journal.ts";
+import type { WriterManifest } from "../journal.ts";
 import { prepareLogrotate } from "../logrotate.ts";
 import { MODES, type Mode } from "../modes.ts";
 import { startWriter, type Writer } from "../running-writer.ts";
@@ -18,7 +18,7 @@ import type { Plan } from "./plan.ts";
 import { whileStopped } from "./stopped.ts";
 
 /** Give up when nothing has arrived for this long. A zombie waits 45 s before it takes over. */
-const STILL_MS_MAX = 90_000;
+const STALL_MS_MAX = 90_000;
 const START = { timeoutMs: 240_000, intervalMs: 500 };
 const POLL_MS = 500;
 /** Below `rotate 30`, so that no file is deleted. */
@@ -28,7 +28,7 @@ const LEASE_SECONDS = 15;
 
 export interface RoundOptions {
   readonly fixture: Fixture;
-  readonly wire: TcpProxy;
+  readonly proxy: TcpProxy;
   readonly plan: Plan;
   readonly delivery: "exactly-once" | "at-least-once";
   readonly bytesPerSecond: number;
@@ -37,7 +37,7 @@ export interface RoundOptions {
 }
 
 export interface RoundResult {
-  readonly figures: Readonly<Record<string, number>>;
+  readonly stats: Readonly<Record<string, number>>;
   readonly violations: readonly string[];
 }
 
@@ -61,24 +61,24 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
   }, START);
   await harness.backUp();
   const killsBefore = fixture.broker.kills;
-  const rotations = await trouble(options, { harness, rotate });
-  const journal = await writer.finish();
+  const rotations = await injectFaults(options, { harness, rotate });
+  const manifest = await writer.finish();
   harness.note("the writer has ended");
   const roundsWithBrokerKill = Number(fixture.broker.kills > killsBefore);
-  const { figures, violations } = await judge(fixture, { name, harness, journal, records });
+  const { stats, violations } = await verify(fixture, { name, harness, manifest, records });
   if (violations.length > 0 && keepIn !== undefined) {
     writeFileSync(
       path.join(folder, "round.json"),
-      JSON.stringify({ plan, journal, violations }, undefined, 1),
+      JSON.stringify({ plan, manifest, violations }, undefined, 1),
     );
     cpSync(folder, `${keepIn}.seed-${plan.seed}`, { recursive: true, preserveTimestamps: true });
   }
   rmSync(folder, { recursive: true });
-  return { figures: { ...figures, rotations, ...harness.faults, roundsWithBrokerKill }, violations };
+  return { stats: { ...stats, rotations, ...harness.faults, roundsWithBrokerKill }, violations };
 }
 
 async function setUp(
-  { fixture, wire, plan, delivery }: RoundOptions,
+  { fixture, proxy, plan, delivery }: RoundOptions,
   { name, folder, logs }: Readonly<Record<"name" | "folder" | "logs", string>>,
 ): Promise<Harness> {
   const mode: Mode = MODES[plan.mode];
@@ -91,10 +91,10 @@ async function setUp(
   const config = {
     ip: name,
     store: { endpoints: [fixture.storeEndpoint], leaseSeconds: LEASE_SECONDS },
-    sink: { type: "kafka", brokers: [new URL(wire.endpoint).host], ...(isExact && { transactions }) },
+    sink: { type: "kafka", brokers: [new URL(proxy.endpoint).host], ...(isExact && { transactions }) },
     allow: [`${logs}/**`],
   };
-  const harness = new Harness({ program: fixture.agentProgram, folder, config }, wire);
+  const harness = new Harness({ program: fixture.agentProgram, folder, config }, proxy);
   await harness.begin();
   return harness;
 }
@@ -105,11 +105,11 @@ async function rotationOf(
 ): Promise<() => Promise<void>> {
   const rotate = await prepareLogrotate({ mode, logs, writerPid: writer.pid, reopened: writer.reopened });
   // Pause the writer, because `copytruncate` loses what is written between the copy and the truncation.
-  return mode.takes === "contents" ? () => whileStopped(writer.pid, rotate) : rotate;
+  return mode.destroys === "contents" ? () => whileStopped(writer.pid, rotate) : rotate;
 }
 
 /** Injects the agent, network and broker faults concurrently. Returns the number of rotations. */
-async function trouble(
+async function injectFaults(
   { plan, fixture }: RoundOptions,
   { harness, rotate }: { readonly harness: Harness; readonly rotate: () => Promise<void> },
 ): Promise<number> {
@@ -136,12 +136,12 @@ async function trouble(
   return rotations;
 }
 
-async function judge(
+async function verify(
   { consumer }: Fixture,
-  round: { name: string; harness: Harness; journal: Journal; records: readonly CommittedRecord[] },
+  round: { name: string; harness: Harness; manifest: WriterManifest; records: readonly CommittedRecord[] },
 ): Promise<RoundResult> {
-  const { name, harness, journal } = round;
-  const counts = new Map(journal.logs.map((log) => [log.name, new LogCount(recordsOf(log))]));
+  const { name, harness, manifest } = round;
+  const counts = new Map(manifest.logs.map((log) => [log.name, new LogCount(recordsOf(log))]));
   const total = (of: (count: LogCount) => number) => counts.values().reduce((sum, one) => sum + of(one), 0);
   let read = 0;
   let arrivedAtMs = performance.now();
@@ -154,7 +154,7 @@ async function judge(
   const isDone = async () =>
     total(({ flaws }) => flaws.missing) === 0 && (await caughtUp(harness)) !== undefined;
   take(round.records);
-  while (!(await isDone()) && performance.now() - arrivedAtMs < STILL_MS_MAX) {
+  while (!(await isDone()) && performance.now() - arrivedAtMs < STALL_MS_MAX) {
     await sleep(POLL_MS);
     take(await consumer.committed(name));
   }
@@ -170,7 +170,7 @@ async function judge(
   take(await consumer.committed(name));
   for (const [log, count] of counts)
     violations.push(...count.describe().map((text) => `${log}.log: ${text}`));
-  const figures = {
+  const stats = {
     lines: total(({ written }) => written),
     missing: total(({ flaws }) => flaws.missing),
     twice: total(({ flaws }) => flaws.twice),
@@ -180,14 +180,14 @@ async function judge(
     abortedLines: (await consumer.countAll(name)) - read,
     lossRecords: harness.agents.flatMap((agent) => agent.output().match(/"loss":\{/g) ?? []).length,
   };
-  return { figures, violations };
+  return { stats, violations };
 }
 
 /** Returns an agent that has opened its files and has nothing left to ship. */
 async function caughtUp({ agents }: Harness): Promise<Agent | undefined> {
   for (const agent of agents.filter(({ isRunning }) => isRunning)) {
-    const hasLooked = ((await agent.metric("logagent_open_files")) ?? 0) > 0;
-    if (hasLooked && (await agent.metric("logagent_bytes_behind")) === 0) return agent;
+    const hasOpenFiles = ((await agent.metric("logagent_open_files")) ?? 0) > 0;
+    if (hasOpenFiles && (await agent.metric("logagent_bytes_behind")) === 0) return agent;
   }
   return undefined;
 }

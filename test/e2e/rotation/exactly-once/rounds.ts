@@ -44,24 +44,24 @@ let begun = state.rounds;
 const isMore = () => begun < Number(values.rounds) && process.uptime() < Number(values.minutes) * 60;
 
 for (let brokers = 0; isMore(); brokers += 1)
-  await playOnOneBroker(version === "1" || (version === undefined && brokers % 2 === 1) ? 1 : 2);
+  await runOnOneBroker(version === "1" || (version === undefined && brokers % 2 === 1) ? 1 : 2);
 console.log(`${state.rounds} rounds in ${state.seconds} s. ${state.failed.length} broke a promise.`);
 console.table(state.totals);
 for (const { seed, mode, violations } of state.failed) console.log(`seed ${seed}, ${mode}: ${violations[0]}`);
 if (state.failed.length > 0) process.exitCode = 1;
 
 /** Runs one sequence of rounds per proxy. */
-async function playOnOneBroker(transactionVersion: 1 | 2): Promise<void> {
-  await using fixture = await startFixture({ wires: together, transactionVersion });
+async function runOnOneBroker(transactionVersion: 1 | 2): Promise<void> {
+  await using fixture = await startFixture({ proxies: together, transactionVersion });
   const last = begun + ROUNDS_OF_A_BROKER;
   let killsCounted = 0;
   await Promise.all(
-    fixture.wires.map(async (wire) => {
+    fixture.proxies.map(async (proxy) => {
       while (isMore() && begun < last) {
         const plan = planOf(state.nextSeed);
         state.nextSeed += 1;
         begun += 1;
-        const result = await runRound({ ...options, fixture, wire, plan });
+        const result = await runRound({ ...options, fixture, proxy, plan });
         const brokerKills = fixture.broker.kills - killsCounted;
         killsCounted += brokerKills;
         add(plan, result, { brokerKills, [`roundsWithTransactionVersion${transactionVersion}`]: 1 });
@@ -72,12 +72,12 @@ async function playOnOneBroker(transactionVersion: 1 | 2): Promise<void> {
 
 function add(
   { seed, mode }: Plan,
-  { figures, violations }: RoundResult,
+  { stats, violations }: RoundResult,
   ofBroker: Record<string, number>,
 ): void {
-  console.log(`seed ${seed}, ${mode}: ${JSON.stringify(figures)}`);
+  console.log(`seed ${seed}, ${mode}: ${JSON.stringify(stats)}`);
   for (const text of violations) console.log(`  VIOLATION ${text}`);
-  count(state.totals, { ...figures, ...ofBroker });
+  count(state.totals, { ...stats, ...ofBroker });
   count(state.byMode, { [mode]: 1 });
   if (violations.length > 0) state.failed.push({ seed, mode, violations });
   state.rounds += 1;
@@ -85,6 +85,6 @@ function add(
   if (stateFile !== undefined) writeTotal(stateFile, state);
 }
 
-function count(totals: Record<string, number>, figures: Readonly<Record<string, number>>): void {
-  for (const [name, value] of Object.entries(figures)) totals[name] = (totals[name] ?? 0) + value;
+function count(totals: Record<string, number>, stats: Readonly<Record<string, number>>): void {
+  for (const [name, value] of Object.entries(stats)) totals[name] = (totals[name] ?? 0) + value;
 }

@@ -13,12 +13,12 @@ export class SharedBroker {
   }
 
   createTopic(name: string): Promise<void> {
-    return this.#inTurn(() => this.#kafka.createTopic(name, { partitions: 2 }));
+    return this.#enqueue(() => this.#kafka.createTopic(name, { partitions: 2 }));
   }
 
   /** Sends SIGKILL, unless the broker is already down. Resolves when it is back up. */
   killAndRestart(): Promise<void> {
-    this.#outage ??= this.#inTurn(async () => {
+    this.#outage ??= this.#enqueue(async () => {
       await this.#kafka.kill();
       this.kills += 1;
       await this.#kafka.restart();
@@ -27,7 +27,7 @@ export class SharedBroker {
     return this.#outage;
   }
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
+  #enqueue(work: () => Promise<void>): Promise<void> {
     this.#turn = this.#turn.then(work);
     return this.#turn;
   }
