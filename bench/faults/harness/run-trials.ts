@@ -50,7 +50,7 @@ export async function runTrials(
   const light = new Map(
     faults.filter(({ needs }) => needs !== "the machine").map((one) => [one, inject(one)]),
   );
-  if (light.size > 0) await Promise.compare(light.values());
+  if (light.size > 0) await Promise.race(light.values());
   return (await Promise.all(faults.map((fault) => light.get(fault) ?? inject(fault)))).flat();
 }
 

@@ -24,7 +24,7 @@ export interface Plan {
   readonly kvClients: number;
   readonly leaseClients: number;
   readonly watchClients: number;
-  readonly watchLoad: Pick<WatchLoad, "stayMs" | "absenceRate">;
+  readonly watchLoad: Pick<WatchLoad, "stayMs" | "offlineRate">;
   readonly load: KvLoad;
   /** Undefined if the run has no bulk client. */
   readonly bulk: BulkLoad | undefined;

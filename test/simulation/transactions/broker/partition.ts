@@ -146,7 +146,7 @@ export class Partition {
     return `${this.topic}/${this.index}`;
   }
 
-  #store(batch: RecordBatch, state: StoredBatch["fate"]): StoredBatch {
+  #store(batch: RecordBatch, state: StoredBatch["state"]): StoredBatch {
     const stored = { offset: this.end, batch, state };
     this.log.push(stored);
     this.end += batch.lastDelta + 1;
