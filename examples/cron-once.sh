@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs COMMAND once for each RUN, on one of all servers that have this line in their crontab:
+# Runs COMMAND once for each RUN, on just one of the servers that have this line in their crontab:
 #   0 3 * * * cron-once.sh /cron/report "$(date +\%F)" ./make-report --mail
 # A lock alone is not enough: the second server would wait for it, and then do the job again.
 set -u
@@ -7,22 +7,22 @@ set -u
 job=$1 run=$2
 case $job$run in *[!A-Za-z0-9/._:\ +-]*) echo "cron-once.sh: JOB and RUN may have letters, digits, blanks and / . _ : + -" >&2; exit 2 ;; esac
 
-# The script starts itself again under the lock.
+# The script re-executes itself under the lock.
 case ${ETCD_LOCK_KEY:-} in
   "$job/lock/"*) shift 2 ;;
   *) exec logctl lock --ttl "${TTL:-10}" "$job/lock" -- sh "$0" "$@" ;;
 esac
 
-# If the store is away, a call is tried again until the lock is lost.
+# If the store is unavailable, retry until the lock is lost.
 until last=$(logctl get --print-value-only "$job/done"); do sleep 1; done
 [ "$last" != "$run" ] || exit 0
 
-# SIGTERM says that the lock is lost. The next server begins the job, so this one must stop, with all that it has started.
+# SIGTERM means that the lock is lost. Another server will start the job, so stop the whole process group.
 trap 'trap "" INT TERM; kill -TERM -$! 2> /dev/null || kill $!; wait; exit 1' INT TERM
 setsid "$@" &
 wait $! || exit
 
-# Only the holder of the lock writes this.
+# Mark the run as done, but only if the lock is still held.
 until logctl txn > /dev/null << END
 create("$ETCD_LOCK_KEY") > "0"
 

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Runs COMMAND on one of all servers that run this script. Another one takes over when it ends or dies.
+# Runs COMMAND on just one of the servers that run this script. Another takes over when it exits or dies.
 #   lead.sh /elections/scheduler "$(hostname)" ./scheduler --verbose
-# `logctl elect --listen /elections/scheduler` follows who leads.
+# `logctl elect --listen /elections/scheduler` shows each new leader.
 set -u
 [ $# -ge 3 ] || { echo "usage: lead.sh ELECTION NAME COMMAND..." >&2; exit 2; }
 election=$1 name=$2
@@ -10,7 +10,7 @@ trap 'exit 0' INT TERM
 
 # A lock and an election are the same queue of keys, and the value of the first key names the leader.
 # --ignore-lease keeps the key under its lease, and fails if the key is gone.
-# COMMAND has a process group of its own, so that SIGTERM reaches all that it has started.
+# COMMAND has its own process group, so that SIGTERM also reaches its children.
 announce_and_run='
   logctl put --ignore-lease "$ETCD_LOCK_KEY" "$0" > /dev/null || exit
   stop() { trap "" INT TERM; kill -TERM -$! 2> /dev/null || kill $!; wait; exit 1; }
@@ -19,7 +19,7 @@ announce_and_run='
   wait $!'
 
 while true; do
-  # When the lease is lost, COMMAND gets SIGTERM. This server stands again only after COMMAND has ended.
+  # When the lease is lost, COMMAND gets SIGTERM. This server campaigns again only after COMMAND has exited.
   logctl lock --ttl "${TTL:-10}" "$election" -- sh -c "$announce_and_run" "$name" "$@"
   sleep 1
 done

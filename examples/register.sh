@@ -15,9 +15,9 @@ trap leave INT TERM
 while true; do
   # It prints: lease 694d77aa9e38260f granted with TTL(10s)
   lease=$(logctl lease grant "${TTL:-10}" | cut -d ' ' -f 2)
-  # The put moves the key to the new lease. An earlier lease then runs out, and takes nothing along.
+  # The put moves the key to the new lease. The previous lease then expires without deleting it.
   if [ -n "$lease" ] && logctl put --lease "$lease" "$key" "$address"; then
-    # This ends when the lease is lost or the store is away. A shell runs its trap only while it is in `wait`.
+    # This exits when the lease is lost or the store is unavailable. It runs in the background so that the trap can interrupt `wait`.
     logctl lease keep-alive "$lease" > /dev/null &
     heartbeats=$!
     wait "$heartbeats"

@@ -14,6 +14,7 @@ export function tableOf(rows: readonly Row[]): string {
       named(floor),
     ];
   });
+  // The recorded tables call the floor "wall".
   const head = ["work", "ratio", "ours", "peer", "goal", "wall"];
   return [head, head.map(() => "---"), ...cells].map((line) => `| ${line.join(" | ")} |\n`).join("");
 }
