@@ -51,7 +51,7 @@ suite("an operator's day, following etcd's guides", () => {
     );
   });
 
-  step("transport security: three members ask each other and their clients for certificates", async () => {
+  step("transport security: three members require peer and client certificates", async () => {
     await Promise.all(members.map((member) => member.start(firstFlags(member))));
     await untilDone("etcdctl endpoint health");
     const stranger =
@@ -62,7 +62,7 @@ suite("an operator's day, following etcd's guides", () => {
     );
   });
 
-  step("access control: users and roles are made, and logins are required", async () => {
+  step("access control: users and roles are created, and auth is enabled", async () => {
     await sh(`
       echo rootpw | etcdctl user add root --interactive=false
       etcdctl role add myrolename
@@ -74,7 +74,7 @@ suite("an operator's day, following etcd's guides", () => {
     await assertPermissions();
   });
 
-  step("two agents are enrolled with the least rights, and get their config", async () => {
+  step("two agents are enrolled with least privilege, and get their config", async () => {
     const logins = [["--name", "web1-by-password"], ["--no-password"]];
     for (const [index, server] of servers.entries()) {
       const args = ["fleet", "enroll", "--ip", server.name, ...(logins[index] ?? [])];
@@ -90,7 +90,7 @@ suite("an operator's day, following etcd's guides", () => {
     assert.match(foreign.stderr, /etcdserver: permission denied/);
   });
 
-  step("maintenance: the quota is reached, and compact, defrag and disarm end the alarm", async () => {
+  step("maintenance: the quota is reached, and compact, defrag and disarm clear the alarm", async () => {
     const filled = await trySh(
       "while [ 1 ]; do dd if=/dev/urandom bs=1024 count=1024 | ETCDCTL_API=3 etcdctl put key || break; done",
     );
@@ -119,14 +119,14 @@ suite("an operator's day, following etcd's guides", () => {
     await servers[1].startAgent();
   });
 
-  step("reconfiguration: a machine is lost, and another one takes its place", async () => {
+  step("reconfiguration: a machine is lost, and replaced", async () => {
     await m1.crash();
     members = [m2, m3];
     await changeConfigs();
     await replace(m1, m4);
   });
 
-  step("reconfiguration: a member loses its data folder, and is added anew", async () => {
+  step("reconfiguration: a member loses its data folder, and is re-added", async () => {
     await m2.crash();
     m2.loseDisk();
     members = [m3, m4];
@@ -142,7 +142,7 @@ suite("an operator's day, following etcd's guides", () => {
     await changeConfigs();
   });
 
-  step("recovery: all members are lost, and the backup takes the revision back", async () => {
+  step("recovery: all members are lost, and the restore moves the revision backwards", async () => {
     // Extra writes keep the lost revisions well above those that the agents' statuses reach after the restore.
     await sh("for count in $(seq 20); do etcdctl put /pub/count $count; done");
     const lost = await changeConfigs();

@@ -17,7 +17,7 @@ export const NEVER = { signal: new AbortController().signal };
 const PATIENT = { tryTimeoutMs: 30_000, callTimeoutMs: 60_000 };
 
 /** The name, ports and data folder of one member. Either etcd or logstore can be started in it. */
-export interface Seat {
+export interface MemberSlot {
   readonly name: string;
   readonly dataFolder: string;
   readonly endpoint: string;
@@ -29,13 +29,13 @@ export interface Seat {
 }
 
 /** Allocates the member slots of one cluster. */
-export async function seats(count: number): Promise<Seat[]> {
+export async function newSlots(count: number): Promise<MemberSlot[]> {
   const url = async () => `http://127.0.0.1:${await freePort()}`;
   const places: { name: string; peer: string; endpoint: string }[] = [];
   for (let i = 0; i < count; i += 1) places.push({ name: `m${i}`, peer: await url(), endpoint: await url() });
   const cluster = places.map(({ name, peer }) => `${name}=${peer}`).join();
   return places.map(({ name, peer, endpoint }) => {
-    const dataFolder = path.join(temporaryFolder("seat"), "data");
+    const dataFolder = path.join(temporaryFolder("slot"), "data");
     const flags = [
       `--name=${name}`,
       `--data-dir=${dataFolder}`,
@@ -48,7 +48,7 @@ export async function seats(count: number): Promise<Seat[]> {
       `--listen-client-urls=${endpoint}`,
       `--advertise-client-urls=${endpoint}`,
     ];
-    const start: Seat["start"] = async (program, more = []) =>
+    const start: MemberSlot["start"] = async (program, more = []) =>
       program === "etcd"
         ? startProcess(await etcdProgram("etcd"), [...serverFlags, ...more], { readyLine: READY })
         : spawnBin("logstore", [...serverFlags, ...more], { readyLine: READY });
@@ -56,16 +56,19 @@ export async function seats(count: number): Promise<Seat[]> {
   });
 }
 
-export async function seat(): Promise<Seat> {
-  return (await seats(1))[0] as Seat;
+export async function newSlot(): Promise<MemberSlot> {
+  return (await newSlots(1))[0] as MemberSlot;
 }
 
-export function clientOf({ endpoint }: Pick<Seat, "endpoint">): StoreClient {
+/** The names that logctl-snapshot.test.ts still imports. */
+export { type MemberSlot as Seat, newSlot as seat, newSlots as seats };
+
+export function clientOf({ endpoint }: Pick<MemberSlot, "endpoint">): StoreClient {
   return StoreClient.create({ endpoints: [endpoint], limits: PATIENT });
 }
 
 /** Writes everything a backup must preserve: versions, deletions, a compaction, leases, large and empty values. */
-export async function fill(at: Seat, transactions = 3): Promise<void> {
+export async function fill(at: MemberSlot, transactions = 3): Promise<void> {
   using client = clientOf(at);
   await client.leaseGrant(3_600, { ...NEVER, id: 0x77n });
   await client.leaseGrant(7_200, { ...NEVER, id: 0x7fff_ffff_ffff_fff0n });
@@ -87,7 +90,7 @@ export async function fill(at: Seat, transactions = 3): Promise<void> {
 }
 
 /** All state that is visible to a client. */
-export async function stateAt(at: Pick<Seat, "endpoint">) {
+export async function stateAt(at: Pick<MemberSlot, "endpoint">) {
   using client = clientOf(at);
   const { header, kvs } = await client.range("\0", { ...NEVER, fromKey: true });
   const { hash, compactRevision } = await client.hashKv(at.endpoint, NEVER);

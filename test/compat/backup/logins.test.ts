@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { etcdctl, etcdutl } from "../../support/etcd/etcd.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { newFile, type Seat, seat, snapshot, succeeded } from "./backup-fixture.ts";
+import { type MemberSlot, newFile, newSlot, snapshot, succeeded } from "./backup-fixture.ts";
 
 const QUICK = ["--heartbeat-interval=20", "--election-timeout=200", "--bcrypt-cost=4"];
 const SETUP = [
@@ -16,7 +16,7 @@ const SETUP = [
   "auth enable",
 ];
 
-async function assertPermissions({ endpoint }: Seat): Promise<void> {
+async function assertPermissions({ endpoint }: MemberSlot): Promise<void> {
   assert.equal(succeeded(await etcdctl(["get", "/a/1", "--user=ann:hers"], { endpoint })), "/a/1\none\n");
   assert.match(
     (await etcdctl(["put", "/a/1", "x", "--user=ann:hers"], { endpoint })).stderr,
@@ -26,7 +26,7 @@ async function assertPermissions({ endpoint }: Seat): Promise<void> {
 }
 
 test("a restored snapshot keeps auth enabled, with its users and permissions", async () => {
-  const [origin, ours, back] = [await seat(), await seat(), await seat()];
+  const [origin, ours, back] = [await newSlot(), await newSlot(), await newSlot()];
   const [file, second] = [newFile(), newFile()];
   await using _origin = await origin.start("etcd", QUICK);
   for (const line of SETUP) succeeded(await etcdctl(line.split(" "), { endpoint: origin.endpoint }));

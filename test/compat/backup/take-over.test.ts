@@ -13,11 +13,11 @@ import { singleMemberOptions } from "../../unit/store/server/single-member.ts";
 import {
   clientOf,
   fill,
+  type MemberSlot,
   NEVER,
-  type Seat,
+  newSlot,
+  newSlots,
   type State,
-  seat,
-  seats,
   stateAt,
   succeeded,
 } from "./backup-fixture.ts";
@@ -27,11 +27,11 @@ const QUICK = ["--heartbeat-interval=20", "--election-timeout=200"];
 const LAZY = ["--backend-batch-interval=1h"];
 
 /** An etcd that was killed with five puts in its WAL but not in its backend. Tests work on copies. */
-let killed: Seat;
+let killed: MemberSlot;
 let expected: State;
 
 before(async () => {
-  killed = await seat();
+  killed = await newSlot();
   await using etcd = await killed.start("etcd", QUICK);
   await fill(killed);
   await etcd.stop();
@@ -46,7 +46,7 @@ before(async () => {
 });
 
 /** Runs `write` on etcd, kills it and restores the old backend, so that the writes exist only in the WAL. */
-async function killAhead(at: Seat, write: () => Promise<unknown>): Promise<void> {
+async function killAhead(at: MemberSlot, write: () => Promise<unknown>): Promise<void> {
   const database = path.join(at.dataFolder, "member/snap/db");
   const before = readFileSync(database);
   await using etcd = await at.start("etcd", QUICK);
@@ -55,7 +55,7 @@ async function killAhead(at: Seat, write: () => Promise<unknown>): Promise<void>
   writeFileSync(database, before);
 }
 
-async function putFive(at: Seat): Promise<void> {
+async function putFive(at: MemberSlot): Promise<void> {
   using client = clientOf(at);
   for (let i = 0; i < 5; i += 1) await client.put(`late/${i}`, "v", NEVER);
 }
@@ -163,7 +163,7 @@ test("a folder that cannot be taken over is rejected with advice and left unchan
 });
 
 test("the take-over fails while etcd runs, and for a WAL-only auth change until etcd has stopped cleanly", async () => {
-  const at = await seat();
+  const at = await newSlot();
   await using etcd = await at.start("etcd", QUICK);
   await putFive(at);
   const beside = await runBin("logstore", at.serverFlags);
@@ -181,8 +181,8 @@ test("the take-over fails while etcd runs, and for a WAL-only auth change until 
 });
 
 test("three etcd members that stopped at different log indexes continue as a logstore cluster", async () => {
-  const members = await seats(3);
-  const [one, two] = members as [Seat, Seat];
+  const members = await newSlots(3);
+  const [one, two] = members as [MemberSlot, MemberSlot];
   await using running = new AsyncDisposableStack();
   const etcds = await Promise.all(members.map((member) => member.start("etcd", LAZY)));
   for (const etcd of etcds) running.use(etcd);

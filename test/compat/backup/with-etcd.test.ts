@@ -9,8 +9,8 @@ import {
   fill,
   NEVER,
   newFile,
+  newSlot,
   type State,
-  seat,
   snapshot,
   stateAt,
   succeeded,
@@ -30,7 +30,7 @@ suite("a snapshot of logstore", () => {
   const file = newFile();
   let saved: State;
   before(async () => {
-    const origin = await seat();
+    const origin = await newSlot();
     await using _store = await origin.start("logstore");
     // Enough keys for a B+tree with two levels of branch pages.
     await fill(origin, 30);
@@ -46,7 +46,7 @@ suite("a snapshot of logstore", () => {
   });
 
   test("is restored by etcdutl into an etcd that has the same state and can delete every key", async () => {
-    const target = await seat();
+    const target = await newSlot();
     succeeded(await etcdutl(["snapshot", "restore", file, ...target.flags]));
     await using _etcd = await target.start("etcd", QUICK);
     assert.deepEqual(await stateAt(target), saved);
@@ -63,7 +63,7 @@ suite("a snapshot of logstore", () => {
   });
 
   test("restores to the same state with --bump-revision, by either tool and on either server", async () => {
-    const [byEtcdutl, takenOver, byLogctl] = [await seat(), await seat(), await seat()];
+    const [byEtcdutl, takenOver, byLogctl] = [await newSlot(), await newSlot(), await newSlot()];
     for (const { flags } of [byEtcdutl, takenOver]) {
       succeeded(await etcdutl(["snapshot", "restore", file, ...flags, ...BUMP]));
     }
@@ -92,7 +92,7 @@ suite("a snapshot of etcd", () => {
   const file = newFile();
   let saved: State;
   before(async () => {
-    const origin = await seat();
+    const origin = await newSlot();
     await using _etcd = await origin.start("etcd", QUICK);
     await fill(origin, 30);
     saved = await stateAt(origin);
@@ -103,7 +103,7 @@ suite("a snapshot of etcd", () => {
   test("has the same status in logctl as in etcdutl", () => sameStatus(file));
 
   test("is restored by logctl, and logstore has the same state, also after a crash", async () => {
-    const target = await seat();
+    const target = await newSlot();
     assert.equal(await snapshot("restore", file, ...target.flags), "");
     for (const _ of ["first", "again"]) {
       const store = await target.start("logstore");

@@ -109,7 +109,7 @@ function diskFull(choose: Choice): Fault {
       member.onUnexpectedEnd = undefined;
       targets.fixture.disk(member).full(FULL_BYTES);
       while (!hasEnded) {
-        if (tooLate.aborted) throw new Error(`Member ${member.name} goes on without room on its disk`);
+        if (tooLate.aborted) throw new Error(`Member ${member.name} keeps running with a full disk`);
         await Promise.race([ended, fill(client)]);
       }
       member.onUnexpectedEnd = onUnexpectedEnd;

@@ -110,7 +110,7 @@ export class Leases implements AsyncDisposable {
     const exited = once(child, "exit").then(() => {
       if (pid !== undefined) cancelKillOnExit(pid);
       if (!this.#isOver)
-        this.#history.violate("lease kept", `etcdctl lease keep-alive ended by itself: ${printed}`);
+        this.#history.violate("lease kept", `etcdctl lease keep-alive exited unexpectedly: ${printed}`);
     });
     this.#closing.push(() => {
       child.kill();

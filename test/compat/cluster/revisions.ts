@@ -95,7 +95,7 @@ export class Revisions {
     if (revision <= this.#last) {
       const known = this.#byRevision.get(revision)?.digest;
       if (known !== undefined && known !== digest) {
-        this.#onViolation("one truth", `${name} was told ${digest} of ${revision}, another ${known}`);
+        this.#onViolation("one truth", `${name} received ${digest} at ${revision}, another watcher ${known}`);
       }
       return;
     }
@@ -155,7 +155,7 @@ export class RevisionReader {
     // All keys are watched and every revision has an event, so revisions must be consecutive.
     if (revision !== this.#last + 1) {
       const invariant = revision > this.#last ? "watch complete" : "watch ordered and unique";
-      this.#onViolation(invariant, `${this.#name} was told of revision ${revision} after ${this.#last}`);
+      this.#onViolation(invariant, `${this.#name} received revision ${revision} after ${this.#last}`);
       if (revision <= this.#last) return;
     }
     this.#last = revision;

@@ -95,7 +95,9 @@ export async function readHistory(
       if (reader.last >= options.upTo) return;
     }
   } catch (error) {
-    throw new Error(`${reader.name}: it told of ${reader.last}, expected ${options.upTo}: ${String(error)}`);
+    throw new Error(
+      `${reader.name}: it reached revision ${reader.last}, expected ${options.upTo}: ${String(error)}`,
+    );
   } finally {
     clearTimeout(timer);
     call.close();
@@ -121,7 +123,7 @@ export async function watchByEtcdctl(reader: RevisionReader, endpoints: readonly
     }
     await exited;
     if (pid !== undefined) cancelKillOnExit(pid);
-    if (!isOver) throw new Error(`${reader.name}: etcdctl watch ended by itself at ${reader.last}`);
+    if (!isOver) throw new Error(`${reader.name}: etcdctl watch exited unexpectedly at ${reader.last}`);
   })();
   return watcher(reader, running, async () => {
     isOver = true;

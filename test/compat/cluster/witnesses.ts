@@ -112,7 +112,7 @@ export class Workload implements AsyncDisposable {
     if (this.history.waiting > 0) {
       this.history.violate(
         "acknowledged",
-        `${this.history.waiting} answers name revisions that are not there`,
+        `${this.history.waiting} responses name revisions that are not in the history`,
       );
     }
     this.history.assertDeletesExplained();
@@ -149,7 +149,7 @@ export class Workload implements AsyncDisposable {
     while (behind().length > 0) {
       if (performance.now() > deadline) {
         const text = behind().map(({ reader }) => `${reader.name} has ${reader.last}`);
-        this.history.violate("watch complete", `revision ${revision} was not heard of: ${text.join(", ")}`);
+        this.history.violate("watch complete", `revision ${revision} was not received: ${text.join(", ")}`);
         return;
       }
       await sleep(10);

@@ -73,7 +73,7 @@ export function failureText({ seed, round, failure, operations }: FailedRound): 
   return [
     `Seed ${seed}, round ${round}, operation ${failure.index}: ${JSON.stringify(operations.at(-1))}`,
     failure.message,
-    `The same again: npm run soak -- differential --seed ${seed} --round ${round}`,
+    `To reproduce: npm run soak -- differential --seed ${seed} --round ${round}`,
   ].join("\n");
 }
 
@@ -96,7 +96,7 @@ export async function shrinkToFile(
     `${lines.length} of ${operations.length} operations are left after shrinking. They end with:`,
     ...lines.slice(-SHOWN_OPERATIONS_MAX),
     message,
-    `The same again: npm run soak -- differential --replay ${file}`,
+    `To reproduce: npm run soak -- differential --replay ${file}`,
   ].join("\n");
   return { file, text };
 }

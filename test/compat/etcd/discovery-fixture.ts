@@ -53,7 +53,7 @@ export async function oneCluster(
       );
     }),
   );
-  const [first = assert.fail("no seats")] = lists;
+  const [first = assert.fail("no members")] = lists;
   for (const list of lists) assert.deepEqual(list, first);
   return first;
 }

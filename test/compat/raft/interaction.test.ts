@@ -8,18 +8,15 @@ import { replay } from "./interaction/replay.ts";
 /** Scripts that need a feature our core lacks, each with a script line that shows the need. */
 const NOT_EXPRESSIBLE: Readonly<Record<string, { readonly reason: string; readonly line: string }>> = {
   "forget_leader.txt": {
-    reason:
-      "a follower cannot be told to forget its leader: the core has no ForgetLeader, nobody here needs it",
+    reason: "the core has no ForgetLeader, because the store does not need it",
     line: "forget-leader 2",
   },
   "forget_leader_prevote_checkquorum.txt": {
-    reason:
-      "a follower cannot be told to forget its leader: the core has no ForgetLeader, nobody here needs it",
+    reason: "the core has no ForgetLeader, because the store does not need it",
     line: "forget-leader 2",
   },
   "forget_leader_read_only_lease_based.txt": {
-    reason:
-      "ForgetLeader under reads by lease: the core has neither, its reads ask a quorum and trust no clock",
+    reason: "the core has neither ForgetLeader nor lease-based reads: ReadIndex always checks a quorum",
     line: "add-nodes 3 voters=(1,2,3) index=10 checkquorum=true read-only=lease-based",
   },
 };

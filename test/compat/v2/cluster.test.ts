@@ -14,9 +14,9 @@ const clients = cluster.endpoints.map((endpoint) => new V2Client(endpoint));
 const [first = assert.fail()] = clients;
 
 /** Retries on error 300 (outcome unknown), which an election on a busy machine can cause. */
-function withRetries(ask: () => Promise<V2Response>): Promise<V2Response> {
+function withRetries(send: () => Promise<V2Response>): Promise<V2Response> {
   return eventually(async () => {
-    const response = await ask();
+    const response = await send();
     assert.notEqual(response.status, 500, response.text);
     return response;
   }, SLOW);
@@ -147,7 +147,7 @@ test("a follower deletes expired nodes if the leader runs without --enable-v2", 
   await Promise.all([follower, leader].map((member) => member.waitForLine(READY)));
   const client = new V2Client(withV2.clientUrl);
   const id = await eventually(async () => {
-    const { text } = await client.ask({ method: "GET", path: "/v2/members" });
+    const { text } = await client.send({ method: "GET", path: "/v2/members" });
     return /"id":"(\w+)","name":"without"/.exec(text)?.[1] ?? assert.fail(text);
   }, SLOW);
   const endpoint = places.map(({ clientUrl }) => clientUrl).join(",");

@@ -17,9 +17,9 @@ const [etcd, store] = await Promise.all([startOldEtcd(), startV2Store()]);
 after(() => Promise.all([etcd, store].map((server) => server[Symbol.asyncDispose]())));
 const [theirs, ours] = [new Side(etcd.endpoint), new Side(store.endpoint)];
 
-async function sendToBoth(ask: V2Request): Promise<{ readonly status: number; readonly body: unknown }> {
-  const [expected, actual] = await Promise.all([theirs.ask(ask), ours.ask(ask)]);
-  assert.deepEqual({ seed: SEED, ask, ...actual }, { seed: SEED, ask, ...expected });
+async function sendToBoth(request: V2Request): Promise<{ readonly status: number; readonly body: unknown }> {
+  const [expected, actual] = await Promise.all([theirs.send(request), ours.send(request)]);
+  assert.deepEqual({ seed: SEED, request, ...actual }, { seed: SEED, request, ...expected });
   return actual;
 }
 
@@ -115,7 +115,7 @@ test("etcdctl's v2 commands print the same on both servers", async () => {
   assert.match(await ctl("member list"), /^[0-9a-f]+: name=one peerURLs=\S+ clientURLs=\S+ isLeader=true\n$/);
   assert.match(await ctl("cluster-health"), /cluster is healthy/);
   assert.equal(await ctl("watch /ctl --recursive --after-index 1"), "[set] /ctl/net/config\nhello\n");
-  assert.equal((await ours.client.ask({ method: "GET", path: "/v2/machines" })).text, store.endpoint);
+  assert.equal((await ours.client.send({ method: "GET", path: "/v2/machines" })).text, store.endpoint);
 });
 
 test("a file and a directory expire as in etcd 3.4, and a refresh extends a TTL without an event", async () => {

@@ -44,7 +44,7 @@ test("a v2 client has the permissions of its v3 user, and loses them when they a
     assertRefused(await client.post("/queue"));
     assertRefused(await client.delete("/key"));
   }
-  assert.equal((await nobody.ask({ method: "GET", path: "/v2/members" })).status, 401);
+  assert.equal((await nobody.send({ method: "GET", path: "/v2/members" })).status, 401);
   assert.equal((await reader.get("/key")).body.node.value, "private");
   assertRefused(await new V2Client(endpoint, "reader:wrong").get("/key"));
   assertRefused(await new V2Client(endpoint, "reader").get("/key"));

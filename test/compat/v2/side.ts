@@ -24,8 +24,12 @@ export class Side {
   }
 
   /** Sends a request, and returns the parts of the response that must match on both servers. */
-  async ask({ method, path, form }: V2Request): Promise<{ readonly status: number; readonly body: unknown }> {
-    const response = await this.client.ask({
+  async send({
+    method,
+    path,
+    form,
+  }: V2Request): Promise<{ readonly status: number; readonly body: unknown }> {
+    const response = await this.client.send({
       method,
       path: this.fill(path),
       ...(form !== undefined && { form: this.fill(form) }),

@@ -72,23 +72,23 @@ export class V2Client {
   }
 
   get(key: string): Promise<V2Response> {
-    return this.ask({ method: "GET", path: `/v2/keys${key}` });
+    return this.send({ method: "GET", path: `/v2/keys${key}` });
   }
 
   put(key: string, form = ""): Promise<V2Response> {
-    return this.ask({ method: "PUT", path: `/v2/keys${key}`, form });
+    return this.send({ method: "PUT", path: `/v2/keys${key}`, form });
   }
 
   post(key: string, form = ""): Promise<V2Response> {
-    return this.ask({ method: "POST", path: `/v2/keys${key}`, form });
+    return this.send({ method: "POST", path: `/v2/keys${key}`, form });
   }
 
   delete(key: string): Promise<V2Response> {
-    return this.ask({ method: "DELETE", path: `/v2/keys${key}` });
+    return this.send({ method: "DELETE", path: `/v2/keys${key}` });
   }
 
-  async ask(ask: V2Request): Promise<V2Response> {
-    const response = await this.#send(ask);
+  async send(message: V2Request): Promise<V2Response> {
+    const response = await this.#open(message);
     const text = Buffer.concat(await response.toArray()).toString();
     const { statusCode: status = 0, headers } = response;
     const body = headers["content-type"] === "application/json" && text !== "" ? JSON.parse(text) : {};
@@ -97,7 +97,7 @@ export class V2Client {
 
   /** `key` includes the query, with `wait=true`. */
   async wait(key: string): Promise<Waiter> {
-    const response = await this.#send({ method: "GET", path: `/v2/keys${key}` });
+    const response = await this.#open({ method: "GET", path: `/v2/keys${key}` });
     const events: V2Body[] = [];
     const waiter = {
       status: response.statusCode ?? 0,
@@ -113,7 +113,7 @@ export class V2Client {
     return waiter;
   }
 
-  async #send({ method, path, form }: V2Request): Promise<IncomingMessage> {
+  async #open({ method, path, form }: V2Request): Promise<IncomingMessage> {
     const headers = form === undefined ? {} : { "content-type": "application/x-www-form-urlencoded" };
     const sent = request(this.#endpoint, { method, path, headers, agent, auth: this.#login });
     const [response] = await once(sent.end(form), "response");

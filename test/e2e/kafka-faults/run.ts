@@ -24,7 +24,7 @@ interface Plan {
 }
 
 const watchdog = setTimeout(() => {
-  console.error(`The run stands still: one step took more than ${STEP_LIMIT_MS} ms`);
+  console.error(`The run is stuck: one step took more than ${STEP_LIMIT_MS} ms`);
   process.exit(EXIT.broken);
 }, STEP_LIMIT_MS);
 
@@ -52,7 +52,7 @@ function readPlan(): Plan {
 }
 
 async function run(plan: Plan): Promise<boolean> {
-  console.log(`Seed ${plan.seed} plays ${plan.faults} faults.`);
+  console.log(`Seed ${plan.seed} injects ${plan.faults} faults.`);
   await ensureClassArchive();
   await using fixture = await openFaultFixture();
   try {
@@ -109,7 +109,7 @@ async function check(
   console.log(verdict.flawedFiles.join("\n"));
   if (audit.readerError !== undefined) console.log(`The reader had a failure: ${audit.readerError}`);
   const logTail = fixture.agent.running().output().trimEnd().split("\n").slice(-LOG_LINES_SHOWN);
-  console.log(`The agent said last:\n${logTail.join("\n")}`);
+  console.log(`The end of the agent's log:\n${logTail.join("\n")}`);
   console.log(`The agent counts:\n${await unacknowledged(fixture)}`);
   return false;
 }

@@ -75,7 +75,7 @@ export class RestartableAgent implements AsyncDisposable {
     return agent;
   }
 
-  get lives(): number {
+  get startCount(): number {
     return this.#incarnations.length;
   }
 
@@ -145,7 +145,7 @@ export class RestartableAgent implements AsyncDisposable {
   }
 
   /** Number of incarnations that became ready. */
-  get readyLives(): number {
+  get readyCount(): number {
     return this.#incarnations.filter(({ process }) => process.output().includes(READY_LINE)).length;
   }
 
@@ -154,7 +154,7 @@ export class RestartableAgent implements AsyncDisposable {
     cpSync(this.#folder, path.join(folder, "agent"), { recursive: true });
     for (const [incarnation, { process, startedAtMs }] of this.#incarnations.entries()) {
       writeFileSync(
-        path.join(folder, `life-${incarnation}.log`),
+        path.join(folder, `incarnation-${incarnation}.log`),
         `started at ${startedAtMs}\n${process.output()}`,
       );
     }

@@ -107,7 +107,7 @@ export class LogAccount {
     for (const mismatch of this.#mismatches) {
       if (this.#endsWithCopy(mismatch, evidence)) continue;
       const { id, offset, text, incarnation } = mismatch;
-      violations.push(`${id}:${offset} is not ${show(text)}, as it came from life ${incarnation}`);
+      violations.push(`${id}:${offset} is not ${show(text)}, as it came from incarnation ${incarnation}`);
     }
     const stats: LogStats = {
       lines: this.#pieces.length,
@@ -129,7 +129,7 @@ export class LogAccount {
     for (const loss of evidence.losses) {
       const content = contentOf.get(loss.file);
       if (evidence.mode.destroys === "nothing" || (content !== undefined && !this.#isGone(content, evidence)))
-        violations.push(`said to be lost, and is there: ${JSON.stringify(loss)} of content ${content}`);
+        violations.push(`reported as lost, but still on disk: ${JSON.stringify(loss)} of content ${content}`);
     }
     return { violations, stats };
   }
@@ -171,16 +171,16 @@ export class LogAccount {
     if (first === -1) {
       this.#arrived += 1;
       this.#firstIncarnation[index] = incarnation;
-      this.#inOrder(this.#furthest, path, index, () => `from life ${incarnation}, after later ones`);
+      this.#inOrder(this.#furthest, path, index, () => `from incarnation ${incarnation}, after later ones`);
     } else {
       this.#duplicates += 1;
       const durable = durableAt(incarnation, id) ?? 0;
       if (offset < durable)
         this.violations.push(
-          `twice, though ${durable} bytes of ${id} were durable: ${this.#describe(piece)} from lives ${first} and ${incarnation}`,
+          `twice, though ${durable} bytes of ${id} were durable: ${this.#describe(piece)} from incarnations ${first} and ${incarnation}`,
         );
     }
-    this.#inOrder(this.#lastOf, `${incarnation} ${path}`, index, () => `within life ${incarnation}`);
+    this.#inOrder(this.#lastOf, `${incarnation} ${path}`, index, () => `within incarnation ${incarnation}`);
   }
 
   /** Index of the piece that starts at this offset of a content. */

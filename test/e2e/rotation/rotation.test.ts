@@ -23,6 +23,9 @@ test("rotated logs arrive once and in order, or are reported as lost, while the 
     });
     t.diagnostic(`${mode}: ${JSON.stringify(stats)}`);
     assert.deepEqual(violations, []);
-    assert.ok(stats.lines > 1_000 && stats.rotations > 0 && stats.lives > 2, "there was work and trouble");
+    assert.ok(
+      stats.lines > 1_000 && stats.rotations > 0 && stats.lives > 2,
+      "the round had lines, rotations and kills",
+    );
   }
 });

@@ -124,8 +124,8 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
   return {
     ...sum(settled.map(({ stats }) => stats)),
     violations,
-    lives: agent.lives,
-    readyLives: agent.readyLives,
+    lives: agent.startCount,
+    readyLives: agent.readyCount,
     rotations,
     lossRecords: agent.losses().length,
     catchUpMs,
@@ -216,7 +216,7 @@ function keep(
 ): void {
   mkdirSync(folder, { recursive: true });
   agent.keep(folder);
-  writeFileSync(path.join(folder, "journal.json"), JSON.stringify(manifest, undefined, 1));
+  writeFileSync(path.join(folder, "manifest.json"), JSON.stringify(manifest, undefined, 1));
 }
 
 /** Checks that the last incarnation has caught up, and that its loss metrics match its log. */

@@ -86,7 +86,7 @@ function report(): void {
   console.log(
     `${rounds} rounds (${JSON.stringify(byMode)}): ${JSON.stringify(totals)}; caught up after ${percentile(catchUpMs, 0.5)} ms ` +
       `(median), ${percentile(catchUpMs, 1)} ms (most); a round took ${percentile(roundMs, 0.5)} ms (median), ${percentile(roundMs, 1)} ms ` +
-      `(most), ${roundMs.filter((ms) => ms > ROUND_MS).length} of them more than ${ROUND_MS} ms; ${failed.length} broke a promise`,
+      `(most), ${roundMs.filter((ms) => ms > ROUND_MS).length} of them more than ${ROUND_MS} ms; ${failed.length} failed`,
   );
   for (const { seed, mode, violations, examples } of failed)
     console.log(`  seed ${seed}, ${mode}: ${violations}, such as ${examples[0]}`);

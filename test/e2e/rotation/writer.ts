@@ -18,7 +18,7 @@ const BLOCK_BYTES_MAX = 512 * 1024;
 const { values } = parseArgs({
   options: {
     folder: { type: "string", default: "." },
-    manifest: { type: "string", default: "journal.json" },
+    manifest: { type: "string", default: "manifest.json" },
     /** A marker file, created after the logs are reopened. */
     reopened: { type: "string", default: "reopened" },
     log: { type: "string", multiple: true, default: [] },

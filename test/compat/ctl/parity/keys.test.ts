@@ -103,7 +103,7 @@ const KEYS: Parts = {
     "lease keep-alive --once 123",
     "lease grant 9999999999",
   ],
-  "what the store refuses": [
+  "requests that the store rejects": [
     "get ''",
     "put '' x",
     "get a --rev 100000",
@@ -125,7 +125,7 @@ const KEYS: Parts = {
     ].map((version) => `downgrade validate ${version}`),
     "downgrade enable 3.x",
   ],
-  "wrong usage": usageErrors(
+  "usage errors": usageErrors(
     ...[
       "get",
       "put",
@@ -184,4 +184,4 @@ const KEYS: Parts = {
   ],
 };
 
-paritySuite("the tour of keys gives four equal transcripts", KEYS);
+paritySuite("key commands give the same output with both tools on both servers", KEYS);

@@ -95,7 +95,7 @@ export const AUTH: Parts = {
     `auth status ${ROOT}`,
     ...["user delete root", "role delete root", "role delete simple", "role delete json"],
   ],
-  "wrong usage of auth, user and role": usageErrors(
+  "usage errors of auth, user and role": usageErrors(
     ...["enable", "disable", "status"].map((verb) => `auth ${verb} more`),
     ...["add", "delete", "get", "passwd", "grant-role a", "revoke-role a", "list a", "add a b"].map(
       (verb) => `user ${verb}`,

@@ -27,7 +27,7 @@ export const MEMBERS: Parts = {
     ...inHex("alarm list"),
     ...inHex("endpoint status"),
   ],
-  "wrong usage of member and move-leader": usageErrors(
+  "usage errors of member and move-leader": usageErrors(
     ...["add", "add a http://a:1 HTTP://b:1", "add a", "update", "update $FIRST", "promote 1 2"].map(
       (more) => `member ${more}`,
     ),

@@ -1,7 +1,7 @@
 import { inFormats, type Parts, usageErrors } from "./steps.ts";
 
 export const SPELLINGS: Parts = {
-  "a verb may be cut short": [
+  "abbreviated commands": [
     "p a 1",
     "pu b 2",
     "g a",
@@ -18,7 +18,7 @@ export const SPELLINGS: Parts = {
     "sn s $FILE",
     "ro d r",
   ],
-  "a flag has many forms": [
+  "flag syntax": [
     "get a -w=json",
     "get a -wjson",
     "-w json get a",
@@ -45,7 +45,7 @@ export const SPELLINGS: Parts = {
     "get a --stream --rev 1000",
   ],
   defrag: ["defrag --cluster", "defrag --endpoints $ENDPOINT,$ENDPOINT"],
-  "wrong usage of lock, elect and make-mirror": usageErrors(
+  "usage errors of lock, elect and make-mirror": usageErrors(
     "lock",
     "elect",
     "elect a b c",

@@ -4,7 +4,7 @@ import { AUTH } from "./logins.ts";
 import { MEMBERS } from "./members.ts";
 import { SPELLINGS } from "./spellings.ts";
 
-paritySuite("the tour of every verb gives four equal transcripts", {
+paritySuite("every command gives the same output with both tools on both servers", {
   ...SPELLINGS,
   ...AUTH,
   ...EVERY_VERB,

@@ -16,7 +16,7 @@ import { envelopeOf } from "./parcel.ts";
 type Command = (environment: Environment, directive: Directive) => string | undefined | void;
 
 /** The commands of etcd-io/raft's interaction scripts (rafttest/interaction_env_handler.go), except "forget-leader". */
-export const commands: ReadonlyMap<string, Command> = new Map<string, Command>([
+const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
   ["add-nodes", addNodes],
   ["campaign", (environment, directive) => memberOf(environment, argumentsOf(directive)).core.campaign()],
   ["compact", compact],
@@ -38,6 +38,16 @@ export const commands: ReadonlyMap<string, Command> = new Map<string, Command>([
   ["tick-heartbeat", (environment, directive) => tick(environment, directive, HEARTBEAT_TICKS)],
   ["transfer-leadership", transferLeadership],
 ]);
+
+/** Runs one command and returns its output. */
+export function runCommand(environment: Environment, directive: Directive): string {
+  const command = COMMANDS.get(directive.command);
+  invariant(command !== undefined, `the command "${directive.command}" is known`);
+  const error = command(environment, directive);
+  const text = environment.output.take();
+  // Errors are printed at every log level.
+  return text + (error ?? "") || "ok";
+}
 
 /** compact <id> <index>: discards entries up to the index and prints the remaining log. */
 function compact(environment: Environment, directive: Directive): void {

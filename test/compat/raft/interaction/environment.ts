@@ -1,6 +1,4 @@
 import { invariant } from "../../../../base/invariant.ts";
-import type { Directive } from "../../../support/raft/data-driven.ts";
-import { commands } from "./commands.ts";
 import type { ElectionTimeouts } from "./election-timeouts.ts";
 import type { Member } from "./member.ts";
 import { Output } from "./output.ts";
@@ -15,16 +13,6 @@ export class Environment {
 
   constructor(timeouts: ElectionTimeouts) {
     this.timeouts = timeouts;
-  }
-
-  /** Runs one command and returns its output. */
-  handle(directive: Directive): string {
-    const command = commands.get(directive.command);
-    invariant(command !== undefined, `the command "${directive.command}" is known`);
-    const error = command(this, directive);
-    const text = this.output.take();
-    // Errors are printed at every log level.
-    return text + (error ?? "") || "ok";
   }
 
   member(id: bigint): Member {

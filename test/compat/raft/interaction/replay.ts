@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { parseScript, runScript } from "../../../support/raft/data-driven.ts";
 import { ELECTION_TICKS } from "./add-nodes.ts";
+import { runCommand } from "./commands.ts";
 import { ElectionTimeouts } from "./election-timeouts.ts";
 import { Environment } from "./environment.ts";
 
@@ -15,7 +16,7 @@ export function replay(file: string): void {
   const timeouts = plannedTimeouts(file);
   timeouts.restart();
   const environment = new Environment(timeouts);
-  runScript(file, (directive) => environment.handle(directive), { view: withoutLogLines });
+  runScript(file, (directive) => runCommand(environment, directive), { view: withoutLogLines });
 }
 
 /** Finds the draw that each set-randomized-election-timeout command replaces. See {@link ElectionTimeouts}. */
@@ -27,7 +28,7 @@ function plannedTimeouts(file: string): ElectionTimeouts {
     timeouts.restart();
     const environment = new Environment(timeouts);
     const isPlanned = directives.slice(0, last + 1).every((directive) => {
-      environment.handle(directive);
+      runCommand(environment, directive);
       return timeouts.isUpToDate;
     });
     if (isPlanned) return timeouts;

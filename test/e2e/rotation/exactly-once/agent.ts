@@ -55,14 +55,14 @@ export class Agent implements AsyncDisposable {
   }
 
   async start(): Promise<void> {
-    const logFile = path.join(this.#options.folder, `life-${this.#incarnations.length}.log`);
+    const logFile = path.join(this.#options.folder, `incarnation-${this.#incarnations.length}.log`);
     const incarnation = await startProcess(process.execPath, this.#command("run"), { logFile });
     this.#incarnations.push(incarnation);
     this.#isRunning = true;
     void incarnation.exited.then((exit) => {
       if (!this.#isRunning || incarnation !== this.#incarnations.at(-1)) return;
       this.#isRunning = false;
-      this.crashes.push(`the agent of ${logFile} ended by itself with ${JSON.stringify(exit)}`);
+      this.crashes.push(`the agent of ${logFile} exited unexpectedly with ${JSON.stringify(exit)}`);
     });
   }
 

@@ -45,7 +45,7 @@ const isMore = () => begun < Number(values.rounds) && process.uptime() < Number(
 
 for (let brokers = 0; isMore(); brokers += 1)
   await runOnOneBroker(version === "1" || (version === undefined && brokers % 2 === 1) ? 1 : 2);
-console.log(`${state.rounds} rounds in ${state.seconds} s. ${state.failed.length} broke a promise.`);
+console.log(`${state.rounds} rounds in ${state.seconds} s. ${state.failed.length} failed.`);
 console.table(state.totals);
 for (const { seed, mode, violations } of state.failed) console.log(`seed ${seed}, ${mode}: ${violations[0]}`);
 if (state.failed.length > 0) process.exitCode = 1;
