@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { createRequire, isBuiltin } from "node:module";
 import path from "node:path";
 import { type BuildOptions, build, type OutputChunk, type Plugin } from "rolldown";
@@ -34,8 +35,11 @@ export async function bundleCommand(
 ): Promise<Bundle> {
   const lazy = new Map<string, string>();
   if (command === "logctl") lazy.set("compiled-code", path.join(root, "ctl", "compiled-code.js"));
-  for (const worker of WORKERS[SOURCES[command]] ?? [])
-    lazy.set(worker, path.join(source, SOURCES[command], `${worker}.ts`));
+  for (const worker of WORKERS[SOURCES[command]] ?? []) {
+    const file = path.join(source, SOURCES[command], `${worker}.ts`);
+    // An older checkout (`--source`) may predate the worker.
+    if (source === root || existsSync(file)) lazy.set(worker, file);
+  }
   const pageSources: string[] = [];
   const plugins = [replaceModules(version), inlinePage(source, pageSources), lazyLibraries(lazy)];
   const options = bundleOptions(source, SOURCES[command]);
