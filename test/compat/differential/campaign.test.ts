@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { initialProgress, type Progress, runRounds } from "./campaign.ts";
+import { initialProgress, type Progress, runRounds, shrink } from "./campaign.ts";
 import { generate, ROUND_OPERATIONS } from "./generate.ts";
 import type { Operation } from "./operations.ts";
-import { shrink } from "./shrink.ts";
 import { emptyTally, operationsIn } from "./tally.ts";
 
 test("generate() is deterministic for a seed and round, and varies with both", () => {

@@ -1,5 +1,32 @@
 import { seededRandom } from "../../../base/random.ts";
 
+/** A whole line, or a fragment of one that a rotation split. `from` and `to` are offsets in the log's stream. */
+export interface Piece {
+  readonly from: number;
+  readonly to: number;
+  /** Index of the content that contains it. */
+  readonly content: number;
+}
+
+/** The writer's final record of exactly which bytes went to which file. */
+export interface WriterManifest {
+  readonly logs: readonly LogManifest[];
+}
+
+export interface LogManifest {
+  readonly name: string;
+  /** The successive contents at the log's path. Together they cover the log's whole stream. */
+  readonly contents: readonly WrittenContent[];
+}
+
+/** Bytes [from, to) of the log's stream, written to one file after its creation or a truncation. */
+export interface WrittenContent {
+  readonly ino: string;
+  readonly birthtimeNs: string;
+  readonly from: number;
+  readonly to: number;
+}
+
 /** One line in this many is long. */
 const LONG_EVERY = 97;
 const LONG_BYTES = 9_000;
@@ -43,4 +70,29 @@ export function streamOf(
     at += line.length;
   }
   return { text: lines.join("").slice(0, bytes), starts };
+}
+
+/** All possible records: the stream split at line starts (which must be ascending) and at content boundaries. */
+export function piecesOf(
+  contents: readonly WrittenContent[],
+  lineStarts: readonly number[],
+): readonly Piece[] {
+  return contents.flatMap(({ from, to }, content) => {
+    if (from === to) return [];
+    const inside = lineStarts.slice(firstAbove(lineStarts, from), firstAbove(lineStarts, to - 1));
+    const edges = [from, ...inside, to];
+    return edges.slice(0, -1).map((edge, index) => ({ from: edge, to: edges[index + 1] ?? to, content }));
+  });
+}
+
+/** Index of the first number above `bound`. */
+function firstAbove(sorted: readonly number[], bound: number): number {
+  let low = 0;
+  let high = sorted.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((sorted[middle] ?? 0) > bound) high = middle;
+    else low = middle + 1;
+  }
+  return low;
 }

@@ -1,8 +1,7 @@
 import type { LoggedLoss } from "./agent-lives.ts";
-import type { LogManifest, WrittenContent } from "./journal.ts";
-import { numberIn, streamOf } from "./line-stream.ts";
+import type { LogManifest, WrittenContent } from "./line-stream.ts";
+import { numberIn, type Piece, piecesOf, streamOf } from "./line-stream.ts";
 import type { Mode } from "./modes.ts";
-import { type Piece, piecesOf } from "./pieces.ts";
 
 /** A consumed record of this log. Records are processed in partition order. */
 export interface Arrival {

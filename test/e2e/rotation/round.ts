@@ -7,7 +7,7 @@ import type { KafkaServer } from "../../support/kafka/broker.ts";
 import { eventually } from "../../support/process.ts";
 import { RestartableAgent } from "./agent-lives.ts";
 import { copiesOf, sizesIn } from "./copies.ts";
-import type { WriterManifest } from "./journal.ts";
+import type { WriterManifest } from "./line-stream.ts";
 import { type Evidence, LogAccount, type LogStats } from "./log-account.ts";
 import { prepareLogrotate } from "./logrotate.ts";
 import { MODES, type Mode, type ModeName } from "./modes.ts";

@@ -2,7 +2,7 @@ import { closeSync, fstatSync, openSync, renameSync, writeFileSync, writeSync } 
 import path from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import type { LogManifest, WriterManifest, WrittenContent } from "./journal.ts";
+import type { LogManifest, WriterManifest, WrittenContent } from "./line-stream.ts";
 import { lineOf } from "./line-stream.ts";
 
 /**

@@ -1,8 +1,7 @@
 import { invariant } from "../../../../base/invariant.ts";
 import type { ElectionTimeouts } from "./election-timeouts.ts";
-import type { Member } from "./member.ts";
+import type { Envelope, Member } from "./member.ts";
 import { Output } from "./output.ts";
-import type { Envelope } from "./parcel.ts";
 
 /** The cluster that a script drives: members with IDs from 1, and the messages in flight. */
 export class Environment {

@@ -3,10 +3,9 @@ import type { StoreClient } from "../../../../store/client/client.ts";
 import { builtPackage } from "../../../support/built-package.ts";
 import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { openClient, startLogstore } from "../../../support/harness.ts";
-import { startKafka } from "../../../support/kafka/broker.ts";
+import { type KafkaServer, startKafka } from "../../../support/kafka/broker.ts";
 import { freePort, PROGRAMS_VARIABLE } from "../../../support/process.ts";
 import { JavaConsumer } from "./java-consumer.ts";
-import { SharedBroker } from "./shared-broker.ts";
 
 const HOST = "127.0.0.1";
 
@@ -78,4 +77,37 @@ function brokerSettings(
     // Abort timed-out transactions quickly, before their round ends.
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "250",
   };
+}
+
+/** A broker that any round may kill, whatever the other rounds are doing. */
+export class SharedBroker {
+  kills = 0;
+  readonly #kafka: KafkaServer;
+  /** Serializes topic creation with kills. */
+  #turn: Promise<void> = Promise.resolve();
+  #outage: Promise<void> | undefined;
+
+  constructor(kafka: KafkaServer) {
+    this.#kafka = kafka;
+  }
+
+  createTopic(name: string): Promise<void> {
+    return this.#enqueue(() => this.#kafka.createTopic(name, { partitions: 2 }));
+  }
+
+  /** Sends SIGKILL, unless the broker is already down. Resolves when it is back up. */
+  killAndRestart(): Promise<void> {
+    this.#outage ??= this.#enqueue(async () => {
+      await this.#kafka.kill();
+      this.kills += 1;
+      await this.#kafka.restart();
+      this.#outage = undefined;
+    });
+    return this.#outage;
+  }
+
+  #enqueue(work: () => Promise<void>): Promise<void> {
+    this.#turn = this.#turn.then(work);
+    return this.#turn;
+  }
 }

@@ -1,10 +1,11 @@
-import { appendFileSync, mkdirSync } from "node:fs";
+import assert from "node:assert/strict";
+import { appendFileSync, mkdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
+import { eventually } from "../../../support/process.ts";
 import { Agent, type AgentOptions } from "./agent.ts";
 import type { AgentFault, Cut } from "./plan.ts";
-import { whileStopped } from "./stopped.ts";
 
 /** How long a fault waits for the agent to ship. After that it is injected anyway. */
 const FAULT_WAIT_MS = 120_000;
@@ -158,4 +159,17 @@ async function until(agent: Agent, isSo: () => boolean | Promise<boolean>): Prom
     await sleep(POLL_MS);
   }
   return true;
+}
+
+/** Runs `work` while a process is paused by SIGSTOP. */
+export async function whileStopped<T>(pid: number, work: () => Promise<T>): Promise<T> {
+  process.kill(pid, "SIGSTOP");
+  try {
+    await eventually(() => assert.match(readFileSync(`/proc/${pid}/stat`, "latin1"), /\) T /), {
+      intervalMs: 2,
+    });
+    return await work();
+  } finally {
+    process.kill(pid, "SIGCONT");
+  }
 }

@@ -1,6 +1,5 @@
-import type { LogManifest } from "../journal.ts";
-import { streamOf } from "../line-stream.ts";
-import { piecesOf } from "../pieces.ts";
+import type { LogManifest } from "../line-stream.ts";
+import { piecesOf, streamOf } from "../line-stream.ts";
 
 const EXAMPLES_MAX = 3;
 const CHARACTERS_SHOWN = 24;

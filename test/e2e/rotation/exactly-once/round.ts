@@ -5,17 +5,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { uniqueTopic } from "../../../support/kafka/broker.ts";
 import { eventually, temporaryFolder } from "../../../support/process.ts";
-import type { WriterManifest } from "../journal.ts";
+import type { WriterManifest } from "../line-stream.ts";
 import { prepareLogrotate } from "../logrotate.ts";
 import { MODES, type Mode } from "../modes.ts";
 import { startWriter, type Writer } from "../running-writer.ts";
 import type { Agent } from "./agent.ts";
 import type { Fixture } from "./fixture.ts";
-import { Harness } from "./harness.ts";
+import { Harness, whileStopped } from "./harness.ts";
 import type { CommittedRecord } from "./java-consumer.ts";
 import { LogCount, recordsOf } from "./log-count.ts";
 import type { Plan } from "./plan.ts";
-import { whileStopped } from "./stopped.ts";
 
 /** Give up when nothing has arrived for this long. A zombie waits 45 s before it takes over. */
 const STALL_MS_MAX = 90_000;
