@@ -19,9 +19,8 @@ import { CheckpointStore } from "../logagent/state/checkpoints/checkpoint-store.
 import { nullDisk } from "../logagent/state/checkpoints/null-disk.ts";
 
 /**
- * Measures reading and framing alone, with a null sink: `node bench/read-frame.ts [lines] [line bytes] [files]
- * [fields]`. Prints lines per second and per CPU second. The files have just been written, so they are in the page
- * cache.
+ * Measures reading and framing alone, from the page cache into a null sink, in lines per second and per CPU second.
+ *   node bench/read-frame.ts [LINES] [LINE BYTES] [FILES] [FIELDS]
  */
 const lines = Number(process.argv[2] ?? 3_000_000);
 const lineBytes = Number(process.argv[3] ?? 150);
