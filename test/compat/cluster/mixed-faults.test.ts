@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../base/random.ts";
-import { AgentWorkload } from "./agent-witness.ts";
+import { AgentWorkload } from "./agent-workload.ts";
 import { ClusterFixture } from "./cluster-fixture.ts";
 import type { FaultName } from "./faults.ts";
 import { runRound } from "./round.ts";
-import { Workload } from "./witnesses.ts";
+import { Workload } from "./workload.ts";
 
 /** One round for each kind of fault. `rounds.ts` runs hundreds. */
 const ROUNDS: readonly FaultName[] = [

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Random } from "../../../base/random.ts";
-import type { AgentWorkload } from "./agent-witness.ts";
+import type { AgentWorkload } from "./agent-workload.ts";
 import type { ClusterFixture } from "./cluster-fixture.ts";
 import { DEPOSING, FAULTS, type Fault, type FaultName } from "./faults.ts";
-import type { Workload } from "./witnesses.ts";
+import type { Workload } from "./workload.ts";
 
 const RECOVERY_TIMEOUT_MS = 15_000;
 const CALM_MS = { least: 150, most: 600 };

@@ -1,11 +1,11 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { seededRandom } from "../../../base/random.ts";
-import { AgentWorkload } from "./agent-witness.ts";
+import { AgentWorkload } from "./agent-workload.ts";
 import { ClusterFixture } from "./cluster-fixture.ts";
 import { FAULTS, type FaultName } from "./faults.ts";
 import { runRound } from "./round.ts";
-import { Workload } from "./witnesses.ts";
+import { Workload } from "./workload.ts";
 
 /**
  * Repeats one fault (by default, SIGKILL of the leader) against three processes under load:

@@ -11,7 +11,7 @@ import { eventually } from "../../support/process.ts";
 import { Calls } from "./calls.ts";
 import type { CallResult, Fault } from "./connection.ts";
 import { Difference } from "./difference.ts";
-import { hasEmptyRange, hasSortTargetWithoutOrder, mayCrashEtcd } from "./etcd-faults.ts";
+import { hasEmptyRange, hasSortTargetWithoutOrder, mayCrashEtcd } from "./etcd-bugs.ts";
 import { encodeRequest, type Method } from "./methods.ts";
 import { type Caller, type Operation, resolve } from "./operations.ts";
 import { LASTING_TTL_SECONDS } from "./requests.ts";

@@ -9,7 +9,7 @@ import { CHECKS } from "../../../logagent/diagnostics/checks/finding.ts";
 import { startLogstore } from "../../support/harness.ts";
 import { sharedKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
 import { eventually, runBin } from "../../support/process.ts";
-import { DoctorFixture, RUN } from "./practice.ts";
+import { DoctorFixture, RUN } from "./doctor-fixture.ts";
 
 test("logagent doctor detects a missing list and topic, changes nothing, and passes once they exist", async () => {
   await using store = await startLogstore();

@@ -65,7 +65,7 @@ export function replicasFor(turn: number): number[] {
 }
 
 async function withClockSkew(file: string, start: () => Promise<HarnessAgent>): Promise<HarnessAgent> {
-  const preload = new URL("./moved-clock.ts", import.meta.url);
+  const preload = new URL("./clock-skew.ts", import.meta.url);
   preload.searchParams.set("file", file);
   const usual = process.env.NODE_OPTIONS ?? "";
   process.env.NODE_OPTIONS = `${usual} --import=${preload}`;

@@ -1,7 +1,7 @@
 import { closeSync, fstatSync, openSync, readdirSync, readSync } from "node:fs";
 import path from "node:path";
-import type { DurableFile, LoggedCopy } from "./agent-lives.ts";
-import type { WrittenContent } from "./line-stream.ts";
+import type { DurableFile, LoggedCopy } from "./restartable-agent.ts";
+import type { WrittenContent } from "./written-log.ts";
 
 /** The gzip trailer ends with ISIZE, the uncompressed size (RFC 1952). */
 const GZIP_SIZE_BYTES = 4;

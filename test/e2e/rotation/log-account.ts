@@ -1,7 +1,7 @@
-import type { LoggedLoss } from "./agent-lives.ts";
-import type { LogManifest, WrittenContent } from "./line-stream.ts";
-import { numberIn, type Piece, piecesOf, streamOf } from "./line-stream.ts";
 import type { Mode } from "./modes.ts";
+import type { LoggedLoss } from "./restartable-agent.ts";
+import type { LogManifest, WrittenContent } from "./written-log.ts";
+import { numberIn, type Piece, piecesOf, streamOf } from "./written-log.ts";
 
 /** A consumed record of this log. Records are processed in partition order. */
 export interface Arrival {

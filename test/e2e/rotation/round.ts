@@ -5,15 +5,15 @@ import type { KafkaMessage } from "kafkajs";
 import type { Random } from "../../../base/random.ts";
 import type { KafkaServer } from "../../support/kafka/broker.ts";
 import { eventually } from "../../support/process.ts";
-import { RestartableAgent } from "./agent-lives.ts";
 import { copiesOf, sizesIn } from "./copies.ts";
-import type { WriterManifest } from "./line-stream.ts";
 import { type Evidence, LogAccount, type LogStats } from "./log-account.ts";
 import { prepareLogrotate } from "./logrotate.ts";
 import { MODES, type Mode, type ModeName } from "./modes.ts";
+import { RestartableAgent } from "./restartable-agent.ts";
 import type { RotationFixture } from "./rotation-fixture.ts";
 import { startWriter } from "./running-writer.ts";
 import { TopicReader } from "./topic-reader.ts";
+import type { WriterManifest } from "./written-log.ts";
 
 /**
  * Duration of the fault phase. The rest of a round, which should take at most 15 s, is for catching up. Rotations and

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { type RunningProcess, startProcess, temporaryFolder } from "../../support/process.ts";
-import type { WriterManifest } from "./line-stream.ts";
+import type { WriterManifest } from "./written-log.ts";
 
 /** Share of the bytes that goes to the smaller log. */
 const SMALL_LOG_SHARE = 0.01;

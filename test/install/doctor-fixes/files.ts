@@ -3,7 +3,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSy
 import path from "node:path";
 import { suite, test } from "node:test";
 import { escapeGlob } from "../../../base/patterns/glob.ts";
-import { DoctorFixture } from "../../e2e/doctor/practice.ts";
+import { DoctorFixture } from "../../e2e/doctor/doctor-fixture.ts";
 import { startLogstore } from "../../support/harness.ts";
 import { mustRun } from "../../support/namespace.ts";
 

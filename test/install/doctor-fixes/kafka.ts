@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { DoctorFixture, RUN } from "../../e2e/doctor/practice.ts";
+import { DoctorFixture, RUN } from "../../e2e/doctor/doctor-fixture.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { ensureKafka } from "../../support/deps/programs.js";
 import { startLogstore } from "../../support/harness.ts";

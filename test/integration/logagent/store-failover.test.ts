@@ -4,7 +4,7 @@ import { localAddresses } from "../../../scripts/demo/cluster/local-addresses.ts
 import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
 import type { LocalMember } from "../../../scripts/demo/cluster/local-member.ts";
 import { StoreClient } from "../../../store/client/client.ts";
-import { AgentWorkload } from "../../compat/cluster/agent-witness.ts";
+import { AgentWorkload } from "../../compat/cluster/agent-workload.ts";
 import { AGENT_IP } from "../../support/harness.ts";
 import { eventually, runBin, temporaryFolder } from "../../support/process.ts";
 

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { command } from "../../../logagent/diagnostics/checks/format.ts";
-import { DoctorFixture } from "../../e2e/doctor/practice.ts";
+import { DoctorFixture } from "../../e2e/doctor/doctor-fixture.ts";
 import { startLogstore } from "../../support/harness.ts";
 import { inNamespace, mustRun } from "../../support/namespace.ts";
 

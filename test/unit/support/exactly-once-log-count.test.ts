@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogCount, recordsOf } from "../../e2e/rotation/exactly-once/log-count.ts";
-import { lineOf } from "../../e2e/rotation/line-stream.ts";
+import { lineOf } from "../../e2e/rotation/written-log.ts";
 
 const NONE = { missing: 0, twice: 0, outOfOrder: 0, foreign: 0 };
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { copiesOf } from "../../e2e/rotation/copies.ts";
-import { lineOf } from "../../e2e/rotation/line-stream.ts";
 import { LogAccount } from "../../e2e/rotation/log-account.ts";
 import { MODES } from "../../e2e/rotation/modes.ts";
+import { lineOf } from "../../e2e/rotation/written-log.ts";
 
 const LOG = "audit";
 const FILE = { ino: "1", birthtimeNs: "1" };

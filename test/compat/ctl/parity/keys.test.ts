@@ -1,4 +1,4 @@
-import { paritySuite } from "./four-transcripts.ts";
+import { paritySuite } from "./parity-suite.ts";
 import { inFormats, inHex, type Parts, type Step, usageErrors } from "./steps.ts";
 
 const txn = (stdin: string, flags = ""): Step => ({ line: `txn ${flags}`, stdin });

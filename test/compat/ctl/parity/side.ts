@@ -5,7 +5,7 @@ import { StoreClient } from "../../../../store/client/client.ts";
 import { memberId } from "../../../../store/membership/member-id.ts";
 import { type RunningStore, STORES } from "../../../support/etcd/stores.ts";
 import { eventually, temporaryFolder } from "../../../support/process.ts";
-import { normalize, protobufText } from "./same-text.ts";
+import { normalize, protobufText } from "./normalize.ts";
 import type { FullStep } from "./steps.ts";
 import { type Output, TOOLS } from "./tools.ts";
 

@@ -1,5 +1,5 @@
-import type { LogManifest } from "../line-stream.ts";
-import { piecesOf, streamOf } from "../line-stream.ts";
+import type { LogManifest } from "../written-log.ts";
+import { piecesOf, streamOf } from "../written-log.ts";
 
 const EXAMPLES_MAX = 3;
 const CHARACTERS_SHOWN = 24;

@@ -1,4 +1,4 @@
-// Rare responses, from a fake service. test/compat/etcd/discovery-url.test.ts uses a real one.
+// Rare responses, from a fake service. test/compat/etcd/discovery/v2.test.ts uses a real one.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";

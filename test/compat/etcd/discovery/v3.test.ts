@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { readTlsFiles } from "../../../base/net/tls-files.ts";
-import { StoreClient } from "../../../store/client/client.ts";
-import { Certificates } from "../../support/certificates.ts";
-import { type EtcdServer, startEtcd } from "../../support/etcd/etcd.ts";
-import { recordedLog } from "../../support/fakes/recorded-log.ts";
-import { eventually, temporaryFolder } from "../../support/process.ts";
-import { idsOf, NOT_REACHED, oneCluster, planOf, WAITING } from "./discovery-fixture.ts";
-import { initialClusterFlag, launch, launchAll, newSlot, READY } from "./seats.ts";
+import { readTlsFiles } from "../../../../base/net/tls-files.ts";
+import { StoreClient } from "../../../../store/client/client.ts";
+import { Certificates } from "../../../support/certificates.ts";
+import { type EtcdServer, startEtcd } from "../../../support/etcd/etcd.ts";
+import { recordedLog } from "../../../support/fakes/recorded-log.ts";
+import { eventually, temporaryFolder } from "../../../support/process.ts";
+import { initialClusterFlag, launch, launchAll, newSlot, READY } from "../member-slots.ts";
+import { idsOf, NOT_REACHED, oneCluster, planOf, WAITING } from "./fixture.ts";
 
 const { signal } = new AbortController();
 let service: EtcdServer;

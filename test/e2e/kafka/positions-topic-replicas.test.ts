@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errorCode } from "../../base/errors.ts";
-import { sharedKafka, withAdmin } from "../support/kafka/broker.ts";
-import { startKafkaCluster } from "../support/kafka/cluster.ts";
-import { startOldestKafka } from "../support/kafka/oldest-broker.ts";
-import { eventually } from "../support/process.ts";
-import { intercept } from "./kafka/transaction-contract.ts";
-import { soon, TransactionFixture } from "./kafka/transaction-fixture.ts";
+import { errorCode } from "../../../base/errors.ts";
+import { sharedKafka, withAdmin } from "../../support/kafka/broker.ts";
+import { startKafkaCluster } from "../../support/kafka/cluster.ts";
+import { startOldestKafka } from "../../support/kafka/oldest-broker.ts";
+import { eventually } from "../../support/process.ts";
+import { intercept } from "./transaction-contract.ts";
+import { soon, TransactionFixture } from "./transaction-fixture.ts";
 
 function replicasOf(brokers: readonly string[], topic: string): Promise<number | undefined> {
   return eventually(() =>

@@ -1,11 +1,11 @@
 // v2 discovery (`--discovery=URL`). etcd 3.4 is both the service and the reference for the registrations.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { StoreClient } from "../../../store/client/client.ts";
-import { type OldEtcd, startOldEtcd } from "../../support/etcd/old-etcd.ts";
-import { eventually } from "../../support/process.ts";
-import { idsOf, oneCluster, planOf, WAITING } from "./discovery-fixture.ts";
-import { launch, launchAll, newSlot, READY } from "./seats.ts";
+import { StoreClient } from "../../../../store/client/client.ts";
+import { type OldEtcd, startOldEtcd } from "../../../support/etcd/old-etcd.ts";
+import { eventually } from "../../../support/process.ts";
+import { launch, launchAll, newSlot, READY } from "../member-slots.ts";
+import { idsOf, oneCluster, planOf, WAITING } from "./fixture.ts";
 
 const { signal } = new AbortController();
 let service: OldEtcd;

@@ -1,11 +1,11 @@
 // DNS SRV discovery. Only the test's name server is queried, and its records hold addresses, so no host is resolved.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { StoreClient } from "../../../store/client/client.ts";
-import { startDnsServer } from "../../support/fakes/dns-server.ts";
-import { eventually } from "../../support/process.ts";
-import { idsOf, NOT_REACHED, oneCluster, planOf } from "./discovery-fixture.ts";
-import { initialClusterFlag, launch, launchAll, type MemberSlot, newSlot, READY } from "./seats.ts";
+import { StoreClient } from "../../../../store/client/client.ts";
+import { startDnsServer } from "../../../support/fakes/dns-server.ts";
+import { eventually } from "../../../support/process.ts";
+import { initialClusterFlag, launch, launchAll, type MemberSlot, newSlot, READY } from "../member-slots.ts";
+import { idsOf, NOT_REACHED, oneCluster, planOf } from "./fixture.ts";
 
 const NAME = "_etcd-server-blue._tcp.example.test";
 const FLAGS = ["--discovery-srv=example.test", "--discovery-srv-name=blue", "--initial-cluster-token=blue"];

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { pino } from "pino";
-import { systemClock } from "../../../base/async/clock.ts";
-import { systemRandom } from "../../../base/random.ts";
-import { loadStoreConfig } from "../../../conf/store/load.ts";
-import { StoreClient } from "../../../store/client/client.ts";
-import type { BootstrapPlan } from "../../../store/membership/bootstrap.ts";
-import { memberPlan } from "../../../store/server/bootstrap/bootstrap-config.ts";
-import { fetchMembers } from "../../../store/server/peers/peer-calls.ts";
-import { eventually } from "../../support/process.ts";
-import type { MemberSlot } from "./seats.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
+import { systemRandom } from "../../../../base/random.ts";
+import { loadStoreConfig } from "../../../../conf/store/load.ts";
+import { StoreClient } from "../../../../store/client/client.ts";
+import type { BootstrapPlan } from "../../../../store/membership/bootstrap.ts";
+import { memberPlan } from "../../../../store/server/bootstrap/bootstrap-config.ts";
+import { fetchMembers } from "../../../../store/server/peers/peer-calls.ts";
+import { eventually } from "../../../support/process.ts";
+import type { MemberSlot } from "../member-slots.ts";
 
 export const WAITING = "waiting for the other members to register";
 export const NOT_REACHED = "discovery service not reached, trying again";
