@@ -60,6 +60,6 @@ test("dial() verifies a Unix socket's certificate against the file name, as a cl
 test("a watch that the proxy rejects before it has reached a member still gets a response header", async () => {
   await using proxy = await startProxy("grpc-proxy", [`--endpoints=127.0.0.1:${await freePort()}`]);
   using peer = new Peer(proxy.endpoint);
-  const [refusal] = (await peer.watch("/a", { startRevision: -1 })).answers;
+  const [refusal] = (await peer.watch("/a", { startRevision: -1 })).responses;
   assert.deepEqual([refusal?.canceled, refusal?.header?.revision], [true, 0]);
 });
