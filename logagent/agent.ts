@@ -36,8 +36,7 @@ import { LeftFiles } from "./inputs/file/shared/left-files.ts";
 import { OpenFiles } from "./inputs/file/shared/open-files.ts";
 import { RuleWorkers } from "./inputs/file/shared/rule-workers.ts";
 import { ScanQueue } from "./inputs/file/shared/scan-queue.ts";
-import { startTask } from "./inputs/open-inputs.ts";
-import { LazySyslog } from "./inputs/syslog/lazy-syslog.ts";
+import { openInputs } from "./inputs/kinds.ts";
 import type { BatchedSink } from "./outputs/batching/batched-sink.ts";
 import { clientIdOf } from "./outputs/kafka/producer-settings.ts";
 import { openSink } from "./outputs/open-sink.ts";
@@ -331,10 +330,8 @@ export function openSupervisor(
     logger,
   };
   const scheduler = new Scheduler(deps);
-  const folder = dataPath(config.dataDir, "syslogBuffers");
-  const syslog = new LazySyslog({ ...deps, ...config.syslog, folder, descriptors, disk, random });
   const supervisor: Supervisor = new Supervisor({
-    startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, sender, config, syslog }, scheduler),
+    ...openInputs({ ...deps, config, scheduler, descriptors }),
     onConfig: (entries) => {
       parts.own.setEntries(entries);
       parts.exactlyOnce.setEntries(entries, () => supervisor.settled());
@@ -342,7 +339,6 @@ export function openSupervisor(
     },
     onClose: () => leftFiles.close(),
     onClosed: () => leftFiles.sayAbandoned(),
-    detachedWork: syslog,
     drainMs: config.shutdown.drainMs,
     clock,
     log: logger,

@@ -3,11 +3,10 @@
 import { deserialize, serialize } from "node:v8";
 import { parentPort } from "node:worker_threads";
 import { systemClock as clock } from "../base/async/clock.ts";
-import { isOfKind } from "../conf/collect/entry.ts";
 import type { JobResult } from "./inputs/file/shared/rule-workers.ts";
 import { TimeBudget } from "./inputs/file/shared/time-budget.ts";
+import { parserFor } from "./inputs/parsers.ts";
 import { type MessageJob, MessageRules } from "./inputs/shared/message-rules.ts";
-import { type SyslogMessage, SyslogParser } from "./inputs/syslog/syslog-parser.ts";
 import { type LineJob, LinePipeline } from "./pipeline/rules/line-pipeline.ts";
 import { garbageCollector } from "./runtime/memory/heap.ts";
 
@@ -31,10 +30,5 @@ function run(job: LineJob | MessageJob): unknown {
   const { entry } = job;
   if (job.kind === "lines") return new LinePipeline(entry, budget).run(job.input);
   const { origin, message, readAt } = job;
-  return isOfKind(entry, "syslog")
-    ? new MessageRules(entry, origin, { parser: new SyslogParser(entry) }).apply(
-        message as SyslogMessage,
-        readAt,
-      )
-    : new MessageRules(entry, origin).apply(message, readAt);
+  return new MessageRules(entry, origin, { parser: parserFor(entry) }).apply(message, readAt);
 }

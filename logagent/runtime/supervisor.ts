@@ -15,7 +15,7 @@ export interface SupervisorDeps {
   readonly onClose: () => void;
   /** Called at shutdown, after all tasks have stopped. */
   readonly onClosed: () => void;
-  readonly detachedWork?: DetachedWork;
+  readonly detachedWork?: readonly DetachedWork[];
   /** How long a replaced or removed task may wait for acks. Unacknowledged data is resent later. */
   readonly drainMs: number;
   readonly clock: Clock;
@@ -52,6 +52,7 @@ interface Slot {
  */
 export class Supervisor {
   readonly #deps: SupervisorDeps;
+  readonly #detached: readonly DetachedWork[];
   readonly #slots = new Map<string, Slot>();
   /** Aborts all drains. */
   readonly #abortDrains = new AbortController();
@@ -61,6 +62,7 @@ export class Supervisor {
 
   constructor(deps: SupervisorDeps) {
     this.#deps = deps;
+    this.#detached = deps.detachedWork ?? [];
   }
 
   /** Running and stopping tasks, in start order. */
@@ -70,12 +72,12 @@ export class Supervisor {
 
   /** Includes detached work. */
   get statuses(): readonly TaskStatus[] {
-    return [...this.tasks.map((task) => task.status), ...(this.#deps.detachedWork?.statuses ?? [])];
+    return [...this.tasks.map((task) => task.status), ...this.#detached.flatMap((work) => work.statuses)];
   }
 
   /** Counters of everything that is no longer in {@link Supervisor.statuses}. */
   get endedCounts(): TaskCounts {
-    return addCounts(this.#endedCounts, this.#deps.detachedWork?.endedCounts ?? NO_COUNTS);
+    return this.#detached.reduce((sum, work) => addCounts(sum, work.endedCounts), this.#endedCounts);
   }
 
   /** The total since the agent started. */
@@ -91,7 +93,7 @@ export class Supervisor {
     const desired = [...this.#slots.values()].flatMap((slot) => slot.desired ?? []);
     const diff = diffEntries(desired, entries);
     this.#deps.onConfig(entries);
-    this.#deps.detachedWork?.setEntries(entries, sender);
+    for (const work of this.#detached) work.setEntries(entries, sender);
     for (const entry of diff.stop) this.#setDesired(entry.path, undefined);
     for (const { to } of diff.replace) this.#setDesired(to.path, to);
     for (const entry of diff.start) this.#setDesired(entry.path, entry);
@@ -107,7 +109,7 @@ export class Supervisor {
 
   /** Call when the running machine was cloned, so that detached work stops using the original's IDs. */
   renewIds(): void {
-    this.#deps.detachedWork?.renewIds();
+    for (const work of this.#detached) work.renewIds();
   }
 
   /** Resolves when no task is stopping. */
@@ -125,7 +127,7 @@ export class Supervisor {
     const abortDrains = () => this.#abortDrains.abort(options.signal.reason);
     if (options.signal.aborted) abortDrains();
     options.signal.addEventListener("abort", abortDrains, { once: true });
-    const detachedClosed = this.#deps.detachedWork?.close(options);
+    const detachedClosed = Promise.all(this.#detached.map((work) => work.close(options)));
     this.stopAll();
     await this.settled();
     await detachedClosed;

@@ -82,6 +82,22 @@ export interface TaskStatus {
   readonly bytesTruncated: number;
   /** Records dropped by the entry's rules. */
   readonly linesDropped: number;
+  readonly inputStats?: InputStats;
+}
+
+/** Stats that only some kinds of input have. */
+export interface InputStats {
+  /** An estimate of the backlog, for an input that counts it in entries. */
+  readonly entriesBehind?: number;
+  /** Losses that have no byte range and are not in the loss journal, newest first. */
+  readonly losses?: readonly { readonly reason: string; readonly noticedAtMs: number }[];
+  readonly metrics?: readonly (Metric & { readonly value: number })[];
+}
+
+export interface Metric {
+  readonly name: string;
+  readonly help: string;
+  readonly kind: "counter" | "gauge";
 }
 
 /** The task counters that are also summed for the whole agent. */

@@ -1,8 +1,4 @@
 import { printable } from "../../../base/text/printable.ts";
-import type { JournalAccount } from "../../inputs/journal/commands/audit.ts";
-import { lossText } from "../../inputs/journal/losses.ts";
-import type { PortAccount } from "../../inputs/syslog/commands/audit.ts";
-import { lostBytes } from "../../state/losses/loss.ts";
 import type { Audit, AuditRow } from "./audit.ts";
 
 const COLUMNS = [
@@ -19,32 +15,9 @@ const COLUMNS = [
   "TRUNCATED",
   "REFUSED",
 ] as const;
-/** Per port. The JSON output lists all. */
-const PORT_LOSSES_SHOWN_MAX = 20;
 
 export function auditText(audit: Audit): string {
-  return filesText(audit) + audit.journals.map(journalText).join("") + audit.ports.map(portText).join("");
-}
-
-/** One line for the port, and one for each recent loss. */
-function portText({ entry, held, lost, lossesUnknown, losses }: PortAccount): string {
-  const where = losses.length > 0 ? ' (in the row "long gone")' : "";
-  const lines = losses.slice(0, PORT_LOSSES_SHOWN_MAX).map((loss) => {
-    const extent = loss.to === "unknown" ? "unknown extent" : `${lostBytes(loss)} bytes`;
-    return `  ${new Date(loss.noticedAtMs).toISOString()}  ${extent}: ${loss.reason}\n`;
-  });
-  if (losses.length > lines.length)
-    lines.push(`  and ${losses.length - lines.length} more: -o json has all\n`);
-  return `${printable(entry)}: ${held} bytes wait in its buffer, ${lost} bytes lost, ${lossesUnknown} losses of unknown extent${where}\n${lines.join("")}`;
-}
-
-/** One line for the entry, and one for each loss, newest first. */
-function journalText({ entry, ackedTo, losses }: JournalAccount): string {
-  const acked = ackedTo === undefined ? "nothing is acknowledged yet" : `acknowledged to ${ackedTo}`;
-  const records = losses.records.map(
-    (loss) => `  ${new Date(loss.noticedAtMs).toISOString()}  ${lossText(loss)}\n`,
-  );
-  return `${printable(entry)}: ${acked}, ${losses.entries} entries lost, ${losses.unknown} losses of unknown extent\n${records.join("")}`;
+  return filesText(audit) + audit.sections.map(({ text }) => text).join("");
 }
 
 /** The table: one row per file content, one for the removed checkpoints, and the totals. */

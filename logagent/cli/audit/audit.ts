@@ -1,5 +1,4 @@
-import type { JournalAccount } from "../../inputs/journal/commands/audit.ts";
-import { type PortAccount, portAccounts } from "../../inputs/syslog/commands/audit.ts";
+import type { AuditSection } from "../../inputs/input.ts";
 import {
   addAccount,
   type FileAccount,
@@ -43,10 +42,8 @@ export interface Audit {
   readonly totals: RemovedTotals & { readonly held: number };
   /** Loss records that are newer than the checkpoints, or whose agent crashed before it checkpointed them. */
   readonly unaccounted: { readonly records: number; readonly bytes: number; readonly unknown: number };
-  /** The systemd journal entries. They have no byte counts, so they are not in the totals. */
-  readonly journals: readonly JournalAccount[];
-  /** The syslog ports. Their buffered bytes are not in the totals, and their losses are part of `removed`. */
-  readonly ports: readonly PortAccount[];
+  /** The accounts that inputs keep themselves. They are not in the totals, but their loss records are part of `removed`. */
+  readonly sections: readonly AuditSection[];
   /** The inconsistencies found, as messages. */
   readonly problems: readonly string[];
 }
@@ -79,14 +76,12 @@ export function audit(written: StoredAccounts, { locations, hasAgent }: MachineS
     ...sumProblems("all files", totals),
     ...lossProblems(written, totals),
   ];
-  const { journals = [] } = written;
   return {
     rows,
     removed,
     totals,
     unaccounted: unaccounted(written),
-    journals,
-    ports: portAccounts(written.buffers ?? [], written.losses),
+    sections: (written.inputs ?? []).map((input) => input.report(written.losses)),
     problems,
   };
 }

@@ -1,8 +1,8 @@
 import { readFile, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
-import { type JournalAccount, readCursors } from "../../inputs/journal/commands/audit.ts";
-import { type BufferAccount, readBuffers } from "../../inputs/syslog/commands/audit.ts";
+import type { InputAccounts } from "../../inputs/input.ts";
+import { allCommands } from "../../inputs/kinds.ts";
 import { newRemovedTotals } from "../../state/checkpoints/account.ts";
 import { type CheckpointContent, decodeCheckpoints } from "../../state/checkpoints/checkpoint-codec.ts";
 import { CURRENT_FILE, PREVIOUS_FILE, readError } from "../../state/checkpoints/checkpoint-file.ts";
@@ -17,8 +17,7 @@ export interface StoredAccounts {
   readonly writtenAtMs: number;
   /** By loss number. The oldest may have been rotated out. */
   readonly losses: ReadonlyMap<number, JournaledLoss>;
-  readonly journals?: readonly JournalAccount[];
-  readonly buffers?: readonly BufferAccount[];
+  readonly inputs?: readonly InputAccounts[];
   /** One message for each corrupt file. */
   readonly damaged: readonly string[];
 }
@@ -29,19 +28,21 @@ export interface StoredAccounts {
  * an unreadable file, and the format's version error for a newer agent's file.
  */
 export async function readAccounts(folder: string): Promise<StoredAccounts> {
+  const kinds = await allCommands();
   const damaged: string[] = [];
   const ofFiles = await readCheckpoints(folder, damaged);
   const newest = ofFiles ?? (await noCheckpointsYet(folder));
-  const journals = await readCursors(folder, damaged);
-  const buffers = await readBuffers(dirname(folder), damaged);
-  if (ofFiles === undefined && journals.length + buffers.length === 0) throw noAccounts(folder);
+  const context = { dataDir: dirname(folder), checkpointFolder: folder, damaged };
+  const inputs: InputAccounts[] = [];
+  for (const kind of kinds.values()) if (kind.audit !== undefined) inputs.push(await kind.audit(context));
+  if (ofFiles === undefined && inputs.every(({ isEmpty }) => isEmpty)) throw noAccounts(folder);
   const losses = new Map<number, JournaledLoss>();
   // Read the current file first, because it may be rotated in between.
   const current = await readIfThere(join(folder, LOSSES_FILE));
   const previous = await readIfThere(join(folder, LOSSES_PREVIOUS_FILE));
   const journal = decodeJournal({ previous, current }, newest.checkpoints.losses);
   for (const one of journal.losses) losses.set(one.number, one);
-  return { ...newest, losses, journals, buffers, damaged: [...damaged, ...journal.damaged] };
+  return { ...newest, losses, inputs, damaged: [...damaged, ...journal.damaged] };
 }
 
 /** Returns undefined if there are none. */

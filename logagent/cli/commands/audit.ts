@@ -99,6 +99,7 @@ function json({ checkpoints, writtenAtMs, losses }: StoredAccounts, result: Audi
     at: new Date(noticedAtMs).toISOString(),
   }));
   const { rows, removed, totals, unaccounted, problems } = result;
+  const sections = result.sections.filter(({ accounts }) => accounts.length > 0);
   const value = {
     asOf: new Date(writtenAtMs).toISOString(),
     isClosed: checkpoints.isClosed,
@@ -107,8 +108,7 @@ function json({ checkpoints, writtenAtMs, losses }: StoredAccounts, result: Audi
     totals,
     losses: records,
     unaccounted,
-    ...(result.journals.length > 0 && { journals: result.journals }),
-    ...(result.ports.length > 0 && { ports: result.ports }),
+    ...Object.fromEntries(sections.map(({ field, accounts }) => [field, accounts])),
     addsUp: problems.length === 0,
     problems,
   };

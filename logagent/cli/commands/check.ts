@@ -3,8 +3,9 @@ import { buffer } from "node:stream/consumers";
 import { Command } from "commander";
 import { CodedError, errorMessage, fileProblem } from "../../../base/errors.ts";
 import { readNamedTlsFiles, type TlsFileProblem } from "../../../base/net/tls-files.ts";
+import { counted } from "../../../base/text/format.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
-import { isOfKind } from "../../../conf/collect/entry.ts";
+import { isFileEntry, kindOf } from "../../../conf/collect/entry.ts";
 import { type MergedConfig, parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
 import { isAboutFiles } from "../../../conf/collect/raw-entry.ts";
 import { mergeLists } from "../../../conf/fleet/merge-lists.ts";
@@ -41,7 +42,7 @@ async function check(options: CheckOptions): Promise<void> {
   for (const text of [
     ...list.warnings,
     ...literalNames(list, config),
-    ...portsWithoutCertificate(list, config),
+    ...(await inputWarnings(list, config)),
   ])
     printNote(`${options.collect}: warning: ${text}`);
   printLines([`${options.collect}: valid, ${summary(list, config)}`]);
@@ -94,18 +95,14 @@ function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig):
   return warnings;
 }
 
-/** The agent accepts such a list, but the port stays closed. */
-function portsWithoutCertificate(
-  { entries }: MergedConfig,
-  { syslog: { tls } }: AgentConfig,
-): readonly string[] {
-  if (tls.cert !== undefined && tls.key !== undefined) return [];
-  return entries
-    .filter((entry) => isOfKind(entry, "syslog") && entry.syslog.listen.startsWith("tls:"))
-    .map(
-      ({ path }) =>
-        `${shownValue(path)} stays closed: set syslog.tls.cert and syslog.tls.key in the agent's file`,
-    );
+async function inputWarnings({ entries }: MergedConfig, config: AgentConfig): Promise<readonly string[]> {
+  const warnings: string[] = [];
+  for (const entry of entries.filter((one) => !isFileEntry(one))) {
+    // Loaded late, because the table brings in the whole file input.
+    const { commandsOf } = await import("../../inputs/kinds.ts");
+    warnings.push(...((await commandsOf(kindOf(entry))).check?.(entry, config) ?? []));
+  }
+  return warnings;
 }
 
 async function readInput(path: string): Promise<Buffer> {
@@ -120,7 +117,6 @@ async function readInput(path: string): Promise<Buffer> {
 
 function summary({ entries, merged: { off } }: MergedConfig, config: AgentConfig): string {
   const topics = new Set(entries.map((entry) => entry.topic));
-  const plural = (count: number, one: string, many: string) => `${count} ${count === 1 ? one : many}`;
-  const rest = off.length === 0 ? "" : `; ${plural(off.length, "more is", "more are")} off`;
-  return `${plural(entries.length, "entry", "entries")}, ${plural(topics.size, "topic", "topics")} of sink ${config.sink.type}${rest}`;
+  const rest = off.length === 0 ? "" : `; ${counted(off.length, "more is", "more are")} off`;
+  return `${counted(entries.length, "entry", "entries")}, ${counted(topics.size, "topic")} of sink ${config.sink.type}${rest}`;
 }

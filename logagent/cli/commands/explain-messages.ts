@@ -1,13 +1,11 @@
-/** The part of `logagent explain` for journal and syslog entries. */
+/** The part of `logagent explain` for entries that ship messages. */
 
-import type { MessageEntry } from "../../../conf/collect/entry.ts";
-import { isFileEntry, isOfKind } from "../../../conf/collect/entry.ts";
-import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
-import { JOURNAL_DIRECTORY_DEFAULT } from "../../../conf/collect/inputs/journal.ts";
+import { isFileEntry, kindOf, type MessageEntry } from "../../../conf/collect/entry.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
 import { interpolate } from "../../../conf/collect/variables.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
+import { commandsOf } from "../../inputs/kinds.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 import { offText, originNotes } from "./explain-origins.ts";
 
@@ -18,12 +16,13 @@ export function isAboutMessages(typed: string): boolean {
 }
 
 /** Describes the matching entries, including disabled ones. */
-export function messageBlocks(typed: string, agent: AgentOnDisk): readonly string[] {
+export async function messageBlocks(typed: string, agent: AgentOnDisk): Promise<readonly string[]> {
   const isSelected = (path: string) =>
     path === typed || (!isDerivedPath(typed) && path.startsWith(`${typed}:`));
   const all = messageEntries(agent);
+  const selected = all.filter(({ path }) => isSelected(path));
   const blocks = [
-    ...all.filter(({ path }) => isSelected(path)).flatMap((entry) => entryBlocks(entry, agent)),
+    ...(await entryBlocks(selected, agent)),
     ...agent.merged.off.flatMap((off) => {
       const path = interpolate(off.path ?? "", agent.variables);
       return isSelected(path) ? offText(path, off) : [];
@@ -34,35 +33,26 @@ export function messageBlocks(typed: string, agent: AgentOnDisk): readonly strin
   return [`${typed} is not shipped: the agent has no such entry.${others}`];
 }
 
-/** Describes the entries that read the journal to which this file or folder belongs. */
-export function journalBlocks(path: string, agent: AgentOnDisk): readonly string[] {
-  const isRead = (entry: MessageEntry) =>
-    isOfKind(entry, "journal") &&
-    `${path}/`.startsWith((entry.journal.directory ?? JOURNAL_DIRECTORY_DEFAULT).replace(/\/*$/, "/"));
-  return messageEntries(agent)
-    .filter(isRead)
-    .flatMap((entry) => entryBlocks(entry, agent));
+/** Describes the message entries that read this file or folder. */
+export async function readerBlocks(path: string, agent: AgentOnDisk): Promise<readonly string[]> {
+  const readers: MessageEntry[] = [];
+  for (const entry of messageEntries(agent))
+    if ((await commandsOf(kindOf(entry))).reads?.(entry, path)) readers.push(entry);
+  return entryBlocks(readers, agent);
 }
 
 function messageEntries({ entries }: AgentOnDisk): readonly MessageEntry[] {
   return entries.filter((entry) => !isFileEntry(entry));
 }
 
-function entryBlocks(entry: MessageEntry, agent: AgentOnDisk): readonly string[] {
-  const what = isOfKind(entry, "syslog")
-    ? `the messages that arrive at ${entry.syslog.listen}`
-    : journalText(entry);
-  return [`The entry ${entry.path} ships to topic ${entry.topic}: ${what}.`, ...originNotes(entry, agent)];
-}
-
-function journalText({ journal: { directory, units, identifiers, priority } }: JournalEntry): string {
-  const filters = [
-    ...(units === undefined ? [] : [`unit ${units.join(" or ")}`]),
-    ...(identifiers === undefined ? [] : [`identifier ${identifiers.join(" or ")}`]),
-    ...(priority === undefined ? [] : [`priority ${priority} or a more severe one`]),
-  ];
-  const journal = directory === undefined ? "this machine's journal" : `the journal in ${directory}`;
-  return filters.length === 0
-    ? `all messages of ${journal}`
-    : `the messages of ${journal} that have ${filters.join(", and ")}`;
+async function entryBlocks(entries: readonly MessageEntry[], agent: AgentOnDisk): Promise<readonly string[]> {
+  const blocks: string[] = [];
+  for (const entry of entries) {
+    const what = (await commandsOf(kindOf(entry))).explain?.(entry) ?? "its messages";
+    blocks.push(
+      `The entry ${entry.path} ships to topic ${entry.topic}: ${what}.`,
+      ...originNotes(entry, agent),
+    );
+  }
+  return blocks;
 }

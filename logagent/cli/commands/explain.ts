@@ -14,7 +14,7 @@ import { foldersOf } from "../../state/checkpoints/pruner.ts";
 import { loadConfig, withConfig } from "./config-option.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 import { readAgent } from "./dry-run.ts";
-import { isAboutMessages, journalBlocks, messageBlocks } from "./explain-messages.ts";
+import { isAboutMessages, messageBlocks, readerBlocks } from "./explain-messages.ts";
 import { originNotes, whyOff } from "./explain-origins.ts";
 import { laneLines, rowsOf } from "./explain-text.ts";
 import { printLines } from "./terminal.ts";
@@ -38,12 +38,12 @@ async function explain(typed: string, flags: { readonly config: string }): Promi
     const why = `no agent has applied a collect config in ${config.dataDir} yet. Start the agent, and put its list`;
     throw new CodedError("ENOCONFIG", `Cannot explain ${path}: ${why}`);
   }
-  const blocks = isAboutMessages(typed) ? messageBlocks(typed, agent) : await fileBlocks(path, agent);
+  const blocks = isAboutMessages(typed) ? await messageBlocks(typed, agent) : await fileBlocks(path, agent);
   printLines(blocks.flatMap((block, index) => (index === 0 ? block : [""].concat(block))));
 }
 
 async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly Paragraph[]> {
-  const blocks: Paragraph[] = [...journalBlocks(path, agent)];
+  const blocks: Paragraph[] = [...(await readerBlocks(path, agent))];
   for (const entry of entriesNear(path, agent)) {
     const inspection = await inspect(entry, agent.deps);
     const rows = rowsOf(inspection, agent.deps);

@@ -1,18 +1,13 @@
 /** Checks each entry's input, and determines what the list needs from Kafka and from the machine. */
 
 import { counted } from "../../../base/text/format.ts";
-import type { Entry } from "../../../conf/collect/entry.ts";
-import { isOfKind } from "../../../conf/collect/entry.ts";
+import { type Entry, kindOf } from "../../../conf/collect/entry.ts";
 import { variablesIn } from "../../../conf/collect/variables.ts";
-import { type Finding, failed, skipped, warning } from "../../diagnostics/checks/finding.ts";
-import { checkFiles } from "../../inputs/file/commands/doctor-checks.ts";
-import { collectFileFacts, type FileProbe } from "../../inputs/file/commands/doctor-facts.ts";
+import { failed, skipped, warning } from "../../diagnostics/checks/finding.ts";
 import { compileAllowList } from "../../inputs/file/disk/allow-list.ts";
 import { MountTable } from "../../inputs/file/disk/mount-table.ts";
-import { checkJournal } from "../../inputs/journal/commands/doctor-checks.ts";
-import { collectJournalFacts } from "../../inputs/journal/commands/doctor-facts.ts";
-import { checkSyslog } from "../../inputs/syslog/commands/doctor-checks.ts";
-import { buffersGrowth, collectSyslogFacts } from "../../inputs/syslog/commands/doctor-facts.ts";
+import type { Diagnosis } from "../../inputs/input.ts";
+import type { AllCommands } from "../../inputs/kinds.ts";
 import { WrittenFiles } from "../../runtime/own-files/written-files.ts";
 import type { TopicNeeds } from "./checks/topics.ts";
 import { type CheckContext, deadline, WITHOUT_PERMISSIONS } from "./examination.ts";
@@ -26,15 +21,10 @@ export interface Sources {
   readonly buffersBytes: number;
 }
 
-interface EntryResult {
-  readonly findings: readonly Finding[];
-  readonly topics?: readonly string[];
-  readonly folders?: readonly string[];
-}
-
 /** Returns undefined if there is no list. */
 export async function examineSources(
   entries: readonly Entry[] | undefined,
+  inputs: AllCommands,
   ctx: CheckContext,
 ): Promise<Sources | undefined> {
   const { config, target, timeoutMs, report } = ctx;
@@ -47,11 +37,14 @@ export async function examineSources(
     mounts: new MountTable({ allowsNetwork: config.networkMounts }),
     own: WrittenFiles.open(config, { isAgent: false }),
   };
-  const probe = { ...deadline(timeoutMs), limits, seen: new Set<string>() };
-  const results: EntryResult[] = [];
+  const probe = { ...deadline(timeoutMs), config, target, limits, seen: new Set<string>() };
+  const results: Diagnosis[] = [];
   try {
-    for (const entry of target.hasPermissions ? entries : [])
-      results.push(await examineEntry(entry, probe, ctx));
+    for (const entry of target.hasPermissions ? entries : []) {
+      probe.signal.throwIfAborted();
+      const diagnosis = await inputs.get(kindOf(entry))?.diagnose?.(entry, probe);
+      results.push(diagnosis ?? { findings: [skipped(`${entry.path}, whose input has no checks`)] });
+    }
   } catch (error) {
     if (!probe.signal.aborted) throw error;
   }
@@ -68,33 +61,17 @@ export async function examineSources(
     entries.length === 0 ? [empty] : [...results.flatMap(({ findings }) => findings), ...rest],
   );
   const folders = new Set(results.flatMap((one) => one.folders ?? []));
+  const growthOf = (entry: Entry) => inputs.get(kindOf(entry))?.diskGrowth?.(entry, config.dataDir) ?? 0;
   return {
     ...topicsOf(entries, results),
     needs: left === 0 ? { files: probe.seen.size, folders: folders.size } : undefined,
-    buffersBytes: buffersGrowth(entries, config.dataDir),
+    buffersBytes: entries.reduce((sum, entry) => sum + growthOf(entry), 0),
   };
-}
-
-async function examineEntry(
-  entry: Entry,
-  probe: FileProbe,
-  { target, config }: CheckContext,
-): Promise<EntryResult> {
-  probe.signal.throwIfAborted();
-  if (isOfKind(entry, "journal"))
-    return { findings: checkJournal(await collectJournalFacts(entry, probe), target) };
-  if (isOfKind(entry, "syslog")) {
-    const { cert, key } = config.syslog.tls;
-    const hasCertificate = cert !== undefined && key !== undefined;
-    return { findings: checkSyslog(await collectSyslogFacts(entry, probe), { target, hasCertificate }) };
-  }
-  const facts = await collectFileFacts(entry, probe);
-  return { findings: checkFiles(facts, target), topics: facts.topics, folders: facts.folders };
 }
 
 function topicsOf(
   entries: readonly Entry[],
-  results: readonly EntryResult[],
+  results: readonly Diagnosis[],
 ): Pick<Sources, "topics" | "unknownTopics"> {
   const topics = new Map<string, TopicNeeds>();
   const unknown = new Set<string>();

@@ -6,6 +6,7 @@ import { hostPortText } from "../../../base/net/address.ts";
 import { OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent/config.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { CHECKS, type Finding, failed, ok, orOk, skipped } from "../../diagnostics/checks/finding.ts";
+import type { AllCommands } from "../../inputs/kinds.ts";
 import { transactionOptionsOf } from "../../outputs/transactions/names.ts";
 import { openFilesLimit } from "../../runtime/open-files-limit.ts";
 import { checkBrokers } from "./checks/brokers.ts";
@@ -32,7 +33,11 @@ import { endpointCertificates } from "./facts/store.ts";
 import { collectTransactionFacts } from "./facts/transactions.ts";
 
 /** Reports every check except "agent". Leaves connections open, because the process exits afterwards. */
-export async function examine(examination: Examination, report: Reporter): Promise<void> {
+export async function examine(
+  examination: Examination,
+  inputs: AllCommands,
+  report: Reporter,
+): Promise<void> {
   const { target, timeoutMs, isSynchronized } = examination;
   const { facts, config, ...files } = await readConfig(target, deadline(timeoutMs));
   const isUnknown =
@@ -49,7 +54,7 @@ export async function examine(examination: Examination, report: Reporter): Promi
   const ctx = { ...examination, ...files, config, report };
   const [{ entries, identity, reached }, cluster] = await Promise.all([examineStore(ctx), examineSink(ctx)]);
   const certificates = examineCertificates(ctx, { reached, cluster });
-  const sources = await examineSources(entries, ctx);
+  const sources = await examineSources(entries, inputs, ctx);
   examineLimits(sources, ctx);
   const transactor = entries?.some(isExactlyOnce) ? identity : undefined;
   report("topics", await examineTopics(sources, cluster, { ...ctx, transactor }));

@@ -62,7 +62,9 @@ export async function runExaminer(
 
 /** The examiner's entry point. Reads its input from stdin, and writes one line of JSON per check. */
 export async function examinerMain(): Promise<void> {
+  // Load all code first, because the agent's user may not be able to read it.
   const { examine } = await import("./examine.ts");
+  const inputs = await (await import("../../inputs/kinds.ts")).allCommands();
   const examination = (await json(process.stdin)) as Examination;
   // A pending getaddrinfo can't be canceled and would block a normal exit. The timer covers a killed parent.
   const end = () => process.kill(process.pid, "SIGKILL");
@@ -74,7 +76,7 @@ export async function examinerMain(): Promise<void> {
       process.setgid?.(gid);
       process.setuid?.(uid);
     }
-    await examine(examination, (check, findings) =>
+    await examine(examination, inputs, (check, findings) =>
       process.stdout.write(`${JSON.stringify({ check, findings })}\n`),
     );
   } catch (error) {

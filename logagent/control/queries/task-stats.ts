@@ -6,7 +6,6 @@ import {
   type TaskProgress,
   type TasksResponse,
 } from "../../../conf/fleet/tasks-query.ts";
-import { isJournalStatus } from "../../inputs/journal/journal-status.ts";
 import type { Sink } from "../../outputs/output.ts";
 import type { InputTask, TaskStatus } from "../../runtime/task.ts";
 import { problemsOf } from "../status/build-status.ts";
@@ -62,13 +61,14 @@ function bytesOf(part: object): number {
 
 function statsOf(status: TaskStatus): Omit<TaskProgress, "problems" | "files"> {
   const { path, topic, state, bytesBehind, linesAcked, linesDropped, linesRejected } = status;
+  const entriesBehind = status.inputStats?.entriesBehind;
   return {
     path,
     topic,
     state,
     isHeldByRate: status.isHeldByRate === true,
     bytesBehind,
-    ...(isJournalStatus(status) && { entriesBehind: Math.round(status.journal.entriesBehind) }),
+    ...(entriesBehind !== undefined && { entriesBehind: Math.round(entriesBehind) }),
     oldestUnackedAgeMs: Math.round(status.oldestUnackedAgeMs),
     linesAcked,
     linesDropped,

@@ -16,7 +16,6 @@ import {
 import { definitionOf, type FlagCode, type Problem } from "../../../conf/diagnostics/problems.ts";
 import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
-import { isJournalStatus } from "../../inputs/journal/journal-status.ts";
 import type { TopicStatus } from "../../outputs/output.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
 import type { TaskStatus } from "../../runtime/task.ts";
@@ -112,16 +111,14 @@ function shownConflict({ path, groups }: Conflict): { path: string; groups: [str
   return { path: truncated(path), groups: [...groups] };
 }
 
-/** Journal losses have no byte range. They are reported as of unknown extent, which every logctl version can show. */
+/** Losses without a byte range are reported as of unknown extent, which every logctl version can show. */
 function newestLosses(view: AgentView, tasks: readonly TaskStatus[]): StatusLoss[] {
-  const ofJournals = tasks
-    .filter(isJournalStatus)
-    .flatMap(({ path, journal }) =>
-      journal.losses.map((loss) => statusLoss({ ...loss, path, from: 0, to: "unknown" })),
-    );
+  const ofInputs = tasks.flatMap(({ path, inputStats }) =>
+    (inputStats?.losses ?? []).map((loss) => statusLoss({ ...loss, path, from: 0, to: "unknown" })),
+  );
   const losses = view.newestLosses().map(statusLoss);
-  if (ofJournals.length === 0) return losses.slice(0, STATUS_LOSSES_MAX);
-  return [...losses, ...ofJournals].sort((a, b) => b.at.localeCompare(a.at)).slice(0, STATUS_LOSSES_MAX);
+  if (ofInputs.length === 0) return losses.slice(0, STATUS_LOSSES_MAX);
+  return [...losses, ...ofInputs].sort((a, b) => b.at.localeCompare(a.at)).slice(0, STATUS_LOSSES_MAX);
 }
 
 function statusLoss({
@@ -135,8 +132,8 @@ function statusLoss({
 }
 
 function totalsOf(tasks: readonly TaskStatus[]): AgentStatus["totals"] {
-  const sum = (valueOf: (task: TaskStatus) => number) =>
-    tasks.reduce((total, task) => total + valueOf(task), 0);
+  const sum = (countOf: (task: TaskStatus) => number) =>
+    tasks.reduce((total, task) => total + countOf(task), 0);
   return {
     tasks: tasks.length,
     files: sum((task) => task.files),

@@ -1,11 +1,7 @@
-import { isJournalStatus, type JournalStatus } from "../../inputs/journal/journal-status.ts";
-import type { TaskStatus } from "../../runtime/task.ts";
+import type { Metric, TaskStatus } from "../../runtime/task.ts";
 
-interface TaskMetric<Status = TaskStatus> {
-  readonly name: string;
-  readonly help: string;
-  readonly kind: "counter" | "gauge";
-  readonly of: (task: Status) => number;
+interface TaskMetric extends Metric {
+  readonly of: (task: TaskStatus) => number;
 }
 
 /** One series per task, never per file: there may be millions of files over time. */
@@ -103,44 +99,29 @@ const TASK_METRICS: readonly TaskMetric[] = [
   },
 ];
 
-/** Only journal tasks have these. */
-const JOURNAL_METRICS: readonly TaskMetric<JournalStatus>[] = [
-  {
-    name: "logagent_journal_entries_behind",
-    help: "Entries of the journal that are not read yet, whether the filters take them or not",
-    kind: "gauge",
-    of: (task) => task.journal.entriesBehind,
-  },
-  {
-    name: "logagent_journal_entries_lost_total",
-    help: "Entries of the journal that were gone before they were read, whether the filters take them or not",
-    kind: "counter",
-    of: (task) => task.journal.entriesLost,
-  },
-];
-
 /**
  * The per-task metrics in the Prometheus text format (0.0.4). Formatted by hand, because prom-client takes seconds per
  * scrape for the labels of thousands of tasks.
  */
 export function taskMetricsText(tasks: readonly TaskStatus[]): string {
-  const ofJournals = tasks.filter(isJournalStatus);
-  const text = metricsText(TASK_METRICS, tasks);
-  return ofJournals.length === 0 ? text : `${text}\n${metricsText(JOURNAL_METRICS, ofJournals)}`;
-}
-
-function metricsText<Status extends TaskStatus>(
-  metrics: readonly TaskMetric<Status>[],
-  tasks: readonly Status[],
-): string {
   const labels = tasks.map(
     (task) => `{entry="${escapeLabel(task.path)}",topic="${escapeLabel(task.topic)}"}`,
   );
-  const parts = metrics.map(({ name, help, kind, of }) => {
-    const series = tasks.map((task, index) => `${name}${labels[index]} ${of(task)}\n`);
-    return `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n${series.join("")}`;
+  const parts = TASK_METRICS.map((metric) => {
+    const series = tasks.map((task, index) => `${metric.name}${labels[index]} ${metric.of(task)}\n`);
+    return header(metric) + series.join("");
   });
-  return parts.join("\n");
+  const ofInputs = new Map<string, string>();
+  for (const [index, task] of tasks.entries())
+    for (const metric of task.inputStats?.metrics ?? []) {
+      const { name, value } = metric;
+      ofInputs.set(name, `${ofInputs.get(name) ?? header(metric)}${name}${labels[index]} ${value}\n`);
+    }
+  return [...parts, ...ofInputs.values()].join("\n");
+}
+
+function header({ name, help, kind }: Metric): string {
+  return `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`;
 }
 
 /** Escapes a label value. */

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { promisify } from "node:util";
 import type { Abortable } from "../../../base/async/abort.ts";
 import { unlessSystemError } from "../../../base/errors.ts";
@@ -18,6 +18,10 @@ export async function outputOf(
 ): Promise<string> {
   const options = { env: { PATH: SYSTEM_PATH, LC_ALL: "C" }, signal, killSignal: "SIGKILL" } as const;
   return (await promisify(execFile)(program, args, options)).stdout;
+}
+
+export function textOf(path: string): string | undefined {
+  return unlessSystemError(() => readFileSync(path, "utf8"));
 }
 
 export function installedPrograms(): readonly string[] {

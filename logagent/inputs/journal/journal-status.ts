@@ -1,4 +1,4 @@
-import type { InputTask, TaskStatus } from "../../runtime/task.ts";
+import type { InputStats, InputTask, TaskStatus } from "../../runtime/task.ts";
 import type { JournalLoss } from "./losses.ts";
 
 /** These count all journal entries, including those that the filters exclude. */
@@ -10,9 +10,27 @@ export interface JournalStats {
   readonly losses: readonly JournalLoss[];
 }
 
+/** `/tasks` shows the field `journal`. */
 export type JournalStatus = TaskStatus & { readonly journal: JournalStats };
 export type JournalTask = InputTask & { readonly status: JournalStatus };
 
-export function isJournalStatus(status: TaskStatus): status is JournalStatus {
-  return "journal" in status;
+export function inputStatsOf({ entriesBehind, entriesLost, losses }: JournalStats): InputStats {
+  return {
+    entriesBehind,
+    losses,
+    metrics: [
+      {
+        name: "logagent_journal_entries_behind",
+        help: "Entries of the journal that are not read yet, whether the filters take them or not",
+        kind: "gauge",
+        value: entriesBehind,
+      },
+      {
+        name: "logagent_journal_entries_lost_total",
+        help: "Entries of the journal that were gone before they were read, whether the filters take them or not",
+        kind: "counter",
+        value: entriesLost,
+      },
+    ],
+  };
 }

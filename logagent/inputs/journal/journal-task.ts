@@ -16,7 +16,7 @@ import type { JournalFile } from "./file-header.ts";
 import { JournalProcessor, type PositionedProgress, type ProcessorDeps } from "./journal-processor.ts";
 import { JournalReader } from "./journal-reader.ts";
 import { type JournalScan, JournalScanner } from "./journal-scanner.ts";
-import type { JournalStatus, JournalTask } from "./journal-status.ts";
+import { inputStatsOf, type JournalStatus, type JournalTask } from "./journal-status.ts";
 import { type JournalLoss, lossText, NO_LOSSES } from "./losses.ts";
 import { backlogOf, initialPosition } from "./position.ts";
 
@@ -80,9 +80,11 @@ class RunningJournalTask implements JournalTask {
     const losses = (progress?.losses.records ?? [])
       .slice(0, STATUS_LOSSES_MAX)
       .map((loss) => ({ ...loss, reason: lossText(loss) }));
+    const journal = { entriesBehind: backlog.entries, entriesLost: this.#entriesLost, losses };
     return {
       ...this.#shipper.status({ isStarting: this.#isStarting, unreadBytes: backlog.bytes }),
-      journal: { entriesBehind: backlog.entries, entriesLost: this.#entriesLost, losses },
+      journal,
+      inputStats: inputStatsOf(journal),
     };
   }
 

@@ -26,7 +26,7 @@ export interface ShipperOptions<Mark, Input extends Message<Mark>> {
   readonly source: string;
   /** All messages up to this mark are acknowledged, permanently rejected or dropped. Marks may be skipped. */
   readonly onAcked: (mark: Mark) => void;
-  /** For inputs whose timestamp and attributes are part of the text. */
+  /** For inputs whose timestamp and attributes are part of the text. Add it to inputs/parsers.ts too. */
   readonly parser?: MessageParser<Input>;
 }
 

@@ -23,6 +23,12 @@ export function bufferFolder(buffers: string, { syslog }: SyslogEntry): string {
   return join(buffers, `${protocol}-${host}-${port}`);
 }
 
+/** The inverse of {@link bufferFolder}. Undefined for any other name. */
+export function listenOfFolder(name: string): string | undefined {
+  const [, protocol, host, port] = NAME.exec(name) ?? [];
+  return host && `${protocol}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+}
+
 /** The entry as written in a config, without derived fields. */
 export function storedEntry(entry: SyslogEntry): unknown {
   return Object.fromEntries(Object.entries(entry).filter(([name]) => name in syslogEntrySchema.shape));
@@ -32,9 +38,7 @@ export function storedEntry(entry: SyslogEntry): unknown {
 export async function findLeftoverBuffers({ disk, folder }: BufferLocation): Promise<LeftoverBuffer[]> {
   const buffers: LeftoverBuffer[] = [];
   for (const name of await namesIn(disk, folder)) {
-    const [, protocol, host = "", port] = NAME.exec(name) ?? [];
-    const listen = `${protocol}://${host.includes(":") ? `[${host}]` : host}:${port}`;
-    const placeholder = asEntry({ syslog: { listen }, topic: "unknown" });
+    const placeholder = asEntry({ syslog: { listen: listenOfFolder(name) }, topic: "unknown" });
     const location = { disk, folder: join(folder, name) };
     if (placeholder !== undefined && (await mayHaveFiles(location)))
       buffers.push(await readLeftoverBuffer(location, placeholder));

@@ -1,13 +1,27 @@
 import { existsSync } from "node:fs";
 import { errorMessage } from "../../../base/errors.ts";
+import { nodeDisk as disk } from "../../../base/fs/node-disk.ts";
+import { systemRandom as random } from "../../../base/random.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { isOfKind } from "../../../conf/collect/entry.ts";
 import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
+import { startLazyTask } from "../../runtime/lazy-task.ts";
 import type { DetachedWork } from "../../runtime/supervisor.ts";
 import type { Sender, StartTask, TaskStatus } from "../../runtime/task.ts";
 import { NO_COUNTS, type TaskCounts } from "../../runtime/task.ts";
+import { dataPath } from "../../state/data-files.ts";
+import type { Input, InputDeps } from "../input.ts";
 import type { DesiredState, SyslogSources } from "./syslog-sources.ts";
 import type { SyslogDeps } from "./types.ts";
+
+export function openSyslogInput(deps: InputDeps): Input<SyslogEntry> {
+  const folder = dataPath(deps.config.dataDir, "syslogBuffers");
+  const syslog = new LazySyslog({ ...deps, ...deps.config.syslog, folder, disk, random });
+  return {
+    start: (entry, sender) => startLazyTask(entry, { ...deps, ...sender }, () => syslog.load()),
+    detachedWork: syslog,
+  };
+}
 
 /** Tracks the desired state of the syslog inputs. Loads their code only if an entry needs it or a buffer is on disk. */
 export class LazySyslog implements DetachedWork {

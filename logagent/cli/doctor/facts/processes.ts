@@ -1,8 +1,10 @@
 /** Reads process information from proc(5). */
-import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
+
+import { readdirSync, readlinkSync, statSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { type AgentProcess, CAPABILITY_BITS } from "../../../diagnostics/checks/target.ts";
 import { accountOf, CAPABILITIES } from "../../../diagnostics/facts/accounts.ts";
+import { textOf } from "../../../diagnostics/facts/system.ts";
 import { softLimitIn } from "../../../runtime/open-files-limit.ts";
 import type { InotifyFacts, InotifyLimit } from "../checks/limits.ts";
 
@@ -81,10 +83,6 @@ export function assignments(words: readonly string[]): Record<string, string> {
     return at <= 0 ? [] : [[word.slice(0, at), word.slice(at + 1)]];
   });
   return Object.fromEntries(pairs);
-}
-
-export function textOf(path: string): string | undefined {
-  return unlessSystemError(() => readFileSync(path, "utf8"));
 }
 
 /** A user namespace has its own limit in addition to the global one. The lower one applies. */

@@ -11,6 +11,7 @@ import { variablesIn } from "../../../../conf/collect/variables.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { obstacleAt } from "../../../diagnostics/facts/obstacles.ts";
 import { textsOfFile } from "../../../pipeline/rules/path-variables.ts";
+import type { DoctorContext } from "../../input.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import { fileAt } from "../disk/file-at.ts";
 import { findFiles } from "../disk/find-files.ts";
@@ -20,11 +21,7 @@ import { type OpenLimits, openLogFile } from "../disk/open-file.ts";
 import { fileKeyOf } from "../lanes/sighting.ts";
 import type { Denial, FileFacts } from "./doctor-checks.ts";
 
-export interface FileProbe extends Abortable {
-  readonly limits: OpenLimits;
-  /** Collects the keys of readable files. Shared across entries, because a file is shipped only once. */
-  readonly seen: Set<string>;
-}
+export type FileProbe = Pick<DoctorContext, "limits" | "seen" | "signal">;
 
 type Pattern = Pick<FileEntry, "path" | "topic" | "fields" | "excludePaths"> & Partial<FileEntry>;
 

@@ -2,12 +2,14 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
+import { printable } from "../../../../base/text/printable.ts";
 import { readError } from "../../../state/checkpoints/checkpoint-file.ts";
+import type { AuditContext, InputAccounts } from "../../input.ts";
 import { cursorFile, isCursorFileName } from "../cursor-file.ts";
-import type { JournalLosses } from "../losses.ts";
+import { type JournalLosses, lossText } from "../losses.ts";
 
 /** The account of a current or former systemd journal entry. */
-export interface JournalAccount {
+interface JournalAccount {
   readonly entry: string;
   /** The cursor and timestamp of the last journal entry that was acknowledged or filtered out, if any. */
   readonly cursor: string | undefined;
@@ -15,8 +17,16 @@ export interface JournalAccount {
   readonly losses: JournalLosses;
 }
 
+export async function auditJournals({ checkpointFolder, damaged }: AuditContext): Promise<InputAccounts> {
+  const accounts = await readCursors(checkpointFolder, damaged);
+  return {
+    isEmpty: accounts.length === 0,
+    report: () => ({ field: "journals", accounts, text: accounts.map(journalText).join("") }),
+  };
+}
+
 /** Reports corrupt cursor files in `damaged`. Throws CodedError "EUNREADABLE", also for a newer format. */
-export async function readCursors(folder: string, damaged: string[]): Promise<readonly JournalAccount[]> {
+async function readCursors(folder: string, damaged: string[]): Promise<readonly JournalAccount[]> {
   const accounts: JournalAccount[] = [];
   for (const name of (await readdir(folder)).filter(isCursorFileName)) {
     const path = join(folder, name);
@@ -31,4 +41,13 @@ export async function readCursors(folder: string, damaged: string[]): Promise<re
     }
   }
   return accounts.sort((a, b) => a.entry.localeCompare(b.entry));
+}
+
+/** One line for the entry, and one for each loss, newest first. */
+function journalText({ entry, ackedTo, losses }: JournalAccount): string {
+  const acked = ackedTo === undefined ? "nothing is acknowledged yet" : `acknowledged to ${ackedTo}`;
+  const records = losses.records.map(
+    (loss) => `  ${new Date(loss.noticedAtMs).toISOString()}  ${lossText(loss)}\n`,
+  );
+  return `${printable(entry)}: ${acked}, ${losses.entries} entries lost, ${losses.unknown} losses of unknown extent\n${records.join("")}`;
 }

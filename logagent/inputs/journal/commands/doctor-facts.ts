@@ -1,8 +1,7 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { escapeGlob } from "../../../../base/patterns/glob.ts";
 import type { Journal, JournalEntry } from "../../../../conf/collect/inputs/journal.ts";
-import { textOf } from "../../../cli/doctor/facts/processes.ts";
-import { outputOf } from "../../../diagnostics/facts/system.ts";
+import { outputOf, textOf } from "../../../diagnostics/facts/system.ts";
 import { collectFileFacts, type FileProbe } from "../../file/commands/doctor-facts.ts";
 import { compileAllowList } from "../../file/disk/allow-list.ts";
 import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "../journal-scanner.ts";

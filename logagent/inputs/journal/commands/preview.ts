@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { CodedError } from "../../../../base/errors.ts";
 import type { JournalEntry } from "../../../../conf/collect/inputs/journal.ts";
-import type { TailDeps, TaskStatus } from "../../../runtime/task.ts";
+import type { TaskStatus } from "../../../runtime/task.ts";
+import type { PreviewContext } from "../../input.ts";
 import { startJournalTask } from "../journal-task.ts";
 
 /** How often the task's status is polled. */
@@ -17,8 +18,7 @@ const STOP_SIGNALS = ["SIGINT", "SIGTERM"] as const;
  */
 export async function previewJournal(
   entry: JournalEntry,
-  deps: TailDeps,
-  options: { readonly follow: boolean; readonly signal: AbortSignal },
+  { deps, ...options }: PreviewContext,
 ): Promise<TaskStatus> {
   await using stack = new AsyncDisposableStack();
   const dataDir = await mkdtemp(join(tmpdir(), "logagent-preview-"));

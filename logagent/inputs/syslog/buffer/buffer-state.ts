@@ -5,7 +5,7 @@ import type { BufferLocation } from "./segments.ts";
 
 export const STATE_FILE = "state.json";
 /** The format version of the whole buffer folder. */
-const BUFFER_VERSION = 1;
+export const BUFFER_VERSION = 1;
 
 const position = z.int().min(0);
 const stateSchema = z.object({

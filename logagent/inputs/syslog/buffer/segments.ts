@@ -11,7 +11,8 @@ import {
   seedOf,
 } from "./frame.ts";
 
-const NAME = /^(\d{16})-([0-9a-z]+)\.seg$/;
+/** `<base>-<id>.seg` */
+export const SEGMENT_NAME = /^(\d{16})-([0-9a-z]+)\.seg$/;
 const READ_BYTES = 256 * 1024;
 /** An upper bound: a full frame plus one message of the maximum size. */
 const FRAME_BYTES_MAX = 1280 * 1024;
@@ -50,7 +51,7 @@ function newSegment({ id, base }: Pick<Segment, "id" | "base">): Segment {
 export async function recoverSegments(location: BufferLocation, syncedTo: number): Promise<Segment[]> {
   const { disk, folder } = location;
   const segments = (await disk.list(folder)).flatMap((name) => {
-    const [, base, id] = NAME.exec(name) ?? [];
+    const [, base, id] = SEGMENT_NAME.exec(name) ?? [];
     return id === undefined ? [] : [newSegment({ id, base: Number(base) })];
   });
   segments.forEach((segment, index) => {

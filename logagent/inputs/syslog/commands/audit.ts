@@ -3,18 +3,24 @@ import { join } from "node:path";
 import { z } from "zod";
 import { CodedError, errorCode, errorMessage, fileProblem } from "../../../../base/errors.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
+import { printable } from "../../../../base/text/printable.ts";
+import { syslogPath } from "../../../../conf/collect/inputs/syslog.ts";
 import { dataPath } from "../../../state/data-files.ts";
+import { lostBytes } from "../../../state/losses/loss.ts";
 import { type JournaledLoss, weightOf } from "../../../state/losses/loss-codec.ts";
 import { versionedFile } from "../../../state/versioned-file.ts";
+import type { AuditContext, InputAccounts } from "../../input.ts";
+import { BUFFER_VERSION, STATE_FILE } from "../buffer/buffer-state.ts";
+import { SEGMENT_NAME } from "../buffer/segments.ts";
+import { listenOfFolder } from "../buffer-folders.ts";
 
-// See docs/file-formats.md for the layout. The audit reads only file names, sizes and the acked position.
-const FOLDER_NAME = /^(tcp|udp|tls)-(.+)-(\d+)$/;
-const SEGMENT_NAME = /^(\d{16})-[0-9a-z]+\.seg$/;
-const STATE_VERSION = 1;
+/** Per port. The JSON output lists all. */
+const PORT_LOSSES_SHOWN_MAX = 20;
+/** The audit reads only file names, sizes and the acked position. */
 const stateSchema = z.object({ acked: z.int().min(0) });
 
 /** The account of a syslog port that has a buffer on disk. */
-export interface BufferAccount {
+interface BufferAccount {
   readonly entry: string;
   /** Unacknowledged bytes in the buffer, including frame headers. */
   readonly held: number;
@@ -29,17 +35,27 @@ export interface PortAccount extends BufferAccount {
   readonly losses: readonly JournaledLoss[];
 }
 
+export async function auditPorts({ dataDir, damaged }: AuditContext): Promise<InputAccounts> {
+  const buffers = await readBuffers(dataDir, damaged);
+  return {
+    isEmpty: buffers.length === 0,
+    report(losses) {
+      const accounts = portAccounts(buffers, losses);
+      return { field: "ports", accounts, text: accounts.map(portText).join("") };
+    },
+  };
+}
+
 /** Reports corrupt state files in `damaged`. Throws CodedError "EUNREADABLE", or "EVERSION" for a newer format. */
-export async function readBuffers(dataDir: string, damaged: string[]): Promise<readonly BufferAccount[]> {
+async function readBuffers(dataDir: string, damaged: string[]): Promise<readonly BufferAccount[]> {
   const buffers = dataPath(dataDir, "syslogBuffers");
   const accounts: BufferAccount[] = [];
   try {
     for (const name of await namesIn(buffers)) {
-      const [, protocol, host, port] = FOLDER_NAME.exec(name) ?? [];
-      if (host === undefined) continue;
+      const listen = listenOfFolder(name);
+      if (listen === undefined) continue;
       const held = await heldIn(join(buffers, name), damaged);
-      const entry = `syslog:${protocol}://${host.includes(":") ? `[${host}]` : host}:${port}`;
-      if (held !== undefined) accounts.push({ entry, held });
+      if (held !== undefined) accounts.push({ entry: syslogPath(listen), held });
     }
   } catch (error) {
     if (error instanceof CodedError) throw error;
@@ -67,10 +83,10 @@ async function heldIn(folder: string, damaged: string[]): Promise<number | undef
 
 /** Without a state file, the agent resends the whole buffer. */
 async function ackedIn(folder: string, damaged: string[]): Promise<number> {
-  const path = join(folder, "state.json");
+  const path = join(folder, STATE_FILE);
   const parse = (value: unknown) => stateSchema.parse(value);
   try {
-    return (await versionedFile({ disk: nodeDisk, path, version: STATE_VERSION, parse }).read())?.acked ?? 0;
+    return (await versionedFile({ disk: nodeDisk, path, version: BUFFER_VERSION, parse }).read())?.acked ?? 0;
   } catch (error) {
     if (errorCode(error) !== "EDAMAGED") throw error;
     damaged.push(errorMessage(error));
@@ -87,7 +103,7 @@ function ifAbsent(error: unknown): undefined {
   if (errorCode(error) !== "ENOENT" && errorCode(error) !== "ENOTDIR") throw error;
 }
 
-export function portAccounts(
+function portAccounts(
   buffers: readonly BufferAccount[],
   losses: ReadonlyMap<number, JournaledLoss>,
 ): readonly PortAccount[] {
@@ -105,4 +121,16 @@ export function portAccounts(
       losses: own,
     };
   });
+}
+
+/** One line for the port, and one for each recent loss. */
+function portText({ entry, held, lost, lossesUnknown, losses }: PortAccount): string {
+  const where = losses.length > 0 ? ' (in the row "long gone")' : "";
+  const lines = losses.slice(0, PORT_LOSSES_SHOWN_MAX).map((loss) => {
+    const extent = loss.to === "unknown" ? "unknown extent" : `${lostBytes(loss)} bytes`;
+    return `  ${new Date(loss.noticedAtMs).toISOString()}  ${extent}: ${loss.reason}\n`;
+  });
+  if (losses.length > lines.length)
+    lines.push(`  and ${losses.length - lines.length} more: -o json has all\n`);
+  return `${printable(entry)}: ${held} bytes wait in its buffer, ${lost} bytes lost, ${lossesUnknown} losses of unknown extent${where}\n${lines.join("")}`;
 }

@@ -5,11 +5,9 @@ import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import type { Entry } from "../../../../conf/collect/entry.ts";
-import { isOfKind } from "../../../../conf/collect/entry.ts";
 import type { SyslogEntry } from "../../../../conf/collect/inputs/syslog.ts";
 import { type SyslogAddress, syslogAddress } from "../../../../conf/collect/inputs/syslog.ts";
-import { textOf } from "../../../cli/doctor/facts/processes.ts";
+import { textOf } from "../../../diagnostics/facts/system.ts";
 import { dataPath } from "../../../state/data-files.ts";
 import { statOf } from "../../file/disk/stat-of.ts";
 import { bufferFolder } from "../buffer-folders.ts";
@@ -34,21 +32,13 @@ export async function collectSyslogFacts(
   };
 }
 
-/** How many bytes the syslog buffers may still grow. */
-export function buffersGrowth(entries: readonly Entry[], dataDir: string): number {
-  let bytes = 0;
-  for (const entry of entries) {
-    if (!isOfKind(entry, "syslog")) continue;
-    const folder = bufferFolder(dataPath(dataDir, "syslogBuffers"), entry);
-    const sizes = (unlessSystemError(() => readdirSync(folder)) ?? []).map((name) =>
-      Number(statOf(join(folder, name))?.size ?? 0),
-    );
-    bytes += Math.max(
-      0,
-      sizes.reduce((left, size) => left - size, entry.syslog.bufferBytes),
-    );
-  }
-  return bytes;
+/** How many bytes the entry's buffer may still grow. */
+export function bufferGrowth(entry: SyslogEntry, dataDir: string): number {
+  const folder = bufferFolder(dataPath(dataDir, "syslogBuffers"), entry);
+  let bytes = entry.syslog.bufferBytes;
+  for (const name of unlessSystemError(() => readdirSync(folder)) ?? [])
+    bytes -= Number(statOf(join(folder, name))?.size ?? 0);
+  return Math.max(0, bytes);
 }
 
 /** Tests by binding an ephemeral port. */

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { auditText } from "../../../../../logagent/cli/audit/audit-text.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
+import type { PortAccount } from "../../../../../logagent/inputs/syslog/commands/audit.ts";
 import { dataPath } from "../../../../../logagent/state/data-files.ts";
 import { eventually } from "../../../../support/process.ts";
 import { SLOW, SyslogFixture } from "./syslog-fixture.ts";
@@ -28,7 +29,8 @@ test("the audit shows buffered bytes, even before the first checkpoint write", a
   await once(socket.end("<13>b\n"), "close");
   await fixture.arrived(["<13>a", "<13>b"]);
   await eventually(async () => {
-    const { ports, problems } = await auditOf(fixture);
+    const { sections, problems } = await auditOf(fixture);
+    const ports = sections.find(({ field }) => field === "ports")?.accounts as readonly PortAccount[];
     const { path, bytesBehind } = fixture.status;
     assert.ok(bytesBehind > 0);
     assert.deepEqual([ports.map(({ entry, held }) => [entry, held]), problems], [[[path, bytesBehind]], []]);

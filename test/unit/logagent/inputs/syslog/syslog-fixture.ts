@@ -102,7 +102,7 @@ export class SyslogFixture implements AsyncDisposable {
       startTask: (entry, sender) =>
         startLazyTask(entry as SyslogEntry, { ...shared, ...sender }, () => detachedWork.load()),
       ...{ onConfig: nothing, onClose: nothing, onClosed: nothing },
-      detachedWork,
+      detachedWork: [detachedWork],
       drainMs: 500,
       clock: systemClock,
       log: shared.logger,

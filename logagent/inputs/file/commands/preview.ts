@@ -1,0 +1,52 @@
+import { systemClock as clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
+import { CodedError } from "../../../../base/errors.ts";
+import type { FileEntry } from "../../../../conf/collect/entry.ts";
+import type { PreviewContext, RuleCounts } from "../../input.ts";
+import { SourceContext } from "../context/source-context.ts";
+import { LOOK_MS } from "../held/look-times.ts";
+import { TailSource } from "../tail-source.ts";
+
+/** Throws CodedError "ENOFILE" if no file could be read. */
+export async function previewFiles(entry: FileEntry, preview: PreviewContext): Promise<RuleCounts> {
+  const { deps, follow, signal, note } = preview;
+  deps.claims.add(entry);
+  const context = new SourceContext(entry, deps);
+  const source = new TailSource(context);
+  try {
+    await ship(source, signal, follow);
+    await showHeld(source, entry, preview);
+    for (const problem of context.problems.list()) note(problem.message);
+    if (source.openFiles > 0) return context.totals;
+    throw new CodedError(
+      "ENOFILE",
+      `Cannot preview ${entry.path}: no file that can be read matches, expected at least one`,
+    );
+  } finally {
+    source.close();
+  }
+}
+
+async function ship(source: TailSource, signal: AbortSignal, follow: boolean): Promise<void> {
+  const stop = () => void source.stop();
+  signal.addEventListener("abort", stop, { once: true });
+  do {
+    await source.poll();
+    if (!follow) break;
+    await sleepUnlessAborted(clock, LOOK_MS, { signal });
+  } while (!signal.aborted);
+  await source.idle();
+}
+
+/** Shows the incomplete records at the ends of files, which an agent would hold back. */
+async function showHeld(source: TailSource, entry: FileEntry, preview: PreviewContext): Promise<void> {
+  const { signal, note, showIncomplete } = preview;
+  for (const file of source.files) {
+    const held = file.size - file.cursor.offset;
+    if (held <= 0 || file.hasUnread || signal.aborted) continue;
+    const [what, whose] = entry.multiline === undefined ? ["newline", "their line"] : ["record", "theirs"];
+    note(
+      `${file.generation.lane}: ${held} bytes behind the last ${what} are held until ${whose} is complete`,
+    );
+    await showIncomplete(() => source.shipWhole(file));
+  }
+}

@@ -1,0 +1,58 @@
+import { invariant } from "../../base/invariant.ts";
+import { type Entry, type EntryOf, kindOf } from "../../conf/collect/entry.ts";
+import { KINDS, type Kind } from "../../conf/collect/inputs/kinds.ts";
+import { startLazyTask } from "../runtime/lazy-task.ts";
+import type { SupervisorDeps } from "../runtime/supervisor.ts";
+import type { StartTask } from "../runtime/task.ts";
+import { openFileInput } from "./file/input.ts";
+import type { InputCommands, InputDeps, InputKind } from "./input.ts";
+import { openSyslogInput } from "./syslog/lazy-syslog.ts";
+
+/** One row for each kind in conf/collect/inputs/kinds.ts. Only the file input is loaded with the agent. */
+const INPUT_KINDS: { readonly [K in Kind]: InputKind<EntryOf<K>> } = {
+  file: {
+    open: openFileInput,
+    commands: async () => (await import("./file/commands/commands.ts")).FILE_COMMANDS,
+  },
+  journal: {
+    open: onDemand(async () => (await import("./journal/journal-task.ts")).startJournalTask),
+    commands: async () => (await import("./journal/commands/commands.ts")).JOURNAL_COMMANDS,
+  },
+  syslog: {
+    open: openSyslogInput,
+    commands: async () => (await import("./syslog/commands/commands.ts")).SYSLOG_COMMANDS,
+  },
+};
+
+/** Opens an agent's input of each kind. */
+export function openInputs(deps: InputDeps): Pick<SupervisorDeps, "startTask" | "detachedWork"> {
+  const inputs = new Map(KINDS.map((kind) => [kind, inputKind(kind).open(deps)]));
+  return {
+    startTask(entry, sender) {
+      const input = inputs.get(kindOf(entry));
+      invariant(input !== undefined, "every kind has an input");
+      return input.start(entry, sender);
+    },
+    detachedWork: [...inputs.values()].flatMap((input) => input.detachedWork ?? []),
+  };
+}
+
+export async function commandsOf(kind: Kind): Promise<InputCommands<Entry>> {
+  return (await inputKind(kind).commands?.()) ?? {};
+}
+
+export type AllCommands = ReadonlyMap<Kind, InputCommands<Entry>>;
+
+export async function allCommands(): Promise<AllCommands> {
+  return new Map(await Promise.all(KINDS.map(async (kind) => [kind, await commandsOf(kind)] as const)));
+}
+
+/** Pass a row's methods only entries of the same kind: the compiler does not check that. */
+function inputKind(kind: Kind): InputKind<Entry> {
+  return INPUT_KINDS[kind];
+}
+
+/** `open` for a kind whose tasks share no state. Its code is loaded when the first task starts. */
+function onDemand<E extends Entry>(load: () => Promise<StartTask<E>>): InputKind<E>["open"] {
+  return (deps) => ({ start: (entry, sender) => startLazyTask(entry, { ...deps, ...sender }, load) });
+}
