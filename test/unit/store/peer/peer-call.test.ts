@@ -88,16 +88,20 @@ test("callPeer() truncates a very long error message", async () => {
 
 test("a handler's signal aborts when the caller disconnects", async () => {
   const ended = Promise.withResolvers<void>();
+  let hasStarted = false;
   await using member = await TestMember.start(7n, {
     onCall: (_, { signal }) =>
       new Promise((_resolve, reject) => {
+        hasStarted = true;
         signal.addEventListener("abort", () => {
           ended.resolve();
           reject(signal.reason);
         });
       }),
   });
-  await assert.rejects(callPeer(member.url, call("x"), within(50)), { code: "EPEERTIMEOUT" });
+  // On a busy machine the call can time out before it reaches the handler.
+  for (let timeoutMs = 50; !hasStarted; timeoutMs *= 2)
+    await assert.rejects(callPeer(member.url, call("x"), within(timeoutMs)), { code: "EPEERTIMEOUT" });
   await ended.promise;
 });
 

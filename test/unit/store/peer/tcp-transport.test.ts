@@ -301,10 +301,10 @@ suite("TcpTransport idle detection", () => {
     await using two = await TestMember.start(2n);
     await using proxy = await TcpProxy.start(two.url);
     proxy.hang();
-    await using one = await TestMember.start(1n, { limits: { dialMs: 20 } });
+    await using one = await TestMember.start(1n, { limits: { dialMs: 250 } });
     one.setPeers([2n, proxy.endpoint]);
     await until(() => proxy.accepted > 2, "it has tried again");
-    assert.match(String(one.logged("cannot reach peer")[0]?.reason), /no answer within 20 ms$/);
+    assert.match(String(one.logged("cannot reach peer")[0]?.reason), /no answer within 250 ms$/);
   });
 });
 
