@@ -42,15 +42,11 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
     });
   },
   "a descriptor that is dropped on rename": (mock) => {
-    const { outcomeUnknown } = Lanes.prototype;
-    mock.method(
-      Lanes.prototype,
-      "lostSight",
-      function (this: Lanes, ...args: Parameters<typeof outcomeUnknown>) {
-        outcomeUnknown.apply(this, args);
-        args[0].isLeaving = true;
-      },
-    );
+    const { lostSight } = Lanes.prototype;
+    mock.method(Lanes.prototype, "lostSight", function (this: Lanes, ...args: Parameters<typeof lostSight>) {
+      lostSight.apply(this, args);
+      args[0].isLeaving = true;
+    });
   },
   "a checkpoint that moves over a gap": (mock) => {
     const { add } = AckedRanges.prototype;

@@ -50,7 +50,7 @@ export class Lanes {
   }
 
   /** The pattern no longer finds an open file. `writtenMs` is the time of its last write. */
-  outcomeUnknown(
+  lostSight(
     generation: Generation,
     { writtenMs, nowMs }: { readonly writtenMs: number; readonly nowMs: number },
   ): void {

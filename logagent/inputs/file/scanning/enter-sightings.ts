@@ -77,7 +77,7 @@ function update(
   } else if (file !== undefined) {
     const there = isComplete ? undefined : statOf(generation.lane);
     if (there === undefined || fileKeyOf(there) !== generation.key)
-      lanes.outcomeUnknown(generation, { writtenMs: file.mtimeMs, nowMs });
+      lanes.lostSight(generation, { writtenMs: file.mtimeMs, nowMs });
   } else if (hasSearched && (isComplete || !generation.startsAtEnd)) {
     context.deps.openFiles.withdraw(generation.key);
     lanes.remove(generation);
