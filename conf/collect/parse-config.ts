@@ -9,11 +9,19 @@ import {
 import { decodeText } from "../schema/decode-text.ts";
 import { shownValue } from "../schema/field-issues.ts";
 import { findJsonError } from "../schema/json-syntax.ts";
-import { type Entry, entrySchema, isFileEntry, kindOf, listConflicts, schemaOf } from "./entry.ts";
+import {
+  type Entry,
+  entrySchema,
+  isFileEntry,
+  isSection,
+  kindOf,
+  listConflicts,
+  messageSourceOf,
+  schemaOf,
+} from "./entry.ts";
 import type { EntryFinding } from "./inputs/input-schema.ts";
 import { MESSAGE_SOURCES } from "./inputs/kinds.ts";
 import { parseEntry } from "./parse-entry.ts";
-import { isSection, messageSourceOf } from "./raw-entry.ts";
 import type { Variables } from "./variables.ts";
 import { ruleWarnings } from "./warnings.ts";
 

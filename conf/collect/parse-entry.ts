@@ -2,9 +2,8 @@ import { type FieldIssue, type Parsed, parseFields, shownValue } from "../schema
 import { fieldNamesAt } from "../schema/schema-fields.ts";
 import { fieldForAlias, isOneEditAway } from "../schema/suggestions.ts";
 import { UTF_8 } from "./encodings.ts";
-import { type Entry, entrySchema, type MessageEntry, schemaOf } from "./entry.ts";
+import { type Entry, entrySchema, isSection, type MessageEntry, messageSourceOf, schemaOf } from "./entry.ts";
 import { KINDS, MESSAGE_SOURCES, type MessageSource } from "./inputs/kinds.ts";
-import { isSection, messageSourceOf } from "./raw-entry.ts";
 
 /** Values for the file fields that a message entry may lack. */
 const UNUSED: Partial<Entry> = { excludePaths: [], encoding: UTF_8, from: "beginning" };

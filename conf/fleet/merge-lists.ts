@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { escapeGlob } from "../../base/patterns/glob.ts";
-import { isSection, pathOf } from "../collect/raw-entry.ts";
+import { isSection, pathOf } from "../collect/entry.ts";
 import { interpolate, type Variables } from "../collect/variables.ts";
 
 /** A list whose entries have not been validated. */

@@ -1,7 +1,7 @@
 /** Converts between a key's value and the editor's text. Lists are YAML, as in fleet.yaml, so JSON works too. */
 
+import { isSection, pathOf } from "../../../conf/collect/entry.ts";
 import { readEntries } from "../../../conf/collect/parse-config.ts";
-import { isSection, pathOf } from "../../../conf/collect/raw-entry.ts";
 import { parseGroupNames } from "../../../conf/fleet/group-names.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { readYaml } from "../../../conf/schema/yaml.ts";

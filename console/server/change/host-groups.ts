@@ -1,4 +1,4 @@
-import { pathOf } from "../../../conf/collect/raw-entry.ts";
+import { pathOf } from "../../../conf/collect/entry.ts";
 import { ALL, groupListKey, groupsFolder, hostKeys, settingOfKey } from "../../../conf/fleet/keys.ts";
 import { type ApplyState, applyStateOf } from "../../../ctl/fleet/apply-state.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";

@@ -1,7 +1,7 @@
 /** Builds a host's tasks from its lists, its status and the agent's latest query response. */
 
 import { z } from "zod";
-import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
+import { isDerivedPath } from "../../../conf/collect/entry.ts";
 import { interpolate } from "../../../conf/collect/variables.ts";
 import { severityRank } from "../../../conf/diagnostics/problems.ts";
 import { TASK_FILES_MAX, type TaskProgress } from "../../../conf/fleet/tasks-query.ts";

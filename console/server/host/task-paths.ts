@@ -1,7 +1,6 @@
-import { isFileEntry } from "../../../conf/collect/entry.ts";
+import { isDerivedPath, isFileEntry } from "../../../conf/collect/entry.ts";
 import { interpolateSource } from "../../../conf/collect/interpolate.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
-import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
 import { interpolate, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
 import { pathValues } from "../../../conf/fleet/merge-lists.ts";
 import type { ExplainedEntry } from "../../../ctl/fleet/explain/explanation.ts";

@@ -1,5 +1,5 @@
 import { printable } from "../../../base/text/printable.ts";
-import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
+import { isDerivedPath } from "../../../conf/collect/entry.ts";
 import { STATUS_WORST_TASKS_MAX } from "../../../conf/diagnostics/agent-status.ts";
 import { formatBytes, formatSeconds } from "../../format/go-text.ts";
 import { drawTable } from "../../format/table.ts";

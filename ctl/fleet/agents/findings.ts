@@ -1,6 +1,6 @@
 /** Turns the problems in an agent's status into findings: a severity, a message and advice, all chosen by the problem's code. */
 
-import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
+import { isDerivedPath } from "../../../conf/collect/entry.ts";
 import {
   type AgentStatus,
   STATUS_AGE_MAX_MS,

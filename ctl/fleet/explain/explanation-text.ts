@@ -1,5 +1,5 @@
 import { printable } from "../../../base/text/printable.ts";
-import { isSection } from "../../../conf/collect/raw-entry.ts";
+import { isSection } from "../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
 import { drawTable } from "../../format/table.ts";

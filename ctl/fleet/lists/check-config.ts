@@ -1,6 +1,6 @@
+import { decidingTexts, messageSourceOf } from "../../../conf/collect/entry.ts";
 import { listChecks } from "../../../conf/collect/list-checks.ts";
 import { type EntryCheck, parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
-import { decidingTexts, messageSourceOf } from "../../../conf/collect/raw-entry.ts";
 import { variablesIn } from "../../../conf/collect/variables.ts";
 import type { StatusAccepts } from "../../../conf/diagnostics/agent-status.ts";
 import { nearestHint } from "../../../conf/schema/suggestions.ts";

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { isSection, pathOf } from "../../../conf/collect/raw-entry.ts";
+import { isSection, pathOf } from "../../../conf/collect/entry.ts";
 
 /** A value is undefined where the field is absent. */
 export interface FieldDiff {

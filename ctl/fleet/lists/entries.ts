@@ -1,7 +1,7 @@
 /** Helpers for raw entries, as parsed from JSON or YAML and not yet validated. */
 import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { isSection } from "../../../conf/collect/entry.ts";
 import { schemaOfEntry } from "../../../conf/collect/parse-entry.ts";
-import { isSection } from "../../../conf/collect/raw-entry.ts";
 import { readBoolean } from "../../../conf/schema/coerce.ts";
 
 /** Runs a parser of lists or group names, and returns an "EBADCONFIG" error as a clause instead of throwing it. */

@@ -1,11 +1,18 @@
 /** Predicts how a host would react to a change. Memoized, because thousands of hosts share their lists and rules. */
 
-import { type Entry, isFileEntry, listConflicts, schemaOf } from "../../../conf/collect/entry.ts";
+import {
+  decidingTexts,
+  type Entry,
+  isFileEntry,
+  isSection,
+  listConflicts,
+  messageSourceOf,
+  schemaOf,
+} from "../../../conf/collect/entry.ts";
 import type { ConflictCheck } from "../../../conf/collect/inputs/input-schema.ts";
 import { interpolateSource } from "../../../conf/collect/interpolate.ts";
 import { ENTRIES_MAX, readEntries, withWordBoundaries } from "../../../conf/collect/parse-config.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
-import { decidingTexts, isSection, messageSourceOf } from "../../../conf/collect/raw-entry.ts";
 import { interpolate, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
 import type { StatusAccepts } from "../../../conf/diagnostics/agent-status.ts";
 import type { HostLists } from "../../../conf/fleet/host-lists.ts";

@@ -1,7 +1,7 @@
 /** Parses and validates `fleet.yaml`. See docs/fleet-file.md. */
 import { z } from "zod";
 import { printable } from "../../../base/text/printable.ts";
-import { isSection } from "../../../conf/collect/raw-entry.ts";
+import { isSection } from "../../../conf/collect/entry.ts";
 import { groupNameField } from "../../../conf/fleet/group-names.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
 import { decodeText } from "../../../conf/schema/decode-text.ts";

@@ -1,8 +1,7 @@
 /** The part of `logagent explain` for entries that ship messages. */
 
-import { isFileEntry, kindOf, type MessageEntry } from "../../../conf/collect/entry.ts";
+import { isDerivedPath, isFileEntry, kindOf, type MessageEntry } from "../../../conf/collect/entry.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
-import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
 import { interpolate } from "../../../conf/collect/variables.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
 import { commandsOf } from "../../inputs/kinds.ts";

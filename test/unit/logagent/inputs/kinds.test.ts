@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { kindOf } from "../../../../conf/collect/entry.ts";
+import { isDerivedPath, kindOf, pathOf } from "../../../../conf/collect/entry.ts";
 import { INPUT_SCHEMAS, KINDS, type Kind } from "../../../../conf/collect/inputs/kinds.ts";
 import { interpolateEntry } from "../../../../conf/collect/interpolate.ts";
 import { ENTRY_FIELDS } from "../../../../conf/collect/parse-config.ts";
 import { parseEntry } from "../../../../conf/collect/parse-entry.ts";
-import { isDerivedPath, pathOf } from "../../../../conf/collect/raw-entry.ts";
 import { commandsOf } from "../../../../logagent/inputs/kinds.ts";
 
 /** A raw entry, made from the example that error messages suggest. */
