@@ -1,7 +1,5 @@
 // The entries of a collect config, derived from the table of input kinds. `parseEntry` picks the right schema.
 
-/** Helpers for raw entries: parsed from JSON or YAML, but not validated. */
-
 import type { z } from "zod";
 import type { EntryFields } from "./inputs/file.ts";
 import type { ConflictCheck, InputSchema, MessageSchema } from "./inputs/input-schema.ts";
@@ -46,6 +44,8 @@ export function listConflicts(): ConflictCheck<Entry> {
   const checks = new Map(KINDS.map((kind) => [kind, schemaOf(kind).conflicts?.()]));
   return { take: (entry, name) => checks.get(kindOf(entry))?.take(entry, name) };
 }
+
+// The rest is for raw entries: parsed from JSON or YAML, but not validated.
 
 export function isSection(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
