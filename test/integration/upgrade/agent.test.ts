@@ -57,80 +57,83 @@ async function upgradedHost(release: Release) {
   };
 }
 
-for (const release of RELEASES) {
-  suite(`the agent after an upgrade from ${release}`, { concurrency: true }, () => {
-    test("resumes at its checkpoint, and keeps its identity, file ids and losses", async () => {
-      const host = await upgradedHost(release);
-      const [app, jobs] = [host.file("logs/app.log"), host.file("logs/jobs.log")];
-      // The release chose the ids at random.
-      const [appId, jobsId] = host.read("data/checkpoints/checkpoints").match(/(?<="id":")\w+/g) ?? [];
-      const lossJournal = host.read("data/checkpoints/losses.jsonl");
-      {
-        await using agent = await host.start();
-        await host.shipped("app", "app 4\napp 5\napp 6\n");
-        appendFileSync(app, "app 7\n");
+// Concurrent, because each agent first waits a few seconds for the store.
+suite("the agent after an upgrade", { concurrency: true }, () => {
+  for (const release of RELEASES) {
+    suite(`from ${release}`, () => {
+      test("resumes at its checkpoint, and keeps its identity, file ids and losses", async () => {
+        const host = await upgradedHost(release);
+        const [app, jobs] = [host.file("logs/app.log"), host.file("logs/jobs.log")];
+        // The release chose the ids at random.
+        const [appId, jobsId] = host.read("data/checkpoints/checkpoints").match(/(?<="id":")\w+/g) ?? [];
+        const lossJournal = host.read("data/checkpoints/losses.jsonl");
+        {
+          await using agent = await host.start();
+          await host.shipped("app", "app 4\napp 5\napp 6\n");
+          appendFileSync(app, "app 7\n");
+          await host.shipped("app", "app 4\napp 5\napp 6\napp 7\n");
+          assert.equal((await agent.stop()).code, 0);
+          assert.doesNotMatch(agent.output(), /"level":[56]0/);
+        }
+        assert.equal(host.read("out/app.log"), "app 4\napp 5\napp 6\napp 7\n");
+
+        const { ip, partitionBy } = JSON.parse(host.read("data/identity.json"));
+        assert.deepEqual({ ip, partitionBy }, { ip: "192.0.2.10", partitionBy: "192.0.2.10" });
+
+        const { files, totals, losses } = await host.audit();
+        assert.partialDeepStrictEqual(files, [{ id: appId, path: app, seen: 42, acked: 42, lost: 0 }]);
+        assert.partialDeepStrictEqual(totals, { seen: 56, acked: 49, lost: 7, lossesUnknown: 1, held: 0 });
+        const loss = { file: jobsId, path: jobs, topic: "jobs", reason: "gone while nobody held it" };
+        assert.partialDeepStrictEqual(losses, [
+          { ...loss, number: 1, from: 7, to: 14 },
+          { ...loss, number: 2, from: 14, to: "unknown" },
+        ]);
+        assert.equal(host.read("data/checkpoints/losses.jsonl"), lossJournal);
+      });
+
+      test("finishes a file that was rotated during the upgrade", async () => {
+        const host = await upgradedHost(release);
+        renameSync(host.file("logs/app.log"), host.file("logs/app.log.1"));
+        writeFileSync(host.file("logs/app.log"), "app 7\n");
+        await using _agent = await host.start();
         await host.shipped("app", "app 4\napp 5\napp 6\napp 7\n");
-        assert.equal((await agent.stop()).code, 0);
-        assert.doesNotMatch(agent.output(), /"level":[56]0/);
-      }
-      assert.equal(host.read("out/app.log"), "app 4\napp 5\napp 6\napp 7\n");
-
-      const { ip, partitionBy } = JSON.parse(host.read("data/identity.json"));
-      assert.deepEqual({ ip, partitionBy }, { ip: "192.0.2.10", partitionBy: "192.0.2.10" });
-
-      const { files, totals, losses } = await host.audit();
-      assert.partialDeepStrictEqual(files, [{ id: appId, path: app, seen: 42, acked: 42, lost: 0 }]);
-      assert.partialDeepStrictEqual(totals, { seen: 56, acked: 49, lost: 7, lossesUnknown: 1, held: 0 });
-      const loss = { file: jobsId, path: jobs, topic: "jobs", reason: "gone while nobody held it" };
-      assert.partialDeepStrictEqual(losses, [
-        { ...loss, number: 1, from: 7, to: 14 },
-        { ...loss, number: 2, from: 14, to: "unknown" },
-      ]);
-      assert.equal(host.read("data/checkpoints/losses.jsonl"), lossJournal);
+      });
     });
+  }
 
-    test("finishes a file that was rotated during the upgrade", async () => {
-      const host = await upgradedHost(release);
-      renameSync(host.file("logs/app.log"), host.file("logs/app.log.1"));
-      writeFileSync(host.file("logs/app.log"), "app 7\n");
+  suite("with the state that 733b4158 added", () => {
+    test("delivers the buffered syslog messages once, and then new ones", async () => {
+      const host = await upgradedHost("733b4158");
       await using _agent = await host.start();
-      await host.shipped("app", "app 4\napp 5\napp 6\napp 7\n");
+      const buffered = "<13>syslog 4\n<13>syslog 5\n<13>syslog 6\n";
+      await host.shipped("syslog", buffered);
+      await eventually(() =>
+        once(createConnection(host.syslogPort, "127.0.0.1").end("<13>syslog 7\n"), "close"),
+      );
+      await host.shipped("syslog", `${buffered}<13>syslog 7\n`);
     });
-  });
-}
 
-suite("the state that 733b4158 added", { concurrency: true }, () => {
-  test("the agent delivers the buffered syslog messages once, and then new ones", async () => {
-    const host = await upgradedHost("733b4158");
-    await using _agent = await host.start();
-    const buffered = "<13>syslog 4\n<13>syslog 5\n<13>syslog 6\n";
-    await host.shipped("syslog", buffered);
-    await eventually(() =>
-      once(createConnection(host.syslogPort, "127.0.0.1").end("<13>syslog 7\n"), "close"),
-    );
-    await host.shipped("syslog", `${buffered}<13>syslog 7\n`);
-  });
-
-  test("the agent runs its group's journal entry from the stored cursor", async () => {
-    const host = await upgradedHost("733b4158");
-    await using _agent = await host.start();
-    await host.shipped("journal", "journal 4\njournal 5\njournal 6\n");
-  });
-
-  test("the Kafka output accepts only the pinned cluster", async () => {
-    const clusterFile = path.join(extractFixture("733b4158", "agent"), "data", "kafka-cluster.json");
-    const options: Partial<KafkaOptions> = {
-      clusterFile,
-      clusterId: "auto",
-      brokers: ["kafka.example:9092"],
-    };
-    const pin = new ClusterPin(options as KafkaOptions, {
-      logger: pino({ enabled: false }),
-      onReplaced: () => assert.fail("the pin was replaced"),
+    test("runs its group's journal entry from the stored cursor", async () => {
+      const host = await upgradedHost("733b4158");
+      await using _agent = await host.start();
+      await host.shipped("journal", "journal 4\njournal 5\njournal 6\n");
     });
-    await assert.rejects(pin.check("another-cluster", { isConfigured: true }), {
-      code: "INCONSISTENT_CLUSTER_ID",
+
+    test("accepts only the pinned Kafka cluster", async () => {
+      const clusterFile = path.join(extractFixture("733b4158", "agent"), "data", "kafka-cluster.json");
+      const options: Partial<KafkaOptions> = {
+        clusterFile,
+        clusterId: "auto",
+        brokers: ["kafka.example:9092"],
+      };
+      const pin = new ClusterPin(options as KafkaOptions, {
+        logger: pino({ enabled: false }),
+        onReplaced: () => assert.fail("the pin was replaced"),
+      });
+      await assert.rejects(pin.check("another-cluster", { isConfigured: true }), {
+        code: "INCONSISTENT_CLUSTER_ID",
+      });
+      await pin.check("pinned-cluster", { isConfigured: true });
     });
-    await pin.check("pinned-cluster", { isConfigured: true });
   });
 });
