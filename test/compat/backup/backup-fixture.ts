@@ -14,7 +14,7 @@ import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 export const READY = "ready to serve client requests";
 export const NEVER = { signal: new AbortController().signal };
-const PATIENT = { tryTimeoutMs: 30_000, callTimeoutMs: 60_000 };
+const LONG_TIMEOUT = { tryTimeoutMs: 30_000, callTimeoutMs: 60_000 };
 
 /** The name, ports and data folder of one member. Either etcd or logstore can be started in it. */
 export interface MemberSlot {
@@ -60,11 +60,8 @@ export async function newSlot(): Promise<MemberSlot> {
   return (await newSlots(1))[0] as MemberSlot;
 }
 
-/** The names that logctl-snapshot.test.ts still imports. */
-export { type MemberSlot as Seat, newSlot as seat, newSlots as seats };
-
 export function clientOf({ endpoint }: Pick<MemberSlot, "endpoint">): StoreClient {
-  return StoreClient.create({ endpoints: [endpoint], limits: PATIENT });
+  return StoreClient.create({ endpoints: [endpoint], limits: LONG_TIMEOUT });
 }
 
 /** Writes everything a backup must preserve: versions, deletions, a compaction, leases, large and empty values. */

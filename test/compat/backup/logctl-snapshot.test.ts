@@ -9,22 +9,22 @@ import { logctl } from "../../unit/ctl/run-logctl.ts";
 import {
   clientOf,
   fill,
+  type MemberSlot,
   NEVER,
   newFile,
-  type Seat,
+  newSlot,
+  newSlots,
   type State,
-  seat,
-  seats,
   snapshot,
   stateAt,
 } from "./backup-fixture.ts";
 
 const file = newFile();
 let saved: State;
-let origin: Seat;
+let origin: MemberSlot;
 
 before(async () => {
-  origin = await seat();
+  origin = await newSlot();
   const leftOver = path.join(origin.dataFolder, "member", "snapshot-a1B2c3");
   mkdirSync(leftOver, { recursive: true });
   await using _store = await origin.start("logstore");
@@ -65,7 +65,7 @@ test("snapshot save that fails keeps the older file of that name", async () => {
 });
 
 test("snapshot restore refuses wrong flags before it writes anything", async () => {
-  const { flags, dataFolder } = await seat();
+  const { flags, dataFolder } = await newSlot();
   const restore = ["restore", file, ...flags];
   await refused(["restore"], 2, /requires exactly one argument/);
   await refused([...restore, "--bump-revision=5"], 2, /--mark-compacted required/);
@@ -78,7 +78,7 @@ test("snapshot restore refuses wrong flags before it writes anything", async () 
 });
 
 test("snapshot status and restore name a damaged file, and the folder stays empty for the next try", async () => {
-  const { flags, dataFolder } = await seat();
+  const { flags, dataFolder } = await newSlot();
   const flipped = copyOf(file, (bytes) =>
     bytes.fill("x", bytes.indexOf("largelarge"), bytes.indexOf("largelarge") + 1),
   );
@@ -96,33 +96,33 @@ test("snapshot status and restore name a damaged file, and the folder stays empt
 });
 
 test("three members restored from one file are a new cluster", async () => {
-  const members = await seats(3);
+  const members = await newSlots(3);
   for (const { flags } of members) await snapshot("restore", file, ...flags, "--initial-cluster-token=new");
   await using running = new AsyncDisposableStack();
   for (const store of await Promise.all(members.map((member) => member.start("logstore"))))
     running.use(store);
   for (const member of members) assert.deepEqual(await stateAt(member), saved);
-  using client = clientOf(members[0] as Seat);
+  using client = clientOf(members[0] as MemberSlot);
   assert.deepEqual((await client.memberList(NEVER)).members.map(({ name }) => name).sort(), [
     "m0",
     "m1",
     "m2",
   ]);
   await client.put("after", "1", NEVER);
-  assert.equal((await stateAt(members[2] as Seat)).revision, saved.revision + 1);
+  assert.equal((await stateAt(members[2] as MemberSlot)).revision, saved.revision + 1);
 });
 
 test("a member that was started without the backup gets the state from the restored ones", async () => {
-  const members = await seats(3);
+  const members = await newSlots(3);
   for (const { flags } of members.slice(1)) await snapshot("restore", file, ...flags);
   await using running = new AsyncDisposableStack();
   for (const store of await Promise.all(members.map((member) => member.start("logstore"))))
     running.use(store);
-  await eventually(async () => assert.deepEqual(await stateAt(members[0] as Seat), saved));
+  await eventually(async () => assert.deepEqual(await stateAt(members[0] as MemberSlot), saved));
 });
 
 test("snapshot restore takes the file that the released store gave to etcdctl", async () => {
-  const target = await seat();
+  const target = await newSlot();
   const released = path.join(extractFixture("70310e8", "snapshot"), "backup.db");
   const { revision, totalKey } = JSON.parse(await snapshot("status", released, "-w", "json"));
   assert.deepEqual([revision, totalKey], [14, 305]);

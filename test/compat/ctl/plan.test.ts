@@ -8,7 +8,7 @@ import { eventually } from "../../support/process.ts";
 import { alive } from "../../unit/ctl/fleet/plan/plan-fixture.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
-const PATIENT = ["--ask-timeout", "50s"];
+const LONG_TIMEOUT = ["--ask-timeout", "50s"];
 
 for (const [name, start] of Object.entries(STORES)) {
   suite(`logctl plan and export with a real least-privilege agent, against ${name}`, () => {
@@ -51,7 +51,7 @@ for (const [name, start] of Object.entries(STORES)) {
     });
 
     test("the agent reports matching files without shipping them, and no key is left behind", async () => {
-      const { code, stdout } = await run(["plan", "-f", "-", ...PATIENT], fileOf(AGENT_IP));
+      const { code, stdout } = await run(["plan", "-f", "-", ...LONG_TIMEOUT], fileOf(AGENT_IP));
       assert.equal(code, 0);
       assert.ok(
         stdout.includes(`on 1 of 1 living host\n        harness: 1 file, 8 B (${agent.logs}/a.log)\n`),
@@ -66,7 +66,7 @@ for (const [name, start] of Object.entries(STORES)) {
 
     test("a rejection exits with 1 and appears in the JSON with the agent's response", async () => {
       const { code, stdout } = await run(
-        ["plan", "-f", "-", "-w", "json", ...PATIENT],
+        ["plan", "-f", "-", "-w", "json", ...LONG_TIMEOUT],
         fileOf(AGENT_IP, "/srv/*"),
       );
       const { changes, refusing, matches } = JSON.parse(stdout);
@@ -85,7 +85,7 @@ for (const [name, start] of Object.entries(STORES)) {
 
     test("a read-only user gets the plan without file matches", async () => {
       const { code, stdout } = await run(
-        ["plan", "-f", "-", "--user", "reader:reader", ...PATIENT],
+        ["plan", "-f", "-", "--user", "reader:reader", ...LONG_TIMEOUT],
         fileOf(AGENT_IP),
       );
       assert.equal(code, 0);

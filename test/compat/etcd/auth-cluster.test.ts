@@ -13,7 +13,7 @@ import { keys, type Message } from "../../unit/store/auth/methods.ts";
 import { TokenClient } from "./token-client.ts";
 
 const CHEAP = "--bcrypt-cost=4";
-const PATIENT = { timeoutMs: 60_000, intervalMs: 100 };
+const LONG_TIMEOUT = { timeoutMs: 60_000, intervalMs: 100 };
 
 /** Uses a new connection, so that a restarted member is reached without reconnect backoff. */
 async function callOnce(
@@ -39,7 +39,7 @@ test("a token is valid on every member, an offline member catches up on users, a
   await offline.kill();
   await cluster.waitForLeader();
   using client = new TokenClient(first);
-  await eventually(() => client.call("Range", keys("a")), PATIENT);
+  await eventually(() => client.call("Range", keys("a")), LONG_TIMEOUT);
   await client.enable();
   const token = await client.logIn("root", "secret");
   await callOnce(second, "Range", { ...keys("a"), serializable: true }, token);
@@ -88,13 +88,13 @@ test("users and roles are rejected until every member of the previous release is
     const { members } = await callOnce(fresh.clientUrl, "MemberList");
     assert.match(JSON.stringify(members, ["name"]), /m2/);
     assert.equal(new Set(await hashes()).size, 1);
-  }, PATIENT);
+  }, LONG_TIMEOUT);
   await assert.rejects(callOnce(fresh.clientUrl, "RoleAdd", { name: "r" }), {
     code: 9,
     details: "logstore: users and roles need a newer release on these members: m2. Upgrade them first",
   });
-  await eventually(() => callOnce(fresh.clientUrl, "AuthDisable"), PATIENT);
-  await eventually(() => callOnce(old.clientUrl, "Put", keys("a")), PATIENT);
+  await eventually(() => callOnce(fresh.clientUrl, "AuthDisable"), LONG_TIMEOUT);
+  await eventually(() => callOnce(old.clientUrl, "Put", keys("a")), LONG_TIMEOUT);
   await released.stop();
   await old.start();
   using client = new TokenClient(fresh.clientUrl);
@@ -123,7 +123,8 @@ test("a least-privilege agent keeps working when auth is enabled, its token expi
   const more = { store: { endpoints: [endpoint], username: "agent", password: "pw" } };
   await using agent = await startAgent({ endpoint, sink: { type: "stdout" }, more });
 
-  const root = (name: string, request: object) => eventually(() => asRoot(endpoint, name, request), PATIENT);
+  const root = (name: string, request: object) =>
+    eventually(() => asRoot(endpoint, name, request), LONG_TIMEOUT);
   /** Checks that the agent applies a new config, ships a line, and reports the revision in its status. */
   async function assertWorks(topic: string): Promise<void> {
     const file = path.join(agent.logs, `${topic}.log`);
@@ -132,12 +133,12 @@ test("a least-privilege agent keeps working when auth is enabled, its token expi
       ...keys(CONFIG_KEY),
       value: Buffer.from(JSON.stringify([{ path: file, topic }])),
     });
-    await agent.running().waitForLine(`a line of ${topic}`, PATIENT);
+    await agent.running().waitForLine(`a line of ${topic}`, LONG_TIMEOUT);
     await eventually(async () => {
       const { kvs } = await asRoot(endpoint, "Range", keys(status));
       const { config } = JSON.parse(String((kvs as { value: Buffer }[])[0]?.value));
       assert.equal(config.applied, (header as { revision: number }).revision);
-    }, PATIENT);
+    }, LONG_TIMEOUT);
   }
 
   await client.enable();
@@ -145,7 +146,7 @@ test("a least-privilege agent keeps working when auth is enabled, its token expi
   // Poll less often than the TTL, so that this token expires. The agent's has then expired too, unless it was used.
   const token = await client.logIn("agent", "pw");
   await eventually(() => assert.rejects(client.call("Status", {}, token), { code: 16 }), {
-    ...PATIENT,
+    ...LONG_TIMEOUT,
     intervalMs: 1_200,
   });
   await assertWorks("expired");

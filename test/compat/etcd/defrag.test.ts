@@ -11,7 +11,7 @@ import { startLogstore } from "./logstore.ts";
 const MIB = 1024 * 1024;
 const QUOTA = `--quota-backend-bytes=${8 * MIB}`;
 const VALUE = "v".repeat(MIB / 4);
-const PATIENT = { timeoutMs: 60_000 };
+const LONG_TIMEOUT = { timeoutMs: 60_000 };
 const signal = AbortSignal.timeout(150_000);
 
 async function ctl(endpoint: string, ...args: string[]): Promise<string> {
@@ -32,8 +32,8 @@ async function followRecipe(endpoint: string): Promise<unknown[]> {
   };
   await assert.rejects(fill(), /database space exceeded/);
   const alarms = async () => (await ctl(endpoint, "alarm", "list")).replace(/\d+/, "ID");
-  await eventually(async () => assert.notEqual(await alarms(), ""), PATIENT);
-  await eventually(async () => assert.ok((await statusOf(endpoint)).dbSize > 6 * MIB), PATIENT);
+  await eventually(async () => assert.notEqual(await alarms(), ""), LONG_TIMEOUT);
+  await eventually(async () => assert.ok((await statusOf(endpoint)).dbSize > 6 * MIB), LONG_TIMEOUT);
   const full = await statusOf(endpoint);
   const seen: unknown[] = [await alarms()];
   await ctl(endpoint, "compaction", "--physical", `${full.header.revision}`);
@@ -91,7 +91,10 @@ test("defrag waits for a running compaction (etcd#5132), and survives a full dis
   faults.slow(1_000);
   const interrupted = etcdctl(["defrag", "--command-timeout=60s"], { endpoint });
   const isOver = () => first.output().match(/finished defragment/g)?.length === 2;
-  await eventually(() => assert.ok(existsSync(path.join(member, "db.defrag-lock")) || isOver()), PATIENT);
+  await eventually(
+    () => assert.ok(existsSync(path.join(member, "db.defrag-lock")) || isOver()),
+    LONG_TIMEOUT,
+  );
   await client.put("during", "defrag", { signal });
   await first.kill();
   faults.heal();

@@ -12,7 +12,7 @@ import {
 } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
 
-const PATIENT = { timeoutMs: 60_000, intervalMs: 250 };
+const LONG_TIMEOUT = { timeoutMs: 60_000, intervalMs: 250 };
 
 async function freeUrl(): Promise<string> {
   return `http://127.0.0.1:${await freePort()}`;
@@ -56,7 +56,7 @@ class Member implements AsyncDisposable {
       const { code, stdout, stderr } = await etcdctl(args, { endpoint: this.clientUrl });
       assert.equal(code, 0, `${this.name}: ${stderr}`);
       return stdout;
-    }, PATIENT);
+    }, LONG_TIMEOUT);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -9,8 +9,8 @@ import { PEER_URL } from "../etcd/both-stores.ts";
 import {
   becomes,
   bytes,
+  LONG_TIMEOUT,
   metric,
-  PATIENT,
   Peer,
   receivesRevisions,
   revisionsOf,
@@ -42,7 +42,7 @@ test(
       );
     };
     using peer = new Peer(proxy.endpoint);
-    const lease = await eventually(() => peer.grant(600), PATIENT);
+    const lease = await eventually(() => peer.grant(600), LONG_TIMEOUT);
     const range = { rangeEnd: bytes("/k0") };
     const streams = [
       await peer.watch("/k/", range),
@@ -51,12 +51,17 @@ test(
     ];
     let count = 0;
     const write = (puts: number) =>
-      Promise.all(Array.from({ length: puts }, () => eventually(() => peer.put(`/k/${count++}`), PATIENT)));
+      Promise.all(
+        Array.from({ length: puts }, () => eventually(() => peer.put(`/k/${count++}`), LONG_TIMEOUT)),
+      );
 
     await write(10);
     const hung = inUse();
     hung.pause();
-    await Promise.all([write(10), eventually(() => peer.call("LeaseKeepAlive", { ID: lease }), PATIENT)]);
+    await Promise.all([
+      write(10),
+      eventually(() => peer.call("LeaseKeepAlive", { ID: lease }), LONG_TIMEOUT),
+    ]);
     assert.notEqual(inUse(), hung);
     hung.resume();
     await Promise.all([write(30), inUse().kill()]);
@@ -68,13 +73,13 @@ test(
       const revisions = kvs.map(({ modRevision }) => modRevision).sort((a, b) => a - b);
       assert.ok(revisions.length >= 60);
       for (const stream of streams) assert.deepEqual(revisionsOf(stream), revisions);
-    }, PATIENT);
+    }, LONG_TIMEOUT);
 
     using strict = new Peer(proxy.endpoint, { hasleader: "true" });
-    const required = await eventually(() => strict.watch("/k/"), PATIENT);
+    const required = await eventually(() => strict.watch("/k/"), LONG_TIMEOUT);
     await inUse().kill();
     assert.equal(await required.ended, "14 etcdserver: no leader");
-    await eventually(() => peer.call("Range", { key: bytes("/k/0"), serializable: true }), PATIENT);
+    await eventually(() => peer.call("Range", { key: bytes("/k/0"), serializable: true }), LONG_TIMEOUT);
     assert.deepEqual(
       streams.map(({ status }) => status),
       [undefined, undefined, undefined],
@@ -131,5 +136,5 @@ test("a call beyond the member's stream limit is rejected instead of hanging", S
   const [anns] = [await ann.watch("/a"), await bob.watch("/a")];
   await assert.rejects(ann.put("/a"), /8 .*only 3 streams/);
   bob[Symbol.dispose]();
-  await receivesRevisions(anns, [await eventually(() => ann.put("/a"), PATIENT)]);
+  await receivesRevisions(anns, [await eventually(() => ann.put("/a"), LONG_TIMEOUT)]);
 });

@@ -16,8 +16,8 @@ import {
   becomes,
   bytes,
   createOn,
+  LONG_TIMEOUT,
   metric,
-  PATIENT,
   Peer,
   type RunningProxy,
   receivesRevisions,
@@ -86,7 +86,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       await eventually(async () => {
         const streams = await ofMember("grpc_server_handled_total", '"LeaseKeepAlive"');
         assert.ok(streams >= 1 && streams <= 5, `${streams} streams`);
-      }, PATIENT);
+      }, LONG_TIMEOUT);
     });
 
     test("etcdctl works through it, and gets the member's errors", async () => {
@@ -202,7 +202,7 @@ for (const [kind, start] of Object.entries(STORES)) {
           requesting.send(PROGRESS);
           assert.equal(requesting.responses.find(isNewest)?.watchId, -1);
         },
-        { ...PATIENT, intervalMs: 200 },
+        { ...LONG_TIMEOUT, intervalMs: 200 },
       );
       await becomes(() => notified.responses.find(isNewest)?.watchId, 0);
       assert.deepEqual([future.responses.length, quiet.responses.length], [1, 1]);
@@ -284,7 +284,7 @@ for (const [kind, start] of Object.entries(STORES)) {
           assert.equal((await client.call("LeaseKeepAlive", { ID: long })).TTL, 600);
           assert.equal((await direct.call("LeaseTimeToLive", { ID: short })).TTL, -1);
         },
-        { ...PATIENT, intervalMs: 200 },
+        { ...LONG_TIMEOUT, intervalMs: 200 },
       );
     });
 
@@ -344,7 +344,10 @@ for (const [kind, start] of Object.entries(STORES)) {
         await using _two = await another(...flags, "--advertise-client-url=two:2");
         const line = (address: string) => `0, started, ${hostname()}, , ${address}, false\n`;
         await becomes(() => ctl(one, "member list"), line("one:1") + line("two:2"));
-        const first = await eventually(async () => (await record()) ?? assert.fail("no record"), PATIENT);
+        const first = await eventually(
+          async () => (await record()) ?? assert.fail("no record"),
+          LONG_TIMEOUT,
+        );
         assert.equal(
           `${first.value}`,
           `{"Op":0,"Addr":"one:1","Metadata":"{\\"name\\":\\"${hostname()}\\"}"}`,
@@ -352,7 +355,7 @@ for (const [kind, start] of Object.entries(STORES)) {
         await direct.call("LeaseRevoke", { ID: first.lease }).catch(() => "it has run out");
         await eventually(
           async () => assert.notEqual((await record())?.lease ?? first.lease, first.lease),
-          PATIENT,
+          LONG_TIMEOUT,
         );
       }
       await becomes(record, undefined);
@@ -374,7 +377,7 @@ for (const [kind, start] of Object.entries(STORES)) {
         const status = kvs.find(({ key, lease }) => lease !== 0n && `${key}`.endsWith("/status"));
         assert.ok(status !== undefined, "no status under a lease");
         assert.equal(agentStatusSchema.parse(JSON.parse(`${status.value}`)).config.applied, revision);
-      }, PATIENT);
+      }, LONG_TIMEOUT);
     });
 
     // etcd issues 10008, 16112, 19296, 20247 and 22065. This test must be last, because it leaves auth enabled.

@@ -16,7 +16,7 @@ import { eventually, temporaryFolder } from "../../support/process.ts";
 import { type Message, method } from "../../unit/store/auth/methods.ts";
 import { startLogstore } from "../etcd/logstore.ts";
 
-export const PATIENT = { timeoutMs: 60_000, intervalMs: 100 };
+export const LONG_TIMEOUT = { timeoutMs: 60_000, intervalMs: 100 };
 
 export interface Store extends AsyncDisposable {
   readonly endpoint: string;
@@ -226,5 +226,5 @@ export async function receivesRevisions(stream: Watching, revisions: readonly nu
 }
 
 export function becomes(read: () => unknown, expected: unknown): Promise<void> {
-  return eventually(async () => assert.deepEqual(await read(), expected), PATIENT);
+  return eventually(async () => assert.deepEqual(await read(), expected), LONG_TIMEOUT);
 }

@@ -5,7 +5,7 @@ import { etcdctl } from "../../support/etcd/etcd.ts";
 import { startDnsServer } from "../../support/fakes/dns-server.ts";
 import { eventually, freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { TestCa } from "../../support/store-tls.ts";
-import { becomes, bytes, metric, PATIENT, Peer, STORES, startProxy } from "./proxy-fixture.ts";
+import { becomes, bytes, LONG_TIMEOUT, metric, Peer, STORES, startProxy } from "./proxy-fixture.ts";
 
 suite("the proxies with TLS", { timeout: 300_000 }, () => {
   let ca: TestCa;
@@ -56,7 +56,7 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
       // The member cannot see a client's certificate, so that does not authenticate it either.
       await eventually(
         async () => assert.match((await ctl(ca.clientFlags("root"), "get /a")).stderr, empty),
-        PATIENT,
+        LONG_TIMEOUT,
       );
       await eventually(async () => {
         assert.notEqual(
@@ -64,7 +64,7 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
           0,
         );
         assert.ok(secure.lines.some(({ msg }) => msg === "rejected connection"));
-      }, PATIENT);
+      }, LONG_TIMEOUT);
     });
   }
 
@@ -101,7 +101,7 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
       ["gateway", "start", "--listen-addr=127.0.0.1:0", `--endpoints=${store.url}`, ...flags],
       { env: dns.env },
     );
-    const { address, endpoints } = JSON.parse(await gateway.waitForLine("ready to proxy", PATIENT));
+    const { address, endpoints } = JSON.parse(await gateway.waitForLine("ready to proxy", LONG_TIMEOUT));
     assert.deepEqual(endpoints, [`127.0.0.1:${store.port}`]);
     assert.match(gateway.output(), /it has no TLS; --insecure-discovery/);
     assert.match(gateway.output(), /no trusted authority/);

@@ -8,7 +8,7 @@ import { consumeAll } from "../../support/kafka/consume.ts";
 import { runBin, startProcess } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
 
-const PATIENT = { timeoutMs: 120_000 };
+const LONG_TIMEOUT = { timeoutMs: 120_000 };
 
 test("an exactly-once entry survives the loss of its data folder, works with the commands, and resumes after a downgrade", async () => {
   const kafka = await sharedKafka();
@@ -27,7 +27,7 @@ test("an exactly-once entry survives the loss of its data folder, works with the
   const arrived = async () => {
     const last = written.at(-1);
     const records = await consumeAll({
-      ...PATIENT,
+      ...LONG_TIMEOUT,
       brokers,
       topic,
       until: (all) => all.some(({ value }) => String(value) === last),
@@ -65,7 +65,7 @@ test("an exactly-once entry survives the loss of its data folder, works with the
   delete process.env.LOGAGENT_SINK_TRANSACTIONS_ID;
   delete process.env.LOGAGENT_SINK_TRANSACTIONS_POSITIONS_TOPIC;
   await client.put(CONFIG_KEY, JSON.stringify([{ path: log, topic }]), {
-    signal: AbortSignal.timeout(PATIENT.timeoutMs),
+    signal: AbortSignal.timeout(LONG_TIMEOUT.timeoutMs),
   });
   write();
   const release = [

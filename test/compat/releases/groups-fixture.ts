@@ -14,7 +14,7 @@ import {
 } from "../../support/process.ts";
 import { Scrape } from "../etcd/scrape.ts";
 
-export const PATIENT = { timeoutMs: 90_000, intervalMs: 50 };
+export const LONG_TIMEOUT = { timeoutMs: 90_000, intervalMs: 50 };
 export const signal = AbortSignal.timeout(280_000);
 
 interface TasksReport {
@@ -53,7 +53,7 @@ export class Server implements AsyncDisposable {
     this.#agent = await startProcess(process.execPath, args, {
       cwd: this.#folder,
       readyLine: "agent is ready",
-      readyTimeoutMs: PATIENT.timeoutMs,
+      readyTimeoutMs: LONG_TIMEOUT.timeoutMs,
     });
   }
 
@@ -87,7 +87,7 @@ export class Server implements AsyncDisposable {
   }
 
   ships(topic: string, lines: readonly string[]): Promise<void> {
-    return eventually(() => assert.deepEqual(this.shipped(topic), lines), PATIENT);
+    return eventually(() => assert.deepEqual(this.shipped(topic), lines), LONG_TIMEOUT);
   }
 
   scrape(): Promise<Scrape> {
@@ -106,13 +106,13 @@ export class Server implements AsyncDisposable {
         report.tasks.map((task) => [path.basename(task.path, ".log"), task.topic]),
       );
       assert.deepEqual({ running, flags: report.flags }, { running: topics, flags });
-    }, PATIENT);
+    }, LONG_TIMEOUT);
   }
 
   applies(revision: number): Promise<void> {
     return eventually(
       async () => assert.equal((await this.report()).config.applied?.revision, revision),
-      PATIENT,
+      LONG_TIMEOUT,
     );
   }
 

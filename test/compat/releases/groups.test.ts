@@ -11,7 +11,7 @@ import { type HarnessStore, openClient, startLogstore } from "../../support/harn
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { change, PATIENT, Server, signal, statusAt } from "./groups-fixture.ts";
+import { change, LONG_TIMEOUT, Server, signal, statusAt } from "./groups-fixture.ts";
 
 const { list: OWN, groups: MEMBER } = hostKeys("/logagent", "one");
 const WEB = groupListKey("/logagent", "web");
@@ -85,7 +85,7 @@ for (const { name, start } of STORES) {
           [undefined, "web", "eu", "all"],
         );
         assert.deepEqual(config.conflicts, [{ path: server.pathOf("b"), groups: ["web", "eu"] }]);
-      }, PATIENT);
+      }, LONG_TIMEOUT);
     });
 
     test("adding, changing or removing a group affects only the tasks that differ", async () => {
@@ -154,7 +154,7 @@ for (const { name, start } of STORES) {
         await change(root, keys);
         const refusal = async () =>
           (await statusAt(root, "/logagent/one/status")).config.failed?.reason ?? "";
-        await eventually(async () => assert.match(await refusal(), reason), PATIENT);
+        await eventually(async () => assert.match(await refusal(), reason), LONG_TIMEOUT);
         await server.runs({ a: "t" });
       }
       await change(root, { [MEMBER]: null });
@@ -192,7 +192,7 @@ for (const { name, start } of STORES) {
       await eventually(async () => {
         const { groups, flags } = await statusAt(root, "/logagent/two/status");
         assert.deepEqual({ groups, flags }, { groups: undefined, flags: ["groups-not-readable"] });
-      }, PATIENT);
+      }, LONG_TIMEOUT);
     });
   });
 }
@@ -232,7 +232,7 @@ suite("agents with groups, across restarts and versions", () => {
       [ALL]: server.list({ c: "all", d: "all" }),
     });
     await server.start();
-    await eventually(() => statusAt(client, "/logagent/one/status"), PATIENT);
+    await eventually(() => statusAt(client, "/logagent/one/status"), LONG_TIMEOUT);
     await server.stop();
 
     wire.cut({ refuse: true });
@@ -277,7 +277,10 @@ suite("agents with groups, across restarts and versions", () => {
     for (const server of [first, second]) await server.runs({ a: "t" }, ["store-older-than-config"]);
     await step(percentileOf(behind));
     await first.runs({ a: "t", b: "t" });
-    await eventually(async () => assert.ok((await wipedClient.get(seenKey(key), { signal })).kv), PATIENT);
+    await eventually(
+      async () => assert.ok((await wipedClient.get(seenKey(key), { signal })).kv),
+      LONG_TIMEOUT,
+    );
     // The second agent rereads its keys, and finds the first agent's marker.
     await change(wipedClient, { [hostKeys("/again", behind).list]: second.list({ c: "t" }) });
     await second.runs({ a: "t", c: "t" }, ["store-older-than-config"]);
@@ -287,7 +290,7 @@ suite("agents with groups, across restarts and versions", () => {
 
     await change(wipedClient, { [key]: value, [stagedKey(key)]: null, [switchKey("/again")]: null });
     const marker = async () => String((await wipedClient.get(seenKey(key), { signal })).kv?.value);
-    await eventually(async () => assert.equal(await marker(), ""), PATIENT);
+    await eventually(async () => assert.equal(await marker(), ""), LONG_TIMEOUT);
   });
 
   test("group keys are derived from a custom `store.key`, and a flat key has no groups", async () => {
@@ -312,7 +315,7 @@ suite("agents with groups, across restarts and versions", () => {
     await Promise.all([deep.start(), flat.start()]);
     await deep.runs({ a: "own", b: "web" });
     await flat.runs({ a: "own" });
-    assert.equal((await eventually(() => statusAt(client, "/s/one/flat"), PATIENT)).groups, undefined);
+    assert.equal((await eventually(() => statusAt(client, "/s/one/flat"), LONG_TIMEOUT)).groups, undefined);
   });
 
   test("the previous release runs only its own list next to a new agent, and each version reads the other's data folder", async () => {

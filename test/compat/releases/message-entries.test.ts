@@ -10,7 +10,7 @@ import { TestJournal } from "../../support/journal.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
 import { checkOutRelease } from "../../support/release.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { PATIENT, Server } from "./groups-fixture.ts";
+import { LONG_TIMEOUT, Server } from "./groups-fixture.ts";
 
 suite("an agent with entries for a file, the journal and syslog", () => {
   const stack = new AsyncDisposableStack();
@@ -60,16 +60,16 @@ suite("an agent with entries for a file, the journal and syslog", () => {
   const hasTasks = (paths: readonly string[]) =>
     eventually(
       async () => assert.deepEqual((await server.report()).tasks.map(({ path }) => path).sort(), paths),
-      PATIENT,
+      LONG_TIMEOUT,
     );
 
   const send = (text: string) =>
     eventually(async () => {
       await once(connect(port, "127.0.0.1").end(`<14>1 - switch app - - - ${text}\n`).resume(), "close");
-    }, PATIENT);
+    }, LONG_TIMEOUT);
 
   const arrives = (text: string) =>
-    eventually(() => assert.match(server.shipped("net").at(-1) ?? "", new RegExp(text)), PATIENT);
+    eventually(() => assert.match(server.shipped("net").at(-1) ?? "", new RegExp(text)), LONG_TIMEOUT);
 
   test("runs them, and logctl shows them by their paths", async () => {
     await hasTasks([server.pathOf("a"), "journal:cron", syslogPath]);
@@ -88,7 +88,7 @@ suite("an agent with entries for a file, the journal and syslog", () => {
       const page = await ctl("agents", "one");
       assert.match(page, /journal:cron │ +cron │/);
       assert.match(page, /syslog:tcp:\S+ │ +net │.* net │/);
-    }, PATIENT);
+    }, LONG_TIMEOUT);
     assert.match(
       await ctl("explain", "one"),
       /journal:cron .*\/one\/collect_config.*\n.*syslog:tcp:.*\/groups\/net\//,
@@ -97,7 +97,10 @@ suite("an agent with entries for a file, the journal and syslog", () => {
 
   test("explain, audit and check support them", async () => {
     // These commands read the last good config, which the agent writes shortly after applying it.
-    await eventually(async () => assert.match(await command("explain", "journal"), /^The entry /), PATIENT);
+    await eventually(
+      async () => assert.match(await command("explain", "journal"), /^The entry /),
+      LONG_TIMEOUT,
+    );
     assert.match(
       await command("explain", "syslog"),
       /ships to topic net: the messages that arrive at tcp:.*\n\n.* group net\./,
@@ -109,7 +112,7 @@ suite("an agent with entries for a file, the journal and syslog", () => {
       );
     assert.match(await command("explain", "journal:all"), /no such entry\. It has journal:cron and syslog:/);
     assert.match(await command("explain", server.pathOf("a")), /a\.log goes to topic a/);
-    await eventually(() => command("audit"), PATIENT);
+    await eventually(() => command("audit"), LONG_TIMEOUT);
     const { stdout } = await server.command(
       ["check", "--collect", "-"],
       JSON.stringify([{ journal: { directory: logs, units: ["a*"] }, topic: "t" }]),

@@ -7,7 +7,7 @@ import type { Page } from "playwright-core";
 import { digestOf } from "../../../conf/fleet/staging.ts";
 import { eventually, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { Browser } from "./harness/browser.ts";
-import { Harness, PATIENT } from "./harness/harness.ts";
+import { Harness, LONG_TIMEOUT } from "./harness/harness.ts";
 import type { HostOptions } from "./harness/simulated-hosts.ts";
 
 const LIST = [{ path: "/var/log/nginx/access.log", topic: "web" }];
@@ -90,7 +90,7 @@ test("a rejected change shows line numbers, and can be fixed using only the page
   await past.click();
   await button(page, "Go back to before this").click();
   await button(page, "Apply to 3 hosts").click();
-  await eventually(async () => assert.deepEqual(await listOf("web"), LIST), PATIENT);
+  await eventually(async () => assert.deepEqual(await listOf("web"), LIST), LONG_TIMEOUT);
 });
 
 test("a failed rollout rolls back, shows the reason, and keeps the draft", async () => {
@@ -166,7 +166,7 @@ test("after kill -9 of logctl, the page and rollout status show the failing cana
   await using driver = await spawnBin("logctl", args, { readyLine: "baking for" });
   await driver.kill();
   const status = async () => JSON.parse((await logctl("rollout", "status", "-w", "json")).stdout).rollout;
-  await eventually(async () => assert.equal((await status()).steerer, null), PATIENT);
+  await eventually(async () => assert.equal((await status()).steerer, null), LONG_TIMEOUT);
   const healthy = await status();
   const [canary] = healthy.hosts.applied;
   assert.deepEqual([healthy.failingHosts, healthy.failedGates], [[], []]);
@@ -224,7 +224,7 @@ test("two operators cannot overwrite each other unknowingly, and a draft survive
   await button(page, "Apply to 2 hosts").click();
   await eventually(
     async () => assert.equal(await editor(bob.page).inputValue(), draft.replace("web", "db")),
-    PATIENT,
+    LONG_TIMEOUT,
   );
 });
 
@@ -253,7 +253,7 @@ test("a real agent reports matching files, and a draft typed offline is validate
 test("a draft survives a session, belongs to its user, and is applied with that user's permissions and name", async () => {
   await using own = await Harness.start();
   await own.put("groups/web/collect_config", LIST);
-  const call = { signal: AbortSignal.timeout(PATIENT.timeoutMs) };
+  const call = { signal: AbortSignal.timeout(LONG_TIMEOUT.timeoutMs) };
   const { auth } = own.client;
   for (const name of ["root", "guest"]) {
     await auth.roleAdd(name, call);

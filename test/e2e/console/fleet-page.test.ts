@@ -7,7 +7,7 @@ import type { FleetMessage } from "../../../console/protocol/fleet.ts";
 import { FrameReader } from "../../../console/web/shell/frames.ts";
 import { eventually } from "../../support/process.ts";
 import { Browser, DESKTOP, PHONE, type Tab } from "./harness/browser.ts";
-import { Harness, PATIENT } from "./harness/harness.ts";
+import { Harness, LONG_TIMEOUT } from "./harness/harness.ts";
 import type { SimulatedHosts } from "./harness/simulated-hosts.ts";
 
 const MARKUP = "<img src=x onerror=alert(1)>\u202e";
@@ -32,7 +32,10 @@ const rowOf = (ip: string) => page.locator(`tr[data-key="${ip}"]`);
 const seenIn = async (part: Locator) => (await part.allInnerTexts()).join();
 const button = (name: string) => page.getByRole("button", { name, exact: true });
 const listed = (ips: readonly string[]) =>
-  eventually(async () => assert.deepEqual(await page.locator("tbody a").allTextContents(), ips), PATIENT);
+  eventually(
+    async () => assert.deepEqual(await page.locator("tbody a").allTextContents(), ips),
+    LONG_TIMEOUT,
+  );
 const focused = (ip: string) => rowOf(ip).locator("a:focus").waitFor();
 
 function task(more: Partial<StatusTask>): StatusTask[] {
@@ -108,7 +111,7 @@ test("a real agent reports its rate while the page is open, even when idle", asy
   await eventually(async () => {
     appendFileSync(file, "a line\n".repeat(10));
     assert.match(await seenIn(rowOf("10.9.9.9").locator(".rate")), /[1-9]/);
-  }, PATIENT);
+  }, LONG_TIMEOUT);
   await agent[Symbol.asyncDispose]();
   await rowOf("10.9.9.9").getByText("Down", { exact: true }).waitFor();
 });
@@ -128,7 +131,7 @@ test("Store shows the member, and the page reports when the store or the console
 
   await harness.store.restart();
   await alert.waitFor({ state: "detached" });
-  await eventually(() => hosts.update("10.0.0.5", { worst: [] }), PATIENT);
+  await eventually(() => hosts.update("10.0.0.5", { worst: [] }), LONG_TIMEOUT);
   await rowOf("10.0.0.5").getByText("Healthy").waitFor();
 
   await harness.stopConsole();
@@ -145,7 +148,7 @@ test("with 10,000 hosts the worst come first, few rows are rendered, and the key
   await eventually(async () => {
     const { rows, counts, hasMore } = await firstMessage();
     assert.deepEqual([rows.length, rows[1]?.id, counts.healthy, hasMore], [60, last, 9_996, true]);
-  }, PATIENT);
+  }, LONG_TIMEOUT);
   await hosts.update(last, { flags: [] });
 
   await page.goto(harness.url);

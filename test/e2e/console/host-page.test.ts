@@ -3,7 +3,7 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { eventually } from "../../support/process.ts";
 import { Browser } from "./harness/browser.ts";
-import { Harness, PATIENT } from "./harness/harness.ts";
+import { Harness, LONG_TIMEOUT } from "./harness/harness.ts";
 
 const MARKUP = [
   "<script>alert(1)</script>",
@@ -45,7 +45,7 @@ test("an operator finds out why a host is behind, and tails lines that contain H
   await page.getByRole("link", { name: `Live tail of ${odd}` }).press("Enter");
   await page.getByText("Waiting for the next line").waitFor();
   const shows = (check: (texts: string[]) => void) =>
-    eventually(async () => check(await page.locator("samp").allTextContents()), PATIENT);
+    eventually(async () => check(await page.locator("samp").allTextContents()), LONG_TIMEOUT);
   appendFileSync(odd, `${requests(150)}${MARKUP.join("\n")}\n\u001b[31mred\u202e\n`);
   await shows((texts) => assert.deepEqual(texts.slice(-4), [...MARKUP, "\\u001b[31mred\\u202e"]));
   assert.equal(await page.locator("samp *").count(), 0);
@@ -60,7 +60,7 @@ test("an operator finds out why a host is behind, and tails lines that contain H
       String(await page.locator(".tail header p").textContent()),
       /^[1-9]\d* new lines? since the pause/,
     );
-  }, PATIENT);
+  }, LONG_TIMEOUT);
   await page.getByRole("searchbox").fill("<script");
   await shows((texts) => assert.deepEqual(texts, [MARKUP[0]]));
   await page.getByRole("button", { name: "Resume" }).press("Enter");

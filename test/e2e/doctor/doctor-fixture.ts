@@ -6,7 +6,7 @@ import { command } from "../../../logagent/diagnostics/checks/format.ts";
 import { binOf, type RunningProcess, run, startProcess, temporaryFolder } from "../../support/process.ts";
 
 /** Long enough that a slow machine causes no timeout. */
-const PATIENT = ["--timeout", "60"];
+const LONG_TIMEOUT = ["--timeout", "60"];
 export const RUN = { timeoutMs: 300_000 } as const;
 
 export interface Finding {
@@ -123,7 +123,15 @@ export class DoctorFixture {
   }
 
   async doctor(...words: readonly string[]): Promise<Report> {
-    const all = [binOf("logagent"), "doctor", "--config", this.configFile, "--json", ...PATIENT, ...words];
+    const all = [
+      binOf("logagent"),
+      "doctor",
+      "--config",
+      this.configFile,
+      "--json",
+      ...LONG_TIMEOUT,
+      ...words,
+    ];
     return new Report(await run(process.execPath, all, RUN));
   }
 

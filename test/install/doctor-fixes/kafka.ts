@@ -24,13 +24,13 @@ export function kafkaFixes(): void {
   suite("Kafka", () => {
     test("diagnoses TLS, SASL, ACLs, topic settings, the advertised address and the cluster ID", async () => {
       await using store = await startLogstore();
-      const practice = await practiceWithTools(store.endpoint);
-      const { kafka, sink, misadvertised } = await startSecuredKafka(practice);
+      const fixture = await practiceWithTools(store.endpoint);
+      const { kafka, sink, misadvertised } = await startSecuredKafka(fixture);
       await using _kafka = kafka;
-      await practice.put([{ path: practice.log("app.log"), topic: "app" }]);
+      await fixture.put([{ path: fixture.log("app.log"), topic: "app" }]);
       const withSink = (change: object = {}) => {
-        practice.configure({ sink: { ...sink, ...change } });
-        return practice.doctor();
+        fixture.configure({ sink: { ...sink, ...change } });
+        return fixture.doctor();
       };
       const adviceFor = async (change: object) => {
         const report = await withSink(change);
@@ -51,13 +51,13 @@ export function kafkaFixes(): void {
       );
 
       const fix = async (text: RegExp) =>
-        practice.sh(
+        fixture.sh(
           (await eventually(async () => (await withSink()).has("topics", "failed", text), RUN)).commands,
         );
       await fix(/User:web has no right/);
       await fix(/does not exist/);
       const admin = `--bootstrap-server=${kafka.brokers} --topic=app`;
-      await practice.sh([
+      await fixture.sh([
         `kafka-acls.sh ${admin} --add --allow-principal=User:web --operation=Describe --operation=DescribeConfigs`,
         `kafka-acls.sh ${admin} --remove --force --allow-principal=User:web --operation=Write`,
         `kafka-configs.sh ${admin} --alter --add-config=cleanup.policy=compact`,
@@ -70,21 +70,21 @@ export function kafkaFixes(): void {
       misled.has("sink", "failed", /the address that it advertises.*ECONNREFUSED/);
       misled.has("topics", "failed", /leader of partition 0 cannot be reached/);
 
-      mkdirSync(practice.dataDir);
+      mkdirSync(fixture.dataDir);
       const pin = { version: 1, clusterId: "another", brokers: sink.brokers };
-      writeFileSync(path.join(practice.dataDir, "kafka-cluster.json"), JSON.stringify(pin));
-      await practice.sh((await withSink()).has("sink", "failed", /expected another/).commands);
+      writeFileSync(path.join(fixture.dataDir, "kafka-cluster.json"), JSON.stringify(pin));
+      await fixture.sh((await withSink()).has("sink", "failed", /expected another/).commands);
       (await withSink()).all("ok", "sink");
     });
 
     test("skips the ACL check on Kafka 2.1, which does not report authorized operations", async () => {
       await using store = await startLogstore();
       await using kafka = await startOldestKafka();
-      const practice = new DoctorFixture(store.endpoint);
+      const fixture = new DoctorFixture(store.endpoint);
       await kafka.createTopic("app");
-      await practice.put([{ path: practice.log("app.log"), topic: "app" }]);
-      practice.configure({ sink: { brokers: kafka.brokers } });
-      const report = await practice.doctor();
+      await fixture.put([{ path: fixture.log("app.log"), topic: "app" }]);
+      fixture.configure({ sink: { brokers: kafka.brokers } });
+      const report = await fixture.doctor();
       report.has("topics", "ok", /app: 1 partition with a leader, 1 replica$/);
       report.has("topics", "skipped", /the right to write app/);
     });
@@ -92,37 +92,37 @@ export function kafkaFixes(): void {
     test("reports leaderless and under-replicated partitions when one of three brokers dies", async () => {
       await using store = await startLogstore();
       await using cluster = await startKafkaCluster();
-      const practice = await practiceWithTools(store.endpoint);
+      const fixture = await practiceWithTools(store.endpoint);
       await cluster.createTopic("alone", { replicas: [[1], [3]] });
       await cluster.createTopic("strict", { replicas: [[1, 3]], configs: { "min.insync.replicas": "2" } });
       await cluster.createTopic("spare", { replicas: [[1, 2, 3]], configs: { "min.insync.replicas": "2" } });
-      await practice.put(
-        ["alone", "strict", "spare"].map((topic) => ({ path: practice.log(`${topic}.log`), topic })),
+      await fixture.put(
+        ["alone", "strict", "spare"].map((topic) => ({ path: fixture.log(`${topic}.log`), topic })),
       );
-      practice.configure({ sink: { brokers: [cluster.brokers[0].bootstrapAddress] } });
+      fixture.configure({ sink: { brokers: [cluster.brokers[0].bootstrapAddress] } });
       await cluster.settled();
-      const healthy = await practice.doctor();
+      const healthy = await fixture.doctor();
       healthy.all("ok", "sink", "topics");
       for (const id of [1, 2, 3]) healthy.has("sink", "ok", new RegExp(`broker ${id} at`));
       await cluster.brokers[2].kill();
       const shown = await eventually(async () => {
-        const report = await practice.doctor();
+        const report = await fixture.doctor();
         report.has("topics", "failed", /strict: fewer replicas of partition 0 are in sync/);
         report.has("topics", "warning", /spare: a replica of partition 0 is not in sync/);
         return report.has("topics", "failed", /alone: no leader for partition 1$/);
       }, RUN);
-      assert.match(await practice.sh(shown.commands), /Leader: none/);
+      assert.match(await fixture.sh(shown.commands), /Leader: none/);
     });
   });
 }
 
 async function practiceWithTools(endpoint: string): Promise<DoctorFixture> {
-  const practice = new DoctorFixture(endpoint);
+  const fixture = new DoctorFixture(endpoint);
   const distribution = await ensureKafka();
   assert.equal(distribution.kind, "jars");
   for (const [name, main] of Object.entries(TOOLS))
-    practice.addProgram(name, ["java", ...QUICK_JVM, "-cp", `${distribution.folder}/*`, main]);
-  return practice;
+    fixture.addProgram(name, ["java", ...QUICK_JVM, "-cp", `${distribution.folder}/*`, main]);
+  return fixture;
 }
 
 /** Starts a broker with TLS, SASL and ACLs. `misadvertised` is a listener that advertises an unreachable address. */

@@ -44,17 +44,17 @@ export function storeFixes(): void {
         "--client-cert-auth",
       ];
       await using _store = await startStore(endpoint, tlsFlags);
-      const practice = new DoctorFixture(endpoint);
+      const fixture = new DoctorFixture(endpoint);
       const withTls = (tls: object) => {
-        practice.configure({ store: { tls } });
-        return practice.doctor();
+        fixture.configure({ store: { tls } });
+        return fixture.doctor();
       };
       const untrusted = (await withTls(agent)).has("store", "failed");
       assert.match(untrusted.advice ?? "", /Set store.tls.ca/, untrusted.text);
-      assert.match(await practice.sh(untrusted.commands), /issuer=CN ?= ?test authority/);
+      assert.match(await fixture.sh(untrusted.commands), /issuer=CN ?= ?test authority/);
       const anonymous = (await withTls({ ca })).has("store", "failed");
       assert.match(anonymous.advice ?? "", /Set store.tls.cert/, anonymous.text);
-      await practice.sh(
+      await fixture.sh(
         (await withTls({ ca, ...old })).has("certificates", "failed", /CN=old expired/).commands,
       );
       const mixedUp = await withTls({ ca, cert: agent.cert, key: old.key });
@@ -63,7 +63,7 @@ export function storeFixes(): void {
       const healthy = await withTls({ ca, ...agent });
       healthy.all("ok", "store", "login", "certificates");
       healthy.has("clock", "ok", /clock of https:/);
-      await practice.sh([`echo [] > doctor-list.json`, ...healthy.has("list", "failed").commands], {
+      await fixture.sh([`echo [] > doctor-list.json`, ...healthy.has("list", "failed").commands], {
         EDITOR: "true",
       });
     });
@@ -82,15 +82,15 @@ export function storeFixes(): void {
         `--initial-cluster=a=${peer},b=${lost}`,
       ];
       await using _alone = await startStore(`${alone}`, cluster, /./);
-      const practice = new DoctorFixture(store.endpoint);
-      await practice.put([]);
-      practice.configure({ store: { endpoints: [offline, alone, store.endpoint] } });
-      const report = await practice.doctor("--timeout", "10");
+      const fixture = new DoctorFixture(store.endpoint);
+      await fixture.put([]);
+      fixture.configure({ store: { endpoints: [offline, alone, store.endpoint] } });
+      const report = await fixture.doctor("--timeout", "10");
       report.has("store", "warning", /ECONNREFUSED/);
       report.has("store", "warning", new RegExp(`^${alone}`));
       report.all("ok", "login", "list");
-      practice.configure({ store: { endpoints: [store.endpoint, other] } });
-      (await practice.doctor()).has("store", "failed", /different stores/);
+      fixture.configure({ store: { endpoints: [store.endpoint, other] } });
+      (await fixture.doctor()).has("store", "failed", /different stores/);
     });
 
     test("diagnoses two hours of clock skew, and an exceeded quota", async () => {
@@ -103,48 +103,48 @@ export function storeFixes(): void {
       await using _store = await startStore(endpoint, ["--quota-backend-bytes=100000"], undefined, {
         NODE_OPTIONS: `--require=${late}`,
       });
-      const practice = new DoctorFixture(endpoint);
-      await assert.rejects(practice.logctl("put", "large", "x".repeat(120_000)), /space exceeded/);
-      const report = await practice.doctor();
+      const fixture = new DoctorFixture(endpoint);
+      await assert.rejects(fixture.logctl("put", "large", "x".repeat(120_000)), /space exceeded/);
+      const report = await fixture.doctor();
       report.has("clock", "failed", /(2 h|120 min) ahead of the clock of/);
-      assert.match(await practice.sh(report.has("store", "failed", /NOSPACE/).commands), /NOSPACE/);
+      assert.match(await fixture.sh(report.has("store", "failed", /NOSPACE/).commands), /NOSPACE/);
       report.all("skipped", "login");
     });
 
     test("on etcd, fixes a missing login, a lost password, an invalid group config and missing key permissions", async () => {
       await using etcd = await startEtcd();
-      const practice = new DoctorFixture(etcd.endpoint);
+      const fixture = new DoctorFixture(etcd.endpoint);
       const root = { types: "of-root", EDITOR: "sed -i s/topik/topic/" };
-      await practice.logctl(
+      await fixture.logctl(
         "put",
         "--force",
         "/logagent/groups/all/collect_config",
-        JSON.stringify([{ path: practice.log("a.log"), topik: "a" }]),
+        JSON.stringify([{ path: fixture.log("a.log"), topik: "a" }]),
       );
-      await practice.logctl("user", "add", "root:of-root");
-      await practice.logctl("auth", "enable");
-      await practice.sh((await practice.doctor()).has("login", "failed", /wants a login/).commands, root);
+      await fixture.logctl("user", "add", "root:of-root");
+      await fixture.logctl("auth", "enable");
+      await fixture.sh((await fixture.doctor()).has("login", "failed", /wants a login/).commands, root);
       const username = "logagent-web1";
-      practice.configure({ store: { username, password: "lost" } });
-      const renewed = await practice.sh(
-        (await practice.doctor()).has("login", "failed", /refuses user/).commands,
+      fixture.configure({ store: { username, password: "lost" } });
+      const renewed = await fixture.sh(
+        (await fixture.doctor()).has("login", "failed", /refuses user/).commands,
         root,
       );
       const login = { username, password: /password: "?(\w+)/.exec(renewed)?.[1] };
-      practice.configure({ store: login });
-      await practice.sh(
-        (await practice.doctor()).has("list", "failed", /refuses \/logagent\/groups\/all\//).commands,
+      fixture.configure({ store: login });
+      await fixture.sh(
+        (await fixture.doctor()).has("list", "failed", /refuses \/logagent\/groups\/all\//).commands,
         root,
       );
-      const healthy = await practice.doctor();
+      const healthy = await fixture.doctor();
       healthy.all("ok", "store", "login", "list", "identity", "sources");
       healthy.has("clock", "ok", /clock of http:/);
-      practice.configure({ store: { ...login, key: "lists-%s", statusKey: "status of %s" } });
-      await practice.sh(
-        (await practice.doctor()).has("login", "failed", /may not read lists-web1/).commands,
+      fixture.configure({ store: { ...login, key: "lists-%s", statusKey: "status of %s" } });
+      await fixture.sh(
+        (await fixture.doctor()).has("login", "failed", /may not read lists-web1/).commands,
         root,
       );
-      (await practice.doctor()).all("ok", "login");
+      (await fixture.doctor()).all("ok", "login");
     });
   });
 }

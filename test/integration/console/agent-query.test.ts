@@ -10,7 +10,7 @@ import { startLogstore } from "../../compat/etcd/logstore.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { openClient } from "../../support/harness.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { PATIENT } from "../../unit/console/server/http/caller.ts";
+import { LONG_TIMEOUT } from "../../unit/console/server/http/caller.ts";
 
 const QUOTA_BYTES = 4_000_000;
 const args = [`--quota-backend-bytes=${QUOTA_BYTES}`];
@@ -29,7 +29,7 @@ function harness() {
     eventually(async () => {
       const { key } = (await storedQueries(id))[0] ?? assert.fail("nothing is asked");
       await client.txn({ success: [{ kind: "put", key, value: "an answer", ignoreLease: true }] }, call);
-    }, PATIENT);
+    }, LONG_TIMEOUT);
   return { client, clock, context, storedQueries, respond, [Symbol.dispose]: () => client.close() };
 }
 
@@ -48,7 +48,7 @@ test("AgentQueryClient.send() resends when a response was lost, and keeps one qu
     for (const { key } of pending) keys.add(String(key));
     if (keys.size < 2 && pending.length > 0) clock.advance(1_000);
     assert.deepEqual([keys.size, pending.length], [2, 1]);
-  }, PATIENT);
+  }, LONG_TIMEOUT);
   await respond("a");
   await listening;
   assert.deepEqual(received, ["silent", "an answer"]);
@@ -70,7 +70,7 @@ test("AgentQueryClient.send() waits for a new lease, even after a renewal of the
   await eventually(() => {
     clock.advance(5_000);
     assert.equal(grants.callCount(), 2);
-  }, PATIENT);
+  }, LONG_TIMEOUT);
   const responses = queries.send(TASKS_QUERY, call.signal);
   const first = responses.next();
   mayGrant.resolve();
@@ -85,7 +85,7 @@ test("AgentQueryClient.send() refuses stats queries while half of the store's qu
     eventually(() => {
       clock.advance(MEASURE_EVERY_MS);
       assert.equal(checkQuota(context, "stats") === undefined, expected);
-    }, PATIENT);
+    }, LONG_TIMEOUT);
   const firstResponse = async (query: string) => {
     await using queries = new AgentQueryClient(context, "b");
     for await (const value of queries.send(query, call.signal)) return String(value);

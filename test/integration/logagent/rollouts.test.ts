@@ -5,7 +5,7 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { type HarnessAgent, startAgent, startLogstore } from "../../support/harness.ts";
 import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { PATIENT } from "../../unit/ctl/fleet/rollout/fixture.ts";
+import { LONG_TIMEOUT } from "../../unit/ctl/fleet/rollout/fixture.ts";
 import { startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
@@ -28,7 +28,7 @@ before(async () => {
   };
   appendFileSync(LOG, "a line\n");
   servers = { one: await start("one"), two: await start("two"), three: await start("three") };
-  await eventually(async () => assert.equal(JSON.parse(await ok("agents -w json")).length, 3), PATIENT);
+  await eventually(async () => assert.equal(JSON.parse(await ok("agents -w json")).length, 3), LONG_TIMEOUT);
   assert.match(await ok(`apply -f ${fileWith("first")} --wait`), /3 of 3 hosts applied/);
 });
 after(() => stack.disposeAsync());
@@ -57,7 +57,7 @@ async function allRun(topic: string): Promise<void> {
   for (const name of NAMES)
     await eventually(
       async () => assert.partialDeepStrictEqual(JSON.parse(await servers[name].tasks()).tasks, [{ topic }]),
-      PATIENT,
+      LONG_TIMEOUT,
     );
   assert.doesNotMatch(await ok("get --prefix --keys-only /"), /\.next$|\/(rollout|state|lock)$/m);
 }
@@ -84,7 +84,7 @@ test("a bad pattern is stopped at the first step, and the other hosts never see 
 test("a topic that the sink cannot write is stopped at the first step", async () => {
   for (const name of NAMES) mkdirSync(path.join(sinks, name, "blocked.log"), { recursive: true });
   const apply = startLogctl(["apply", "-f", fileWith("blocked"), "--steps=0.001%", "--bake=1h"], endpoint);
-  await eventually(() => assert.match(apply.output(), /baking/), PATIENT);
+  await eventually(() => assert.match(apply.output(), /baking/), LONG_TIMEOUT);
   appendFileSync(LOG, "a line for the new topic\n");
   const { code, stderr } = await apply.ended;
   assert.equal(code, 1);
@@ -100,7 +100,7 @@ test("a killed driver's rollout can be resumed, and an offline host catches up",
   for (const pid of pids) process.kill(pid, "SIGSTOP");
   try {
     await using terminal = await spawnBin("logctl", args, { env: { ETCDCTL_ENDPOINTS: endpoint } });
-    await terminal.waitForLine("reaches 1 of 2 living hosts", PATIENT);
+    await terminal.waitForLine("reaches 1 of 2 living hosts", LONG_TIMEOUT);
     await terminal.kill();
   } finally {
     for (const pid of pids) process.kill(pid, "SIGCONT");
@@ -116,14 +116,14 @@ test("a second operator sees who is driving the rollout, and rolls it back after
     ["apply", "-f", fileWith("third"), "--steps=0.001%", "--bake=1h", "-m", "mine"],
     endpoint,
   );
-  await eventually(() => assert.match(first.output(), /baking/), PATIENT);
+  await eventually(() => assert.match(first.output(), /baking/), LONG_TIMEOUT);
   for (const topic of ["other", "second"]) {
     const { code, text } = await run(`apply -f ${fileWith(topic)}`);
     assert.equal(code, 1);
     assert.match(text, /of \S+@\S+ runs since .*group web: mine.* drives it/);
   }
   await ok("rollout pause");
-  await eventually(() => assert.match(first.output(), /paused by/), PATIENT);
+  await eventually(() => assert.match(first.output(), /paused by/), LONG_TIMEOUT);
   await first.stop();
   assert.match((await first.ended).stderr, /logctl rollout resume/);
   assert.match(await ok("rollout status"), /Paused by.*1 host applied.*Nobody drives it/s);

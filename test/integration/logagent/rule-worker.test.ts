@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { change, PATIENT, Server } from "../../compat/releases/groups-fixture.ts";
+import { change, LONG_TIMEOUT, Server } from "../../compat/releases/groups-fixture.ts";
 import { root } from "../../packaging/deploy/deployed-files.ts";
 import { npmPackage } from "../../packaging/npm/npm-package.ts";
 import { builtPackage } from "../../support/built-package.ts";
@@ -57,7 +57,10 @@ test("an agent ships other entries, reports cpu-limited and stops while one line
   const redact = Array.from({ length: 32 }, () => ({ pattern: "(?:\\w?){200}\\b[!?]", replacement: "x!" }));
   const server = await startAgent(resources, root, { redact, maxLineBytes: 8 * 1024 * 1024 });
   server.write("a", `${FILLER.repeat(80)}x!`);
-  await eventually(async () => assert.match(JSON.stringify(await server.report()), /cpu-limited/), PATIENT);
+  await eventually(
+    async () => assert.match(JSON.stringify(await server.report()), /cpu-limited/),
+    LONG_TIMEOUT,
+  );
   server.write("b", "not held up");
   await server.ships("b", ["not held up"]);
   await server.stop();

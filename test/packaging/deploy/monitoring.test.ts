@@ -5,7 +5,7 @@ import path from "node:path";
 import { before, suite, test } from "node:test";
 import { parse } from "yaml";
 import type { Scrape } from "../../compat/etcd/scrape.ts";
-import { change, PATIENT, Server } from "../../compat/releases/groups-fixture.ts";
+import { change, LONG_TIMEOUT, Server } from "../../compat/releases/groups-fixture.ts";
 import { promtoolProgram } from "../../support/etcd/monitoring.ts";
 import { openClient, startLogstore } from "../../support/harness.ts";
 import { eventually, run, temporaryFolder } from "../../support/process.ts";
@@ -196,7 +196,7 @@ async function scrapeOfFailingAgent(): Promise<Scrape> {
   await server.start();
   await eventually(
     async () => assert.equal((await server.scrape()).sum("logagent_lines_acked_total"), 2),
-    PATIENT,
+    LONG_TIMEOUT,
   );
   await change(client, { "/logagent/one/collect_config": server.list({ c: "blocked" }) });
   await server.runs({ a: "web", c: "blocked" }, ["topic-waiting:blocked"]);

@@ -15,7 +15,7 @@ import { agentPermissions } from "../../../ctl/fleet/enroll.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { prefixEnd } from "../../../store/client/key-range.ts";
 import type { Permission } from "../../../store/client/types.ts";
-import { PATIENT } from "../../e2e/console/harness/harness.ts";
+import { LONG_TIMEOUT } from "../../e2e/console/harness/harness.ts";
 import { openClient, startAgent, startLogstore } from "../../support/harness.ts";
 import { TestJournal } from "../../support/journal.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
@@ -237,7 +237,7 @@ suite("tailFeed()", () => {
             .match(/live tail ends/g)?.length,
           3,
         ),
-      PATIENT,
+      LONG_TIMEOUT,
     );
   });
 

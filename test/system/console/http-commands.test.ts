@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { ensurePage } from "../../../scripts/build/build-page.js";
 import { Certificates } from "../../support/certificates.ts";
 import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { Caller, PATIENT } from "../../unit/console/server/http/caller.ts";
+import { Caller, LONG_TIMEOUT } from "../../unit/console/server/http/caller.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 await ensurePage();
@@ -35,11 +35,11 @@ test("logstore's console restarts after a crash, exits when the store is killed,
   assert.match(second.stderr, /Cannot start the console \(--listen-console-urls\): .*the port is in use/);
 
   process.kill(pids()[0] ?? assert.fail(store.output()), "SIGKILL");
-  await eventually(() => assert.equal(pids().length, 2), PATIENT);
+  await eventually(() => assert.equal(pids().length, 2), LONG_TIMEOUT);
   using stream = await caller.follow("header");
   await stream.shows(/hello/);
   await store.kill();
-  await eventually(() => assert.rejects(caller.send(""), { code: "ECONNREFUSED" }), PATIENT);
+  await eventually(() => assert.rejects(caller.send(""), { code: "ECONNREFUSED" }), LONG_TIMEOUT);
 });
 
 test("logstore --console-require-secret accepts only the link in its data directory, until it has users", async () => {
@@ -60,7 +60,7 @@ test("logstore --console-require-secret accepts only the link in its data direct
 
   for (const line of ["user add root:pw", "user grant-role root root", "auth enable"])
     await logctl(line.split(" "), { endpoint });
-  await eventually(async () => assert.equal((await caller.refusal()).code, "login"), PATIENT);
+  await eventually(async () => assert.equal((await caller.refusal()).code, "login"), LONG_TIMEOUT);
   assert.equal((await caller.post("login", { secret })).code, "login");
   await caller.post("login", { user: "root", password: "pw" });
   assert.equal((await caller.refusal()).code, "open");

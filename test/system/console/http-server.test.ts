@@ -13,7 +13,7 @@ import { StoreClient } from "../../../store/client/client.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { type HarnessStore, startLogstore } from "../../support/harness.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
-import { Caller, PATIENT } from "../../unit/console/server/http/caller.ts";
+import { Caller, LONG_TIMEOUT } from "../../unit/console/server/http/caller.ts";
 import { serve } from "../../unit/console/server/http/console-fixture.ts";
 
 suite("a console for a store without users", () => {
@@ -118,7 +118,7 @@ suite("a console for a store without users", () => {
     );
     assert.equal((await caller.refusal()).code, "busy");
     streams[0]?.[Symbol.dispose]();
-    await eventually(async () => assert.equal((await caller.refusal()).code, "open"), PATIENT);
+    await eventually(async () => assert.equal((await caller.refusal()).code, "open"), LONG_TIMEOUT);
   });
 
   test("limits the total body size of concurrent actions, but still accepts a small one", async () => {
@@ -131,7 +131,7 @@ suite("a console for a store without users", () => {
     const caller = new Caller(served.url);
     const post = (bytes: number) => caller.post("actions/wait", "{}".padEnd(bytes));
     const large = Array.from({ length: BODIES_BYTES_MAX / ACTION_BYTES_MAX }, () => post(ACTION_BYTES_MAX));
-    await eventually(() => assert.equal(begun.count, large.length), PATIENT);
+    await eventually(() => assert.equal(begun.count, large.length), LONG_TIMEOUT);
     assert.equal((await post(20_000)).code, "busy");
     assert.equal((await caller.post("actions/put", { key: "k" })).status, 200);
     done.resolve();
@@ -157,7 +157,7 @@ suite("a console for a store without users", () => {
     const signal = await requested.promise;
     person.abort();
     await assert.rejects(login);
-    await eventually(() => assert.ok(signal.aborted), PATIENT);
+    await eventually(() => assert.ok(signal.aborted), LONG_TIMEOUT);
   });
 
   test("loads a renewed certificate without a restart", async () => {

@@ -10,14 +10,14 @@ import { inNamespace, mustRun } from "../../support/namespace.ts";
 inNamespace(import.meta.filename, () => {
   test("logagent doctor uses the running agent's capabilities, mounts, limits and environment, not root's", async () => {
     await using store = await startLogstore();
-    const practice = new DoctorFixture(store.endpoint);
-    const [closed, covered] = [practice.log("closed.log", 0o000), practice.log("covered/app.log")];
-    for (let number = 0; number < 60; number += 1) practice.log(`many/${number}.log`);
-    const paths = [closed, covered, `${practice.logs}/many/*.log`];
-    await practice.put(paths.map((one) => ({ path: one, topic: "app" })));
-    practice.configure({ ip: "overridden" });
+    const fixture = new DoctorFixture(store.endpoint);
+    const [closed, covered] = [fixture.log("closed.log", 0o000), fixture.log("covered/app.log")];
+    for (let number = 0; number < 60; number += 1) fixture.log(`many/${number}.log`);
+    const paths = [closed, covered, `${fixture.logs}/many/*.log`];
+    await fixture.put(paths.map((one) => ({ path: one, topic: "app" })));
+    fixture.configure({ ip: "overridden" });
     const cover = `${command("mount", "-t", "tmpfs", "none", path.dirname(covered))} && exec "$@"`;
-    await using _agent = await practice.startAgent(
+    await using _agent = await fixture.startAgent(
       [
         ...["unshare", "--mount", "sh", "-c", cover, "sh"],
         ...["prlimit", "--nofile=100"],
@@ -27,7 +27,7 @@ inNamespace(import.meta.filename, () => {
     );
     // This limit is local to the user namespace.
     writeFileSync("/proc/sys/user/max_inotify_watches", "1");
-    const report = await practice.doctor();
+    const report = await fixture.doctor();
     report.has("agent", "ok", /checked as user root .* from process \d+, with its mounts/);
     report.has("config", "ok", /variables? from process/);
     report.has(
@@ -39,21 +39,21 @@ inNamespace(import.meta.filename, () => {
     report.has("open-files", "warning", /matches 60 files, and the agent holds 50 open.* may open 100/);
     const [raise] = report.has("inotify", "warning", /1 of 1 watches left, and the agent needs 3/).commands;
     assert.equal(raise, "sysctl -w user.max_inotify_watches=6");
-    await practice.sh([`${raise}`]);
-    (await practice.doctor()).all("ok", "inotify");
+    await fixture.sh([`${raise}`]);
+    (await fixture.doctor()).all("ok", "inotify");
   });
 
   test("logagent doctor detects a data folder that is read-only and short of inodes", async () => {
-    const practice = new DoctorFixture("http://127.0.0.1:1");
-    mkdirSync(practice.dataDir);
-    mustRun("mount", "-t", "tmpfs", "-o", "size=200m,nr_inodes=4,ro", "none", practice.dataDir);
+    const fixture = new DoctorFixture("http://127.0.0.1:1");
+    mkdirSync(fixture.dataDir);
+    mustRun("mount", "-t", "tmpfs", "-o", "size=200m,nr_inodes=4,ro", "none", fixture.dataDir);
     try {
-      const report = await practice.doctor();
+      const report = await fixture.doctor();
       report.has("data", "failed", /read-only mount/);
-      await practice.sh(report.has("disk", "failed", /200 MiB and 3 inodes/).commands);
+      await fixture.sh(report.has("disk", "failed", /200 MiB and 3 inodes/).commands);
       report.has("store", "failed", /ECONNREFUSED/);
     } finally {
-      mustRun("umount", practice.dataDir);
+      mustRun("umount", fixture.dataDir);
     }
   });
 });

@@ -18,7 +18,7 @@ import {
 } from "../../../logagent/control/queries/live-tail.ts";
 import { Taps } from "../../../logagent/control/queries/taps.ts";
 import type { Delivery, Sink } from "../../../logagent/outputs/output.ts";
-import { PATIENT } from "../../e2e/console/harness/harness.ts";
+import { LONG_TIMEOUT } from "../../e2e/console/harness/harness.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { serve } from "../../unit/console/server/host/fixture.ts";
@@ -180,7 +180,7 @@ suite("handleTailQuery()", () => {
         shipped,
       );
       assert.ok(shown < shipped / 2, `${shown} lines were kept`);
-    }, PATIENT);
+    }, LONG_TIMEOUT);
     gone.abort();
     assert.deepEqual([await ended, taps.size], [undefined, 0]);
   });

@@ -7,7 +7,7 @@ import { STORES } from "../../../support/etcd/stores.ts";
 import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 import { eventually } from "../../../support/process.ts";
 import { logctl } from "../../../unit/ctl/run-logctl.ts";
-import { metric, PATIENT, startProxy } from "../../proxy/proxy-fixture.ts";
+import { LONG_TIMEOUT, metric, startProxy } from "../../proxy/proxy-fixture.ts";
 
 const signal = AbortSignal.timeout(240_000);
 
@@ -33,7 +33,7 @@ for (const { name, start } of STORES) {
       await watch.end();
       await eventually(
         async () => assert.equal(await count("etcd_debugging_mvcc_watcher_total"), 0),
-        PATIENT,
+        LONG_TIMEOUT,
       );
     });
 

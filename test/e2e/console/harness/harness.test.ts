@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { eventually } from "../../../support/process.ts";
 import { Browser } from "./browser.ts";
-import { PATIENT } from "./harness.ts";
+import { LONG_TIMEOUT } from "./harness.ts";
 
 const PAGE = `<!doctype html><html lang="en"><title>A page</title><main><h1>A page</h1></main></html>`;
 
@@ -34,7 +34,7 @@ test("a Tab detects each kind of fault, and reports none for a correct page", as
     await eventually(() => {
       seen.push(...tab.takeFaults());
       assert.match(seen.join("\n"), fault);
-    }, PATIENT);
+    }, LONG_TIMEOUT);
   }
 
   await tab.page.evaluate("void document.querySelector('main').append(document.createElement('button'))");

@@ -18,7 +18,7 @@ import {
 import { type HostOptions, SimulatedHosts } from "./simulated-hosts.ts";
 
 /** Options for `eventually()` that allow for a machine that is ten times slower than usual. */
-export const PATIENT = { timeoutMs: 90_000, intervalMs: 50 } as const;
+export const LONG_TIMEOUT = { timeoutMs: 90_000, intervalMs: 50 } as const;
 
 export interface HarnessAgent extends BaseAgent {
   readonly ip: string;
@@ -65,7 +65,7 @@ export class Harness implements AsyncDisposable {
     await this.stopConsole();
     const args = ["--endpoints", this.store.endpoint, "console", "--listen", this.url, ...more];
     this.#console = await spawnBin("logctl", args, { readyLine: this.url });
-    await eventually(async () => (await fetch(this.url)).arrayBuffer(), PATIENT);
+    await eventually(async () => (await fetch(this.url)).arrayBuffer(), LONG_TIMEOUT);
     return this.#console;
   }
 
@@ -96,12 +96,12 @@ export class Harness implements AsyncDisposable {
   /** `name` omits the prefix, as in `groups/all/collect_config`. Non-strings are written as JSON. Returns the revision. */
   async put(name: string, value: unknown): Promise<number> {
     const text = typeof value === "string" ? value : JSON.stringify(value);
-    const signal = AbortSignal.timeout(PATIENT.timeoutMs);
+    const signal = AbortSignal.timeout(LONG_TIMEOUT.timeoutMs);
     return (await this.client.put(`${this.prefix}/${name}`, text, { signal })).header.revision;
   }
 
   async get(name: string): Promise<string | undefined> {
-    const signal = AbortSignal.timeout(PATIENT.timeoutMs);
+    const signal = AbortSignal.timeout(LONG_TIMEOUT.timeoutMs);
     return (await this.client.get(`${this.prefix}/${name}`, { signal })).kv?.value.toString();
   }
 

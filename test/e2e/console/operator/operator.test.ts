@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { sharedKafka } from "../../../support/kafka/broker.ts";
 import { consumeAll } from "../../../support/kafka/consume.ts";
 import { Browser } from "../harness/browser.ts";
-import { Harness, PATIENT } from "../harness/harness.ts";
+import { Harness, LONG_TIMEOUT } from "../harness/harness.ts";
 import { HOSTS, orderLine, Shop, TYPO } from "./shop.ts";
 
 /** Set by `RENEW_SCREENSHOT=1 node test/run.ts test/e2e/console/operator`. Only then is docs/console.png updated. */
@@ -64,7 +64,7 @@ test("a new operator finds out why a host is behind, fixes its list, and sees it
     new Set(records.map(({ value }) => String(value)).filter((line) => line.startsWith(HOSTS.behind)));
   const until = (records: Parameters<typeof linesOf>[0]) => linesOf(records).size >= written.length;
   assert.deepEqual(
-    [...linesOf(await consumeAll({ brokers: kafka.brokers, topic: shop.topic, until, ...PATIENT }))],
+    [...linesOf(await consumeAll({ brokers: kafka.brokers, topic: shop.topic, until, ...LONG_TIMEOUT }))],
     written,
   );
   if (UPDATES_SCREENSHOT) copyFileSync(picture, DOCS_SCREENSHOT);

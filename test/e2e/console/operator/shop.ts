@@ -3,7 +3,7 @@ import path from "node:path";
 import type { KafkaServer } from "../../../support/kafka/broker.ts";
 import { uniqueTopic } from "../../../support/kafka/broker.ts";
 import { binOf, startProcess, temporaryFolder } from "../../../support/process.ts";
-import { type Harness, PATIENT } from "../harness/harness.ts";
+import { type Harness, LONG_TIMEOUT } from "../harness/harness.ts";
 import type { SimulatedHosts } from "../harness/simulated-hosts.ts";
 
 /** A topic that does not exist. */
@@ -104,7 +104,7 @@ async function startServer(
   const script = 'hostname "$1" && mount --bind "$2/var/log" /var/log && shift 2 && exec "$@"';
   const inside = ["sh", "-c", script, "sh", `shop-${ip.split(".").at(-1)}`, folder];
   const agent = [process.execPath, binOf("logagent"), "run", "--config", config];
-  const ready = { readyLine: "agent is ready", readyTimeoutMs: PATIENT.timeoutMs };
+  const ready = { readyLine: "agent is ready", readyTimeoutMs: LONG_TIMEOUT.timeoutMs };
   harness.use(
     await startProcess("unshare", ["--map-root-user", "--mount", "--uts", ...inside, ...agent], ready),
   );

@@ -8,7 +8,7 @@ import { systemRandom } from "../../../../../base/random.ts";
 import type { Feed, RequestContext } from "../../../../../console/server/http/module.ts";
 import { LiveKeys } from "../../../../../ctl/fleet/live-keys.ts";
 import type { StoreClient } from "../../../../../store/client/client.ts";
-import { PATIENT } from "../../../../e2e/console/harness/harness.ts";
+import { LONG_TIMEOUT } from "../../../../e2e/console/harness/harness.ts";
 import { eventually } from "../../../../support/process.ts";
 
 export const PREFIX = "/logagent";
@@ -40,11 +40,11 @@ export class Viewer<Message> implements AsyncDisposable {
       const last = this.messages.at(-1);
       assert.ok(last !== undefined && this.failure === undefined, String(this.failure));
       check(last);
-    }, PATIENT);
+    }, LONG_TIMEOUT);
   }
 
   fails(message: RegExp): Promise<void> {
-    return eventually(() => assert.match(String(this.failure), message), PATIENT);
+    return eventually(() => assert.match(String(this.failure), message), LONG_TIMEOUT);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import type { Frame } from "../../../../../console/protocol/api.ts";
 import { eventually } from "../../../../support/process.ts";
 
-export const PATIENT = { timeoutMs: 90_000 };
+export const LONG_TIMEOUT = { timeoutMs: 90_000 };
 type Headers = Readonly<Record<string, string>>;
 
 /** Calls the console's API as the page does, and keeps the cookie. Unlike `fetch`, it can set any header. */
@@ -64,7 +64,7 @@ export class Caller {
         eventually(() => {
           if (!pattern.test(JSON.stringify(stream.frames)))
             throw new Error(`no ${pattern} in ${JSON.stringify(stream.frames)}`);
-        }, PATIENT),
+        }, LONG_TIMEOUT),
       [Symbol.dispose]: () => void response.destroy(),
     };
     response.on("close", () => Object.assign(stream, { hasEnded: true }));

@@ -5,7 +5,7 @@ import { type ConsoleOptions, startConsole } from "../../../../../console/server
 import { action, type ConsoleModule } from "../../../../../console/server/http/module.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { eventually } from "../../../../support/process.ts";
-import { PATIENT } from "./caller.ts";
+import { LONG_TIMEOUT } from "./caller.ts";
 
 const PAGE = { digest: "abc", sources: [], files: { "index.html": "<!doctype html>", "page.js": "1;" } };
 
@@ -52,7 +52,7 @@ export async function serve(
     eventually(() => {
       clock.advance(1_000);
       return assertion();
-    }, PATIENT);
+    }, LONG_TIMEOUT);
   return {
     url: running.url,
     clock,

@@ -16,7 +16,7 @@ import { eventually } from "../../../../support/process.ts";
 import { statusOf } from "../status-fixture.ts";
 
 export const signal = AbortSignal.timeout(280_000);
-export const PATIENT = { timeoutMs: 90_000, intervalMs: 50 };
+export const LONG_TIMEOUT = { timeoutMs: 90_000, intervalMs: 50 };
 export const HOUR_MS = 3_600_000;
 
 let fleets = 0;
@@ -108,7 +108,7 @@ export class Fixture {
   }
 
   waitForOutput(pattern: RegExp): Promise<void> {
-    return eventually(() => assert.match(this.lines.join("\n"), pattern), PATIENT);
+    return eventually(() => assert.match(this.lines.join("\n"), pattern), LONG_TIMEOUT);
   }
 
   async assertOnlyHistoryIsLeft(): Promise<void> {

@@ -9,7 +9,7 @@ import {
 import { eventually } from "../../../../support/process.ts";
 import { type FixtureMember, MembersFixture } from "../members-fixture.ts";
 
-const PATIENT = { timeoutMs: 30_000 };
+const LONG_TIMEOUT = { timeoutMs: 30_000 };
 
 test("a leader that cannot be dialled still serves its followers' puts and lease renewals", async () => {
   await using fixture = await MembersFixture.open();
@@ -17,7 +17,7 @@ test("a leader that cannot be dialled still serves its followers' puts and lease
   const [follower] = (await fixture.followers()) as [FixtureMember];
   const { ID } = await leader.call("Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL: 600 });
   leader.peerProxy.allow(() => false);
-  await eventually(() => assert.match(follower.logged.join("\n"), /so it has dialled back/), PATIENT);
+  await eventually(() => assert.match(follower.logged.join("\n"), /so it has dialled back/), LONG_TIMEOUT);
   await eventually(async () => {
     // A busy machine may have caused an election.
     const present = await fixture.leader();
@@ -27,7 +27,7 @@ test("a leader that cannot be dialled still serves its followers' puts and lease
     renewals.send({ ID });
     assert.equal((await renewals.next())?.TTL, 600);
     assert.ok(leader.isLeader);
-  }, PATIENT);
+  }, LONG_TIMEOUT);
 });
 
 test("a follower that cannot be dialled catches up from a snapshot", async () => {
@@ -44,6 +44,6 @@ test("a follower that cannot be dialled catches up from a snapshot", async () =>
   });
   follower.peerProxy.allow(() => false);
   await follower.start();
-  await eventually(async () => assert.equal(await follower.get("last"), "one"), PATIENT);
+  await eventually(async () => assert.equal(await follower.get("last"), "one"), LONG_TIMEOUT);
   await eventually(() => assert.ok(follower.logged.includes("snapshot was installed")));
 });
