@@ -80,12 +80,7 @@ function ignoreNotFound(error: unknown): undefined {
 }
 
 /** The minimal permissions of the agent with these keys. Leases need none. */
-export function agentPermissions({
-  prefix,
-  list,
-  groups,
-  queries: questions,
-}: HostKeys): readonly Permission[] {
+export function agentPermissions({ prefix, list, groups, queries }: HostKeys): readonly Permission[] {
   const statusKey = statusKeyOf(list);
   return [
     // Prefixes, because a rollout stages the next value under the key plus a suffix.
@@ -94,7 +89,7 @@ export function agentPermissions({
     // The agent can be added to any group.
     keysFrom("READ", groupsFolder(prefix)),
     // It responds to a query from `logctl plan` by overwriting the query's key.
-    keysFrom("READWRITE", questions),
+    keysFrom("READWRITE", queries),
     // It writes its status only if no other agent holds the key, so it must read it too.
     oneKey("READWRITE", statusKey),
     // A duplicate agent writes its status here, and the holder watches for that.

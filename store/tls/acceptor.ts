@@ -92,7 +92,7 @@ export class NodeTlsAcceptor implements TlsAcceptor {
     return server;
   }
 
-  async #admit(socket: TLSSocket, key: string, { revoked }: Credentials): Promise<void> {
+  async #admit(socket: TLSSocket, key: string, { crl: revoked }: Credentials): Promise<void> {
     const { files, revocations } = this.#options;
     const { settings } = files;
     socket.on("error", () => socket.destroy());

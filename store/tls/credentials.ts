@@ -22,7 +22,7 @@ export interface Credentials {
   readonly serving: SecureContextOptions;
   readonly dialing: SecureContext;
   /** Serial numbers of revoked certificates. */
-  readonly revoked: ReadonlySet<bigint>;
+  readonly crl: ReadonlySet<bigint>;
 }
 
 /**
@@ -81,8 +81,8 @@ export class CredentialFiles {
 }
 
 /** stat() follows symlinks, so this also changes when Kubernetes swaps a secret's symlink. */
-function stampOf({ own, dialing, ca: authorities, crl: revoked }: TlsSettings): string {
-  const files = new Set([own?.cert, own?.key, dialing?.cert, dialing?.key, authorities, revoked]);
+function stampOf({ own, dialing, ca, crl }: TlsSettings): string {
+  const files = new Set([own?.cert, own?.key, dialing?.cert, dialing?.key, ca, crl]);
   return [...files]
     .map((file) => file && unlessSystemError(() => statSync(file.path, { throwIfNoEntry: false })))
     .map((stats) => stats && `${stats.ino}:${stats.size}:${stats.ctimeMs}`)
@@ -90,11 +90,11 @@ function stampOf({ own, dialing, ca: authorities, crl: revoked }: TlsSettings): 
 }
 
 async function readCredentials(settings: TlsSettings): Promise<Credentials> {
-  const { own, dialing, ca: authorities, crl: revoked, minVersion, maxVersion, ciphers } = settings;
+  const { own, dialing, ca, crl, minVersion, maxVersion, ciphers } = settings;
   const needsCa = settings.requiresCertificate || settings.selfSigned === undefined;
   const readCa = needsCa ? readTlsFiles : readNamedTlsFiles;
   const common = {
-    ...(await readCa({ ca: authorities?.path }, ({ cause }) => unusable(authorities, cause))),
+    ...(await readCa({ ca: ca?.path }, ({ cause }) => unusable(ca, cause))),
     minVersion,
     maxVersion,
     ...(ciphers !== undefined && { ciphers }),
@@ -104,7 +104,7 @@ async function readCredentials(settings: TlsSettings): Promise<Credentials> {
   return {
     serving: { ...common, ...(await readPair(own)) },
     dialing: clientContext({ ...common, ...(await readPair(dialing)) }),
-    revoked: revoked === undefined ? new Set() : await readRevoked(revoked),
+    crl: crl === undefined ? new Set() : await readRevoked(crl),
   };
 }
 

@@ -20,7 +20,7 @@ export function tlsDialer(files: CredentialFiles, revocations: Revocations): Tls
 
 async function secure(plain: Socket, { files, revocations, host, signal }: Dialing): Promise<Socket> {
   plain.on("error", () => plain.destroy());
-  const { dialing, revoked } = await files.current();
+  const { dialing, crl: revoked } = await files.current();
   if (plain.destroyed) throw new Error("it has closed the connection");
   const options = {
     host,

@@ -44,6 +44,6 @@ export class Revocations {
     if (credentials === this.#checked) return;
     this.#checked = credentials;
     for (const { serials, onRevoked } of this.#watched)
-      if (serials.some((serial) => credentials.revoked.has(serial))) onRevoked();
+      if (serials.some((serial) => credentials.crl.has(serial))) onRevoked();
   }
 }

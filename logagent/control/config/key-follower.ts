@@ -84,14 +84,14 @@ export class KeyFollower {
   async #followStream(signal: AbortSignal): Promise<void> {
     const { store, read, matters = () => true } = this.#deps;
     const ranges = this.#deps.ranges();
-    const [first, ...besides] = ranges;
+    const [first, ...extraRanges] = ranges;
     let readRevision = 0;
     // Report a deletion even if a read already saw its effect: it proves that the store once had the key.
     const needsRead = (event: WatchEvent) =>
       (event.kv.modRevision > readRevision || event.type === "delete") && matters(event);
     /** The newest event of each key since the last read. */
     const unread = new Map<string, WatchEvent>();
-    for await (const item of store.watch({ ...first, extraRanges: besides, resumes: false, signal })) {
+    for await (const item of store.watch({ ...first, extraRanges, resumes: false, signal })) {
       if (item.kind === "created") this.#isDirect = item.isDirect === true;
       const events = item.kind === "events" ? item.events : [];
       for (const event of events)

@@ -142,11 +142,11 @@ function admit<T>(access: AccessCheck, run: () => Promise<T>): Promise<T> {
 }
 
 function check({ callers, context, need }: AccessCheck): void {
-  const permit = callers.permitOf(context);
-  if (permit === undefined) return;
+  const authorizer = callers.authorizerOf(context);
+  if (authorizer === undefined) return;
   const needed = need();
-  if (needed === "root") permit.checkRoot();
-  else if (needed !== "token") permit.checkLogin();
+  if (needed === "root") authorizer.checkRoot();
+  else if (needed !== "token") authorizer.checkLogin();
 }
 
 async function* eachAdmitted(

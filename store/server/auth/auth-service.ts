@@ -143,8 +143,8 @@ class AuthService {
   async getUser(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
     const { name } = decodeRequest(AuthUserGetRequest, bytes);
     return this.read(context, (auth) => {
-      const permit = this.#options.callers.permitOf(context);
-      if (permit?.caller.username !== name) permit?.checkRoot();
+      const authorizer = this.#options.callers.authorizerOf(context);
+      if (authorizer?.caller.username !== name) authorizer?.checkRoot();
       const user = auth.users.get(name);
       if (user === undefined) throw new StoreError("UserNotFound");
       return AuthUserGetResponse.encode({ header: undefined, roles: user.roles }).finish();
@@ -154,9 +154,9 @@ class AuthService {
   async getRole(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
     const { role } = decodeRequest(AuthRoleGetRequest, bytes);
     return this.read(context, (auth) => {
-      const permit = this.#options.callers.permitOf(context);
-      if (permit !== undefined && !auth.hasRole({ username: permit.caller.username, role }))
-        permit.checkRoot();
+      const authorizer = this.#options.callers.authorizerOf(context);
+      if (authorizer !== undefined && !auth.hasRole({ username: authorizer.caller.username, role }))
+        authorizer.checkRoot();
       const perm = auth.roles.get(role)?.keyPermission;
       if (perm === undefined) throw new StoreError("RoleNotFound");
       return AuthRoleGetResponse.encode({
@@ -168,7 +168,7 @@ class AuthService {
 
   list(context: CallContext, reader: Reader): Promise<Buffer> {
     return this.read(context, (auth) => {
-      this.#options.callers.permitOf(context)?.checkRoot();
+      this.#options.callers.authorizerOf(context)?.checkRoot();
       return reader(auth);
     });
   }

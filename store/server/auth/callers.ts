@@ -44,7 +44,7 @@ export class Callers {
   }
 
   /** The caller's current permissions. Undefined if auth is disabled. Throws StoreError InvalidAuthToken. */
-  permitOf(context: CallContext): Authorizer | undefined {
+  authorizerOf(context: CallContext): Authorizer | undefined {
     return this.auth.isEnabled
       ? new Authorizer(this.callerOf(context) ?? ANONYMOUS, this.#options)
       : undefined;

@@ -47,11 +47,11 @@ export class WatchGuard {
   /** Returns the cancel reason if the watch is denied, otherwise its owner (undefined if anonymous). */
   admit(context: CallContext, { key, rangeEnd }: WatchSpec): WatchOwner | string | undefined {
     try {
-      const permit = this.#callers.permitOf(context);
-      const username = permit?.caller.username ?? commonNameOf(context);
-      permit?.checkRead({ key, rangeEnd });
+      const authorizer = this.#callers.authorizerOf(context);
+      const username = authorizer?.caller.username ?? commonNameOf(context);
+      authorizer?.checkRead({ key, rangeEnd });
       if (username === undefined) return undefined;
-      const hasToken = permit !== undefined && tokenOf(context) !== undefined;
+      const hasToken = authorizer !== undefined && tokenOf(context) !== undefined;
       return { username, hasToken, range: keyRange(key, rangeEnd) };
     } catch (error) {
       if (error instanceof StoreError) return cancelReason(error);

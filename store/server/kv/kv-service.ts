@@ -76,7 +76,7 @@ class Kv {
     const { replica, slicer, callers } = this.#options;
     if (!request.serializable) await replica.readIndex(context);
     // The check and the first step run in one tick, so the permissions match the revision being read.
-    callers.permitOf(context)?.checkRead(request);
+    callers.authorizerOf(context)?.checkRead(request);
     const steps = this.#rangeSteps(request);
     // Fast path: most reads finish in one step.
     const first = steps.next();
@@ -166,7 +166,7 @@ class Kv {
     const { replica, slicer, callers } = this.#options;
     await callers.prepare(context);
     if (!request.serializable) await replica.readIndex(context);
-    callers.permitOf(context)?.checkRead(request);
+    callers.authorizerOf(context)?.checkRead(request);
     // Take the revision before the read starts: a client that watches from revision + 1 must not miss events.
     const storeRevision = replica.state.revision;
     return { storeRevision, range: await slicer.run(replica.state.range(request), context) };
@@ -175,7 +175,7 @@ class Kv {
   async #readTxn(request: TxnRequest, context: CallContext): Promise<Buffer> {
     const { replica, slicer, headers, callers } = this.#options;
     if (!isSerializable(request)) await replica.readIndex(context);
-    callers.permitOf(context)?.checkTxn(request);
+    callers.authorizerOf(context)?.checkTxn(request);
     const { revision, response } = await slicer.run(replica.state.readTxn(request), context);
     return headers.prepend(revision, response);
   }

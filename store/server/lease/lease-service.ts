@@ -97,7 +97,7 @@ function keepAlive({ renewals, headers, replica, callers }: LeaseServiceOptions)
       const { ID } = decodeRequest(LeaseKeepAliveRequest, bytes);
       const preparing = callers.prepare(context);
       if (preparing !== undefined) await preparing;
-      callers.permitOf(context)?.checkLease("write", ID);
+      callers.authorizerOf(context)?.checkLease("write", ID);
       // Read the revision first, so that a client never sees a renewal at a revision after the revocation.
       const { revision } = replica.state;
       const TTL = await renewals.renew(ID, context);
@@ -119,9 +119,9 @@ async function timeToLive(
     await callLeader({ method: TIME_TO_LIVE_CALL, body }, context),
   );
   await replica.readIndex(context);
-  const permit = callers.permitOf(context);
-  permit?.checkLogin();
-  if (keys) permit?.checkLease("read", ID);
+  const authorizer = callers.authorizerOf(context);
+  authorizer?.checkLogin();
+  if (keys) authorizer?.checkLease("read", ID);
   const lease = lessor.lookup(ID);
   const exists = lease !== undefined && TTL !== -1;
   const response = LeaseTimeToLiveResponse.encode({
@@ -141,9 +141,9 @@ async function leases(
 ): Promise<Buffer> {
   await replica.readIndex(context);
   const statuses = Array.from(lessor.all(), ({ id }) => ({ ID: id }));
-  const permit = callers.permitOf(context);
-  permit?.checkLogin();
-  for (const { ID } of statuses) permit?.checkLease("read", ID);
+  const authorizer = callers.authorizerOf(context);
+  authorizer?.checkLogin();
+  for (const { ID } of statuses) authorizer?.checkLease("read", ID);
   const body = LeaseLeasesResponse.encode({ header: undefined, leases: statuses }).finish();
   return headers.prepend(replica.state.revision, body);
 }
