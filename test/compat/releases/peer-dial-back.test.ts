@@ -230,11 +230,12 @@ test("TcpTransport.isActiveFor() counts from the newest connection", async () =>
 
 test("TcpTransport works with the previous release, and never asks it to dial back", async () => {
   const released: { TestMember: typeof TestMember } = await import(
-    `${await checkOutRelease()}/test/store/peer/peer-fixture.ts`
+    `${await checkOutRelease()}/test/store/peer/peer-bed.ts`
   );
   await using old = await start(1n, {}, released.TestMember);
   await using today = await start(2n, { limits: { errorLogMs: 0 } });
-  old.setPeers([2n, today.url]);
+  // The release's fixture has other method names, so this calls its transport directly.
+  old.transport.setPeers(new Map([[2n, { peerUrls: [today.url] }]]));
   today.setPeers([1n, await nowhere()]);
   await until(() => old.countersOf(2n).roundTripMs > 0, "the release is connected");
   const tries = today.logged("cannot reach peer").length;

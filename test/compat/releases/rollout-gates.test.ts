@@ -15,9 +15,8 @@ import { checkOut } from "../../support/release.ts";
 import { agentView, taskStatus } from "../../unit/logagent/control/status/task-status.ts";
 
 const folder = await checkOut("733b4158");
-const released: typeof current = await import(path.join(folder, "ctl/rollout/gates/gates.ts"));
-const releasedSchema = (await import(path.join(folder, "conf/diagnostics/agent-status.ts")))
-  .agentStatusSchema;
+const released: typeof current = await import(path.join(folder, "ctl", "rollout", "gates", "gates.ts"));
+const releasedSchema = (await import(path.join(folder, "conf", "agent-status.ts"))).agentStatusSchema;
 
 const INPUT_DOWN = [
   "journal-unreadable",
