@@ -208,7 +208,7 @@ const sinkSchema = z
       .max(1024 ** 4)
       .default(64 * 1024 * 1024)
       .describe(
-        "Limit of a topic's file in dataDir/dead-letters, where lines are kept that are refused for good; at it the topic waits.",
+        "Limit of a topic's file in dataDir/dead-letters, where permanently rejected lines are kept; at it the topic waits.",
       ),
     path: ownPath
       .default("/var/lib/logagent/out")

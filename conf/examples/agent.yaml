@@ -47,7 +47,7 @@ sink:
   createTopics: false
   # Number the batches (type kafka), so that brokers drop repeats, and several of a partition are on their way at one time. [LOGAGENT_SINK_IDEMPOTENT]
   idempotent: true
-  # Limit of a topic's file in dataDir/dead-letters, where lines are kept that are refused for good; at it the topic waits. [LOGAGENT_SINK_MAX_DEAD_LETTER_BYTES]
+  # Limit of a topic's file in dataDir/dead-letters, where permanently rejected lines are kept; at it the topic waits. [LOGAGENT_SINK_MAX_DEAD_LETTER_BYTES]
   maxDeadLetterBytes: 67108864
   # Folder of the file sink: <topic>.log in it holds the lines of a topic. [LOGAGENT_SINK_PATH]
   path: /var/lib/logagent/out

@@ -123,24 +123,24 @@ for (const { name, start } of STORES) {
     });
 
     test("restores missing permissions, and warns about extra ones", async () => {
-      await enroll("--ip=mended");
-      const whole = (await asRoot("user", "get", "logagent-mended", "--detail")).stdout;
-      await asRoot("role", "revoke-permission", "logagent-mended", "/logagent/mended/status");
+      await enroll("--ip=repaired");
+      const whole = (await asRoot("user", "get", "logagent-repaired", "--detail")).stdout;
+      await asRoot("role", "revoke-permission", "logagent-repaired", "/logagent/repaired/status");
       await asRoot(
         "role",
         "grant-permission",
-        "logagent-mended",
+        "logagent-repaired",
         "readwrite",
-        "/logagent/mended/collect_config",
+        "/logagent/repaired/collect_config",
         "--prefix",
       );
-      await asRoot("user", "revoke-role", "logagent-mended", "logagent-mended");
-      await enroll("--ip=mended");
-      assert.equal((await asRoot("user", "get", "logagent-mended", "--detail")).stdout, whole);
-      await asRoot("role", "grant-permission", "logagent-mended", "read", "more");
-      await asRoot("user", "grant-role", "logagent-mended", "logagent-early");
+      await asRoot("user", "revoke-role", "logagent-repaired", "logagent-repaired");
+      await enroll("--ip=repaired");
+      assert.equal((await asRoot("user", "get", "logagent-repaired", "--detail")).stdout, whole);
+      await asRoot("role", "grant-permission", "logagent-repaired", "read", "more");
+      await asRoot("user", "grant-role", "logagent-repaired", "logagent-early");
       assert.match(
-        (await enroll("--ip=mended")).stderr,
+        (await enroll("--ip=repaired")).stderr,
         /has more permissions.*\n.*other roles too: logagent-early\n$/,
       );
     });

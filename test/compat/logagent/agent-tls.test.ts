@@ -87,11 +87,11 @@ suite("logagent and logctl, with an etcd that requires client certificates", () 
     await agent.waitForLine(/Cannot read store\.tls\.key .*it is not the key of/);
 
     await use(client);
-    await put("mended");
+    await put("repaired");
     await agent.waitForLine(/"origin":"store".*config applied/);
     await appendFile(log, "3\n");
     await eventually(async () => {
-      assert.equal(await readFile(path.join(folder, "out", "mended.log"), "utf8").catch(() => ""), "3\n");
+      assert.equal(await readFile(path.join(folder, "out", "repaired.log"), "utf8").catch(() => ""), "3\n");
     });
 
     const flags = ["--endpoints", endpoint, "--cacert", certificates.ca.cert, "--cert", client.cert];

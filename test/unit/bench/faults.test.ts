@@ -37,18 +37,13 @@ suite("count()", () => {
   const clean = { written: 4, missing: 0, twice: 0, outOfOrder: 0, torn: 0, goesOn: true };
   const half = lineOf(1, "a").slice(0, 20);
   const cases = [
-    ["takes lines of different files in any order", lines(2, 0, 1, 3), {}, "once"],
-    ["finds a line behind a later one of its file", lines(1, 0, 2, 3), { outOfOrder: 1 }, "reorders"],
-    ["does not take a repeat for disorder", lines(0, 1, 0, 1, 2, 3), { twice: 2 }, "repeats"],
+    ["accepts lines of different files in any order", lines(2, 0, 1, 3), {}, "once"],
+    ["detects reordering within a file", lines(1, 0, 2, 3), { outOfOrder: 1 }, "reorders"],
+    ["does not mistake a duplicate for reordering", lines(0, 1, 0, 1, 2, 3), { twice: 2 }, "repeats"],
     ["does not let a repeat make up for a gap", lines(0, 0, 2, 3), { missing: 1, twice: 1 }, "**loses**"],
-    [
-      "does not take half a line for the line",
-      [half, ...lines(0, 2, 3)],
-      { missing: 1, torn: 1 },
-      "**loses**",
-    ],
-    ["finds records that nobody wrote", ["", ...lines(0, 1, 2, 3, 4)], { torn: 2 }, "tears"],
-    ["tells a shipper that has stopped", lines(0, 1), { missing: 2, goesOn: false }, "**stalls**"],
+    ["does not accept half a line", [half, ...lines(0, 2, 3)], { missing: 1, torn: 1 }, "**loses**"],
+    ["detects records that were never written", ["", ...lines(0, 1, 2, 3, 4)], { torn: 2 }, "tears"],
+    ["detects a stalled shipper", lines(0, 1), { missing: 2, goesOn: false }, "**stalls**"],
   ] as const;
   for (const [name, records, found, verdict] of cases) {
     test(name, () => {

@@ -24,15 +24,11 @@ suite("readYaml()", () => {
     ["a template that was not filled in", "ip: {{ ip }}\n", /^line 1, column 6: .* fill in the template$/],
     ["a tab in a list", "- path: /a\n\ttopic: a\n", /^line 2, column 1: .* a tab does not count/],
     [
-      "a tab behind blanks",
+      "a tab after spaces",
       "web:\n  - path: /a\n  \ttopic: a\n",
       /^line 3, column 3: .* a tab does not count/,
     ],
-    [
-      "a tab behind enough blanks",
-      "- path: /a\n  \ttopic: a\n",
-      /^line 2, column 3: .* a tab does not count/,
-    ],
+    ["a tab after enough spaces", "- path: /a\n  \ttopic: a\n", /^line 2, column 3: .* a tab does not count/],
     ["a mistake in JSON with tabs", '[\n\t{"a": "b" "c"}\n]', /^line 2, (?!.*a tab)/],
     ["an open quote before a tab", 'a: "b\n  \tc\n', /never closed$/],
     ["two files that were joined", "- a: 1\n\ufeff- a: 2\n", /^line 2, column 1: .*U\+FEFF.* delete it$/],
@@ -57,7 +53,7 @@ suite("readYaml()", () => {
     ["a colon in a value", "ip: a: b\n", 'line 1, column 5: not YAML: a value with ": " in it needs quotes'],
     ["a list that is not closed", "allow: [/a\nip: a\n", /^line 2, column 1: .* is not closed$/],
     [
-      "a line that is indented otherwise",
+      "inconsistent indentation",
       "sink:\n  type: file\n path: /a\n",
       /^line 3, column 1: .* indented otherwise/,
     ],
@@ -68,11 +64,7 @@ suite("readYaml()", () => {
       "ip: “a”\n",
       'line 1, column 5: the quotes “ and ” are letters in YAML: type " instead',
     ],
-    [
-      "a character that nobody sees",
-      "\u200bip: a\n",
-      /^line 1, column 1: .* \(U\+200B\) is here: delete it$/,
-    ],
+    ["an invisible character", "\u200bip: a\n", /^line 1, column 1: .* \(U\+200B\) is here: delete it$/],
   ];
   for (const [what, text, problem] of traps) {
     test(`reports the position and the fix for ${what}`, () => {

@@ -222,7 +222,7 @@ suite("audit()", () => {
   });
   const cases: readonly (readonly [string, Change, RegExp])[] = [
     [
-      "a file whose figures do not come to what was seen",
+      "a file whose counters do not add up to the bytes seen",
       (written, last) => withCheckpoints(written, [change(last, { acked: last.account.acked + 1 })]),
       /a\.log \(\w+\): seen \d+, but acked \d+ \+ lost \d+ \+ held \d+ = \d+/,
     ],
@@ -237,7 +237,7 @@ suite("audit()", () => {
       /loss record 2, the last of which the checkpoints know, is not in the journal/,
     ],
     [
-      "sums of the journal that are others",
+      "journal totals that differ from the files",
       (written, _last, loss) => withLoss(written, { ...loss, totals: { bytes: 7, unknown: 1 } }),
       /the journal's losses come to 7 bytes and 1 of unknown extent, those of all files to 6 and 1/,
     ],

@@ -22,8 +22,8 @@ suite("chooseIdentity()", () => {
   const cases: readonly [string, Partial<IdentityFacts>, string | undefined][] = [
     ["waits without an address", {}, undefined],
     ["waits with a loopback address alone", { shared: LOOP }, undefined],
-    ["keeps its identity while the network is away", { current: OLD, keyState: "none" }, OLD],
-    ["keeps its identity while the store is away", { current: OLD, address: NEW }, OLD],
+    ["keeps its identity while the network is down", { current: OLD, keyState: "none" }, OLD],
+    ["keeps its identity during a store outage", { current: OLD, address: NEW }, OLD],
     ["leaves an old address without a config", { current: OLD, keyState: "none", address: NEW }, NEW],
     [
       "follows a config under the new address",

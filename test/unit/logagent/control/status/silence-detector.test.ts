@@ -25,7 +25,7 @@ function transitionsOf({ ships, changes }: Scenario): number[] {
 const CASES: readonly (readonly [string, Scenario, readonly number[]])[] = [
   ["a change that ends all lines", { ships: (at) => at < 600, changes: [600] }, [630, 4_205]],
   ["old tasks that drain", { ships: (at) => at <= 610, changes: [600] }, [640, 4_215]],
-  ["a change that is taken back", { ships: (at) => at < 600 || at > 700, changes: [600, 700] }, [630, 700]],
+  ["a change that is rolled back", { ships: (at) => at < 600 || at > 700, changes: [600, 700] }, [630, 700]],
   [
     "the same bad change twice",
     { ships: (at) => at < 600 || (at > 700 && at < 800) || at > 900, changes: [600, 700, 800, 900] },

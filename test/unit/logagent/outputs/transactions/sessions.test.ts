@@ -51,7 +51,7 @@ describe("A TransactionSink that loses its producer", () => {
     "to a timeout": ({ broker }) => ({ beforeCommit: once(() => broker.timeOut()) }),
     "while it is idle": ({ broker }) => ({ describe: () => broker.timeOut() }),
     "with a commit that did not arrive": () => ({ beforeCommit: once(failing(NO_RESPONSE)) }),
-    "with a commit that was not answered": () => ({ afterCommit: once(failing(NO_RESPONSE)) }),
+    "with a commit whose response was lost": () => ({ afterCommit: once(failing(NO_RESPONSE)) }),
   };
   for (const [name, hooksOf] of Object.entries(cases))
     it(`${name} continues, with each line once`, async () => {

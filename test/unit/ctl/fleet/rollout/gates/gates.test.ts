@@ -77,19 +77,19 @@ const NOT_LISTENING = {
 const GONE = { now: undefined, outcome: undefined };
 
 const CASES: readonly (readonly [string, readonly RolloutHost[], readonly string[]])[] = [
-  ["a host that is well", [host()], []],
+  ["a healthy host", [host()], []],
   [
-    "an old refusal of an entry that has got another number",
+    "an old rejection of a renumbered entry",
     [host({ outcome: "refused", before: refusing("entry 1: x"), now: refusing("entry 2: x") })],
     [],
   ],
   [
-    "the same mistakes in other words",
+    "the same errors with different wording",
     [host({ outcome: "refused", before: refusing("x", "d1"), now: refusing("y", "d1") })],
     [],
   ],
   [
-    "other mistakes whose clipped reason is the same",
+    "different errors with the same truncated reason",
     [host({ outcome: "refused", before: refusing("x…", "d1"), now: refusing("x…", "d2") })],
     ["refused"],
   ],
@@ -113,7 +113,7 @@ const CASES: readonly (readonly [string, readonly RolloutHost[], readonly string
   ["a host that ships nothing any more", [host({ now: later({}, SILENT) }), other()], ["sink"]],
   ["a silence of an earlier change", [host({ outcome: "waiting", now: later({}, SILENT) })], []],
   [
-    "a silence while the sink is away for all",
+    "silence during a fleet-wide sink outage",
     [
       host({ now: later({ oldestUnackedAgeMs: 40_000 }, SILENT) }),
       other({ now: later({ oldestUnackedAgeMs: 40_000 }) }),
@@ -144,7 +144,7 @@ const CASES: readonly (readonly [string, readonly RolloutHost[], readonly string
     [],
   ],
   [
-    "trouble at the pace of a status that may be from after the step",
+    "problems whose baseline may postdate the step",
     [
       host({
         isBeforeKnown: false,
@@ -173,8 +173,8 @@ const CASES: readonly (readonly [string, readonly RolloutHost[], readonly string
     [],
   ],
   ["the backlog of a new entry", [host(trendOf([0, 900 * MB, 800 * MB, 700 * MB]))], []],
-  ["a new entry that finds its files by and by", [host(trendOf([0, 500 * MB, 900 * MB, 800 * MB]))], []],
-  ["a small backlog that wavers", [host(trendOf([0, 10, 200, 3_000, 4_000]))], []],
+  ["a new entry that discovers its files gradually", [host(trendOf([0, 500 * MB, 900 * MB, 800 * MB]))], []],
+  ["a small fluctuating backlog", [host(trendOf([0, 10, 200, 3_000, 4_000]))], []],
 ];
 
 for (const [name, hosts, expected] of CASES) {
