@@ -150,7 +150,7 @@ export class FileDestination implements Destination {
     return new DeliveryError(
       errorCode(cause) ?? "EIO",
       `Cannot ${verb} ${this.#path(topic)}: ${errorMessage(cause)}`,
-      { remedy: errorCode(cause) === CHANGED ? "again" : "wait", cause },
+      { remedy: errorCode(cause) === CHANGED ? "retry" : "wait", cause },
     );
   }
 }

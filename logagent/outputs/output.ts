@@ -19,12 +19,12 @@ export interface Sink extends AsyncDisposable {
   /** The status is "unknown" until the first delivery to the topic. */
   topic(name: string): TopicStatus;
   /** For a topic whose status is "waiting": does the partition for this file and key still accept lines? */
-  flows?(topic: string, file: ShippedFile, key: Uint8Array | undefined): boolean;
+  canAccept?(topic: string, file: ShippedFile, key: Uint8Array | undefined): boolean;
   /**
    * Called when a task ends. Drops the lines of its files without acknowledging them, unless they are already in
    * flight. Stops refreshing the metadata of its topics, unless other lines are waiting for them.
    */
-  letGo?(task: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void;
+  abandon?(task: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void;
   /** File bytes that are accepted but not yet acknowledged. */
   readonly inFlightBytes: number;
   /** Stops immediately, without waiting for acknowledgements. Idempotent. */
@@ -83,7 +83,7 @@ export type TopicWarning = "one replica" | "min.insync.replicas 1";
  * - Each delivery's file is a {@link PositionedFile}, and its deliveries arrive in order, without gaps.
  * - A delivery is settled as a whole, after its commit, even if it has no lines.
  * - Outside a session, or for a file from an earlier session, `deliver()` accepts nothing and waits for its signal.
- * - After `letGo()` no line of those files is committed. If their commit was already requested, the session is lost.
+ * - After `abandon()` no line of those files is committed. If their commit was already requested, the session is lost.
  */
 export interface TransactionalSink extends Sink {
   /**
@@ -99,7 +99,7 @@ export interface TransactionalSink extends Sink {
   ): Promise<void>;
   /** Adds the changes to the next transaction. Staging the same object twice is a no-op. `flush()` waits for them. */
   stage(changes: StagedChanges): void;
-  letGo(task: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void;
+  abandon(task: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void;
   readonly state: SessionState;
   readonly counts: TransactionCounts;
 }

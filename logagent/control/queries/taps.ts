@@ -25,8 +25,8 @@ export class Taps {
         return sink.deliver(delivery, options);
       },
       topic: (name) => sink.topic(name),
-      flows: (topic, file, key) => sink.flows?.(topic, file, key) === true,
-      letGo: (task) => sink.letGo?.(task),
+      canAccept: (topic, file, key) => sink.canAccept?.(topic, file, key) === true,
+      abandon: (task) => sink.abandon?.(task),
     };
   }
 }

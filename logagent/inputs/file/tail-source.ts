@@ -189,7 +189,7 @@ export class TailSource {
     const { entry, deps, settling } = this.#context;
     // A commit after this would move no checkpoint, and the next task would find the same lines in a copy.
     const files = isExactlyOnce(entry) ? [...settling.ledgers.values()] : settling.dispensable();
-    deps.sink.letGo?.({ topics: this.topics, files });
+    deps.sink.abandon?.({ topics: this.topics, files });
     settling.close();
   }
 

@@ -155,7 +155,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
       if (!options.signal.aborted) throw error;
       this.logger.warn("task stopped before everything was acknowledged; the rest is sent again later");
     }
-    this.#deps.sink.letGo?.({ topics: [this.#entry.topic], files: this.#ledger.close() });
+    this.#deps.sink.abandon?.({ topics: [this.#entry.topic], files: this.#ledger.close() });
   }
 
   /** Waits until the rate limit admits a message, and returns the end index of the admitted messages. */

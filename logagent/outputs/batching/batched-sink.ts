@@ -119,18 +119,18 @@ export class BatchedSink implements Sink {
     return this.#topics.get(name)?.status ?? { kind: "unknown" };
   }
 
-  flows(topic: string, file: ShippedFile, key: Uint8Array | undefined): boolean {
+  canAccept(topic: string, file: ShippedFile, key: Uint8Array | undefined): boolean {
     return this.#topics.get(topic)?.canAccept(file, key) ?? false;
   }
 
-  letGo({
+  abandon({
     topics,
     files,
   }: {
     readonly topics: readonly string[];
     readonly files: readonly ShippedFile[];
   }): void {
-    for (const name of topics) this.#topics.get(name)?.letGo(files);
+    for (const name of topics) this.#topics.get(name)?.abandon(files);
   }
 
   close(): Promise<void> {

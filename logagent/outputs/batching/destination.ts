@@ -67,7 +67,7 @@ export interface Batch {
 }
 
 /**
- * What the sink does after a failed attempt. No error makes it drop lines; only `Sink.letGo` does.
+ * What the sink does after a failed attempt. No error makes it drop lines; only `Sink.abandon` does.
  *
  * - `again`: retry with fresh metadata or a new connection.
  * - `too-large`: split the batch in half and retry. A single line is dead-lettered.
@@ -77,7 +77,7 @@ export interface Batch {
  * - `wait`: an operator must act, for example create the topic or grant an ACL. Retry slowly until then.
  */
 export type DeliveryRemedy =
-  | "again"
+  | "retry"
   | "too-large"
   | "rewrite"
   | "next-epoch"

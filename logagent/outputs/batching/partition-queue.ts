@@ -116,7 +116,7 @@ export class PartitionQueue {
   }
 
   /** Some files were abandoned. Their lines are dropped as soon as no batch is in flight. */
-  letGo(): void {
+  abandon(): void {
     this.#hasUnwanted = true;
     this.#closeOpen();
     this.wake();

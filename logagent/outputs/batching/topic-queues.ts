@@ -119,10 +119,10 @@ export class TopicQueues implements QueueHost {
     await Promise.all(this.#queues.values().map((queue) => queue.drain()));
   }
 
-  letGo(files: readonly ShippedFile[]): void {
+  abandon(files: readonly ShippedFile[]): void {
     this.#isLetGo = true;
     for (const file of files) this.#unwanted.add(file);
-    if (files.length > 0) for (const queue of this.#queues.values()) queue.letGo();
+    if (files.length > 0) for (const queue of this.#queues.values()) queue.abandon();
     this.#clearFailuresIfUnused();
   }
 

@@ -14,8 +14,8 @@ type Handling = Omit<Outcome, "name">;
 
 const DONE: Handling = { remedy: "done" };
 /** Retry after a metadata refresh, preferably from another broker. */
-const RETRY: Handling = { remedy: "again" };
-const RETRY_MAYBE_WRITTEN: Handling = { remedy: "again", mayBeWritten: true };
+const RETRY: Handling = { remedy: "retry" };
+const RETRY_MAYBE_WRITTEN: Handling = { remedy: "retry", mayBeWritten: true };
 const SPLIT: Handling = { remedy: "too-large" };
 /** Retry with another timestamp or compression. */
 const REWRITE: Handling = { remedy: "rewrite" };
@@ -33,9 +33,9 @@ const UNEXPECTED: Handling = {
 /** Remedies for failures without an error code: the broker was unreachable or did not respond. */
 export const NETWORK_REMEDIES = {
   /** Refused, reset, timed out, not resolved, or not Kafka. The retry uses fresh metadata and a new connection. */
-  "connection failed": "again",
+  "connection failed": "retry",
   /** The retry uses a smaller request. */
-  "request cut off": "again",
+  "request cut off": "retry",
   "batch too large for any request": "too-large",
   /** A certificate, SASL, API version or cluster id error. */
   "connection not acceptable": "wait",

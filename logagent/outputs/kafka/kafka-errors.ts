@@ -22,7 +22,7 @@ export function protocolError(
   };
   const [firstDetail] = recordErrors?.values() ?? [];
   return new DeliveryError(name, sentence(firstDetail || message), {
-    remedy: remedy === "done" ? "again" : remedy,
+    remedy: remedy === "done" ? "retry" : remedy,
     isTopicStale: remedy !== "dead-letter" && remedy !== "rewrite",
     mayBeWritten,
     refusedLines: new Map(

@@ -117,7 +117,7 @@ export class Backlog {
   }
 
   /** The lines stay queued until `dropUnwanted()`. */
-  letGo(files: readonly ShippedFile[]): void {
+  abandon(files: readonly ShippedFile[]): void {
     for (const file of files) this.#unwanted.add(file);
     this.#hasUnwanted = true;
     this.#onChange();

@@ -61,9 +61,9 @@ export class Committer {
     return await opening;
   }
 
-  letGo(files: readonly ShippedFile[]): void {
+  abandon(files: readonly ShippedFile[]): void {
     const unwanted = new Set(files);
-    this.backlog.letGo(files);
+    this.backlog.abandon(files);
     if (this.#transaction?.holds((file) => unwanted.has(file)) !== true) return;
     if (this.#transaction.isCommitRequested) this.#lose(LEFT_IN_DOUBT);
     else this.#transaction.cancel();
@@ -162,7 +162,7 @@ export class Committer {
     counts.aborted += 1;
     this.backlog.aborted();
     // If the positions write failed too, retriable errors are cluster-wide, so no topic is isolated for them.
-    const blamed = failures.filter(({ error }) => positionsFailure === undefined || error.remedy !== "again");
+    const blamed = failures.filter(({ error }) => positionsFailure === undefined || error.remedy !== "retry");
     const blocked = new Set<object>();
     for (const { txnBatch, partitionBatch, error } of blamed)
       if (

@@ -141,8 +141,8 @@ export class TransactionSink implements TransactionalSink {
     return this.#committer?.backlog.topic(name)?.status ?? { kind: "unknown" };
   }
 
-  letGo({ files }: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void {
-    this.#open?.letGo(files);
+  abandon({ files }: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void {
+    this.#open?.abandon(files);
   }
 
   close(): Promise<void> {

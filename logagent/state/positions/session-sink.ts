@@ -14,7 +14,7 @@ import type {
 import type { Attempt, Mirror } from "./mirror.ts";
 
 /** The sink for one session's tasks. Attaches a position to each file, and accepts nothing after the session ends. */
-export class SessionSink implements Pick<Sink, "deliver" | "topic" | "letGo"> {
+export class SessionSink implements Pick<Sink, "deliver" | "topic" | "abandon"> {
   /** The topics that it has delivered to. */
   readonly topics = new Set<string>();
   readonly #sink: TransactionalSink;
@@ -39,7 +39,7 @@ export class SessionSink implements Pick<Sink, "deliver" | "topic" | "letGo"> {
     return this.#sink.topic(name);
   }
 
-  letGo({
+  abandon({
     topics,
     files,
   }: {
@@ -48,7 +48,7 @@ export class SessionSink implements Pick<Sink, "deliver" | "topic" | "letGo"> {
   }): void {
     const known = this.#ended.aborted ? [] : files.flatMap((file) => this.#files.get(file) ?? []);
     for (const topic of topics) this.topics.delete(topic);
-    this.#sink.letGo({ topics, files: known });
+    this.#sink.abandon({ topics, files: known });
   }
 
   #positioned(file: ShippedFile): PositionedFile {

@@ -123,7 +123,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   "a task whose lines are committed after it has stopped": {
     seed: 14,
-    install: (mock) => mock.method(Committer.prototype, "letGo", () => undefined),
+    install: (mock) => mock.method(Committer.prototype, "abandon", () => undefined),
   },
   "a stuck topic that stays in every transaction": {
     seed: 4,

@@ -66,7 +66,7 @@ export class SimAgent {
   replace(shipper: Shipper): void {
     const { file } = shipper;
     shipper.end({ isCutOff: false });
-    this.sink.letGo({ topics: [file.topic], files: [shipper] });
+    this.sink.abandon({ topics: [file.topic], files: [shipper] });
     this.shippers = this.shippers.map((one) =>
       one === shipper ? this.#shipperOf(file, shipper.offset) : one,
     );

@@ -129,7 +129,7 @@ suite("real TLS errors wait for an operator, and name sink.tls", () => {
 
   test("each alert that rejects the client's certificate, but not internal_error", async () => {
     for (const alert of [42, 43, 44, 45, 46, 48, 116]) await assertWaits(sendsAlert(alert));
-    assert.equal((await failureAt(sendsAlert(80)))?.remedy, "again");
+    assert.equal((await failureAt(sendsAlert(80)))?.remedy, "retry");
   });
 
   test("the store client reports an alert without OpenSSL's internals", async () => {

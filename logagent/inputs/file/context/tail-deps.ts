@@ -28,7 +28,7 @@ export interface TailDeps {
   readonly machineName?: string | undefined;
   /** See `ShippedFile`. */
   readonly partitionBy?: string;
-  readonly sink: Pick<Sink, "deliver" | "topic" | "flows" | "letGo">;
+  readonly sink: Pick<Sink, "deliver" | "topic" | "canAccept" | "abandon">;
   /** The supervisor closes the store after the last task has stopped. */
   readonly checkpoints: CheckpointStore;
   /** Decides which entry ships a file. Call `followPaths` with the whole config before its tasks start or stop. */

@@ -45,7 +45,7 @@ export class TopicTurns {
 
   /** Has the file's topic accepted nothing for a while? Then the caller should read little. */
   isStuckFor(file: TailedFile): boolean {
-    return this.#topicOf(file)?.isStuck === true && !this.#flows(file);
+    return this.#topicOf(file)?.isStuck === true && !this.#canAccept(file);
   }
 
   get isShipping(): boolean {
@@ -57,7 +57,7 @@ export class TopicTurns {
     const { entry } = this.#context;
     if (entry.pathPattern !== undefined) return true;
     const topic = this.#topics.get(entry.topic);
-    return topic === undefined || !topic.isStuck || topic.shipping.size === 0 || this.#flows(file);
+    return topic === undefined || !topic.isStuck || topic.shipping.size === 0 || this.#canAccept(file);
   }
 
   began(file: TailedFile): void {
@@ -93,7 +93,7 @@ export class TopicTurns {
   took(file: TailedFile): void {
     const topic = this.#topicOf(file);
     // A file in a healthy partition says nothing of the stuck ones.
-    if (topic?.isStuck === true && !this.#flows(file)) topic.isStuck = false;
+    if (topic?.isStuck === true && !this.#canAccept(file)) topic.isStuck = false;
   }
 
   /** Aborts shipments that wait for a topic and hold chunks that others need. They are retried later. Call this once per poll. */
@@ -108,7 +108,7 @@ export class TopicTurns {
       const waiting = [...topic.shipping]
         .filter(
           (file) =>
-            !this.#flows(file) || nowMs - (file.shipment?.deliveringSinceMs ?? nowMs) >= STUCK_AFTER_MS,
+            !this.#canAccept(file) || nowMs - (file.shipment?.deliveringSinceMs ?? nowMs) >= STUCK_AFTER_MS,
         )
         .flatMap(({ shipment }) => shipment ?? [])
         .filter(({ abort }) => !abort.signal.aborted);
@@ -121,14 +121,14 @@ export class TopicTurns {
   }
 
   /** Is its topic stuck only in other partitions? Lines with a key each go to all of them. */
-  #flows({ record: { path }, cursor }: TailedFile): boolean {
+  #canAccept({ record: { path }, cursor }: TailedFile): boolean {
     const { entry, deps } = this.#context;
     const found = textsOfFile(entry, path);
     if ("problem" in found || this.#keys.kind === "of each") return false;
     const { topic, fields } = found.texts;
     const { keys } = keyOfAll(this.#keys, { path, fields });
     return (
-      deps.sink.flows?.(topic, cursor.ledger, keys) === true && deps.sink.topic(topic).kind === "waiting"
+      deps.sink.canAccept?.(topic, cursor.ledger, keys) === true && deps.sink.topic(topic).kind === "waiting"
     );
   }
 

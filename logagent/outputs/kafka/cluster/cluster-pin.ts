@@ -104,7 +104,7 @@ export class ClusterPin {
     return new DeliveryError(
       "INCONSISTENT_CLUSTER_ID",
       `it belongs to cluster ${id || "without an id"}, expected ${pinned}${fix}`,
-      { remedy: isConfigured ? "wait" : "again" },
+      { remedy: isConfigured ? "wait" : "retry" },
     );
   }
 }

@@ -99,7 +99,7 @@ export class Cluster {
     try {
       const result = await requests.send({ ...target, topicId: leader.topicId }, batch, producer);
       const { remedy } = outcomeOf(result.errorCode);
-      if (remedy === "again" || remedy === "wait") this.#markFailed(leader, broker);
+      if (remedy === "retry" || remedy === "wait") this.#markFailed(leader, broker);
       if (remedy === "wait" || result.errorCode === CODES.UNKNOWN_SERVER_ERROR) broker.expireConnection();
       return result;
     } catch (error) {

@@ -82,7 +82,7 @@ function combinedError(failures: readonly Failure[], name: string): DeliveryErro
     : "Cannot reach any Kafka broker";
   const why = [...new Set(errors.map(({ message }) => message))].slice(0, REASONS_MAX).join("; ");
   return new DeliveryError(first.code, `${what} of ${name}: ${why}`, {
-    remedy: first.remedy === "wait" ? "wait" : "again",
+    remedy: first.remedy === "wait" ? "wait" : "retry",
     isTopicStale: true,
     problemCode: first.problemCode,
   });

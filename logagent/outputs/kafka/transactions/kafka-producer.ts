@@ -59,7 +59,7 @@ export class KafkaProducer implements Producer {
       this.#requireAlive();
       if (!(error instanceof DeliveryError) || !isProducerStateError(error)) throw error;
       if (this.#open !== undefined) this.#open.isInDoubt = true;
-      throw withRemedy(error, "again");
+      throw withRemedy(error, "retry");
     }
   }
 
@@ -242,6 +242,6 @@ function noLeader(cluster: Cluster, target: SendTarget): DeliveryError {
   return new DeliveryError(
     "LEADER_NOT_AVAILABLE",
     `Cannot deliver to partition ${target.partition} of topic ${target.topic}: the partition has no leader`,
-    { remedy: "again", isTopicStale: true, mayBeWritten: false },
+    { remedy: "retry", isTopicStale: true, mayBeWritten: false },
   );
 }

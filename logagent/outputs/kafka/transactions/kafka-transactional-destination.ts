@@ -44,7 +44,7 @@ export class KafkaTransactionalDestination extends KafkaDestination implements T
     try {
       return await untilAborted(this.#fence(signal), { signal });
     } catch (error) {
-      throw error instanceof ProducerLost ? withRemedy(error, "again") : error;
+      throw error instanceof ProducerLost ? withRemedy(error, "retry") : error;
     }
   }
 

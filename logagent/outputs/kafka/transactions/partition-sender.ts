@@ -111,5 +111,5 @@ function mayBeWritten(result: PromiseSettledResult<void>): boolean {
 
 function skipped({ topic, partition }: SendTarget): DeliveryError {
   const message = `A batch for partition ${partition} of topic ${topic} was left out, because its transaction has failed`;
-  return new DeliveryError(SKIPPED, message, { remedy: "again", mayBeWritten: false });
+  return new DeliveryError(SKIPPED, message, { remedy: "retry", mayBeWritten: false });
 }

@@ -123,6 +123,6 @@ export class PositionsReader {
   }
 
   #error(code: string, why: string): DeliveryError {
-    return new DeliveryError(code, `${this.#what}: ${why}`, { remedy: "again" });
+    return new DeliveryError(code, `${this.#what}: ${why}`, { remedy: "retry" });
   }
 }

@@ -38,5 +38,5 @@ export class Retrier {
 }
 
 export function isRetriable(error: unknown): error is DeliveryError {
-  return error instanceof DeliveryError && error.remedy === "again" && error.code !== "ESINKCLOSED";
+  return error instanceof DeliveryError && error.remedy === "retry" && error.code !== "ESINKCLOSED";
 }

@@ -7,7 +7,7 @@ import { protocolError } from "../kafka-errors.ts";
 
 interface Handling {
   /** `lost` ends the producer. */
-  readonly remedy: "again" | "wait" | "lost";
+  readonly remedy: "retry" | "wait" | "lost";
   readonly why: (options: TransactionOptions) => string;
 }
 
@@ -37,16 +37,16 @@ const HANDLING: Readonly<Record<string, Handling>> = {
       `sink.transactions.timeoutMs is ${timeoutMs}, which is above the brokers' transaction.max.timeout.ms: lower the one, or raise the other`,
   },
   COORDINATOR_NOT_AVAILABLE: {
-    remedy: "again",
+    remedy: "retry",
     why: () =>
       "the topic __transaction_state is missing or has too few replicas in sync. Start the brokers that are down. A cluster of fewer than three brokers needs a lower transaction.state.log.replication.factor and transaction.state.log.min.isr",
   },
   CONCURRENT_TRANSACTIONS: {
-    remedy: "again",
+    remedy: "retry",
     why: () =>
       "the brokers have not finished the transaction before this one. If this lasts, one of its partitions has no leader or too few replicas in sync",
   },
-  TRANSACTION_COORDINATOR_FENCED: { remedy: "again", why: () => "the coordinator has moved" },
+  TRANSACTION_COORDINATOR_FENCED: { remedy: "retry", why: () => "the coordinator has moved" },
 } satisfies Partial<Record<ErrorName, Handling>>;
 
 /** Converts the error code of a coordinator's response. */
@@ -71,6 +71,6 @@ export function transactionError(
   return new DeliveryError(name, message, { remedy: handling.remedy, mayBeWritten: false });
 }
 
-export function withRemedy(error: DeliveryError | ProducerLost, remedy: "again" | "wait"): DeliveryError {
+export function withRemedy(error: DeliveryError | ProducerLost, remedy: "retry" | "wait"): DeliveryError {
   return new DeliveryError(error.code, error.message, { remedy, isTopicStale: true, cause: error });
 }

@@ -65,7 +65,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "lines that are committed after their task has ended": {
     seed: 72,
-    switchOn: (mock) => mock.method(SessionSink.prototype, "letGo", () => undefined),
+    switchOn: (mock) => mock.method(SessionSink.prototype, "abandon", () => undefined),
   },
   "a removed record that comes back from the topic": {
     seed: 5,

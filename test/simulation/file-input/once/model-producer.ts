@@ -81,7 +81,7 @@ export class ModelProducer implements TransactionalSink {
     if (this.#lost !== undefined) this.#staged.add(changes);
   }
 
-  letGo({ files }: { readonly files: readonly ShippedFile[] }): void {
+  abandon({ files }: { readonly files: readonly ShippedFile[] }): void {
     for (const file of files) this.#sessionOf.set(file, undefined);
     if (this.transaction?.parcels.some(({ file }) => files.includes(file)) === true) {
       if (this.transaction.stage === "written") this.abort();

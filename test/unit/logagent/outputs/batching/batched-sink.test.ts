@@ -82,7 +82,7 @@ describe("BatchedSink", () => {
     let sent = 0;
     const destination: Destination = {
       describe: async (name) => {
-        if (!isKnown) throw new DeliveryError("NETWORK_EXCEPTION", "no answer", { remedy: "again" });
+        if (!isKnown) throw new DeliveryError("NETWORK_EXCEPTION", "no answer", { remedy: "retry" });
         return { name, partitions: 1, batchBytesMax: 1_000, warnings: [] };
       },
       newBatch: () => new LineBatch(1_000),
@@ -97,7 +97,7 @@ describe("BatchedSink", () => {
       destination,
       deps: { clock, random: systemRandom, logger: log },
     });
-    const file = new RecordedFile("flows");
+    const file = new RecordedFile("canAccept");
     const deliver = async () => {
       await sink.deliver(file.next("t", ["x"]), { signal: new AbortController().signal });
       await clock.advance(1_000);

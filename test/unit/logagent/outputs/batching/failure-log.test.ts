@@ -11,7 +11,7 @@ import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 import { RecordedFile } from "../recorded-file.ts";
 
 const UNREACHABLE = new DeliveryError("ECONNREFUSED", "Cannot reach Kafka at k:9092: refused", {
-  remedy: "again",
+  remedy: "retry",
 });
 const MISSING = new DeliveryError("UNKNOWN_TOPIC", "Cannot deliver: no such topic", { remedy: "wait" });
 

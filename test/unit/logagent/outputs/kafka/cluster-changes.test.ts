@@ -130,7 +130,7 @@ test("when partitions are added, only a file with unacknowledged lines in its ol
   assert.deepEqual([cluster.log("t", 0).lines, cluster.log("t", 1).lines], [["first"], ["free", "second"]]);
 });
 
-suite("Sink.letGo()", () => {
+suite("Sink.abandon()", () => {
   for (const [name, appended, expected] of [
     ["TOPIC_AUTHORIZATION_FAILED", false, ["kept"]],
     ["REQUEST_TIMED_OUT", true, ["dropped", "kept"]],
@@ -145,7 +145,7 @@ suite("Sink.letGo()", () => {
         sink.deliver(other.next("t", ["kept"]), soon()),
       ]);
       await fixture.reason(new RegExp(name));
-      sink.letGo?.({ topics: ["t"], files: [file] });
+      sink.abandon?.({ topics: ["t"], files: [file] });
       const calls = cluster.calls.length;
       await until(() => cluster.calls.length > calls);
       cluster.script = () => undefined;
@@ -181,10 +181,10 @@ test("a producer id from the old cluster is not reused, even if the new one assi
   assert.deepEqual(cluster.log("idle").stamps, [{ producerId: 1002n, epoch: 0, baseSequence: 0 }]);
 });
 
-test("letGo() drops queued lines while a slow broker keeps responding", async () => {
+test("abandon() drops queued lines while a slow broker keeps responding", async () => {
   await using fixture = await SinkFixture.start();
   fixture.cluster.script = () => {
-    if (fixture.cluster.calls.length === 2) fixture.sink.letGo?.({ topics: ["t"], files: [fixture.file] });
+    if (fixture.cluster.calls.length === 2) fixture.sink.abandon?.({ topics: ["t"], files: [fixture.file] });
     return undefined;
   };
   await fixture.deliver(200);

@@ -15,7 +15,7 @@ suite("connectionError()", () => {
       assert.equal(remedyOf(code), "wait", code);
     }
     for (const code of ["ECONNREFUSED", "ECONNRESET", "ETIMEDOUT"])
-      assert.equal(remedyOf(code), "again", code);
+      assert.equal(remedyOf(code), "retry", code);
   });
 
   test("reports the root cause, even through the library's wrapper errors", () => {

@@ -133,7 +133,7 @@ function newTransaction(): OpenTransaction {
 }
 
 function skip(): never {
-  throw new DeliveryError(SKIPPED, "An earlier batch has failed", { remedy: "again" });
+  throw new DeliveryError(SKIPPED, "An earlier batch has failed", { remedy: "retry" });
 }
 
 function latin1(bytes: Uint8Array): string {

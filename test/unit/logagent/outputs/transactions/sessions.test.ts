@@ -185,20 +185,27 @@ describe("TransactionSink.close()", () => {
   });
 });
 
-describe("TransactionSink.letGo()", () => {
+describe("TransactionSink.abandon()", () => {
   async function twoFiles() {
     const fixture = new Fixture();
     const { sink, losses } = await fixture.opened();
     const [gone, kept] = [new FakePositionedFile("gone"), new FakePositionedFile("kept")];
     for (const file of [gone, kept, gone, kept]) await sink.deliver(file.next("t", [file.id]), NEVER);
-    return { fixture, sink, losses, gone, kept, letGo: () => sink.letGo({ topics: ["t"], files: [gone] }) };
+    return {
+      fixture,
+      sink,
+      losses,
+      gone,
+      kept,
+      abandon: () => sink.abandon({ topics: ["t"], files: [gone] }),
+    };
   }
 
   for (const moment of ["before", "within"] as const)
     it(`drops only the lines of the given files, ${moment} their transaction`, async () => {
-      const { fixture, sink, losses, gone, kept, letGo } = await twoFiles();
-      if (moment === "before") letGo();
-      else fixture.broker.hooks.put = once(letGo);
+      const { fixture, sink, losses, gone, kept, abandon } = await twoFiles();
+      if (moment === "before") abandon();
+      else fixture.broker.hooks.put = once(abandon);
       await sink.flush(NEVER);
       assert.deepEqual(
         [fixture.broker.lines("t"), fixture.positionOf(gone), losses],
@@ -209,8 +216,8 @@ describe("TransactionSink.letGo()", () => {
     });
 
   it("ends the session if the commit was already requested, and the next session has the position", async () => {
-    const { fixture, sink, losses, gone, letGo } = await twoFiles();
-    fixture.broker.hooks.beforeCommit = once(letGo);
+    const { fixture, sink, losses, gone, abandon } = await twoFiles();
+    fixture.broker.hooks.beforeCommit = once(abandon);
     await fixture.clock.advance(LINGER_MS);
     assert.deepEqual([losses, gone.settledBytes], [["in-doubt"], 0]);
     const { positions } = await sink.open(NEVER);
@@ -218,8 +225,8 @@ describe("TransactionSink.letGo()", () => {
   });
 
   it("does not fence a successor that started while the commit was in doubt", async () => {
-    const { fixture, sink, letGo } = await twoFiles();
-    fixture.broker.hooks.beforeCommit = once(letGo);
+    const { fixture, sink, abandon } = await twoFiles();
+    fixture.broker.hooks.beforeCommit = once(abandon);
     await fixture.clock.advance(LINGER_MS);
     await fixture.opened();
     const { lost } = await sink.open(NEVER);
@@ -234,7 +241,7 @@ describe("TransactionSink.letGo()", () => {
     fixture.broker.hooks.send = failing(refusal("TOPIC_AUTHORIZATION_FAILED", "wait"));
     await fixture.clock.advance(LINGER_MS);
     assert.equal(sink.topic("t").kind, "waiting");
-    sink.letGo({ topics: ["t"], files: [gone, kept] });
+    sink.abandon({ topics: ["t"], files: [gone, kept] });
     await sink.flush(NEVER);
     assert.deepEqual([sink.topic("t").kind, sink.inFlightBytes], ["ready", 0]);
   });

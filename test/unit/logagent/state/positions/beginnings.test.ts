@@ -34,7 +34,7 @@ async function startOffline(
   disk: Disk = nodeDisk,
 ): Promise<Agent> {
   fixture.broker.hooks.fence = () => {
-    throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
+    throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "retry" });
   };
   const agent = await fixture.start(fields, { disk });
   await eventually(() => assert.match(problemsOf(agent), /Cannot reach the broker/));

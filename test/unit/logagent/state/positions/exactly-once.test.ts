@@ -202,7 +202,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
   test("creates no checkpoint until it has its positions, while another entry runs", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.broker.hooks.fence = () => {
-      throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
+      throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "retry" });
     };
     fixture.write();
     writeFileSync(fixture.path("other.log"), "other\n");

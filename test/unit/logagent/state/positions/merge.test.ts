@@ -17,7 +17,7 @@ function waitForProblem({ supervisor }: Agent, problem: RegExp): Promise<void> {
 
 async function startOffline(fixture: ExactlyOnceFixture, fields = {}): Promise<Agent> {
   fixture.broker.hooks.fence = () => {
-    throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
+    throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "retry" });
   };
   const agent = await fixture.start(fields);
   await waitForProblem(agent, /Cannot reach the broker/);
