@@ -23,7 +23,7 @@ import { type FoundFiles, findFiles } from "../../inputs/file/disk/find-files.ts
 import { type MountRefusal, MountTable } from "../../inputs/file/disk/mount-table.ts";
 import type { OwnFiles } from "../../inputs/file/disk/own-files.ts";
 import { realPathOf } from "../../inputs/file/disk/stat-of.ts";
-import { fileKeyOf } from "../../inputs/file/lanes/sighting.ts";
+import { fileKeyOf } from "../../inputs/file/lanes/scan-result.ts";
 
 /** For all entries of a query together. */
 const TIMEOUT_MS = 2_000;

@@ -9,7 +9,7 @@ import type { GapRule, PathFacts, Relative } from "./finding/findings.ts";
 import { HeldFiles } from "./held/held-files.ts";
 import { isBornSince, lastAtPathMs, wasAtPath } from "./lanes/gap.ts";
 import type { Step } from "./lanes/plan.ts";
-import { fileKeyOf } from "./lanes/sighting.ts";
+import { fileKeyOf } from "./lanes/scan-result.ts";
 import { FINISHED_KEPT_MAX } from "./scanning/bookkeeping.ts";
 import { Survey } from "./scanning/survey.ts";
 import type { UnclearFile } from "./scanning/unclear-files.ts";

@@ -18,7 +18,7 @@ import { findFiles } from "../disk/find-files.ts";
 import { WATCHED_FOLDERS_MAX } from "../disk/folder-hints.ts";
 import { literalNameProblem } from "../disk/literal-name.ts";
 import { type OpenLimits, openLogFile } from "../disk/open-file.ts";
-import { fileKeyOf } from "../lanes/sighting.ts";
+import { fileKeyOf } from "../lanes/scan-result.ts";
 import type { Denial, FileFacts } from "./doctor-checks.ts";
 
 export type FileProbe = Pick<DoctorContext, "limits" | "seen" | "signal">;

@@ -1,6 +1,6 @@
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
-import { bytesAt, descriptorOf, type FileBytes } from "../disk/glance.ts";
 import { presentPath } from "../disk/open-file.ts";
+import { bytesAt, descriptorOf, type FileBytes } from "../disk/probe.ts";
 
 /** Formats of compressed files, by the names of the programs that write them. */
 const MAGICS = {

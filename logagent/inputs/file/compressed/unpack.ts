@@ -3,7 +3,7 @@ import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import type { LossReason } from "../../../state/checkpoints/checkpoint.ts";
-import type { FileBytes } from "../disk/glance.ts";
+import type { FileBytes } from "../disk/probe.ts";
 import { beginsPacked, mayBecomePacked, packingOf } from "./packing.ts";
 import { DamagedFile, isReadable, unpackedChunks } from "./unpacked-chunks.ts";
 

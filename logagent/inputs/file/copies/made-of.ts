@@ -12,7 +12,7 @@ import { holdsShipped } from "../identity/file-hash.ts";
 import { copiedAtMs, mayBeCopyByTime } from "../identity/may-have-copy.ts";
 import { writtenSize } from "../identity/written-end.ts";
 import { wasAtPath } from "../lanes/gap.ts";
-import type { Place } from "../lanes/sighting.ts";
+import type { Place } from "../lanes/scan-result.ts";
 
 /** Logs of one program begin alike. A record that knows fewer bytes counts only for files that are named after its path. */
 export const KNOWN_BYTES_MIN = 64;

@@ -12,15 +12,15 @@ import { endedNs, mayBeGrowing, timesFitRecord } from "../compressed/packed-time
 import { whyUnreadable } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { fileErrorProblem } from "../disk/file-problems.ts";
-import { bytesAt } from "../disk/glance.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import { openAgain, peek, presentPath } from "../disk/open-file.ts";
+import { bytesAt } from "../disk/probe.ts";
 import { mayRenumber } from "../disk/renumbering.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { Digest } from "../identity/digest.ts";
 import { beginsWith, digestOfFile, digestOfPacked, packedHead } from "../identity/digest.ts";
 import { FINGERPRINT_BYTES, hashOf, holdsFurthest } from "../identity/file-hash.ts";
-import { fileKeyOf, type NamedFile } from "../lanes/sighting.ts";
+import { fileKeyOf, type NamedFile } from "../lanes/scan-result.ts";
 import { Candidates, rank } from "./candidates.ts";
 import type { Copy, Whereabouts } from "./made-of.ts";
 import { matchesContent, matchesOpenFile, matchesRecord, mayShareOnlyHeader } from "./made-of.ts";

@@ -2,7 +2,7 @@ import type { SourceContext } from "../context/source-context.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import { peek } from "../disk/open-file.ts";
 import { beginsWith, digestOfFile } from "../identity/digest.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
+import type { NamedFile } from "../lanes/scan-result.ts";
 
 /** A matched file that repeats the live file is left alone for this long. By then the truncation has followed, or never will. */
 export const COPY_WAIT_MS = 60_000;

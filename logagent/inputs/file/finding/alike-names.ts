@@ -13,7 +13,7 @@ import { byAge } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import { wasRenamed } from "../lanes/evidence.ts";
 import { isBornSince } from "../lanes/gap.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
+import type { NamedFile } from "../lanes/scan-result.ts";
 import type { IsInGap, PathFacts } from "./findings.ts";
 import { WAS_LIVE } from "./other-names.ts";
 import type { Relatives } from "./relatives.ts";

@@ -1,7 +1,7 @@
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Origin } from "../copies/origins.ts";
 import type { Verdict } from "../lanes/evidence.ts";
-import type { NamedFile, Sighting } from "../lanes/sighting.ts";
+import type { NamedFile, Sighting } from "../lanes/scan-result.ts";
 
 /** A file without a record that may have lines of a log. */
 export interface Relative extends NamedFile {

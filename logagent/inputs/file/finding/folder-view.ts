@@ -17,8 +17,8 @@ import type { SourceContext } from "../context/source-context.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { isClearlyOf } from "../lanes/evidence.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
-import { fileKeyOf } from "../lanes/sighting.ts";
+import type { NamedFile } from "../lanes/scan-result.ts";
+import { fileKeyOf } from "../lanes/scan-result.ts";
 import type { PathFacts } from "./findings.ts";
 
 /** A file whose name may be that of a log's generation. */

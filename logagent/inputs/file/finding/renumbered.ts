@@ -13,7 +13,7 @@ import type { HeldFiles } from "../held/held-files.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { hashHead, holdsKnown } from "../identity/file-hash.ts";
 import { isSameFile, isWrittenSince } from "../identity/same-file.ts";
-import { fileKeyOf } from "../lanes/sighting.ts";
+import { fileKeyOf } from "../lanes/scan-result.ts";
 import type { Present } from "../matching/pattern-files.ts";
 import { FolderView } from "./folder-view.ts";
 

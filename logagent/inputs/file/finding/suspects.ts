@@ -10,8 +10,8 @@ import { holdsBefore } from "../identity/file-hash.ts";
 import type { PlacedName, Verdict } from "../lanes/evidence.ts";
 import { judgeSuspects, mayBeStranger } from "../lanes/evidence.ts";
 import { isBornSince, lastAtPathMs } from "../lanes/gap.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
-import { fileKeyOf } from "../lanes/sighting.ts";
+import type { NamedFile } from "../lanes/scan-result.ts";
+import { fileKeyOf } from "../lanes/scan-result.ts";
 import type { Findings, PathFacts } from "./findings.ts";
 import type { Namesake } from "./folder-view.ts";
 

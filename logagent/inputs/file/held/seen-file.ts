@@ -1,7 +1,7 @@
 import { fstatSync } from "node:fs";
 import type { FileStamp } from "../disk/file-stamp.ts";
-import type { FileBytes, Glance } from "../disk/glance.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
+import type { FileBytes, Glance } from "../disk/probe.ts";
 import { WrittenEnd } from "../identity/written-end.ts";
 
 /** The unit of `st_blocks`. It does not depend on the file system's block size. */

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
-import { type FileBytes, readBytes } from "../disk/glance.ts";
+import { type FileBytes, readBytes } from "../disk/probe.ts";
 import { withoutZeros } from "./written-end.ts";
 
 /** This many bytes at the start of a file identify it. */

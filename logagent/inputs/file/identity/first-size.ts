@@ -1,6 +1,6 @@
 import { fstatSync } from "node:fs";
 import type { BytesHash } from "../../../state/checkpoints/checkpoint.ts";
-import { descriptorOf, type FileBytes } from "../disk/glance.ts";
+import { descriptorOf, type FileBytes } from "../disk/probe.ts";
 
 /**
  * The size of a content whose `head` was just read for the first time. `size` was measured before that. The file may have been truncated

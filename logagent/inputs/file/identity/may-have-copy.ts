@@ -14,7 +14,7 @@ import { msOf } from "../disk/kernel-tick.ts";
 import type { MountTable } from "../disk/mount-table.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { lastAtPathMs, wasAtPath } from "../lanes/gap.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
+import type { NamedFile } from "../lanes/scan-result.ts";
 
 /** A copy is made right before its file is truncated. A large one takes this long at most. */
 export const COPY_TAKES_MS = 600_000;

@@ -8,9 +8,9 @@ import {
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import { bytesAt, type FileBytes, type Glance } from "../disk/glance.ts";
+import { bytesAt, type FileBytes, type Glance } from "../disk/probe.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
+import type { NamedFile } from "../lanes/scan-result.ts";
 import { hashBefore, hashHead } from "./file-hash.ts";
 import { firstSize } from "./first-size.ts";
 import { writtenSize } from "./written-end.ts";

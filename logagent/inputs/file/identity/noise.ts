@@ -1,4 +1,4 @@
-import { bytesAt, type FileBytes } from "../disk/glance.ts";
+import { bytesAt, type FileBytes } from "../disk/probe.ts";
 
 const HEAD_BYTES = 1024;
 /** One random byte in ten is a control character. Text has hardly any. */

@@ -7,8 +7,8 @@ import { hasEndedInPlace, isDistinct, isDone } from "../../../state/checkpoints/
 import { isText } from "../compressed/packing.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import { type FileBytes, Glance } from "../disk/glance.ts";
 import { msOf } from "../disk/kernel-tick.ts";
+import { type FileBytes, Glance } from "../disk/probe.ts";
 import { makesUpNumbers } from "../disk/renumbering.ts";
 import { cut } from "./cut.ts";
 import { holdsKnown } from "./file-hash.ts";

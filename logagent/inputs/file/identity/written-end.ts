@@ -1,5 +1,5 @@
 import { isCompressed } from "../compressed/unpack.ts";
-import { type FileBytes, readBytes } from "../disk/glance.ts";
+import { type FileBytes, readBytes } from "../disk/probe.ts";
 
 /** One look searches this many zeros for text that follows them. */
 export const ZEROS_PER_LOOK_BYTES = 1024 * 1024;

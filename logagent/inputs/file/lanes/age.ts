@@ -8,7 +8,7 @@ import { endedNs, keepsMtime } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { mayBePort } from "./evidence.ts";
 import { wasAtPath } from "./gap.ts";
-import type { NamedFile, Sighting } from "./sighting.ts";
+import type { NamedFile, Sighting } from "./scan-result.ts";
 
 /** Times that went through a floating-point number differ by this much at most. */
 const ROUNDING_MS = 0.001;

@@ -1,7 +1,7 @@
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import { bornNs } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS, msOf, NS_PER_MS } from "../disk/kernel-tick.ts";
-import type { NamedFile } from "./sighting.ts";
+import type { NamedFile } from "./scan-result.ts";
 
 /**
  * Since when a path may have had files or contents that no look has seen, in milliseconds since the Unix epoch. Only a file that was

@@ -4,7 +4,7 @@ import { isDone } from "../../../state/checkpoints/checkpoint.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import type { Age } from "./age.ts";
 import { UNKNOWN_AGE } from "./age.ts";
-import type { Sighting } from "./sighting.ts";
+import type { Sighting } from "./scan-result.ts";
 
 /**
  * - `found`: a scan has seen it. It is new, is left alone, or can't be opened. It keeps no other generation waiting.

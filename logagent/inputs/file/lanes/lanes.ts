@@ -2,7 +2,7 @@ import { invariant } from "../../../../base/invariant.ts";
 import { ageOf } from "./age.ts";
 import { Generation } from "./generation.ts";
 import { Lane } from "./lane.ts";
-import type { Sighting } from "./sighting.ts";
+import type { Sighting } from "./scan-result.ts";
 
 /** Every generation that one task knows, by key and by lane. */
 export class Lanes {

@@ -6,7 +6,7 @@ import { sameStamp } from "../disk/file-stamp.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import type { Generation } from "./generation.ts";
 import type { Lane } from "./lane.ts";
-import type { NamedFile, Sighting } from "./sighting.ts";
+import type { NamedFile, Sighting } from "./scan-result.ts";
 
 /**
  * - `open`: open it when its lane and the limit of open files allow that.

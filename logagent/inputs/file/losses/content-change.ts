@@ -1,7 +1,7 @@
 import type { Checkpoint, LossReason } from "../../../state/checkpoints/checkpoint.ts";
 import { hasSeenPastHeader, isWrittenUnseen, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import { Glance } from "../disk/glance.ts";
+import { Glance } from "../disk/probe.ts";
 import { awaitSearchForCopies } from "../held/awaited-search.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { FileLook } from "../held/seen-file.ts";

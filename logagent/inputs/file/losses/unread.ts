@@ -3,7 +3,7 @@ import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { isDistinct } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import { descriptorOf, type FileBytes, type Glance } from "../disk/glance.ts";
+import { descriptorOf, type FileBytes, type Glance } from "../disk/probe.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { FINGERPRINT_BYTES, hashBefore, holdsBefore, longerHead, TAIL_BYTES } from "../identity/file-hash.ts";
 import { firstSize } from "../identity/first-size.ts";

@@ -8,7 +8,7 @@ import { type FileStats, fileAt } from "../disk/file-at.ts";
 import type { FoundFiles } from "../disk/find-files.ts";
 import { findFiles } from "../disk/find-files.ts";
 import { literalNameProblem } from "../disk/literal-name.ts";
-import { fileKeyOf } from "../lanes/sighting.ts";
+import { fileKeyOf } from "../lanes/scan-result.ts";
 import { LEFT_OUT } from "../shared/file-claims.ts";
 import { Overlaps } from "./overlaps.ts";
 import { OwnMatches } from "./own-matches.ts";

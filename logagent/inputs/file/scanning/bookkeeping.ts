@@ -4,7 +4,7 @@ import { msOf } from "../disk/kernel-tick.ts";
 import { endAwaitedSearch } from "../held/awaited-search.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { ROTATE_QUIET_MS } from "../held/rotation-times.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
+import type { NamedFile } from "../lanes/scan-result.ts";
 import type { ScanPlan } from "./survey.ts";
 
 /** An entry keeps at most this many records of shipped and deleted files. The oldest are dropped first. */

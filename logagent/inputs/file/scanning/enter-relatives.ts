@@ -9,8 +9,8 @@ import type { Findings, Relative } from "../finding/findings.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { mintUnseen } from "../identity/mint-record.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
-import type { Place } from "../lanes/sighting.ts";
-import { fileKeyOf } from "../lanes/sighting.ts";
+import type { Place } from "../lanes/scan-result.ts";
+import { fileKeyOf } from "../lanes/scan-result.ts";
 import { endWithCopy } from "../losses/write-off.ts";
 
 /** Records the search's results for unknown files. Each generation among them gets a sighting. */

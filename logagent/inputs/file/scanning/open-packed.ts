@@ -4,7 +4,7 @@ import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { endedNs, mayBeGrowing } from "../compressed/packed-times.ts";
 import { unpack, whyUnreadable } from "../compressed/unpack.ts";
-import { Glance } from "../disk/glance.ts";
+import { Glance } from "../disk/probe.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { digestOfFile } from "../identity/digest.ts";
 import { holdsShipped } from "../identity/file-hash.ts";

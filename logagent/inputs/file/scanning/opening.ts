@@ -4,7 +4,7 @@ import type { OpenedFile } from "../disk/open-file.ts";
 import { openAgain } from "../disk/open-file.ts";
 import { mintUnseen } from "../identity/mint-record.ts";
 import type { Generation, State } from "../lanes/generation.ts";
-import type { NamedFile } from "../lanes/sighting.ts";
+import type { NamedFile } from "../lanes/scan-result.ts";
 
 /** The prefix of the subject of a problem with a rotated file. The problem ends when a search no longer tries that path. */
 export const ABOUT_ROTATED = "moved to ";

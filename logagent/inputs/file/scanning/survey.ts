@@ -14,11 +14,11 @@ import { gapSinceMs, isBornSince } from "../lanes/gap.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Circumstances, Step } from "../lanes/plan.ts";
 import { planLane } from "../lanes/plan.ts";
-import type { Sighting } from "../lanes/sighting.ts";
+import type { Sighting } from "../lanes/scan-result.ts";
 import type { FoundByPattern, Present } from "../matching/pattern-files.ts";
 import { PatternFiles } from "../matching/pattern-files.ts";
 import { enterRelatives } from "./enter-relatives.ts";
-import { enterSightings } from "./enter-sightings.ts";
+import { enterSightings } from "./enter-scan-results.ts";
 import { SameNames, STAMPED_FOLDERS_MAX } from "./same-names.ts";
 
 /** The findings of a scan, and the steps that follow from them. */

@@ -3,8 +3,8 @@ import { closeSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Glance } from "../../../../../logagent/inputs/file/disk/glance.ts";
 import { KERNEL_TICK_MS } from "../../../../../logagent/inputs/file/disk/kernel-tick.ts";
+import { Glance } from "../../../../../logagent/inputs/file/disk/probe.ts";
 import { SeenFile } from "../../../../../logagent/inputs/file/held/seen-file.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 

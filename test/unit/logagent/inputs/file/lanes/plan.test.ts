@@ -6,7 +6,7 @@ import { Generation } from "../../../../../../logagent/inputs/file/lanes/generat
 import { Lanes } from "../../../../../../logagent/inputs/file/lanes/lanes.ts";
 import type { Action, Circumstances, Step } from "../../../../../../logagent/inputs/file/lanes/plan.ts";
 import { planLane } from "../../../../../../logagent/inputs/file/lanes/plan.ts";
-import type { Place, Sighting } from "../../../../../../logagent/inputs/file/lanes/sighting.ts";
+import type { Place, Sighting } from "../../../../../../logagent/inputs/file/lanes/scan-result.ts";
 import { newAccount } from "../../../../../../logagent/state/checkpoints/account.ts";
 import type { Checkpoint } from "../../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { identityOf, NO_BYTES } from "../../../../../../logagent/state/checkpoints/checkpoint.ts";

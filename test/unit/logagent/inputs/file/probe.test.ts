@@ -3,7 +3,7 @@ import { appendFileSync, closeSync, fstatSync, openSync, truncateSync, writeFile
 import { join } from "node:path";
 import { afterEach, suite, test } from "node:test";
 import { seededRandom } from "../../../../../base/random.ts";
-import { bytesAt, GLANCE_BYTES, Glance } from "../../../../../logagent/inputs/file/disk/glance.ts";
+import { bytesAt, GLANCE_BYTES, Glance } from "../../../../../logagent/inputs/file/disk/probe.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 
