@@ -35,18 +35,18 @@ export function rowsOf(
 ): readonly ExplainedFile[] {
   const named = new Set([
     ...relatives.map(({ path }) => path),
-    ...steps.flatMap(({ sighting: { place } }) => (place.kind === "compressed" ? place.path : [])),
+    ...steps.flatMap(({ scanResult: { place } }) => (place.kind === "compressed" ? place.path : [])),
   ]);
   // A compressed file that the pattern matches is shown with the log that it belongs to.
-  const isShownElsewhere = ({ sighting: { isMatched, lane } }: Step) =>
+  const isShownElsewhere = ({ scanResult: { isMatched, lane } }: Step) =>
     isMatched && isCompressedName(lane) && named.has(lane);
   const generations = steps
     .filter(
       (step) =>
         !isShownElsewhere(step) &&
-        (step.sighting.place.kind !== "gone" ||
+        (step.scanResult.place.kind !== "gone" ||
           step.action !== "rest" ||
-          step.sighting.record?.account.seen !== 0),
+          step.scanResult.record?.account.seen !== 0),
     )
     .sort(shippedByAge)
     .map((step) => rowOfStep(step, relatives, deps));
@@ -93,7 +93,7 @@ function shippedByAge(a: Step, b: Step): number {
 }
 
 function rowOfStep(
-  { sighting: { lane, place, record }, action, why }: Step,
+  { scanResult: { lane, place, record }, action, why }: Step,
   relatives: readonly Relative[],
   deps: TailDeps,
 ): ExplainedFile {

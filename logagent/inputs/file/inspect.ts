@@ -40,7 +40,7 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
   });
   // Somebody may have compressed a shipped generation anew.
   const vanished = new Set(
-    steps.flatMap(({ sighting: { place, record, lane } }) =>
+    steps.flatMap(({ scanResult: { place, record, lane } }) =>
       place.kind === "gone" && (record?.isPacked === true || record?.packedAs !== undefined)
         ? `${lane} ${record.fingerprint.hash}`
         : [],
@@ -59,7 +59,7 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
       return false;
     if (isCompressedName(path))
       return origin.kind === "new" && origin.head.length > 0 && !vanished.has(`${lane} ${origin.head.hash}`);
-    return stats.size > 0n && !findings.sightings.has(fileKeyOf(stats));
+    return stats.size > 0n && !findings.scanResults.has(fileKeyOf(stats));
   };
   const { relatives } = past.findings;
   return { steps, relatives, unclear, missed: relatives.filter(isMissed), problems: context.problems.list() };
@@ -86,7 +86,7 @@ function allGaps({ records }: PathFacts, packedSinceMs: number): ReturnType<GapR
 /** A compressed file from before this time may be made of a file whose record is forgotten. */
 function recordsKeptSinceMs(steps: readonly Step[], nowMs: number): number {
   const deleted = steps.filter(
-    ({ sighting: { place } }) => place.kind === "gone" || place.kind === "compressed",
+    ({ scanResult: { place } }) => place.kind === "gone" || place.kind === "compressed",
   );
   return deleted.length >= FINISHED_KEPT_MAX ? Number.POSITIVE_INFINITY : nowMs - CHECKPOINT_RETENTION_MS / 2;
 }

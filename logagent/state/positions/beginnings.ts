@@ -12,7 +12,7 @@ import { isCompressed } from "../../inputs/file/compressed/unpack.ts";
 import { SourceContext } from "../../inputs/file/context/source-context.ts";
 import type { EntryBeginning, TailDeps } from "../../inputs/file/context/tail-deps.ts";
 import { type OpenedFile, peek } from "../../inputs/file/disk/open-file.ts";
-import { Glance } from "../../inputs/file/disk/probe.ts";
+import { Probe } from "../../inputs/file/disk/probe.ts";
 import { isAtItsPath } from "../../inputs/file/disk/stat-of.ts";
 import { firstLook, lastLineStart } from "../../inputs/file/identity/mint-record.ts";
 import { writtenSize } from "../../inputs/file/identity/written-end.ts";
@@ -243,13 +243,13 @@ function snapshotFile(
   { fd, stats, path: realPath }: OpenedFile,
   { entry, deps }: SourceContext,
 ): FileSnapshot | undefined {
-  const glance = new Glance(fd, stats);
+  const probe = new Probe(fd, stats);
   const nowMs = deps.clock.wallMs();
-  const isTooOld = isIgnoredByAge(entry, { mtimeMs: glance.mtimeMs, nowMs, isKnown: false });
-  if (isCompressed(glance) || (isTooOld && entry.from === "beginning")) return undefined;
-  const offset = entry.from === "end" ? lastLineStart(glance, writtenSize(glance, glance.size)) : 0;
-  const initial = firstLook({ path, glance, identity: stats }, { offset, nowMs });
-  return { ...initial, writtenAtMs: Math.ceil(glance.mtimeMs), folder: dirname(realPath) };
+  const isTooOld = isIgnoredByAge(entry, { mtimeMs: probe.mtimeMs, nowMs, isKnown: false });
+  if (isCompressed(probe) || (isTooOld && entry.from === "beginning")) return undefined;
+  const offset = entry.from === "end" ? lastLineStart(probe, writtenSize(probe, probe.size)) : 0;
+  const initial = firstLook({ path, probe, identity: stats }, { offset, nowMs });
+  return { ...initial, writtenAtMs: Math.ceil(probe.mtimeMs), folder: dirname(realPath) };
 }
 
 const FILE_VERSION = 1;

@@ -79,7 +79,7 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
   "a file that is not held because it can't be read": (mock) => {
     const { hold } = HeldFiles.prototype;
     mock.method(HeldFiles.prototype, "hold", function (this: HeldFiles, ...args: Parameters<typeof hold>) {
-      hashHead(args[2].glance.fd);
+      hashHead(args[2].probe.fd);
       return hold.apply(this, args);
     });
   },

@@ -2,11 +2,11 @@ import { type BigIntStats, fstatSync, readSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
 import { msOf } from "./kernel-tick.ts";
 
-/** A glance keeps this much of the start of a file, and this much of its end. */
-export const GLANCE_BYTES = 4096;
+/** A probe keeps this much of the start of a file, and this much of its end. */
+export const PROBE_BYTES = 4096;
 
-/** What the checks of a content read from: a descriptor, or a glance at its file. */
-export type FileBytes = number | Glance;
+/** What the checks of a content read from: a descriptor, or a probe at its file. */
+export type FileBytes = number | Probe;
 
 /** Reads like `pread`, and returns the number of bytes. Throws what `read` throws. */
 export function readBytes(file: FileBytes, into: Buffer, range: ReadRange): number {
@@ -34,19 +34,19 @@ interface ReadRange {
 
 /** Bytes that all glances take turns to use. */
 class Window {
-  readonly bytes = Buffer.allocUnsafeSlow(GLANCE_BYTES);
-  owner: Glance | undefined;
-  /** False: the read failed, or the file no longer had the size of the glance. */
+  readonly bytes = Buffer.allocUnsafeSlow(PROBE_BYTES);
+  owner: Probe | undefined;
+  /** False: the read failed, or the file no longer had the size of the probe. */
   isWhole = false;
 }
 
 const [head, end] = [new Window(), new Window()];
 
 /**
- * An open file at one moment. To recognize a file takes ten checks of its first and last bytes, and a glance reads each end once
- * for all of them. So a glance must not be kept over an `await`, or used to see a change.
+ * An open file at one moment. To recognize a file takes ten checks of its first and last bytes, and a probe reads each end once
+ * for all of them. So a probe must not be kept over an `await`, or used to see a change.
  */
-export class Glance {
+export class Probe {
   readonly fd: number;
   readonly size: number;
   /** The same numbers as `fstat` gives without `bigint`. */
@@ -66,8 +66,8 @@ export class Glance {
   /** A range that lies in neither end is read from the file. So is one in an end that has a bad page, or another length by now. */
   read(into: Buffer, { offset, length, position }: ReadRange): number {
     const to = Math.min(position + length, this.size);
-    const window = to <= GLANCE_BYTES ? head : end;
-    const from = window === head ? 0 : this.size - GLANCE_BYTES;
+    const window = to <= PROBE_BYTES ? head : end;
+    const from = window === head ? 0 : this.size - PROBE_BYTES;
     if (position < from || position > to || !this.#fill(window, from))
       return readSync(this.fd, into, offset, length, position);
     return window.bytes.copy(into, offset, position - from, to - from);
@@ -78,8 +78,8 @@ export class Glance {
     window.owner = this;
     window.isWhole = false;
     try {
-      const got = readSync(this.fd, window.bytes, 0, GLANCE_BYTES, from);
-      window.isWhole = got === Math.min(this.size, GLANCE_BYTES);
+      const got = readSync(this.fd, window.bytes, 0, PROBE_BYTES, from);
+      window.isWhole = got === Math.min(this.size, PROBE_BYTES);
     } catch (error) {
       if (errorCode(error) === undefined) throw error;
     }

@@ -1,7 +1,7 @@
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Origin } from "../copies/origins.ts";
 import type { Verdict } from "../lanes/evidence.ts";
-import type { NamedFile, Sighting } from "../lanes/scan-result.ts";
+import type { NamedFile, ScanResult } from "../lanes/scan-result.ts";
 
 /** A file without a record that may have lines of a log. */
 export interface Relative extends NamedFile {
@@ -14,7 +14,7 @@ export interface Relative extends NamedFile {
 /** The result of one pass over the disk. Collecting it changes no record and no lane. */
 export interface Findings {
   /** By key. */
-  readonly sightings: Map<string, Sighting>;
+  readonly scanResults: Map<string, ScanResult>;
   readonly relatives: Relative[];
   /** Files of these lanes changed their names during the scan. It may have missed one. */
   readonly unsureLanes: Set<string>;
@@ -28,7 +28,7 @@ export interface Findings {
 export interface PathFacts {
   readonly path: string;
   readonly records: readonly Checkpoint[];
-  readonly live: (Sighting & { readonly place: NamedFile }) | undefined;
+  readonly live: (ScanResult & { readonly place: NamedFile }) | undefined;
 }
 
 /** Says which files were born late enough to be generations that no look has seen. Undefined: the path has no gap. */

@@ -6,14 +6,18 @@ import type { SourceContext } from "../context/source-context.ts";
 import type { Whereabouts } from "../copies/made-of.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
-import type { Place, Sighting } from "../lanes/scan-result.ts";
+import type { Place, ScanResult } from "../lanes/scan-result.ts";
 import { fileKeyOf } from "../lanes/scan-result.ts";
 import type { Present } from "../matching/pattern-files.ts";
 import type { Findings } from "./findings.ts";
 import type { FolderView } from "./folder-view.ts";
 
-/** The sighting of a file that the pattern matches. Its lane follows from its history, and not from the name that matched. */
-export function sightMatch(key: string, { paths, stats }: Present, { lanes, context }: HeldFiles): Sighting {
+/** The scanResult of a file that the pattern matches. Its lane follows from its history, and not from the name that matched. */
+export function sightMatch(
+  key: string,
+  { paths, stats }: Present,
+  { lanes, context }: HeldFiles,
+): ScanResult {
   const generation = lanes.get(key);
   const [first = ""] = paths;
   const record = generation?.isHeld === true ? generation.record : recordOfFile(stats, context);
@@ -25,7 +29,7 @@ export function sightMatch(key: string, { paths, stats }: Present, { lanes, cont
   return { key, lane, record, place, isMatched: true, formerHead: generation?.awaitedSearch?.formerHead };
 }
 
-/** Finds where the content of each record is, and adds a sighting for those that are neither open nor matched. */
+/** Finds where the content of each record is, and adds a scanResult for those that are neither open nor matched. */
 export async function locateRecords(
   findings: Findings,
   held: HeldFiles,
@@ -37,11 +41,11 @@ export async function locateRecords(
   const slice = new TimeSlice(clock);
   const places = new Map<Checkpoint, Whereabouts>();
   const matched = new Map<string, Place>();
-  for (const { place } of findings.sightings.values())
+  for (const { place } of findings.scanResults.values())
     if ("stats" in place) matched.set(stableKeyOf(place.stats), place);
   const writtenOff = new Set<Checkpoint>();
   for (const { key, fd, record, recordOnDisk, replacement } of held.files.values()) {
-    const place = findings.sightings.get(key)?.place;
+    const place = findings.scanResults.get(key)?.place;
     places.set(recordOnDisk, place?.kind === "live" ? place : { kind: "open", fd });
     if (replacement?.lostBy !== undefined) writtenOff.add(record);
   }
@@ -56,10 +60,10 @@ export async function locateRecords(
     if (match !== undefined) continue;
     const key = place.kind === "moved" ? fileKeyOf(place.stats) : record.id;
     // After a crash a file may have several records. Only opening it tells which one goes on.
-    findings.sightings.set(key, {
+    findings.scanResults.set(key, {
       key,
       lane: record.path,
-      record: findings.sightings.has(key) ? undefined : record,
+      record: findings.scanResults.has(key) ? undefined : record,
       place,
       isMatched: false,
     });

@@ -28,7 +28,7 @@ import { isWrittenAgain } from "../identity/may-have-copy.ts";
 import { byAge, wasRotatedBefore } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import { isBornSince, lastAtPathMs, wasAtPath } from "../lanes/gap.ts";
-import type { NamedFile, Sighting } from "../lanes/scan-result.ts";
+import type { NamedFile, ScanResult } from "../lanes/scan-result.ts";
 import { fileKeyOf } from "../lanes/scan-result.ts";
 import type { Findings, IsInGap, PathFacts, Relative } from "./findings.ts";
 import type { FolderView, Namesake } from "./folder-view.ts";
@@ -141,7 +141,7 @@ export class Relatives {
     if (await view.mayMissNamesake(facts)) findings.unsureLanes.add(path);
     for (const namesake of await view.namesakes(facts)) {
       const { identity, name } = namesake;
-      const match = findings.sightings.get(fileKeyOf(identity));
+      const match = findings.scanResults.get(fileKeyOf(identity));
       // A link of the entry leads to it, so it is the live file of that link's log.
       if (
         match?.place.kind === "live" &&
@@ -191,7 +191,7 @@ export class Relatives {
     const isFresh =
       context.deps.clock.wallMs() - msOf(file.name.isAppended ? file.stats.ctimeNs : bornNs(file.stats)) <
       COPY_WAIT_MS;
-    const mayWait = findings.sightings.has(fileKeyOf(file.stats)) ? isFresh : mayBeNew;
+    const mayWait = findings.scanResults.has(fileKeyOf(file.stats)) ? isFresh : mayBeNew;
     return mayWait && repeatsLiveFile(file, live.place, context) ? BEING_MADE : origin;
   }
 
@@ -229,7 +229,7 @@ export class Relatives {
     const now = statOf(path);
     if (now?.isFile() !== true) return live !== undefined;
     return live === undefined
-      ? !this.parts.findings.sightings.has(fileKeyOf(now))
+      ? !this.parts.findings.scanResults.has(fileKeyOf(now))
       : live.key !== fileKeyOf(now);
   }
 
@@ -249,8 +249,8 @@ export class Relatives {
   }
 
   /** `cp app.log app.log.1` writes into the file of the last copy. Without births a copy may also get the number of a file that is gone. */
-  #isCopiedOver(sighting: Sighting | undefined): boolean {
-    const { record, place } = sighting ?? {};
+  #isCopiedOver(scanResult: ScanResult | undefined): boolean {
+    const { record, place } = scanResult ?? {};
     if (record === undefined || place?.kind !== "moved") return false;
     if (this.parts.places.get(record)?.kind !== "moved") return false;
     if (isWrittenAgain(record, place.stats)) return true;

@@ -62,14 +62,14 @@ export async function search(findings: Findings, held: HeldFiles, options: Searc
   }
 }
 
-function pathsOf({ sightings }: Findings, records: Iterable<Checkpoint>): ReadonlyMap<string, PathFacts> {
+function pathsOf({ scanResults }: Findings, records: Iterable<Checkpoint>): ReadonlyMap<string, PathFacts> {
   const paths = new Map<string, PathFacts>();
   for (const [path, ofPath] of Map.groupBy(records, (record) => record.path))
     paths.set(path, { path, records: ofPath, live: undefined });
-  for (const sighting of sightings.values()) {
-    const { lane: path, place } = sighting;
+  for (const scanResult of scanResults.values()) {
+    const { lane: path, place } = scanResult;
     if (place.kind !== "live" || (isCompressedName(path) && !paths.has(path))) continue;
-    paths.set(path, { path, records: paths.get(path)?.records ?? [], live: { ...sighting, place } });
+    paths.set(path, { path, records: paths.get(path)?.records ?? [], live: { ...scanResult, place } });
   }
   return paths;
 }

@@ -29,12 +29,12 @@ interface Log extends PathFacts {
 export function judgeFound(
   found: readonly (Found & { readonly origin: Origin })[],
   { path: lane, live, known, beside, countsOn }: Log,
-  { findings: { sightings }, context }: { readonly findings: Findings; readonly context: SourceContext },
+  { findings: { scanResults }, context }: { readonly findings: Findings; readonly context: SourceContext },
 ): readonly Verdict[] {
   const suspects = found.map((file) => ({
     ...file,
     name: placedName(file, lane),
-    isMatched: sightings.get(fileKeyOf(file.stats))?.isMatched === true,
+    isMatched: scanResults.get(fileKeyOf(file.stats))?.isMatched === true,
     isCompressed: isCompressedName(file.path),
     beginsAlike: file.origin.kind === "new" && file.origin.beginsAlike === true,
     isNoCopyOfLive:

@@ -1,7 +1,7 @@
 import { fstatSync } from "node:fs";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
-import type { FileBytes, Glance } from "../disk/probe.ts";
+import type { FileBytes, Probe } from "../disk/probe.ts";
 import { WrittenEnd } from "../identity/written-end.ts";
 
 /** The unit of `st_blocks`. It does not depend on the file system's block size. */
@@ -19,7 +19,7 @@ export interface FileLook {
 
 /** A file that was just opened. */
 export interface NewlyOpen {
-  readonly glance: Glance;
+  readonly probe: Probe;
   readonly isUnpacked?: boolean;
   /** The modification time of the compressed file. The decompressed copy is always new. */
   readonly packedMtimeMs?: number;
@@ -57,19 +57,19 @@ export class SeenFile {
   #mtimeMs: number;
   #ctimeMs: number;
 
-  constructor({ glance, isUnpacked = false, packedMtimeMs, isStill = false }: NewlyOpen, nowMs: number) {
-    this.fd = glance.fd;
+  constructor({ probe, isUnpacked = false, packedMtimeMs, isStill = false }: NewlyOpen, nowMs: number) {
+    this.fd = probe.fd;
     this.#isFresh = !isStill;
     this.#isStill = isStill;
     this.isUnpacked = isUnpacked;
     this.packedMtimeMs = packedMtimeMs;
     this.grownAtMs = nowMs;
     this.#timesSinceMs = nowMs;
-    this.#fileSize = glance.size;
-    this.size = this.#writtenOf(glance, glance.size, { touched: true, nowMs });
-    this.#diskBytes = glance.blocks * BLOCK_BYTES;
-    this.#mtimeMs = glance.mtimeMs;
-    this.#ctimeMs = glance.ctimeMs;
+    this.#fileSize = probe.size;
+    this.size = this.#writtenOf(probe, probe.size, { touched: true, nowMs });
+    this.#diskBytes = probe.blocks * BLOCK_BYTES;
+    this.#mtimeMs = probe.mtimeMs;
+    this.#ctimeMs = probe.ctimeMs;
   }
 
   /** As of the last look, in milliseconds since the Unix epoch. */

@@ -6,7 +6,7 @@ import { withoutZeros } from "./written-end.ts";
 
 /** This many bytes at the start of a file identify it. */
 export const FINGERPRINT_BYTES = 1024;
-/** This many bytes before the offset must match to resume there. A glance keeps as many. */
+/** This many bytes before the offset must match to resume there. A probe keeps as many. */
 export const TAIL_BYTES = 4096;
 /** A read of a file that changes meanwhile begins anew this often. */
 const RESTARTS_MAX = 2;

@@ -8,7 +8,7 @@ import {
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import { bytesAt, type FileBytes, type Glance } from "../disk/probe.ts";
+import { bytesAt, type FileBytes, type Probe } from "../disk/probe.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
 import type { NamedFile } from "../lanes/scan-result.ts";
 import { hashBefore, hashHead } from "./file-hash.ts";
@@ -20,7 +20,7 @@ const UNFINISHED_LINE_BYTES_MAX = 64 * 1024;
 
 interface SeenFile {
   readonly path: string;
-  readonly glance: Glance;
+  readonly probe: Probe;
   readonly identity: FileIdentity;
 }
 
@@ -30,21 +30,21 @@ export type FirstLook = FileIdentity &
 
 /** Looks at a new content, which is read from `offset`. An unreadable file gets an empty fingerprint. */
 export function firstLook(
-  { path, glance, identity }: SeenFile,
+  { path, probe, identity }: SeenFile,
   {
     offset,
     nowMs,
     isReadable = true,
   }: { readonly offset: number; readonly nowMs: number; readonly isReadable?: boolean },
 ): FirstLook {
-  const fingerprint = isReadable ? hashHead(glance) : NO_BYTES;
+  const fingerprint = isReadable ? hashHead(probe) : NO_BYTES;
   return {
     ...identityOf(identity),
     path,
     fingerprint,
     offset,
-    tail: hashBefore(glance, offset),
-    seen: Math.max(firstSize(glance, fingerprint, writtenSize(glance, glance.size)), offset),
+    tail: hashBefore(probe, offset),
+    seen: Math.max(firstSize(probe, fingerprint, writtenSize(probe, probe.size)), offset),
     seenAtMs: nowMs,
   };
 }
@@ -62,7 +62,7 @@ export function mintRecord(
   const { checkpoints, claims, clock } = context.deps;
   const { path } = file;
   const entry = context.entry.path;
-  const { mtimeMs } = file.glance;
+  const { mtimeMs } = file.probe;
   const record = checkpoints.create({
     ...firstLook(file, { offset, isReadable, nowMs: clock.wallMs() }),
     // A new config may have given the path to another entry.
@@ -77,7 +77,7 @@ export function mintRecord(
 /** Creates the record of a content that has replaced another one in the same file. */
 export function mintSuccessor(
   before: Checkpoint,
-  file: { readonly glance: Glance; readonly identity: FileIdentity },
+  file: { readonly probe: Probe; readonly identity: FileIdentity },
   context: SourceContext,
 ): Checkpoint {
   const record = mintRecord(

@@ -8,7 +8,7 @@ import { isText } from "../compressed/packing.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { msOf } from "../disk/kernel-tick.ts";
-import { type FileBytes, Glance } from "../disk/probe.ts";
+import { type FileBytes, Probe } from "../disk/probe.ts";
 import { makesUpNumbers } from "../disk/renumbering.ts";
 import { cut } from "./cut.ts";
 import { holdsKnown } from "./file-hash.ts";
@@ -20,7 +20,7 @@ import { writtenSize } from "./written-end.ts";
 
 /** An open file whose content is to be recognized. */
 export interface Candidate {
-  readonly glance: Glance;
+  readonly probe: Probe;
   readonly stats: BigIntStats;
   /** The name under which it was found. */
   readonly path: string;
@@ -28,7 +28,7 @@ export interface Candidate {
   readonly lane: string | undefined;
   /** A new content is shipped from its end. */
   readonly startsAtEnd: boolean;
-  /** Before the first read of the glance, in milliseconds since the Unix epoch. The file may have another content by any later time. */
+  /** Before the first read of the probe, in milliseconds since the Unix epoch. The file may have another content by any later time. */
   readonly atMs: number;
 }
 
@@ -75,13 +75,13 @@ function byContent(
   known: readonly Checkpoint[],
   context: SourceContext,
 ): Checkpoint | undefined {
-  const { glance, stats } = file;
+  const { probe, stats } = file;
   const plain = known.filter(({ isPacked }) => isPacked !== true);
   const isRotated = () => file.path !== file.lane || unambiguousLivePaths(file.path).length > 0;
-  const mayBeLines = isText(glance) || !(isCompressed(glance) || (isRotated() && isNoise(glance)));
+  const mayBeLines = isText(probe) || !(isCompressed(probe) || (isRotated() && isNoise(probe)));
   const fits = (one: Checkpoint) =>
     (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&
-    mayGoOn(one, glance, glance.size) &&
+    mayGoOn(one, probe, probe.size) &&
     !isRecreated(one, stats);
   // A record that knows little fits many contents.
   const found = plain.toSorted((a, b) => b.offset - a.offset).find(fits);
@@ -98,14 +98,14 @@ function byIdentity(
   [only, ...others]: readonly Checkpoint[],
   context: SourceContext,
 ): Checkpoint | undefined {
-  const { glance, stats, lane } = file;
+  const { probe, stats, lane } = file;
   if (others.length > 0) return undefined;
   // Without births another file may have the number by now.
   if (only !== undefined && isDistinct(only))
     return stats.birthtimeNs === 0n || only.isPacked === true ? undefined : goOnWith(only, file, context);
   if (lane === undefined || file.startsAtEnd || isCompressedName(file.path)) return undefined;
   const record = mintRecord(
-    { path: lane, glance, identity: stats },
+    { path: lane, probe, identity: stats },
     { offset: 0, isReadable: false },
     context,
   );
@@ -150,16 +150,16 @@ function replace(
 }
 
 function mintFor(
-  { glance, stats, lane, startsAtEnd }: Candidate,
+  { probe, stats, lane, startsAtEnd }: Candidate,
   before: Checkpoint | undefined,
   context: SourceContext,
 ): Checkpoint | undefined {
   if (lane === undefined) return undefined;
   if (before !== undefined && stats.birthtimeNs !== 0n)
-    // The file may have been truncated during the comparison, and the glance has kept its old head.
-    return mintSuccessor(before, { glance: new Glance(glance.fd), identity: stats }, context);
-  const offset = startsAtEnd ? lastLineStart(glance, writtenSize(glance, glance.size)) : 0;
-  return mintRecord({ path: lane, glance, identity: stats }, { offset }, context);
+    // The file may have been truncated during the comparison, and the probe has kept its old head.
+    return mintSuccessor(before, { probe: new Probe(probe.fd), identity: stats }, context);
+  const offset = startsAtEnd ? lastLineStart(probe, writtenSize(probe, probe.size)) : 0;
+  return mintRecord({ path: lane, probe, identity: stats }, { offset }, context);
 }
 
 function goOnWith(record: Checkpoint, { path, stats, atMs }: Candidate, context: SourceContext): Checkpoint {

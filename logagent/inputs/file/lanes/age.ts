@@ -8,7 +8,7 @@ import { endedNs, keepsMtime } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { mayBePort } from "./evidence.ts";
 import { wasAtPath } from "./gap.ts";
-import type { NamedFile, Sighting } from "./scan-result.ts";
+import type { NamedFile, ScanResult } from "./scan-result.ts";
 
 /** Times that went through a floating-point number differ by this much at most. */
 const ROUNDING_MS = 0.001;
@@ -74,7 +74,7 @@ function isBornEarlier({ bornMs, writtenMs }: Age): boolean {
   return bornMs !== 0 && writtenMs - bornMs > ROUNDING_MS;
 }
 
-export function ageOf({ place, record }: Pick<Sighting, "place" | "record">): Age {
+export function ageOf({ place, record }: Pick<ScanResult, "place" | "record">): Age {
   // All contents of a truncated file share its birth.
   const bornMs =
     record === undefined || record.isPacked === true || record.cutBy !== undefined

@@ -4,7 +4,7 @@ import { isDone } from "../../../state/checkpoints/checkpoint.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import type { Age } from "./age.ts";
 import { UNKNOWN_AGE } from "./age.ts";
-import type { Sighting } from "./scan-result.ts";
+import type { ScanResult } from "./scan-result.ts";
 
 /**
  * - `found`: a scan has seen it. It is new, is left alone, or can't be opened. It keeps no other generation waiting.
@@ -47,7 +47,7 @@ interface AwaitedSearch {
 
 /** One of the files that were at a path one after another. Times are monotonic milliseconds. */
 export class Generation {
-  /** See `Sighting`. Only `Lanes` changes these five. */
+  /** See `ScanResult`. Only `Lanes` changes these five. */
   key: string;
   lane: string;
   isMatched = false;
@@ -67,7 +67,7 @@ export class Generation {
   #state: State = "found";
   #sinceMs: number;
 
-  constructor({ key, lane }: Pick<Sighting, "key" | "lane">, nowMs: number) {
+  constructor({ key, lane }: Pick<ScanResult, "key" | "lane">, nowMs: number) {
     this.key = key;
     this.lane = lane;
     this.#sinceMs = nowMs;

@@ -2,7 +2,7 @@ import { invariant } from "../../../../base/invariant.ts";
 import { ageOf } from "./age.ts";
 import { Generation } from "./generation.ts";
 import { Lane } from "./lane.ts";
-import type { Sighting } from "./scan-result.ts";
+import type { ScanResult } from "./scan-result.ts";
 
 /** Every generation that one task knows, by key and by lane. */
 export class Lanes {
@@ -29,23 +29,23 @@ export class Lanes {
     return lane;
   }
 
-  /** Adds the generation of a sighting, or brings it up to date. */
-  enter(sighting: Sighting, nowMs: number): Generation {
-    const known = this.#byKey.get(sighting.key);
-    const generation = known ?? new Generation(sighting, nowMs);
-    const isLive = sighting.place.kind === "live";
-    // Nearly every sighting is of a live file that is still open.
+  /** Adds the generation of a scanResult, or brings it up to date. */
+  enter(scanResult: ScanResult, nowMs: number): Generation {
+    const known = this.#byKey.get(scanResult.key);
+    const generation = known ?? new Generation(scanResult, nowMs);
+    const isLive = scanResult.place.kind === "live";
+    // Nearly every scanResult is of a live file that is still open.
     if (isLive && generation.isLive && generation.isHeld) return generation;
     const isBack = isLive && !generation.isLive;
     const wasInOrder = generation.isHeld || generation.hasTrueAge;
     if (isLive) generation.movedAtMs = undefined;
     else generation.movedAtMs ??= nowMs;
-    generation.isMatched = sighting.isMatched;
-    generation.age = ageOf(sighting);
-    if (!generation.isHeld) generation.record = sighting.record;
+    generation.isMatched = scanResult.isMatched;
+    generation.age = ageOf(scanResult);
+    if (!generation.isHeld) generation.record = scanResult.record;
     if (isBack && generation.state === "drained") generation.become("open", nowMs);
-    if (known?.lane !== sighting.lane || isBack || (!wasInOrder && generation.hasTrueAge))
-      this.#place(generation, sighting.lane);
+    if (known?.lane !== scanResult.lane || isBack || (!wasInOrder && generation.hasTrueAge))
+      this.#place(generation, scanResult.lane);
     return generation;
   }
 

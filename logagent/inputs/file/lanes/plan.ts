@@ -6,7 +6,7 @@ import { sameStamp } from "../disk/file-stamp.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import type { Generation } from "./generation.ts";
 import type { Lane } from "./lane.ts";
-import type { NamedFile, Sighting } from "./scan-result.ts";
+import type { NamedFile, ScanResult } from "./scan-result.ts";
 
 /**
  * - `open`: open it when its lane and the limit of open files allow that.
@@ -24,7 +24,7 @@ export interface Decision {
 
 export interface Step extends Decision {
   readonly generation: Generation;
-  readonly sighting: Sighting;
+  readonly scanResult: ScanResult;
 }
 
 export interface Circumstances {
@@ -38,14 +38,14 @@ export interface Circumstances {
 /** Plans a step for each sighted generation of a lane that is not open, the oldest first. */
 export function planLane(
   lane: Lane,
-  sightings: ReadonlyMap<string, Sighting>,
+  scanResults: ReadonlyMap<string, ScanResult>,
   circumstances: Circumstances,
 ): Step[] {
   return lane.generations.flatMap((generation) => {
-    const sighting = generation.isHeld ? undefined : sightings.get(generation.key);
-    return sighting === undefined
+    const scanResult = generation.isHeld ? undefined : scanResults.get(generation.key);
+    return scanResult === undefined
       ? []
-      : { generation, sighting, ...decide(generation, sighting, circumstances) };
+      : { generation, scanResult, ...decide(generation, scanResult, circumstances) };
   });
 }
 
@@ -55,8 +55,8 @@ const REOPEN_TAKES_MS = 2_000;
 const SHIPPED: Decision = { action: "rest", why: "nothing is left to ship" };
 const UNSHIPPED: Decision = { action: "open", why: "it has bytes that are not shipped yet" };
 
-function decide(generation: Generation, sighting: Sighting, circumstances: Circumstances): Decision {
-  const { place, record } = sighting;
+function decide(generation: Generation, scanResult: ScanResult, circumstances: Circumstances): Decision {
+  const { place, record } = scanResult;
   switch (place.kind) {
     case "taken":
       return { action: "leave", why: "the task of another entry still holds it" };
@@ -76,7 +76,7 @@ function decide(generation: Generation, sighting: Sighting, circumstances: Circu
       return record !== undefined && isDone(record) ? SHIPPED : UNSHIPPED;
     case "live":
     case "moved":
-      return decideOnFile(generation, { ...sighting, stats: place.stats }, circumstances);
+      return decideOnFile(generation, { ...scanResult, stats: place.stats }, circumstances);
     default:
       return place satisfies never;
   }
@@ -84,7 +84,7 @@ function decide(generation: Generation, sighting: Sighting, circumstances: Circu
 
 function decideOnFile(
   { isLive, lastClose, startsAtEnd }: Generation,
-  { record, stats, isMatched }: Sighting & Pick<NamedFile, "stats">,
+  { record, stats, isMatched }: ScanResult & Pick<NamedFile, "stats">,
   { entry, monotonicMs, wallMs }: Circumstances,
 ): Decision {
   // The unfinished last line of a rotated file is complete.

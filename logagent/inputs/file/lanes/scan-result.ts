@@ -25,7 +25,7 @@ export type Place =
   | { readonly kind: "unknown" };
 
 /** The facts that one scan found about one generation. */
-export interface Sighting {
+export interface ScanResult {
   /** {@link fileKeyOf} its file. A content without a plain file goes by the id of its record. */
   readonly key: string;
   /** The path at which it was written. */

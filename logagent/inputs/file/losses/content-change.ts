@@ -1,7 +1,7 @@
 import type { Checkpoint, LossReason } from "../../../state/checkpoints/checkpoint.ts";
 import { hasSeenPastHeader, isWrittenUnseen, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import { Glance } from "../disk/probe.ts";
+import { Probe } from "../disk/probe.ts";
 import { awaitSearchForCopies } from "../held/awaited-search.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { FileLook } from "../held/seen-file.ts";
@@ -66,7 +66,7 @@ export function replaceContent(file: TailedFile, reason: LossReason, context: So
   const wasQuiet = wasAtRest(file);
   const hasLeftPath = isRotated(file);
   if (file.usage === "idle") checkpoints.apply(before, { kind: "ended in a ring" });
-  const record = mintSuccessor(before, { glance: new Glance(file.fd), identity: before }, context);
+  const record = mintSuccessor(before, { probe: new Probe(file.fd), identity: before }, context);
   if (noise !== undefined) checkpoints.skipSeen(record, record.seen === file.size ? noise : NO_BYTES);
   if (isOverwrite && file.usage !== "overwritten")
     context.logger.info(

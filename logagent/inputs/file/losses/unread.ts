@@ -3,7 +3,7 @@ import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { isDistinct } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import { descriptorOf, type FileBytes, type Glance } from "../disk/probe.ts";
+import { descriptorOf, type FileBytes, type Probe } from "../disk/probe.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { FINGERPRINT_BYTES, hashBefore, holdsBefore, longerHead, TAIL_BYTES } from "../identity/file-hash.ts";
 import { firstSize } from "../identity/first-size.ts";
@@ -36,8 +36,8 @@ export function noteSeen({ bytes, size }: Seen, record: Checkpoint, checkpoints:
 }
 
 /** Records the hashes of a file that is closed to wait for its turn, up to its seen size. A later look then notices a replacement. */
-export function noteWaiting(glance: Glance, record: Checkpoint, checkpoints: CheckpointStore): void {
-  const file = { bytes: glance, size: Math.min(writtenSize(glance, glance.size), record.seen) };
+export function noteWaiting(probe: Probe, record: Checkpoint, checkpoints: CheckpointStore): void {
+  const file = { bytes: probe, size: Math.min(writtenSize(probe, probe.size), record.seen) };
   try {
     if (noteSeen(file, record, checkpoints)) noteEnd(file, record, checkpoints);
   } catch (error) {

@@ -11,13 +11,13 @@ import type { ScanPlan } from "./survey.ts";
 export const FINISHED_KEPT_MAX = 1_000;
 
 /** Updates the records with the places that a search found. This ends the gap of each lane that the search was sure of. */
-export function noteSightings({ findings, atMs }: ScanPlan, held: HeldFiles): void {
+export function noteScanResults({ findings, atMs }: ScanPlan, held: HeldFiles): void {
   const { checkpoints } = held.context.deps;
   for (const generation of held.lanes.generations) {
     const { key, lane, record, isHeld } = generation;
     if (record === undefined || findings.unsureLanes.has(lane)) continue;
     if (!endAwaitedSearch(generation, held)) continue;
-    const { place, isMatched = false, record: sighted } = findings.sightings.get(key) ?? {};
+    const { place, isMatched = false, record: sighted } = findings.scanResults.get(key) ?? {};
     // The file was truncated during the scan, which opens another gap.
     if (sighted !== undefined && sighted !== record) continue;
     if (place?.kind === "moved" && isAtRest(record, place, atMs))
@@ -40,7 +40,7 @@ function comparedAtMs(record: Checkpoint, { stats }: NamedFile, scannedAtMs: num
  * file may be made of it: that file would count as a generation that was missed. The checkpoints drop such a record after a day.
  */
 export function forgetFinished({ findings, steps }: ScanPlan, held: HeldFiles): void {
-  const finished = steps.flatMap(({ sighting: { place, record, lane } }) => {
+  const finished = steps.flatMap(({ scanResult: { place, record, lane } }) => {
     const isDeleted = place.kind === "gone" || (place.kind === "compressed" && record?.isPacked !== true);
     if (record === undefined || !isDeleted || !isDone(record) || findings.unsureLanes.has(lane)) return [];
     return held.context.owns(record) && !held.isInFlight(record) ? record : [];

@@ -13,16 +13,16 @@ import type { Place } from "../lanes/scan-result.ts";
 import { fileKeyOf } from "../lanes/scan-result.ts";
 import { endWithCopy } from "../losses/write-off.ts";
 
-/** Records the search's results for unknown files. Each generation among them gets a sighting. */
+/** Records the search's results for unknown files. Each generation among them gets a scanResult. */
 export function enterRelatives(findings: Findings, held: HeldFiles): void {
   const { context } = held;
   for (const relative of findings.relatives) {
     const { origin, verdict, path, stats } = relative;
     if (origin.kind === "copy") enterCopy(relative, origin, findings, held);
     else if (origin.kind === "being made") {
-      const match = isCompressedName(path) ? undefined : findings.sightings.get(fileKeyOf(stats));
+      const match = isCompressedName(path) ? undefined : findings.scanResults.get(fileKeyOf(stats));
       if (match !== undefined)
-        findings.sightings.set(match.key, { ...match, place: { kind: "copying", path, stats } });
+        findings.scanResults.set(match.key, { ...match, place: { kind: "copying", path, stats } });
     } else if (origin.kind !== "changing" && verdict?.kind === "generation")
       enterUnseen(relative, findings, context);
   }
@@ -32,17 +32,17 @@ export function enterRelatives(findings: Findings, held: HeldFiles): void {
 
 /** `copytruncate` leaves no trace in a closed file that was empty. So no other record says that copies of it may be gone. */
 function reportOverrunCopies(
-  { sightings, overrunLanes, unsureLanes }: Findings,
+  { scanResults, overrunLanes, unsureLanes }: Findings,
   { context, lanes }: HeldFiles,
 ): void {
-  for (const { key, lane, record, place } of sightings.values()) {
+  for (const { key, lane, record, place } of scanResults.values()) {
     const wasEmpty = place.kind === "live" && record?.seen === 0 && lanes.get(key)?.isHeld !== true;
     if (wasEmpty && overrunLanes.has(lane) && !unsureLanes.has(lane))
       context.lostRest(record, 0, "replaced while the agent was down");
   }
 }
 
-function reportUnreadable({ relatives, sightings }: Findings, { problems }: SourceContext): void {
+function reportUnreadable({ relatives, scanResults }: Findings, { problems }: SourceContext): void {
   const unreadable = new Map<string, Problem>();
   const lanes = new Set<string>();
   for (const { origin, verdict, path, lane } of relatives) {
@@ -52,9 +52,9 @@ function reportUnreadable({ relatives, sightings }: Findings, { problems }: Sour
   }
   problems.replace("relative ", unreadable);
   // A content that is gone may be in the file that can't be read.
-  for (const sighting of sightings.values()) {
-    if (sighting.place.kind === "gone" && lanes.has(sighting.lane))
-      sightings.set(sighting.key, { ...sighting, place: { kind: "unknown" } });
+  for (const scanResult of scanResults.values()) {
+    if (scanResult.place.kind === "gone" && lanes.has(scanResult.lane))
+      scanResults.set(scanResult.key, { ...scanResult, place: { kind: "unknown" } });
   }
 }
 
@@ -120,7 +120,7 @@ function enterCopy(
     checkpoints.apply(record, { kind: "gap opened", sinceMs: neverAtPathMs(stats) });
     checkpoints.apply(record, { kind: "written", mtimeMs: msOf(stats.mtimeNs) });
     checkpoints.apply(record, { kind: "seen", atMs: context.deps.clock.wallMs() });
-    findings.sightings.delete(record.id);
+    findings.scanResults.delete(record.id);
     sightPlain(copy, record, findings);
   }
 }
@@ -139,33 +139,33 @@ function noteTruncation(
 function sightPlain(
   { path, stats, lane }: Relative,
   record: Checkpoint | undefined,
-  { sightings }: Findings,
+  { scanResults }: Findings,
 ): void {
   const key = fileKeyOf(stats);
-  sightings.set(key, {
+  scanResults.set(key, {
     key,
     lane,
     record,
     place: { kind: "moved", path, stats },
-    isMatched: sightings.get(key)?.isMatched === true,
+    isMatched: scanResults.get(key)?.isMatched === true,
   });
 }
 
-function sightContent(record: Checkpoint, place: Place, { sightings }: Findings): void {
-  sightings.set(record.id, { key: record.id, lane: record.path, record, place, isMatched: false });
+function sightContent(record: Checkpoint, place: Place, { scanResults }: Findings): void {
+  scanResults.set(record.id, { key: record.id, lane: record.path, record, place, isMatched: false });
 }
 
 /** A copy has taken the place of this record's file. */
-function dropOverwritten(record: Checkpoint, { sightings }: Findings, held: HeldFiles): void {
+function dropOverwritten(record: Checkpoint, { scanResults }: Findings, held: HeldFiles): void {
   const { context } = held;
   if (!isDone(record)) context.lostRest(record, held.sentTo(record), "gone while nobody held it");
   context.settling.retire(record);
-  sightings.delete(record.id);
+  scanResults.delete(record.id);
 }
 
 /** Removes a record that has nothing to ship. Another one stands for its file now. */
-function drop(record: Checkpoint, { sightings }: Findings, { deps }: SourceContext): void {
+function drop(record: Checkpoint, { scanResults }: Findings, { deps }: SourceContext): void {
   deps.checkpoints.lowerSeen(record, record.offset);
   deps.checkpoints.remove(record);
-  sightings.delete(record.id);
+  scanResults.delete(record.id);
 }

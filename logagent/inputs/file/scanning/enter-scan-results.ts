@@ -4,20 +4,20 @@ import type { Findings } from "../finding/findings.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Lane } from "../lanes/lane.ts";
-import type { Sighting } from "../lanes/scan-result.ts";
+import type { ScanResult } from "../lanes/scan-result.ts";
 import { fileKeyOf } from "../lanes/scan-result.ts";
 
 interface Options {
   readonly signal: AbortSignal;
-  /** The scan went beyond the pattern, so a closed generation without a sighting is no longer there. */
+  /** The scan went beyond the pattern, so a closed generation without a scanResult is no longer there. */
   readonly hasSearched: boolean;
   /** False: the pattern may match more files than the scan has found. */
   readonly isComplete: boolean;
 }
 
 /** Brings the lanes up to date with a scan. Returns the lanes that have a sighted generation which is not open. */
-export async function enterSightings(
-  { sightings }: Findings,
+export async function enterScanResults(
+  { scanResults }: Findings,
   held: HeldFiles,
   options: Options,
 ): Promise<ReadonlySet<Lane>> {
@@ -29,22 +29,22 @@ export async function enterSightings(
   const moment = { ...options, nowMs };
   // Known generations come first, so that new ones find their places among fresh ages.
   for (const generation of [...lanes.generations]) {
-    update(generation, sightings.get(generation.key), held, moment);
+    update(generation, scanResults.get(generation.key), held, moment);
     if (slice.isOver) await slice.yieldTurn(options);
   }
   const unopened = new Set<Lane>();
   const taken = new Set<string>();
   // Compressed files have no true birth, so they find their places last.
-  const { plain = [], packed = [] } = Object.groupBy(sightings.values(), ({ place }) =>
+  const { plain = [], packed = [] } = Object.groupBy(scanResults.values(), ({ place }) =>
     place.kind === "compressed" ? "packed" : "plain",
   );
-  for (const sighting of [...plain, ...packed]) {
-    const generation = lanes.get(sighting.key) ?? lanes.enter(sighting, nowMs);
+  for (const scanResult of [...plain, ...packed]) {
+    const generation = lanes.get(scanResult.key) ?? lanes.enter(scanResult, nowMs);
     if (generation.isHeld) continue;
     generation.startsAtEnd ||=
-      startsAtEnd && sighting.isMatched && deps.beginning?.keys.has(sighting.key) !== false;
+      startsAtEnd && scanResult.isMatched && deps.beginning?.keys.has(scanResult.key) !== false;
     unopened.add(lanes.of(generation));
-    if (sighting.place.kind === "taken") taken.add(sighting.lane);
+    if (scanResult.place.kind === "taken") taken.add(scanResult.lane);
     if (slice.isOver) await slice.yieldTurn(options);
   }
   if (options.hasSearched) lanes.awaitHandovers(taken, nowMs);
@@ -54,14 +54,14 @@ export async function enterSightings(
 
 function update(
   generation: Generation,
-  sighting: Sighting | undefined,
+  scanResult: ScanResult | undefined,
   held: HeldFiles,
   { hasSearched, isComplete, nowMs }: Options & { readonly nowMs: number },
 ): void {
   const { lanes, files, context } = held;
   const file = files.get(generation);
   generation.isLeaving = context.isForeign(generation.lane);
-  if (file !== undefined && generation.isLive && sighting?.place.kind !== "live") held.noteFolder(file);
+  if (file !== undefined && generation.isLive && scanResult?.place.kind !== "live") held.noteFolder(file);
   // It may have got its place from a scan that a rotation overtook, so it is entered anew.
   if (
     hasSearched &&
@@ -70,10 +70,10 @@ function update(
     generation.lastClose === undefined
   )
     lanes.remove(generation);
-  else if (sighting !== undefined) {
-    lanes.enter(sighting, nowMs);
-    if (file !== undefined && "stats" in sighting.place)
-      file.noteScannedSize(Number(sighting.place.stats.size));
+  else if (scanResult !== undefined) {
+    lanes.enter(scanResult, nowMs);
+    if (file !== undefined && "stats" in scanResult.place)
+      file.noteScannedSize(Number(scanResult.place.stats.size));
   } else if (file !== undefined) {
     const there = isComplete ? undefined : statOf(generation.lane);
     if (there === undefined || fileKeyOf(there) !== generation.key)

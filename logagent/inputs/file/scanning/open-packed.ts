@@ -4,7 +4,7 @@ import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { endedNs, mayBeGrowing } from "../compressed/packed-times.ts";
 import { unpack, whyUnreadable } from "../compressed/unpack.ts";
-import { Glance } from "../disk/probe.ts";
+import { Probe } from "../disk/probe.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { digestOfFile } from "../identity/digest.ts";
 import { holdsShipped } from "../identity/file-hash.ts";
@@ -50,7 +50,7 @@ export async function openPacked(
     resume(record, context);
     endWithCopy(record, digestOfFile(fd, fstatSync(fd).size), context);
     held.hold(opening.generation, record, {
-      glance: new Glance(fd),
+      probe: new Probe(fd),
       isUnpacked: true,
       packedMtimeMs: Number(opened.stats.mtimeMs),
     });

@@ -11,7 +11,7 @@ import { fileErrorProblem } from "../disk/file-problems.ts";
 import { sameStamp } from "../disk/file-stamp.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
-import { Glance } from "../disk/probe.ts";
+import { Probe } from "../disk/probe.ts";
 import { awaitFirstSearch } from "../held/awaited-search.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { isCopiedSince } from "../identity/may-have-copy.ts";
@@ -19,7 +19,7 @@ import { type Recognition, recognize, resume } from "../identity/record-of-file.
 import { writtenSize } from "../identity/written-end.ts";
 import { isClearlyOf } from "../lanes/evidence.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
-import type { Sighting } from "../lanes/scan-result.ts";
+import type { ScanResult } from "../lanes/scan-result.ts";
 import { fileKeyOf } from "../lanes/scan-result.ts";
 import { noteSeen, noteWaiting } from "../losses/unread.ts";
 import type { LeftFile } from "../shared/left-files.ts";
@@ -65,7 +65,7 @@ function takeOrClose(opened: OpenedFile, opening: Opening, held: HeldFiles): Ste
 export function openLeft({ fd, record, lanePath: lane }: LeftFile, held: HeldFiles): void {
   const { context } = held;
   const stats = statOpenFile(fd);
-  const sighting: Sighting = {
+  const scanResult: ScanResult = {
     key: fileKeyOf(stats),
     lane,
     record,
@@ -73,9 +73,9 @@ export function openLeft({ fd, record, lanePath: lane }: LeftFile, held: HeldFil
     isMatched: false,
   };
   resume(record, context);
-  const generation = held.lanes.enter(sighting, context.deps.clock.monotonicMs());
+  const generation = held.lanes.enter(scanResult, context.deps.clock.monotonicMs());
   awaitFirstSearch(generation, context);
-  held.hold(generation, record, { glance: new Glance(fd, stats) }).isDeleted = true;
+  held.hold(generation, record, { probe: new Probe(fd, stats) }).isDeleted = true;
 }
 
 function isTaken({ file: { path, stats }, generation }: Opening, context: SourceContext): boolean {
@@ -105,9 +105,9 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   const isBlank = before.every(({ fingerprint }) => fingerprint.length === 0);
   const checkedMtimeMs = last?.writtenAtMs ?? Math.ceil(msOf(file.stats.mtimeNs));
   const lastSeenMs = last?.leftAtMs ?? last?.seenAtMs;
-  const glance = new Glance(fd, stats);
+  const probe = new Probe(fd, stats);
   const { record, isKnown, isCompared } = recognize(
-    { glance, stats, path: file.path, lane, startsAtEnd: generation.startsAtEnd, atMs: clock.wallMs() },
+    { probe, stats, path: file.path, lane, startsAtEnd: generation.startsAtEnd, atMs: clock.wallMs() },
     context,
   );
   const wasCut = before.some(({ cutBy }) => cutBy !== undefined);
@@ -124,7 +124,7 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
     generation.isLive &&
     isBlank &&
     isCompared &&
-    noteFirstBytes({ glance, record, isKnown, checkedMtimeMs }, context);
+    noteFirstBytes({ probe, record, isKnown, checkedMtimeMs }, context);
   const mayBeCopied = isCopied !== false;
   if (mayBeCopied || (last === undefined && (isUnsure || !generation.isLive)))
     checkpoints.apply(record, { kind: "gap opened", sinceMs: lastSeenMs ?? neverAtPathMs(record) });
@@ -133,7 +133,7 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   // The sizes that were seen may be those of the copy's content.
   if (isCopied === true) return "changed";
   return holdOrWait(
-    { glance, stats, record, isKnown, isCompared, hasLaneChanged: wasCut || isInWrongLane || mayBeCopied },
+    { probe, stats, record, isKnown, isCompared, hasLaneChanged: wasCut || isInWrongLane || mayBeCopied },
     opening,
     held,
   );
@@ -144,19 +144,19 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
  * So this returns whether a copy was made since. Undefined: nothing tells.
  */
 function noteFirstBytes(
-  file: Pick<Recognized, "glance" | "record" | "isKnown"> & { readonly checkedMtimeMs: number },
+  file: Pick<Recognized, "probe" | "record" | "isKnown"> & { readonly checkedMtimeMs: number },
   context: SourceContext,
 ): boolean | undefined {
-  const { glance, record, isKnown, checkedMtimeMs } = file;
+  const { probe, record, isKnown, checkedMtimeMs } = file;
   if (isKnown)
-    noteSeen({ bytes: glance, size: writtenSize(glance, glance.size) }, record, context.deps.checkpoints);
-  const isWritten = Math.ceil(msOf(statOpenFile(glance.fd).mtimeNs)) !== checkedMtimeMs;
+    noteSeen({ bytes: probe, size: writtenSize(probe, probe.size) }, record, context.deps.checkpoints);
+  const isWritten = Math.ceil(msOf(statOpenFile(probe.fd).mtimeNs)) !== checkedMtimeMs;
   return isWritten && isCopiedSince(record, checkedMtimeMs, context);
 }
 
 /** An open file with its record. */
 interface Recognized extends Pick<OpenedFile, "stats">, Recognition {
-  readonly glance: Glance;
+  readonly probe: Probe;
   readonly record: Checkpoint;
   /** The lane is no longer as the scan saw it, so the file waits for the next scan. */
   readonly hasLaneChanged: boolean;
@@ -164,25 +164,25 @@ interface Recognized extends Pick<OpenedFile, "stats">, Recognition {
 
 /** Holds a file if it has its turn. Otherwise its record notes what the file has now. */
 function holdOrWait(
-  { glance, stats, record, isKnown, isCompared, hasLaneChanged }: Recognized,
+  { probe, stats, record, isKnown, isCompared, hasLaneChanged }: Recognized,
   { generation, file, hasTurn, trustsStamp }: Opening,
   held: HeldFiles,
 ): StepResult {
   const { context } = held;
   const { checkpoints } = context.deps;
-  const sizeSeen = Math.max(Number(file.stats.size), glance.size, record.doubted ?? 0);
+  const sizeSeen = Math.max(Number(file.stats.size), probe.size, record.doubted ?? 0);
   delete record.doubted;
-  if (isCompared && isKnown) noteSize({ glance, record, sizeSeen }, context);
+  if (isCompared && isKnown) noteSize({ probe, record, sizeSeen }, context);
   if (hasTurn && !hasLaneChanged && !held.isInFlight(record)) {
     const isStill =
       trustsStamp && isCompared && record.fingerprint.length > 0 && sameStamp(stats, file.stats);
-    const tailed = held.hold(generation, record, { glance, isStill });
+    const tailed = held.hold(generation, record, { probe, isStill });
     // The record knows better if the file was truncated between its stat and the read of its head.
     if (isCompared) tailed.size = Math.min(tailed.size, record.seen);
     else tailed.doubtedSize = sizeSeen;
     return "open";
   }
-  if (isCompared) noteWaiting(glance, record, checkpoints);
+  if (isCompared) noteWaiting(probe, record, checkpoints);
   else checkpoints.noteUnverifiedSize(record, sizeSeen);
   return hasLaneChanged ? "changed" : "waiting";
 }
@@ -211,14 +211,14 @@ function laneOfNewContent(
 /** Records the written size of a file. Reports the bytes that it has lost since it had `sizeSeen`. */
 function noteSize(
   {
-    glance,
+    probe,
     record,
     sizeSeen,
-  }: { readonly glance: Glance; readonly record: Checkpoint; readonly sizeSeen: number },
+  }: { readonly probe: Probe; readonly record: Checkpoint; readonly sizeSeen: number },
   context: SourceContext,
 ): void {
-  const fileSize = glance.size;
-  const size = writtenSize(glance, fileSize);
+  const fileSize = probe.size;
+  const size = writtenSize(probe, fileSize);
   context.deps.checkpoints.raiseSeen(record, Math.max(size, sizeSeen));
   // A file that was cut within the bytes that were sent has another content. Its first look says so.
   if (size >= record.seen || size < Math.max(record.offset, record.furthest?.to ?? 0)) return;

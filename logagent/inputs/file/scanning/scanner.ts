@@ -10,7 +10,7 @@ import type { Step } from "../lanes/plan.ts";
 import { ABOUT_READ, aboutRead } from "../losses/read-trouble.ts";
 import { writeOff } from "../losses/write-off.ts";
 import { ABOUT_ENCODING } from "../reading/file-encodings.ts";
-import { forgetFinished, noteSightings } from "./bookkeeping.ts";
+import { forgetFinished, noteScanResults } from "./bookkeeping.ts";
 import { openPacked } from "./open-packed.ts";
 import { openLeft, openPlain, openUnchanged } from "./open-plain.ts";
 import type { Opening, StepResult } from "./opening.ts";
@@ -102,7 +102,7 @@ export class Scanner {
     if (unsureLanes.size > 0) timing.nextSearchMs = 0;
     if (!plan.hasSearched) return;
     reportUnclear(plan.findings, this.#held);
-    noteSightings(plan, this.#held);
+    noteScanResults(plan, this.#held);
     forgetFinished(plan, this.#held);
   }
 
@@ -144,7 +144,7 @@ export class Scanner {
   }
 
   /** False: the file is not as the plan has it. */
-  #openUnchanged({ generation, sighting: { place } }: Step): boolean {
+  #openUnchanged({ generation, scanResult: { place } }: Step): boolean {
     if (place.kind !== "live" || this.#context.isForeign(generation.lane)) return false;
     const opening = {
       generation,
@@ -165,11 +165,11 @@ export class Scanner {
   }
 
   async #carryOut(
-    { action, generation, sighting }: Step,
+    { action, generation, scanResult }: Step,
     options: Abortable & { readonly isUnsure: boolean; readonly isPutOff: boolean },
   ): Promise<StepResult> {
     const context = this.#context;
-    const { place, record, isMatched } = sighting;
+    const { place, record, isMatched } = scanResult;
     // A config may have come since the scan.
     const isOurs =
       isMatched || record === undefined ? !context.isForeign(generation.lane) : context.owns(record);
@@ -235,7 +235,7 @@ export class Scanner {
   #clearProblems({ steps, hasSearched }: ScanPlan): void {
     const { problems } = this.#context;
     if (problems.list().length === 0) return;
-    const paths = steps.flatMap(({ sighting: { place } }) => ("path" in place ? place.path : []));
+    const paths = steps.flatMap(({ scanResult: { place } }) => ("path" in place ? place.path : []));
     const { files, lanes } = this.#held;
     const present = [...paths, ...files.keys().map(({ lane }) => lane)];
     problems.clearOthers("/", new Set(present));

@@ -14,11 +14,11 @@ import { gapSinceMs, isBornSince } from "../lanes/gap.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Circumstances, Step } from "../lanes/plan.ts";
 import { planLane } from "../lanes/plan.ts";
-import type { Sighting } from "../lanes/scan-result.ts";
+import type { ScanResult } from "../lanes/scan-result.ts";
 import type { FoundByPattern, Present } from "../matching/pattern-files.ts";
 import { PatternFiles } from "../matching/pattern-files.ts";
 import { enterRelatives } from "./enter-relatives.ts";
-import { enterSightings } from "./enter-scan-results.ts";
+import { enterScanResults } from "./enter-scan-results.ts";
 import { SameNames, STAMPED_FOLDERS_MAX } from "./same-names.ts";
 
 /** The findings of a scan, and the steps that follow from them. */
@@ -61,7 +61,7 @@ export class Survey {
     const { clock } = this.#context.deps;
     const atMs = clock.wallMs();
     const findings: Findings = {
-      sightings: new Map(),
+      scanResults: new Map(),
       relatives: [],
       unsureLanes: new Set(),
       overrunLanes: new Set(),
@@ -80,7 +80,7 @@ export class Survey {
     await renewIdentities(present, held, options);
     const slice = new TimeSlice(clock);
     for (const [key, file] of present) {
-      findings.sightings.set(key, sightMatch(key, file, held));
+      findings.scanResults.set(key, sightMatch(key, file, held));
       if (slice.isOver) await slice.yieldTurn(options);
     }
     const hasSearched = this.#isSearchDue || this.#differsFromLanes(findings);
@@ -91,7 +91,7 @@ export class Survey {
         gapOf: (facts) => this.#gapOf(facts),
         ...options,
       });
-    const lanes = await enterSightings(findings, held, { ...options, hasSearched, isComplete });
+    const lanes = await enterScanResults(findings, held, { ...options, hasSearched, isComplete });
     held.quiet.review();
     if (isSteady && lanes.size === 0) this.#sameNames.remember(stamp);
     const circumstances: Circumstances = {
@@ -102,7 +102,7 @@ export class Survey {
     };
     return {
       findings,
-      steps: [...lanes].flatMap((lane) => planLane(lane, findings.sightings, circumstances)),
+      steps: [...lanes].flatMap((lane) => planLane(lane, findings.scanResults, circumstances)),
       hasSearched,
       atMs,
     };
@@ -150,12 +150,12 @@ export class Survey {
     );
   }
 
-  #differsFromLanes({ sightings }: Findings): boolean {
+  #differsFromLanes({ scanResults }: Findings): boolean {
     const { lanes } = this.#held;
-    const hasChanged = ({ key, place }: Sighting) => lanes.get(key)?.isLive !== (place.kind === "live");
+    const hasChanged = ({ key, place }: ScanResult) => lanes.get(key)?.isLive !== (place.kind === "live");
     const isMissing = ({ key, isMatched, state }: Generation) =>
-      (isMatched || state === "waiting") && !sightings.has(key);
-    return sightings.values().some(hasChanged) || lanes.generations.some(isMissing);
+      (isMatched || state === "waiting") && !scanResults.has(key);
+    return scanResults.values().some(hasChanged) || lanes.generations.some(isMissing);
   }
 
   async #search(

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { KERNEL_TICK_MS } from "../../../../../logagent/inputs/file/disk/kernel-tick.ts";
-import { Glance } from "../../../../../logagent/inputs/file/disk/probe.ts";
+import { Probe } from "../../../../../logagent/inputs/file/disk/probe.ts";
 import { SeenFile } from "../../../../../logagent/inputs/file/held/seen-file.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 
@@ -15,7 +15,7 @@ async function openFile({ isStill }: { readonly isStill: boolean }) {
   writeFileSync(path, "first\n");
   await sleep(LATER_MS);
   const fd = openSync(path, "r");
-  const file = new SeenFile({ glance: new Glance(fd), isStill }, 0);
+  const file = new SeenFile({ probe: new Probe(fd), isStill }, 0);
   return { path, file, [Symbol.dispose]: () => closeSync(fd) };
 }
 

@@ -6,7 +6,7 @@ import { Generation } from "../../../../../../logagent/inputs/file/lanes/generat
 import { Lanes } from "../../../../../../logagent/inputs/file/lanes/lanes.ts";
 import type { Action, Circumstances, Step } from "../../../../../../logagent/inputs/file/lanes/plan.ts";
 import { planLane } from "../../../../../../logagent/inputs/file/lanes/plan.ts";
-import type { Place, Sighting } from "../../../../../../logagent/inputs/file/lanes/scan-result.ts";
+import type { Place, ScanResult } from "../../../../../../logagent/inputs/file/lanes/scan-result.ts";
 import { newAccount } from "../../../../../../logagent/state/checkpoints/account.ts";
 import type { Checkpoint } from "../../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { identityOf, NO_BYTES } from "../../../../../../logagent/state/checkpoints/checkpoint.ts";
@@ -42,12 +42,12 @@ function recordWith(fields: Partial<Checkpoint>): Checkpoint {
   };
 }
 
-function sighting(
+function scanResult(
   key: string,
   kind: Place["kind"],
   stats: Partial<typeof STATS> = {},
   record?: Checkpoint,
-): Sighting {
+): ScanResult {
   return {
     key,
     lane: LANE,
@@ -102,10 +102,10 @@ const TABLE: readonly (readonly [Place["kind"], string, Given, Action])[] = [
   ["unknown", "not shipped", { record: { offset: 0 } }, "leave"],
 ];
 
-function planOfLane(lanes: Lanes, sightings: readonly Sighting[], now = NOW): readonly Step[] {
+function planOfLane(lanes: Lanes, scanResults: readonly ScanResult[], now = NOW): readonly Step[] {
   return planLane(
     lanes.at(LANE) ?? assert.fail("no lane"),
-    new Map(sightings.map((one) => [one.key, one])),
+    new Map(scanResults.map((one) => [one.key, one])),
     now,
   );
 }
@@ -114,7 +114,7 @@ suite("planLane()", () => {
   for (const [kind, what, { record, stats, generation, now }, action] of TABLE) {
     test(`${kind}, ${what}: ${action}`, () => {
       const lanes = new Lanes();
-      const seen = sighting("a", kind, stats, record && recordWith(record));
+      const seen = scanResult("a", kind, stats, record && recordWith(record));
       Object.assign(lanes.enter(seen, 0), generation);
       assert.deepEqual(
         planOfLane(lanes, [seen], { ...NOW, ...now }).map((step) => step.action),
@@ -125,18 +125,18 @@ suite("planLane()", () => {
 
   test("takes the oldest first, in whatever order they were found, and leaves out open files", () => {
     const ms = (at: number) => BigInt(at) * NS_PER_MS;
-    const sightings = [
-      sighting("app.log", "live"),
-      sighting("app.log.1", "moved", { birthtimeNs: ms(30), mtimeNs: ms(40) }),
-      sighting(
+    const scanResults = [
+      scanResult("app.log", "live"),
+      scanResult("app.log.1", "moved", { birthtimeNs: ms(30), mtimeNs: ms(40) }),
+      scanResult(
         "app.log.2.gz",
         "compressed",
         { birthtimeNs: ms(99), mtimeNs: ms(30) },
         recordWith({ isPacked: true }),
       ),
-      sighting("app.log.3", "moved", { birthtimeNs: ms(10), mtimeNs: ms(20) }),
+      scanResult("app.log.3", "moved", { birthtimeNs: ms(10), mtimeNs: ms(20) }),
     ];
-    for (const order of [sightings, sightings.toReversed()]) {
+    for (const order of [scanResults, scanResults.toReversed()]) {
       const lanes = new Lanes();
       for (const one of order) lanes.enter(one, 0);
       lanes.get("app.log.1")?.become("open", 0);
@@ -150,8 +150,8 @@ suite("planLane()", () => {
 
 test("Lane lets a waiting generation hold up the opening of a younger one, and only an open one its shipping", () => {
   const lanes = new Lanes();
-  const older = lanes.enter(sighting("app.log.1", "moved"), 0);
-  const live = lanes.enter(sighting("app.log", "live"), 0);
+  const older = lanes.enter(scanResult("app.log.1", "moved"), 0);
+  const live = lanes.enter(scanResult("app.log", "live"), 0);
   const lane = lanes.of(live);
   for (const state of ["found", "waiting", "open", "drained", "closed", "written off"] as const) {
     older.become(state, 0);
@@ -173,26 +173,34 @@ test("Lanes.enter() does not order generations by one that is gone", () => {
   const lanes = new Lanes();
   const at = (ms: number) => BigInt(ms) * NS_PER_MS;
   lanes.enter(
-    { ...sighting("gone", "gone", {}, recordWith({ birthtimeNs: at(50) })), place: { kind: "gone" } },
+    { ...scanResult("gone", "gone", {}, recordWith({ birthtimeNs: at(50) })), place: { kind: "gone" } },
     0,
   );
   lanes.enter(
-    sighting("older", "compressed", { birthtimeNs: at(21), mtimeNs: at(20) }, recordWith({ isPacked: true })),
+    scanResult(
+      "older",
+      "compressed",
+      { birthtimeNs: at(21), mtimeNs: at(20) },
+      recordWith({ isPacked: true }),
+    ),
     0,
   );
-  const younger = lanes.enter(sighting("younger", "moved", { birthtimeNs: at(20), mtimeNs: at(30) }), 0);
+  const younger = lanes.enter(scanResult("younger", "moved", { birthtimeNs: at(20), mtimeNs: at(30) }), 0);
   assert.equal(lanes.of(younger).generations.at(-1), younger);
 });
 
 test("ageOf() does not give a content the birth of the file that it was cut from", () => {
-  const earlier = sighting("app.log.2", "moved", { birthtimeNs: 10n * NS_PER_MS, mtimeNs: 10n * NS_PER_MS });
+  const earlier = scanResult("app.log.2", "moved", {
+    birthtimeNs: 10n * NS_PER_MS,
+    mtimeNs: 10n * NS_PER_MS,
+  });
   const times = { birthtimeNs: 21n * NS_PER_MS, mtimeNs: 20n * NS_PER_MS };
-  const later = sighting("app.log.1.gz", "compressed", times, recordWith({ cutBy: "rewritten in place" }));
+  const later = scanResult("app.log.1.gz", "compressed", times, recordWith({ cutBy: "rewritten in place" }));
   assert.ok(compareAges(ageOf(earlier), ageOf(later)) < 0);
 });
 
 test("compareAges() goes by the dates in the names if a file was compressed late", () => {
   const late = { birthtimeNs: 50n * NS_PER_MS, mtimeNs: 50n * NS_PER_MS };
-  const older = sighting("0.log.20261201-100000.gz", "compressed", late, recordWith({ isPacked: true }));
-  assert.ok(compareAges(ageOf(older), ageOf(sighting("0.log.20261201-110000", "moved"))) < 0);
+  const older = scanResult("0.log.20261201-100000.gz", "compressed", late, recordWith({ isPacked: true }));
+  assert.ok(compareAges(ageOf(older), ageOf(scanResult("0.log.20261201-110000", "moved"))) < 0);
 });
