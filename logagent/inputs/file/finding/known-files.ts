@@ -12,7 +12,7 @@ import type { Present } from "../matching/pattern-files.ts";
 import type { Findings } from "./findings.ts";
 import type { FolderView } from "./folder-view.ts";
 
-/** The scanResult of a file that the pattern matches. Its lane follows from its history, and not from the name that matched. */
+/** The scan result of a file that the pattern matches. Its lane follows from its history, and not from the name that matched. */
 export function sightMatch(
   key: string,
   { paths, stats }: Present,
@@ -29,7 +29,7 @@ export function sightMatch(
   return { key, lane, record, place, isMatched: true, formerHead: generation?.awaitedSearch?.formerHead };
 }
 
-/** Finds where the content of each record is, and adds a scanResult for those that are neither open nor matched. */
+/** Finds where the content of each record is, and adds a scan result for those that are neither open nor matched. */
 export async function locateRecords(
   findings: Findings,
   held: HeldFiles,

@@ -29,12 +29,12 @@ export class Lanes {
     return lane;
   }
 
-  /** Adds the generation of a scanResult, or brings it up to date. */
+  /** Adds the generation of a scan result, or brings it up to date. */
   enter(scanResult: ScanResult, nowMs: number): Generation {
     const known = this.#byKey.get(scanResult.key);
     const generation = known ?? new Generation(scanResult, nowMs);
     const isLive = scanResult.place.kind === "live";
-    // Nearly every scanResult is of a live file that is still open.
+    // Nearly every scan result is of a live file that is still open.
     if (isLive && generation.isLive && generation.isHeld) return generation;
     const isBack = isLive && !generation.isLive;
     const wasInOrder = generation.isHeld || generation.hasTrueAge;

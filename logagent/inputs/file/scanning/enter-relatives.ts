@@ -13,7 +13,7 @@ import type { Place } from "../lanes/scan-result.ts";
 import { fileKeyOf } from "../lanes/scan-result.ts";
 import { endWithCopy } from "../losses/write-off.ts";
 
-/** Records the search's results for unknown files. Each generation among them gets a scanResult. */
+/** Records the search's results for unknown files. Each generation among them gets a scan result. */
 export function enterRelatives(findings: Findings, held: HeldFiles): void {
   const { context } = held;
   for (const relative of findings.relatives) {

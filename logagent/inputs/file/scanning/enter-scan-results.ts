@@ -9,7 +9,7 @@ import { fileKeyOf } from "../lanes/scan-result.ts";
 
 interface Options {
   readonly signal: AbortSignal;
-  /** The scan went beyond the pattern, so a closed generation without a scanResult is no longer there. */
+  /** The scan went beyond the pattern, so a closed generation without a scan result is no longer there. */
   readonly hasSearched: boolean;
   /** False: the pattern may match more files than the scan has found. */
   readonly isComplete: boolean;
