@@ -6,9 +6,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import { Browser } from "../e2e/console/harness/browser.ts";
+import { onTerminal } from "../support/ctl/on-terminal.ts";
 import { startProcess } from "../support/process.ts";
 import { TOUR_LIMIT_MS, tourCommand } from "../system/tour/tour-command.ts";
-import { onTerminal } from "../unit/ctl/on-terminal.ts";
 
 const LAST_LINE = /The console is at (http:\S+)\s*$/;
 

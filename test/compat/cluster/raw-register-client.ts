@@ -13,7 +13,7 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../../../store/proto/gen/rpc.ts";
-import { RawClient } from "../etcd/raw-client.ts";
+import { RawClient } from "../../support/etcd/raw-client.ts";
 import type { Reply } from "./history.ts";
 import {
   endOfPrefix,

@@ -5,11 +5,11 @@ import { CHECK_EVERY_MS } from "../../../console/server/http/store-user.ts";
 import { FLEETS_MAX } from "../../../console/server/http/users.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { startEtcd } from "../../support/etcd/etcd.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { Caller } from "../../unit/console/server/http/caller.ts";
 import { serve } from "../../unit/console/server/http/console-fixture.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
-import { startLogstore } from "../etcd/logstore.ts";
 
 const args = ["--bcrypt-cost=4"];
 const STORES = {

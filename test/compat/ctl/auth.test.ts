@@ -5,9 +5,9 @@ import { Connection } from "../../../store/client/connection.ts";
 import { parseEndpoint } from "../../../store/client/endpoint.ts";
 import { clientLimits } from "../../../store/client/limits.ts";
 import { METHODS } from "../../../store/client/method.ts";
+import { logctlOnTerminal } from "../../support/ctl/on-terminal.ts";
 import { type RunningStore, STORES } from "../../support/etcd/stores.ts";
 import { freePort } from "../../support/process.ts";
-import { logctlOnTerminal } from "../../unit/ctl/on-terminal.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 for (const { name, start } of STORES) {

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
 import { residentBytes } from "../../../ctl/maintenance/check/resident-bytes.ts";
 import { Certificates } from "../../support/certificates.ts";
+import { startLogctl } from "../../support/ctl/in-background.ts";
 import { STORES } from "../../support/etcd/stores.ts";
 import { eventually, freePort, runBin, temporaryFolder } from "../../support/process.ts";
-import { startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 for (const { name, start } of STORES) {

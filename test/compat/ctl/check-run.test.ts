@@ -14,9 +14,9 @@ import { residentBytes } from "../../../ctl/maintenance/check/resident-bytes.ts"
 import { createProgram } from "../../../ctl/program.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { etcdctl } from "../../support/etcd/etcd.ts";
+import { type Logstore, startLogstore } from "../../support/etcd/logstore.ts";
 import { STORES } from "../../support/etcd/stores.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { type Logstore, startLogstore } from "../etcd/logstore.ts";
 
 /** Never aborted: the test runner enforces the timeout. */
 const { signal } = new AbortController();

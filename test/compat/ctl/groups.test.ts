@@ -3,11 +3,11 @@ import { after, before, suite, test } from "node:test";
 import { digestOf, rolloutPercentile } from "../../../conf/fleet/staging.ts";
 import { Interrupted } from "../../../ctl/errors.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
+import { startLogctl } from "../../support/ctl/in-background.ts";
 import { type HarnessStore, openClient, STORES } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";
 import { fakeFleet, listOf } from "../../unit/ctl/fleet/fake-fleet.ts";
 import { statusOf } from "../../unit/ctl/fleet/status-fixture.ts";
-import { startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const signal = AbortSignal.timeout(240_000);

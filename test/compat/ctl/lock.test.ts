@@ -3,10 +3,10 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
+import { type Background, startEtcdctl, startLogctl } from "../../support/ctl/in-background.ts";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { type RunningStore, STORES } from "../../support/etcd/stores.ts";
 import { eventually, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { type Background, startEtcdctl, startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const signal = AbortSignal.timeout(240_000);

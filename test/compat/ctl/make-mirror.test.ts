@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
+import { startEtcdctl, startLogctl } from "../../support/ctl/in-background.ts";
 import { etcdctl } from "../../support/etcd/etcd.ts";
 import { type RunningStore, STORES } from "../../support/etcd/stores.ts";
 import { eventually } from "../../support/process.ts";
-import { startEtcdctl, startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const signal = AbortSignal.timeout(240_000);

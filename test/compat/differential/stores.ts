@@ -3,8 +3,8 @@ import os from "node:os";
 import path from "node:path";
 import process from "node:process";
 import { startEtcd } from "../../support/etcd/etcd.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
 import { PEER_URL } from "../etcd/both-stores.ts";
-import { startLogstore } from "../etcd/logstore.ts";
 import { Connection, type Fault } from "./connection.ts";
 import { REQUEST_BYTES_MAX, TXN_OPS_MAX } from "./requests.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type EtcdServer, etcdctl, etcdProgram, startEtcd } from "../../support/etcd/etcd.ts";
+import { type Logstore, startLogstore } from "../../support/etcd/logstore.ts";
 import { type RunningProcess, startProcess, temporaryFolder } from "../../support/process.ts";
-import { type Logstore, startLogstore } from "./logstore.ts";
 
 /** Both stores advertise the same URLs, so that their IDs and member lists match. The URLs are never dialed. */
 export const PEER_URL = "http://store.example:2380";

@@ -4,9 +4,9 @@ import path from "node:path";
 import { test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
 import { etcdctl, startEtcd } from "../../support/etcd/etcd.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
 import { DiskFaults, diskFaultsEnv } from "../../support/faults/disk-faults.ts";
 import { eventually, freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
-import { startLogstore } from "./logstore.ts";
 
 const MIB = 1024 * 1024;
 const QUOTA = `--quota-backend-bytes=${8 * MIB}`;

@@ -5,9 +5,9 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { StoreClient } from "../../../store/client/client.ts";
 import { etcdMixin, type Mixin, promtoolProgram } from "../../support/etcd/monitoring.ts";
+import { Scrape } from "../../support/etcd/scrape.ts";
 import { eventually, type RunningProcess, run, temporaryFolder } from "../../support/process.ts";
 import { initialClusterFlag, launchAll, type MemberSlot, newSlot, type Program } from "./member-slots.ts";
-import { Scrape } from "./scrape.ts";
 
 /** Longer than any rule's `for` duration. */
 const MINUTES = 25;

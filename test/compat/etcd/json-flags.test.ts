@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startEtcd } from "../../support/etcd/etcd.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
 import { freePort, temporaryFolder } from "../../support/process.ts";
 import { TestCa } from "../../support/store-tls.ts";
 import { base64, send } from "../../unit/store/server/transport/json/http-client.ts";
 import { BothStores } from "./both-stores.ts";
-import { startLogstore } from "./logstore.ts";
 
 test("--cors, --host-whitelist and --enable-grpc-gateway=false behave as in etcd", async () => {
   await using stores = await BothStores.start([

@@ -10,10 +10,10 @@ import {
   PutRequest,
   PutResponse,
 } from "../../../store/proto/gen/rpc.ts";
+import { RawClient } from "../../support/etcd/raw-client.ts";
+import { Scrape } from "../../support/etcd/scrape.ts";
 import { eventually, type RunningProcess } from "../../support/process.ts";
 import { initialClusterFlag, launchAll, type MemberSlot, newSlot, type Program } from "./member-slots.ts";
-import { RawClient } from "./raw-client.ts";
-import { Scrape } from "./scrape.ts";
 
 const PROGRAMS = ["etcd", "logstore"] as const;
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 200 };

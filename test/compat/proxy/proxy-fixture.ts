@@ -12,9 +12,9 @@ import type { WatchResponse } from "../../../store/proto/gen/rpc.ts";
 import { Gateway } from "../../../store/proxy/gateway/gateway.ts";
 import { GrpcProxy } from "../../../store/proxy/grpc/grpc-proxy.ts";
 import { startEtcd } from "../../support/etcd/etcd.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { type Message, method } from "../../unit/store/auth/methods.ts";
-import { startLogstore } from "../etcd/logstore.ts";
 
 export const LONG_TIMEOUT = { timeoutMs: 60_000, intervalMs: 100 };
 

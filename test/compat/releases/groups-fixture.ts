@@ -4,6 +4,7 @@ import path from "node:path";
 import { agentStatusSchema } from "../../../conf/diagnostics/agent-status.ts";
 import { root } from "../../../scripts/build/dependency-cache.js";
 import type { StoreClient } from "../../../store/client/client.ts";
+import { Scrape } from "../../support/etcd/scrape.ts";
 import {
   eventually,
   freePort,
@@ -12,7 +13,6 @@ import {
   startProcess,
   temporaryFolder,
 } from "../../support/process.ts";
-import { Scrape } from "../etcd/scrape.ts";
 
 export const LONG_TIMEOUT = { timeoutMs: 90_000, intervalMs: 50 };
 export const signal = AbortSignal.timeout(280_000);

@@ -4,10 +4,10 @@ import { test } from "node:test";
 import { ensureH2spec } from "../../support/deps/h2spec.ts";
 import { ensurePythonPackages } from "../../support/deps/language-packages.js";
 import { etcdctl } from "../../support/etcd/etcd.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { HANDLERS } from "../../unit/store/http2/connection-fixture.ts";
 import { ADAPTERS } from "../../unit/store/server/transport/adapter-fixture.ts";
-import { startLogstore } from "../etcd/logstore.ts";
 
 test("logstore passes all of h2spec in strict mode", async () => {
   const h2spec = await ensureH2spec();

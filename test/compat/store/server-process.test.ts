@@ -13,9 +13,9 @@ import {
   RangeResponse,
 } from "../../../store/proto/gen/rpc.ts";
 import { etcdProgram } from "../../support/etcd/etcd.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
+import { RawClient } from "../../support/etcd/raw-client.ts";
 import { eventually, freePort, run, spawnBin, startProcess, temporaryFolder } from "../../support/process.ts";
-import { startLogstore } from "../etcd/logstore.ts";
-import { RawClient } from "../etcd/raw-client.ts";
 
 const BIN = path.resolve(import.meta.dirname, "../../../store/bin.js");
 const PUT = [PutRequest, PutResponse] as const;

@@ -4,9 +4,9 @@ import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, test } from "node:test";
 import { etcdctl } from "../../support/etcd/etcd.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
 import { startOldEtcd } from "../../support/etcd/old-etcd.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
-import { startLogstore } from "../etcd/logstore.ts";
 import { startV2Store, summaryOf, V2Client, type V2Node, v2ctl } from "./v2-client.ts";
 
 const store = await startV2Store(["--max-request-bytes=100000"]);

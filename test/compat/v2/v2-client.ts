@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import { createInterface } from "node:readline";
+import { type Logstore, startLogstore } from "../../support/etcd/logstore.ts";
 import { oldEtcdctl } from "../../support/etcd/old-etcd.ts";
 import { type RunResult, temporaryFolder } from "../../support/process.ts";
-import { type Logstore, startLogstore } from "../etcd/logstore.ts";
 
 export interface V2Node {
   readonly key: string;

@@ -6,7 +6,7 @@ import { AgentQueryClient } from "../../../console/server/host/agent-query.ts";
 import type { RequestContext } from "../../../console/server/http/module.ts";
 import { checkQuota, MEASURE_EVERY_MS } from "../../../console/server/http/store-quota.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
-import { startLogstore } from "../../compat/etcd/logstore.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { openClient } from "../../support/harness.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";

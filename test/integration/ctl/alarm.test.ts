@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startLogstore } from "../../compat/etcd/logstore.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, test } from "node:test";
+import { startLogctl } from "../../support/ctl/in-background.ts";
 import { type HarnessAgent, startAgent, startLogstore } from "../../support/harness.ts";
 import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { LONG_TIMEOUT } from "../../unit/ctl/fleet/rollout/fixture.ts";
-import { startLogctl } from "../../unit/ctl/in-background.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const NAMES = ["one", "two", "three"] as const;

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
 import { after, test } from "node:test";
-import { startLogstore } from "../../compat/etcd/logstore.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
 import { base64, StreamingRequest, send } from "../../unit/store/server/transport/json/http-client.ts";
 

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../../base/random.ts";
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../../store/proto/gen/rpc.ts";
-import { startLogstore } from "../../compat/etcd/logstore.ts";
-import { RawClient } from "../../compat/etcd/raw-client.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
+import { RawClient } from "../../support/etcd/raw-client.ts";
 import { freePort, temporaryFolder } from "../../support/process.ts";
 
 const ROUNDS = 10;

@@ -5,8 +5,8 @@ import { type AddressInfo, createServer } from "node:net";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../../store/proto/gen/rpc.ts";
-import { startLogstore } from "../../compat/etcd/logstore.ts";
-import { RawClient } from "../../compat/etcd/raw-client.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
+import { RawClient } from "../../support/etcd/raw-client.ts";
 import { binOf, freePort, type RunResult, run, temporaryFolder } from "../../support/process.ts";
 
 const SECTOR_BYTES = 512;

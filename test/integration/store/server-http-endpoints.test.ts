@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PutRequest, PutResponse } from "../../../store/proto/gen/rpc.ts";
-import { startLogstore } from "../../compat/etcd/logstore.ts";
-import { RawClient } from "../../compat/etcd/raw-client.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
+import { RawClient } from "../../support/etcd/raw-client.ts";
 import { freePort, temporaryFolder } from "../../support/process.ts";
 
 async function get(url: string): Promise<{ status: number; body: string }> {

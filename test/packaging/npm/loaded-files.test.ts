@@ -6,7 +6,7 @@ import { startEtcd } from "../../support/etcd/etcd.ts";
 import { run } from "../../support/process.ts";
 import { npmPackage } from "./npm-package.ts";
 
-const PRINT_MODULES = path.resolve(import.meta.dirname, "../../unit/ctl/print-modules.js");
+const PRINT_MODULES = path.resolve(import.meta.dirname, "../../support/ctl/print-modules.js");
 
 /** Each loaded file adds to the start time. */
 test("logctl put loads only its own bundle, without other commands or schemas", async () => {

@@ -1,6 +1,6 @@
-import { startLogstore } from "../../compat/etcd/logstore.ts";
 import { temporaryFolder } from "../process.ts";
 import { startEtcd } from "./etcd.ts";
+import { startLogstore } from "./logstore.ts";
 
 /** A store that a test can kill and restart with the same data and address. */
 export interface RunningStore extends AsyncDisposable {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../../store/proto/gen/rpc.ts";
-import { RawClient } from "../../compat/etcd/raw-client.ts";
+import { RawClient } from "../../support/etcd/raw-client.ts";
 import {
   freePort,
   PROGRAMS,

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import dns from "node:dns";
 import { after, before, suite, test } from "node:test";
-import { startLogstore } from "../../compat/etcd/logstore.ts";
 import { Certificates } from "../../support/certificates.ts";
+import { startLogstore } from "../../support/etcd/logstore.ts";
 import { type DnsServer, startDnsServer } from "../../support/fakes/dns-server.ts";
 import { freePort, runBin, temporaryFolder } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";

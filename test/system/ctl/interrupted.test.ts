@@ -4,7 +4,7 @@ import { once } from "node:events";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { Interrupted } from "../../../ctl/errors.ts";
-import { logctlOnTerminal } from "../../unit/ctl/on-terminal.ts";
+import { logctlOnTerminal } from "../../support/ctl/on-terminal.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 const CTRL_C = "\x03";

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
+import { onTerminal } from "../../support/ctl/on-terminal.ts";
 import {
   type HarnessAgent,
   openClient,
@@ -10,7 +11,6 @@ import {
   startLogstore,
 } from "../../support/harness.ts";
 import { binOf, eventually, runBin, temporaryFolder } from "../../support/process.ts";
-import { onTerminal } from "../../unit/ctl/on-terminal.ts";
 
 interface Printed {
   readonly isClosed: boolean;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { readTourOptions } from "../../../scripts/demo/tour/tour-options.ts";
+import { onTerminal } from "../../support/ctl/on-terminal.ts";
 import { run } from "../../support/process.ts";
-import { onTerminal } from "../../unit/ctl/on-terminal.ts";
 import { TOUR_LIMIT_MS, tourCommand } from "./tour-command.ts";
 
 const STAYING = path.resolve(import.meta.dirname, "../../../scripts/demo/tour/keep-running.ts");

@@ -1,5 +1,5 @@
 import path from "node:path";
-import { freePort, type RunningProcess, spawnBin } from "../../support/process.ts";
+import { freePort, type RunningProcess, spawnBin } from "../process.ts";
 
 export interface LogstoreOptions {
   /** Holds the data folder and the log file. It is not deleted. */

@@ -1,7 +1,7 @@
 import { Interrupted } from "../../../ctl/errors.ts";
-import { etcdProgram } from "../../support/etcd/etcd.ts";
-import { startProcess } from "../../support/process.ts";
-import { type LogctlResult, logctl } from "./run-logctl.ts";
+import { type LogctlResult, logctl } from "../../unit/ctl/run-logctl.ts";
+import { etcdProgram } from "../etcd/etcd.ts";
+import { startProcess } from "../process.ts";
 
 /** A command that runs until it is stopped. */
 export interface Background extends AsyncDisposable {

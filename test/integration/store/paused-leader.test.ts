@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { localAddresses } from "../../../../../scripts/demo/cluster/local-addresses.ts";
-import { LocalCluster } from "../../../../../scripts/demo/cluster/local-cluster.ts";
-import { StoreClient } from "../../../../../store/client/client.ts";
-import { eventually, temporaryFolder } from "../../../../support/process.ts";
+import { localAddresses } from "../../../scripts/demo/cluster/local-addresses.ts";
+import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
+import { StoreClient } from "../../../store/client/client.ts";
+import { eventually, temporaryFolder } from "../../support/process.ts";
 
 const TTL_SECONDS = 3;
 const PAUSE_MS = 5_000;

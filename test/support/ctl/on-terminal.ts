@@ -1,5 +1,5 @@
 import path from "node:path";
-import { type RunOptions, run } from "../../support/process.ts";
+import { type RunOptions, run } from "../process.ts";
 
 export interface TerminalResult {
   /** As a shell reports it: 128 plus the signal number if a signal ended the process. */

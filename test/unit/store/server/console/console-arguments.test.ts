@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { socketAddressText } from "../../../../base/net/address.ts";
-import { loadStoreConfig } from "../../../../conf/store/load.ts";
-import { consoleArguments, nodeTlsFlags } from "../../../../store/server/console/console-arguments.ts";
+import { socketAddressText } from "../../../../../base/net/address.ts";
+import { loadStoreConfig } from "../../../../../conf/store/load.ts";
+import { consoleArguments, nodeTlsFlags } from "../../../../../store/server/console/console-arguments.ts";
 
 function commandOf(flags: string): string {
   const command = loadStoreConfig(flags.split(" "), {});

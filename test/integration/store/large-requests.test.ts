@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { localAddresses } from "../../../../../scripts/demo/cluster/local-addresses.ts";
-import { LocalCluster } from "../../../../../scripts/demo/cluster/local-cluster.ts";
+import { localAddresses } from "../../../scripts/demo/cluster/local-addresses.ts";
+import { LocalCluster } from "../../../scripts/demo/cluster/local-cluster.ts";
 import {
   HashKVRequest,
   HashKVResponse,
@@ -9,9 +9,9 @@ import {
   RangeResponse,
   TxnRequest,
   TxnResponse,
-} from "../../../../../store/proto/gen/rpc.ts";
-import { RawClient } from "../../../../compat/etcd/raw-client.ts";
-import { temporaryFolder } from "../../../../support/process.ts";
+} from "../../../store/proto/gen/rpc.ts";
+import { RawClient } from "../../support/etcd/raw-client.ts";
+import { temporaryFolder } from "../../support/process.ts";
 
 const OPS = 128;
 const VALUE_BYTES = 64 * 1024;
