@@ -1,4 +1,3 @@
-import { constants } from "node:os";
 import { errorMessage } from "../base/errors.ts";
 import { ClientError } from "../store/client/client-error.ts";
 
@@ -29,9 +28,9 @@ export class Interrupted extends Error {
     this.signalName = signalName;
   }
 
-  /** The shell's convention: 130 after SIGINT, 143 after SIGTERM. */
+  /** The shell's convention: 128 plus the signal number. */
   get exitCode(): number {
-    return 128 + constants.signals[this.signalName];
+    return this.signalName === "SIGINT" ? 130 : 143;
   }
 }
 

@@ -40,11 +40,21 @@ export default {
       "pipeline",
       "state/checkpoints state/losses",
       "outputs",
-      "inputs state/positions runtime control/status control/queries",
+      "inputs state/positions runtime diagnostics control/status control/queries",
       "control/config",
       "control/identity",
       "cli",
     ]),
+    forbid(
+      "inputs-are-independent",
+      "^logagent/inputs/(\\w+)/",
+      "^logagent/inputs/(?!$1/|shared/|file/)\\w+/",
+    ),
+    forbid(
+      "inputs-are-used-through-kinds.ts",
+      "^logagent/(?!inputs/)",
+      "^logagent/inputs/(?!shared/|file/)\\w+/",
+    ),
     ...layers("logagent/pipeline/", ["encode", "framing", "container", "rules"]),
     ...layers("logagent/inputs/file/", [
       "disk",

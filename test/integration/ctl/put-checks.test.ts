@@ -91,8 +91,8 @@ suite("logctl put validates a collect config against the agent's status", () => 
     const env = { NODE_OPTIONS: `--import=${trace}`, ETCDCTL_ENDPOINTS: endpoint };
     const { code, stdout } = await runBin("logctl", ["put", "key", "value"], { env, fromSource: true });
     assert.equal(code, 0);
-    assert.match(stdout, /\/ctl\/guards\/guard-put\.ts$/m);
-    assert.doesNotMatch(stdout, /check-config|list-checks|agent-status|\/base\/glob/);
+    assert.match(stdout, /\/ctl\/fleet\/guards\/guard-put\.ts$/m);
+    assert.doesNotMatch(stdout, /check-config|list-checks|agent-status|\/base\/patterns\/glob/);
   });
 });
 

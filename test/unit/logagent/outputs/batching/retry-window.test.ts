@@ -98,7 +98,7 @@ describe("RetryWindow", () => {
     const { next, send, complete, advance } = newWindow(5);
     complete(send().attempt);
     const [a, b, c] = [send(), send(), send()];
-    assert.deepEqual(complete(b.attempt, fail("again")), { settled: [], failure: undefined });
+    assert.deepEqual(complete(b.attempt, fail("retry")), { settled: [], failure: undefined });
     assert.equal(next().kind, "wait", "nothing new while others are on their way");
     assert.deepEqual(complete(a.attempt).settled, ["b1"]);
     const { settled, failure } = complete(c.attempt);

@@ -68,7 +68,7 @@ describe("TransactionSink", () => {
       calls.push("writes");
       return [...a.positionAt(0), ...b.positionAt(7)];
     };
-    fixture.broker.hooks.put = once(failing(refusal("NOT_ENOUGH_REPLICAS", "again")));
+    fixture.broker.hooks.put = once(failing(refusal("NOT_ENOUGH_REPLICAS", "retry")));
     sink.stage({ writes, committed: () => calls.push("committed") });
     await sink.deliver(a.next("t", ["a1"]), NEVER);
     await fixture.clock.advance(1_000);
@@ -109,7 +109,7 @@ describe("TransactionSink", () => {
     fixture.broker.hooks.send = async () => {
       await fixture.clock.sleep(2_000);
       spentMs += 2_000;
-      throw refusal("LEADER_NOT_AVAILABLE", "again");
+      throw refusal("LEADER_NOT_AVAILABLE", "retry");
     };
     await sink.deliver(new FakePositionedFile("a").next("bad", ["a1"]), NEVER);
     await fixture.clock.advance(100_000);
