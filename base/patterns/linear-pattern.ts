@@ -14,7 +14,7 @@ const EXCERPT_CHARACTERS = 20;
 
 const cache = new Map<string, LinearPattern | PatternError>();
 
-export class PatternError extends CodedError<"EBADPATTERN"> {
+class PatternError extends CodedError<"EBADPATTERN"> {
   readonly problem: string;
 
   constructor(problem: string, cause?: unknown) {

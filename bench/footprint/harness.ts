@@ -19,7 +19,7 @@ export interface Harness extends AsyncDisposable {
   startAgent(fill: (logs: string) => void, command?: Command): Promise<RunningAgent>;
 }
 
-export interface RunningAgent extends AsyncDisposable {
+interface RunningAgent extends AsyncDisposable {
   readonly pid: number;
   readonly logs: string;
   /** The time from process start until it logs that it is ready. */

@@ -14,7 +14,7 @@ export const MANY_CLIENTS = ["--conns=100", "--clients=1000"];
 export const PUT = ["put", "--key-size=8", "--val-size=256", "--sequential-keys", "--key-space-size=100000"];
 
 /** Builds etcd's own `benchmark` tool on first use, and returns its path. */
-export async function etcdTool(): Promise<string> {
+async function etcdTool(): Promise<string> {
   const folder = await ensureDependency("etcd-benchmark", RECIPE, async (target) => {
     const args = ["build", "-trimpath", "-buildvcs=false", "-o", join(target, "benchmark"), PACKAGE];
     const env = { ...process.env, CGO_ENABLED: "0" };

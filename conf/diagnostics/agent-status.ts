@@ -31,7 +31,7 @@ export const STATUS_AGE_MAX_MS = 660_000;
 const count = z.int().min(0);
 
 /** Identifies one agent process, to distinguish agents with the same identity. */
-export const agentInstanceSchema = z.object({
+const agentInstanceSchema = z.object({
   /** Random, generated at startup. */
   id: z.string(),
   host: z.string(),
@@ -39,7 +39,7 @@ export const agentInstanceSchema = z.object({
 });
 
 /** A task that has problems, is far behind, or has no file. */
-export const statusTaskSchema = z.object({
+const statusTaskSchema = z.object({
   path: z.string(),
   topic: z.string(),
   /** The entry's 1-based number in the applied config. Absent for older agents and for tasks that are stopping. */
@@ -56,7 +56,7 @@ export const statusTaskSchema = z.object({
 });
 
 /** Bytes that can no longer be shipped. */
-export const statusLossSchema = z.object({
+const statusLossSchema = z.object({
   path: z.string(),
   from: count,
   /** "unknown" if the size of the loss is unknown. It may be zero. */
@@ -76,7 +76,7 @@ const configFailureSchema = z.object({
 });
 
 /** One of the lists that an agent runs. */
-export const statusSourceSchema = z.object({
+const statusSourceSchema = z.object({
   /** Absent for the host's own list. */
   group: z.string().optional(),
   /** The key's mod_revision. */
@@ -86,7 +86,7 @@ export const statusSourceSchema = z.object({
 });
 
 /** What the agent validates a collect config against, so that `logctl put` can run the same checks in advance. */
-export const statusAcceptsSchema = z.object({
+const statusAcceptsSchema = z.object({
   /** The agent's `allow` option. */
   allow: z.array(z.string()),
   /** Keyed by lower-case name, including `hostname` and `ip`. Null if the value is long or named like a secret. */

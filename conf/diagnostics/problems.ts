@@ -7,7 +7,7 @@
  */
 
 /** Worst first. */
-export const SEVERITIES = ["critical", "error", "warning", "note"] as const;
+const SEVERITIES = ["critical", "error", "warning", "note"] as const;
 export type Severity = (typeof SEVERITIES)[number];
 
 /** The parameter `reason` is free text for people, such as the message of a system error. Programs use the other parameters. */

@@ -15,7 +15,7 @@ import {
 } from "./flags.ts";
 
 /** A raw value and its origin for error messages: "--name", "ETCD_NAME", `key "name" of /etc/etcd.yaml`. */
-export interface GivenValue {
+interface GivenValue {
   readonly value: unknown;
   readonly origin: string;
 }

@@ -149,7 +149,7 @@ export interface Review extends Findings, Record<"alive" | "away" | "tooOld", Ho
   readonly questions: readonly FilesQuery[];
 }
 
-export interface FilesQuery {
+interface FilesQuery {
   readonly entry: { readonly path: string; readonly excludePaths?: readonly string[] | undefined };
   readonly asked: readonly string[];
 }

@@ -135,7 +135,7 @@ export type TailState =
 /** A line, or a count of lines that were shipped at this point but aren't shown. */
 export type TailItem = TailLine | { readonly skipped: number };
 
-export interface TailLine {
+interface TailLine {
   /** When the agent read the line, by the agent's clock. */
   readonly atMs: number;
   /** The file's path, or the derived path of a journal or syslog input. */

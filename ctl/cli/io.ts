@@ -121,7 +121,7 @@ export function escapedMessage(text: string): string {
  * Disables terminal echo until the result is disposed. Returns undefined if stdin isn't a terminal. Throws
  * CommandFailed. Uses stty, because Node's raw mode would also disable line editing and Ctrl-C.
  */
-export function disableEcho(): Disposable | undefined {
+function disableEcho(): Disposable | undefined {
   if (!process.getBuiltinModule("node:tty").isatty(0)) return undefined;
   const problem = stty("-echo");
   if (problem !== undefined)

@@ -4,7 +4,7 @@ import type { KnownKeys } from "./fleet-keys.ts";
 import { assignedLists, type FleetHost, followsGroups, listsOf } from "./hosts.ts";
 
 /** The results of {@link listsOf} and {@link assignedLists} for a host. */
-export interface ListsOfHost {
+interface ListsOfHost {
   readonly wanted: HostLists;
   readonly assigned: HostLists;
 }

@@ -6,7 +6,7 @@ import { CommandFailed } from "../errors.ts";
 import { retryWhileUnavailable } from "../retry.ts";
 
 /** How changes at the source map to transactions at the destination. */
-export interface Rules {
+interface Rules {
   /** Only keys with this prefix are mirrored. */
   readonly prefix: Buffer;
   /** Replaces `prefix`. */
@@ -16,7 +16,7 @@ export interface Rules {
 }
 
 /** A put or a delete. */
-export interface Change extends Pick<WatchEvent, "type"> {
+interface Change extends Pick<WatchEvent, "type"> {
   readonly kv: Pick<WatchEvent["kv"], "key" | "value" | "modRevision">;
 }
 

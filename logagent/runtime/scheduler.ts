@@ -9,7 +9,7 @@ export const TICK_MIN_MS = 20;
 /** The longest sleep, even if no task is due. */
 const SLEEP_MAX_MS = 1_000;
 /** How often `onSlowTick()` is called while a tick is still running. */
-export const SLOW_TICK_MS = 250;
+const SLOW_TICK_MS = 250;
 /** The abort reason for an early wakeup. Shared, because capturing a stack trace for each wakeup is expensive. */
 const WOKEN = new Error("the nap is over");
 

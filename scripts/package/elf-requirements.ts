@@ -43,7 +43,7 @@ export function rpmRequires(requirements: ElfRequirements): string[] {
 }
 
 /** The newest required version in a symbol family, such as "2.28" for GLIBC. */
-export function newest(requirements: ElfRequirements, family: "GLIBC" | "GLIBCXX"): string {
+function newest(requirements: ElfRequirements, family: "GLIBC" | "GLIBCXX"): string {
   const versions = Array.from(requirements.values(), (set) => [...set]).flat();
   const numbers = versions
     .filter((name) => name.startsWith(`${family}_`))

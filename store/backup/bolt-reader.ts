@@ -160,7 +160,7 @@ interface KeyBounds {
 }
 
 /** Decodes a leaf or branch page. Returns a description of the error if it is invalid. */
-export function decodeNode(bytes: Buffer, bounds: KeyBounds): BoltNode | string {
+function decodeNode(bytes: Buffer, bounds: KeyBounds): BoltNode | string {
   const kind = bytes.readUInt16LE(8);
   const count = bytes.readUInt16LE(10);
   const isLeaf = kind === PAGE_KIND.leaf;

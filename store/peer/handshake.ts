@@ -5,7 +5,7 @@ import { encodeFrame, FRAME_TYPE, type Frame } from "./frame.ts";
 import { PeerError } from "./peer-error.ts";
 
 /** The latest version of the peer protocol. */
-export const PEER_VERSION = 1;
+const PEER_VERSION = 1;
 /** The maximum size of a hello or its response. */
 export const HANDSHAKE_BYTES_MAX = 16 * 1024;
 const PEER_URLS_MAX = 32;

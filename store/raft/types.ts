@@ -298,7 +298,7 @@ export interface SnapshotMessage extends Envelope {
 }
 
 /** Makes the receiver campaign immediately, for a leadership transfer (thesis §3.10). */
-export interface TimeoutNowMessage extends Envelope {
+interface TimeoutNowMessage extends Envelope {
   readonly kind: "timeoutNow";
 }
 
@@ -315,14 +315,14 @@ export interface ReadIndexMessage extends Envelope {
   readonly context: bigint;
 }
 
-export interface ReadIndexResponse extends Envelope {
+interface ReadIndexResponse extends Envelope {
   readonly kind: "readIndexResponse";
   readonly context: bigint;
   readonly index: number;
 }
 
 /** A leadership transfer request that a follower forwards to the leader. */
-export interface TransferLeaderMessage extends Envelope {
+interface TransferLeaderMessage extends Envelope {
   readonly kind: "transferLeader";
   readonly transferee: bigint;
 }

@@ -11,7 +11,7 @@ import type { Revocations } from "./revocations.ts";
 import type { OnConnection, TlsAcceptor } from "./types.ts";
 
 /** Timeout for the handshake and the certificate checks together. */
-export const HANDSHAKE_MS = 10_000;
+const HANDSHAKE_MS = 10_000;
 /** Each kind of rejection is logged once per interval, because a fleet with expired certificates retries constantly. */
 const REFUSAL_LOG_MS = 5_000;
 const REVOKED = { kind: "revoked", reason: "its certificate was revoked while it was connected" };

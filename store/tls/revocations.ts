@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import type { CredentialFiles, Credentials } from "./credentials.ts";
 
 /** A connection is closed within this time after its certificate is revoked. */
-export const REVOCATION_CHECK_MS = 2_000;
+const REVOCATION_CHECK_MS = 2_000;
 
 interface Watched {
   readonly serials: readonly bigint[];

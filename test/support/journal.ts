@@ -104,7 +104,7 @@ export function numbered(prefix: string, from: number, to: number): string[] {
   return Array.from({ length: to - from }, (_, i) => `${prefix}${from + i}`);
 }
 
-export function exportedField(name: string, value: string | Buffer): Buffer {
+function exportedField(name: string, value: string | Buffer): Buffer {
   if (typeof value === "string" && !value.includes("\n")) return Buffer.from(`${name}=${value}\n`);
   const size = Buffer.alloc(8);
   size.writeBigUInt64LE(BigInt(Buffer.byteLength(value)));

@@ -29,7 +29,7 @@ export interface MessageSchema<Source> extends InputSchema<Source> {
 }
 
 /** Suggestions that are added to error messages. */
-export interface Hints {
+interface Hints {
   /** A valid field, as JSON. */
   readonly example: string;
   /** The setting that people write in place of the whole field, and its value given what they wrote. */

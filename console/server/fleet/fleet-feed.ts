@@ -8,7 +8,7 @@ import { type FleetCache, type FleetSnapshot, UPDATE_INTERVAL_MS } from "./fleet
 /** More than fit on a screen. */
 const FIRST_ROWS = 60;
 /** The most rows that a page can process without stuttering. */
-export const ROWS_MAX = 2_500;
+const ROWS_MAX = 2_500;
 
 /** A slow page skips intermediate states: it gets one delta from the last snapshot that it was sent. */
 export async function* fleetFeed(

@@ -9,7 +9,7 @@ import { listenOn, whyNotListening } from "../../../base/net/listen.ts";
 import { readNamedTlsFiles, type TlsFiles } from "../../../base/net/tls-files.ts";
 import { CommandFailed, UsageError } from "../../../ctl/errors.ts";
 
-export const CONNECTIONS_MAX = 2_048;
+const CONNECTIONS_MAX = 2_048;
 const CERTIFICATE_READ_EVERY_MS = 10_000;
 const TIMEOUTS = {
   headersTimeout: 20_000,
@@ -21,7 +21,7 @@ const TIMEOUTS = {
 };
 const ALL_ADDRESSES = ["0.0.0.0", "::"];
 
-export type ListenAddress = HostPort & { readonly isSecure: boolean };
+type ListenAddress = HostPort & { readonly isSecure: boolean };
 
 export interface ListenOptions {
   /** Port 0 picks a free port. */

@@ -10,7 +10,7 @@ export function offsetsOf<Row>(rows: readonly Row[], heightOf: (row: Row) => num
 }
 
 /** The row at this offset from the top of the list, or the nearest one. */
-export function rowAt(offsets: Float64Array, offset: number): number {
+function rowAt(offsets: Float64Array, offset: number): number {
   let [low, high] = [0, offsets.length - 2];
   while (low < high) {
     const middle = Math.ceil((low + high) / 2);

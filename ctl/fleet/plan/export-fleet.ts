@@ -8,7 +8,7 @@ import { identityField } from "./fleet-file.ts";
 import { flowYaml } from "./flow-yaml.ts";
 import { groupsIn, type StoredSetting, storedSettings, validEntriesIn } from "./stored-settings.ts";
 
-export interface ExportedPart {
+interface ExportedPart {
   members?: readonly string[];
   groups?: readonly string[];
   collect?: readonly unknown[];

@@ -45,8 +45,8 @@ const fileSchema = z.strictObject({
 });
 
 /** The entries of `collect` aren't validated yet. */
-export type FileGroup = Readonly<z.output<typeof groupSchema>>;
-export type FileHost = Readonly<z.output<typeof hostSchema>>;
+type FileGroup = Readonly<z.output<typeof groupSchema>>;
+type FileHost = Readonly<z.output<typeof hostSchema>>;
 
 export interface FleetFile {
   /** The store revision that the file is based on. */

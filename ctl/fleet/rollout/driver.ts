@@ -37,7 +37,7 @@ import {
 } from "./storage/staging.ts";
 
 /** Available only to the process that started the rollout. */
-export interface Staging {
+interface Staging {
   readonly edits: readonly Edit[];
   /** The batches that aren't confirmed as written yet. */
   readonly batches: Writes[];

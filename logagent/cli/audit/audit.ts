@@ -19,7 +19,7 @@ import type { StoredAccounts } from "./read-accounts.ts";
  * - `gone`: deleted, compressed, or moved out of the searched folders. An agent may still have it open.
  * - `unknown`: a folder is unreadable.
  */
-export type AuditState = "at its path" | "moved" | "compressed" | "replaced" | "gone" | "unknown";
+type AuditState = "at its path" | "moved" | "compressed" | "replaced" | "gone" | "unknown";
 
 /** One content of a file. */
 export interface AuditRow extends FileAccount {

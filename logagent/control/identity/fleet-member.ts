@@ -21,7 +21,7 @@ import { Session } from "./session.ts";
 import { StoredIdentity } from "./stored-identity.ts";
 
 /** How often the machine's fingerprint and addresses are checked. */
-export const MACHINE_POLL_MS = 5_000;
+const MACHINE_POLL_MS = 5_000;
 /** How long routes are cached while the interfaces are unchanged. A lookup may involve DNS. */
 const ROUTES_AGE_MAX_MS = 60_000;
 

@@ -7,7 +7,7 @@ import type { TaskStatus } from "../../runtime/task.ts";
 import type { LossRecord } from "../../state/losses/loss.ts";
 import type { ConfigState } from "./config-state.ts";
 
-export interface InFlight {
+interface InFlight {
   /** Bytes as they are in the files. */
   readonly inFlightBytes: number;
   /** Memory charged for them, framing included. */

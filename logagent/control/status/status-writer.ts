@@ -346,7 +346,7 @@ export class RequestedSchedule {
 }
 
 /** Holds up to `burst` tokens, and gains one every `refillMs`. Times are monotonic milliseconds. */
-export class TokenBucket {
+class TokenBucket {
   readonly #burst: number;
   readonly #refillMs: number;
   /** May be fractional. */

@@ -52,7 +52,7 @@ export interface Unit {
 }
 
 /** A unit's file system sandbox (systemd.exec(5)). */
-export interface Sandbox {
+interface Sandbox {
   readonly privateTmp: boolean;
   readonly protectHome: string;
   /** The folders that ProtectHome= covers. */

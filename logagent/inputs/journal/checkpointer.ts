@@ -25,7 +25,7 @@ export interface JournalProgress {
 export type Owner = Pick<StoredCursor, "entry" | "directory">;
 
 /** Entries acknowledged since the last write are duplicated after a crash. */
-export const WRITE_EVERY_MS = 1_000;
+const WRITE_EVERY_MS = 1_000;
 /** While all entries are filtered out, a checkpoint only saves rereading them. */
 const QUIET_WRITE_EVERY_MS = 30_000;
 

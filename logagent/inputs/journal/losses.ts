@@ -1,5 +1,5 @@
 /** Only the newest loss records are kept. The totals include all. */
-export const LOSSES_KEPT_MAX = 100;
+const LOSSES_KEPT_MAX = 100;
 /** Losses with the same reason within this window are merged. */
 const MERGED_WITHIN_MS = 60_000;
 

@@ -7,7 +7,7 @@ import { topicFileName } from "../topic-file-name.ts";
 import { DeliveryError } from "./destination.ts";
 
 /** Error code for a dead-letter file that has reached its size limit. */
-export const DEAD_LETTERS_FULL = "DEAD_LETTERS_FULL";
+const DEAD_LETTERS_FULL = "DEAD_LETTERS_FULL";
 
 /** A line that the destination rejected permanently. */
 export interface DeadLetter {

@@ -3,7 +3,7 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { DeliveryError } from "./destination.ts";
 
 /** Interval of the summary that is logged while topics are blocked. */
-export const REMIND_MS = 60_000;
+const REMIND_MS = 60_000;
 /** Limit on per-topic log lines per REMIND_MS. If thousands of topics fail at once, the summary has the count. */
 export const TOPIC_LINES_MAX = 20;
 

@@ -12,7 +12,7 @@ export interface PendingBatch {
 }
 
 /** A topic with pending lines and valid metadata. */
-export interface Candidate<P> {
+interface Candidate<P> {
   /** Oldest first. */
   readonly txnBatches: readonly P[];
   /** Set after a failure: the earliest time to retry the topic in a transaction of its own. */

@@ -12,7 +12,7 @@ import type { Producer } from "./transactional-destination.ts";
 import { ProducerLost } from "./transactional-destination.ts";
 
 /** A successor writes its mark right after fencing us. Wait this long for it before reading the mark. */
-export const SUCCESSOR_GRACE_MS = 1_000;
+const SUCCESSOR_GRACE_MS = 1_000;
 /** The topic label of the error metric for errors that block all transactions. */
 const NO_TOPIC = "";
 

@@ -3,7 +3,7 @@ import { isLineStart, LINE_START, type PartMark } from "../framing/types.ts";
 import type { Rows } from "./find-rows.ts";
 import type { StreamRecords } from "./frame-stream.ts";
 
-export const NO_ROW = Number.POSITIVE_INFINITY;
+const NO_ROW = Number.POSITIVE_INFINITY;
 
 /** Iterates over the records of one stream. */
 export class StreamCursor {

@@ -66,7 +66,7 @@ export function partHeader({ part, isLast }: PartMark): string {
 }
 
 /** The framing state at a position in a plain file, or in one stream of a container log. */
-export interface TextPosition {
+interface TextPosition {
   /** The number of the next part. 1 at the start of a line or group. */
   readonly part: number;
   /** What the position is in: a line, a multiline group, or the skipped rest of a truncated line. */

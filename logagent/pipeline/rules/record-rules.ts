@@ -10,7 +10,7 @@ import { recordCost, type WorkBudget } from "./work-budget.ts";
 /** Appended to a truncated line. */
 export const TRUNCATION_MARK = Buffer.from("[truncated]");
 /** The output index of a record that was filtered out. */
-export const DROPPED = -1;
+const DROPPED = -1;
 
 export interface RuleResult {
   readonly values: Pick<LineSpans, "bytes" | "count" | "positions" | "stamps" | "keys">;

@@ -13,7 +13,7 @@ export const SHRINK_EVERY_MS = 60_000;
 /** An idle agent uses less than this share of a core. */
 export const IDLE_CORE_SHARE = 0.005;
 /** CPU time above the idle share that justifies enabling the JIT compilers. Startup uses less. */
-export const WORK_MS_MIN = 500;
+const WORK_MS_MIN = 500;
 
 export interface HeapTunerDeps {
   readonly clock: Clock;

@@ -19,7 +19,7 @@ const BUDGET_SHARE = 1 / 4;
 export const SAMPLE_MS = 250;
 /** Minimum intervals between forced GCs, which block the event loop: above the limit, and near it. */
 export const COLLECT_ABOVE_MS = 5_000;
-export const COLLECT_NEAR_MS = 60_000;
+const COLLECT_NEAR_MS = 60_000;
 
 /** Each state is logged at most this often, because the RSS may flap around a threshold. */
 export const LOG_EVERY_MS = 60_000;

@@ -18,7 +18,7 @@ export interface CheckpointContent {
   readonly isClosed: boolean;
 }
 
-export const CHECKPOINT_VERSION = 2;
+const CHECKPOINT_VERSION = 2;
 const FORMAT = "logagent checkpoints";
 
 interface Header {

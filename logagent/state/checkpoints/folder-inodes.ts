@@ -8,7 +8,7 @@ import { readFolder } from "../../../base/fs/read-folder.ts";
 /** Names processed between yields to the event loop. */
 const NAMES_PER_TURN = 1_000;
 /** Bounds memory, because the path of every regular file is kept. */
-export const NAMES_PER_FOLDER_MAX = 100_000;
+const NAMES_PER_FOLDER_MAX = 100_000;
 
 /** A folder that changes during the listing is read up to this many times. The last result is used as it is. */
 const TRIES_MAX = 3;

@@ -2,7 +2,7 @@ import { CodedError, errorMessage } from "../../../base/errors.ts";
 import type { LossReason } from "../checkpoints/checkpoint.ts";
 import { type LossRecord, lostBytes } from "./loss.ts";
 
-export const LOSSES_VERSION = 1;
+const LOSSES_VERSION = 1;
 const NEWLINE = 10;
 
 export interface LossTotals {

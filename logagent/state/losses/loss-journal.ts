@@ -20,7 +20,7 @@ import {
 export const LOSSES_FILE = "losses.jsonl";
 export const LOSSES_PREVIOUS_FILE = "losses.previous.jsonl";
 /** The journal is rotated at this size. One previous file is kept; the totals include all losses. */
-export const LOSSES_BYTES_MAX = 8 * 1024 * 1024;
+const LOSSES_BYTES_MAX = 8 * 1024 * 1024;
 /** Limit of buffered loss records while writes fail. Further losses are summed into the last one. */
 export const LOSSES_PENDING_MAX = 1_000;
 /** Losses kept in memory for the status. */

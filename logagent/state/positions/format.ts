@@ -5,7 +5,7 @@ import { keyPrefixOf, type Position } from "../../outputs/output.ts";
 import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import { verifiableEnd } from "../checkpoints/checkpoint-codec.ts";
 
-export const POSITION_VERSION = 1;
+const POSITION_VERSION = 1;
 
 /** A checkpoint without the fields that are local to one data folder. */
 export type SharedCheckpoint = Omit<Checkpoint, "account" | "isUnsure" | "mirrored" | "committed">;
@@ -33,7 +33,7 @@ export interface EntryMark extends Stamp {
 }
 
 /** Asserts that the topic has every checkpoint its writer had before this serial. Any that is missing was removed. */
-export interface Head extends Stamp {
+interface Head extends Stamp {
   readonly kind: "head";
   readonly key: string;
 }

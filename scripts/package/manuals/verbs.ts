@@ -27,7 +27,7 @@ export interface Term {
   readonly description: string;
 }
 
-export interface Flag extends Term {
+interface Flag extends Term {
   readonly long: string;
   /** The allowed values; empty if any is allowed. Absent if the flag takes no value. */
   readonly values?: readonly string[];

@@ -11,7 +11,7 @@ import type { Replica } from "../../replica/replica.ts";
 import type { CallContext } from "../rpc/service.ts";
 
 /** Failed logins are logged at most once per interval, with a count of the suppressed ones. */
-export const REFUSAL_LOG_INTERVAL_MS = 1_000;
+const REFUSAL_LOG_INTERVAL_MS = 1_000;
 
 export interface AuthenticatorOptions {
   readonly replica: Replica;

@@ -14,7 +14,7 @@ const AUTH_SUPPORT_CALL = "knows-users";
 /** The end of the error message with which an older member rejects the call. */
 const UNKNOWN_CALL = "this version does not know it";
 /** A member that doesn't respond within this time is considered offline. */
-export const AUTH_SUPPORT_TIMEOUT_MS = 2_000;
+const AUTH_SUPPORT_TIMEOUT_MS = 2_000;
 
 /** Wraps a peer call handler to also advertise auth support. */
 export function withAuthSupportCall(handle: CallHandler): CallHandler {

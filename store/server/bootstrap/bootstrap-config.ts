@@ -40,7 +40,7 @@ export async function memberPlan(
 }
 
 /** Resolves a host name to its first address with the system resolver. */
-export const lookUp: Lookup = async (host, { signal }) => {
+const lookUp: Lookup = async (host, { signal }) => {
   const { address } = await lookup(host);
   signal.throwIfAborted();
   return address;

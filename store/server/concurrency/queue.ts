@@ -20,7 +20,7 @@ import { LocalCalls } from "../rpc/local-calls.ts";
 import { type CallContext, CallError, type ServiceTable } from "../rpc/service.ts";
 
 /** TTL of the lease granted to a caller that supplies none (etcd concurrency.Session). */
-export const DEFAULT_TTL_SECONDS = 60;
+const DEFAULT_TTL_SECONDS = 60;
 
 export interface ConcurrencyOptions {
   /** The member's full service table, including interceptors. A getter, because these services are part of it. */
@@ -45,7 +45,7 @@ export interface Waiter {
   readonly lease: bigint;
 }
 
-export interface JoinedWaiter extends Waiter {
+interface JoinedWaiter extends Waiter {
   readonly header: ResponseHeader | undefined;
 }
 

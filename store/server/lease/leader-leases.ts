@@ -6,7 +6,7 @@ import type { Replica } from "../../replica/replica.ts";
 import { confirmedTerm } from "../peers/confirmed-term.ts";
 
 /** Renewal result for a lease that doesn't exist. */
-export const LEASE_GONE = 0;
+const LEASE_GONE = 0;
 /** Renewal result for an expired lease whose revocation is pending. A new leader may still extend it. */
 export const LEASE_EXPIRING = -1;
 

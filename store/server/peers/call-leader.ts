@@ -38,7 +38,7 @@ export interface CallLeaderOptions {
 }
 
 /** A request to the leader with a local path, which skips serialization when this member is the leader. */
-export interface LeaderQuery<Result> {
+interface LeaderQuery<Result> {
   local(options: { readonly signal: AbortSignal }): Promise<Result>;
   remote(send: (call: PeerCall) => Promise<Uint8Array>): Promise<Result>;
 }

@@ -22,7 +22,7 @@ import { decodeRequest } from "../rpc/service.ts";
  * RPCs between members that bypass Raft, like `/members`, `/members/promote/`, `/leases`, `/leases/internal` and
  * `/members/hashkv` on etcd's peer port.
  */
-export const MEMBERS_CALL = "members";
+const MEMBERS_CALL = "members";
 export const PROMOTE_CALL = "promote";
 export const RENEW_CALL = "lease-renew";
 export const TIME_TO_LIVE_CALL = "lease-time-to-live";

@@ -10,7 +10,7 @@ import type { CallContext, ServiceTable } from "../rpc/service.ts";
 import type { HttpRequest } from "../transport/http/exchange.ts";
 
 /** Maximum number of cached tokens. The oldest is evicted first. */
-export const LOGINS_MAX = 10_000;
+const LOGINS_MAX = 10_000;
 /** Attempts per call when a token has expired or permissions have just changed. */
 const TRIES_MAX = 3;
 const OUT_OF_DATE: ReadonlySet<string> = new Set(["InvalidAuthToken", "AuthOldRevision", "AuthNotEnabled"]);

@@ -12,7 +12,7 @@ const TICK_MS = 500;
 /** Nodes removed concurrently. Each gets its own revision, so a watcher that polls by index misses none. */
 const BATCH_NODES_MAX = 256;
 /** Followers remove nodes that are overdue by this much, because the leader may run without `--enable-v2`. */
-export const FOLLOWER_DELAY_MS = 2_000;
+const FOLLOWER_DELAY_MS = 2_000;
 
 export interface ExpiryOptions {
   /** With root permissions. */

@@ -3,7 +3,7 @@ import { ByteSemaphore } from "../../../base/async/byte-semaphore.ts";
 import { StoreError } from "../../proto/errors.ts";
 
 /** Writes that may wait for one path. */
-export const QUEUE_LENGTH_MAX = 5_000;
+const QUEUE_LENGTH_MAX = 5_000;
 
 /** Serializes writes per path. Run concurrently, all but one would conflict and retry. */
 export class WriteQueues {

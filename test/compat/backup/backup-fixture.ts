@@ -12,7 +12,7 @@ import {
 } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
-export const READY = "ready to serve client requests";
+const READY = "ready to serve client requests";
 export const NEVER = { signal: new AbortController().signal };
 const LONG_TIMEOUT = { tryTimeoutMs: 30_000, callTimeoutMs: 60_000 };
 

@@ -2,7 +2,7 @@
  * All accepted differences between logstore and etcd, each with its reason. Search for a name to find the code that
  * tolerates and counts the difference.
  */
-export const EXPLAINED = {
+const EXPLAINED = {
   "own numbers":
     "Terms, log indexes, file sizes, tokens, assigned lease IDs, remaining TTLs and the initial storage version also differ between two runs of etcd. logstore extends its leases after a process stall.",
   "no order": "etcd lists alarms and a lease's keys in Go map order, and leases by expiry time.",

@@ -6,7 +6,7 @@ const SECTIONS = {
   explained: "Explained differences (test/compat/differential/explained.ts)",
 } as const;
 
-export type Section = keyof typeof SECTIONS;
+type Section = keyof typeof SECTIONS;
 
 /** Counters by section and name, as plain JSON. */
 export type Tally = Record<Section, Record<string, number>>;

@@ -19,9 +19,3 @@ export function parseChanges(text: string): SingleChange[] {
       return { kind, id: BigInt(word.slice(1)) };
     });
 }
-
-/** The inverse of {@link parseChanges}. */
-export function describeChanges(changes: readonly SingleChange[]): string {
-  const letters = new Map(Object.entries(KINDS).map(([letter, kind]) => [kind, letter]));
-  return changes.map(({ kind, id }) => `${letters.get(kind)}${id}`).join(" ");
-}

@@ -5,13 +5,13 @@ import type { TrackerConfig } from "../../../store/raft/tracker.ts";
 /** Formats values as etcd-io/raft does in its test scripts. Results have no trailing newline unless noted. */
 
 /** `(1 2 3)`: ascending, in hexadecimal. */
-export function describeIds(ids: Iterable<bigint>): string {
+function describeIds(ids: Iterable<bigint>): string {
   const ascending = [...ids].sort((a, b) => (a < b ? -1 : 1));
   return `(${ascending.map((id) => id.toString(16)).join(" ")})`;
 }
 
 /** `(1 2)&&(3)`, or `(1 2)` when not joint. */
-export function describeVoters({ incoming, outgoing }: JointVoters): string {
+function describeVoters({ incoming, outgoing }: JointVoters): string {
   return describeIds(incoming) + (outgoing.size > 0 ? `&&${describeIds(outgoing)}` : "");
 }
 
@@ -33,7 +33,7 @@ export function describeProgressMap(progress: ReadonlyMap<bigint, ProgressView>)
     .join("");
 }
 
-export function describeProgress(progress: ProgressView): string {
+function describeProgress(progress: ProgressView): string {
   const { state, match, next, isLearner, isPaused, pendingSnapshot, recentActive, inflights } = progress;
   return [
     `${STATES[state]} match=${match} next=${next}`,

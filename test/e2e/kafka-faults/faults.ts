@@ -14,14 +14,14 @@ const BURST_LINES = 250;
 /** Time for a change to reach all brokers, or the agent's clock. */
 const PROPAGATION_MS = 2_000;
 
-export interface FaultContext {
+interface FaultContext {
   readonly fixture: FaultFixture;
   readonly random: Random;
   /** The target, for faults that need a broker. */
   readonly broker: ClusterBroker;
 }
 
-export interface FaultOutcome {
+interface FaultOutcome {
   readonly detail: string;
   /** Undoes a lowered limit or a clock offset. It is called only after all lines have arrived. */
   readonly restore?: () => void | Promise<void>;

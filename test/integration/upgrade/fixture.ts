@@ -116,7 +116,7 @@ export function saveFixture(release: Release, name: FixtureName, root: string): 
 }
 
 /** The paths of all files below `folder`, relative to it. */
-export function filesIn(folder: string): string[] {
+function filesIn(folder: string): string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => path.relative(folder, path.join(entry.parentPath, entry.name)));

@@ -14,7 +14,7 @@ export const LEASE_IN_WAL = 0x99n;
 
 /** The backend was at revision 11 when the store was killed. The later revisions are only in the WAL. */
 export const BACKEND_REVISION = 11;
-export const REVISION = 14;
+const REVISION = 14;
 const COMPACT_REVISION = 7;
 /** What both releases returned for HashKV. */
 const KV_HASH = 3_341_724_218;

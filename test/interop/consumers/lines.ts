@@ -5,8 +5,7 @@ import type { ConsumedRecord } from "../../support/kafka/consume.ts";
 const MIB = 1024 * 1024;
 
 export const DATED_LINE = "2026-03-04T05:06:07.123456+01:00 INFO order 7 was paid";
-export const JSON_LINE =
-  '{"level":"info","id":12345678901234567890,"price":1.50,"user":{"name":"Zoë \\"Z\\""}}';
+const JSON_LINE = '{"level":"info","id":12345678901234567890,"price":1.50,"user":{"name":"Zoë \\"Z\\""}}';
 export const LAST_LINE = "the last line";
 
 /** Lines that tend to break consumers, with enough ordinary ones to trigger compression. */

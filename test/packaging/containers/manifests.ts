@@ -42,7 +42,7 @@ export interface PodSpec {
   readonly terminationGracePeriodSeconds: number;
 }
 
-export interface Security {
+interface Security {
   readonly runAsUser?: number;
   readonly runAsGroup?: number;
   readonly runAsNonRoot?: boolean;

@@ -25,7 +25,7 @@ export interface Inode {
   bad: BadRange | undefined;
 }
 
-export interface BadRange {
+interface BadRange {
   readonly from: number;
   readonly to: number;
   readonly sinceMs: number;

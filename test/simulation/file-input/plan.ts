@@ -3,7 +3,7 @@ import type { Entry } from "../../../conf/collect/entry.ts";
 import { CHUNK_POOL_BYTES, SMALL_CHUNK_BYTES } from "../../../logagent/inputs/file/shared/chunk-pool.ts";
 
 /** What may happen, and how often, beside each other. */
-export const WEIGHTS = {
+const WEIGHTS = {
   // What programs do to their logs.
   create: 6,
   append: 14,

@@ -2,7 +2,7 @@ import type { LineSpans } from "../../../logagent/pipeline/framing/types.ts";
 import { POISON } from "./broker/cluster.ts";
 
 /** Larger than any topic's `max.message.bytes`. */
-export const HUGE_BYTES = 3_000;
+const HUGE_BYTES = 3_000;
 
 /** A rule drops a `filtered` line. The broker permanently rejects `poison` and `huge` lines. */
 export type LineKind = "plain" | "filtered" | "poison" | "huge";

@@ -10,7 +10,7 @@ export const TOPICS = ["t", "u", "v"];
 /** Values of `max.message.bytes`. A normal line fits within each. */
 export const BATCH_BYTES = [300, 600, 2_000];
 /** The first is a prefix of the second, so a careless prefix match would mix their keys. */
-export const IDENTITIES = ["a", "ab"] as const;
+const IDENTITIES = ["a", "ab"] as const;
 
 /** Fault probabilities per request. */
 export interface FaultRates {

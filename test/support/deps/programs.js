@@ -20,12 +20,12 @@ import { runWithProgress } from "../../../scripts/build/progress.js";
 import { ensureChromium } from "./chromium.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 
-export const KAFKA_VERSION = "4.1.0";
-export const OLDEST_KAFKA_VERSION = "2.1.1";
-export const ETCD_VERSION = "3.7.3";
+const KAFKA_VERSION = "4.1.0";
+const OLDEST_KAFKA_VERSION = "2.1.1";
+const ETCD_VERSION = "3.7.3";
 /** The version of go.etcd.io/raft/v3 that ETCD_VERSION is built with. */
-export const RAFT_VERSION = "3.7.0";
-export const KAFKA_IMAGE = `apache/kafka:${KAFKA_VERSION}`;
+const RAFT_VERSION = "3.7.0";
+const KAFKA_IMAGE = `apache/kafka:${KAFKA_VERSION}`;
 const ETCD_IMAGE = `quay.io/coreos/etcd:v${ETCD_VERSION}`;
 const GO_IMAGE = "golang:1.26";
 const ETCD_PROGRAMS = { etcd: "server", etcdctl: "etcdctl", etcdutl: "etcdutl" };

@@ -25,7 +25,7 @@ export interface Directive {
   readonly expected: string;
 }
 
-export interface DirectiveArg {
+interface DirectiveArg {
   readonly key: string;
   /** Empty for a bare `key`, and `[""]` for `key=`. */
   readonly values: readonly string[];

@@ -65,7 +65,7 @@ function resultOf(states: ReadonlyMap<string, ApplyState>): WaitResult {
   return result;
 }
 
-export interface Refusal {
+interface Refusal {
   readonly ip: string;
   readonly reason: string;
   /** The lists aren't at fault: the agent doesn't follow groups, usually because it's too old. */

@@ -5,7 +5,7 @@ import { digestOrNull, editOf, groupsOf, hostOf } from "../storage/edits.ts";
 import type { Edit } from "../storage/schema.ts";
 import type { History, PastChange } from "./history.ts";
 
-export interface ManualChange {
+interface ManualChange {
   readonly outcome: "by hand";
   /** Undefined for deletions, whose revision is unknown. */
   readonly revision: number | undefined;

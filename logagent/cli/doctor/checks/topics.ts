@@ -3,7 +3,7 @@ import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { type Finding, failed, orOk, skipped, warning } from "../../../diagnostics/checks/finding.ts";
 import { kafkaTool } from "../../../diagnostics/checks/fixes.ts";
 
-export interface PartitionFacts {
+interface PartitionFacts {
   readonly index: number;
   readonly leader: "reachable" | "unreachable" | "none";
   readonly replicas: number;

@@ -18,7 +18,7 @@ import { certificateFacts } from "./certificates.ts";
 type TlsPaths = AgentConfig["store"]["tls"];
 
 /** A config section that refers to files. */
-export type Section = "store" | "sink" | "syslog";
+type Section = "store" | "sink" | "syslog";
 
 export interface ReadConfig {
   readonly facts: ConfigFacts;

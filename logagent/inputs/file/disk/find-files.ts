@@ -11,9 +11,9 @@ import { folderErrorProblem, refusalProblem } from "./file-problems.ts";
 import type { MountRefusal, MountTable } from "./mount-table.ts";
 
 /** Paths that one entry may match. */
-export const FILES_PER_ENTRY_MAX = 100_000;
+const FILES_PER_ENTRY_MAX = 100_000;
 /** Folders that one scan of an entry reads. */
-export const FOLDERS_PER_SCAN_MAX = 20_000;
+const FOLDERS_PER_SCAN_MAX = 20_000;
 const DEPTH_MAX = 64;
 /** The walk yields to the event loop after this many names. */
 const NAMES_PER_TURN = 2_000;

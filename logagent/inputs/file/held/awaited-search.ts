@@ -4,7 +4,7 @@ import type { Generation } from "../lanes/generation.ts";
 import type { HeldFiles } from "./held-files.ts";
 
 /** An open file waits no longer than this for the search for its older generations. */
-export const SEARCH_WAIT_MAX_MS = 60_000;
+const SEARCH_WAIT_MAX_MS = 60_000;
 
 /**
  * A look has found that a file was written which was empty, or had only a header. Its gap stays open until a later scan has searched.

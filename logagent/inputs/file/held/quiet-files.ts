@@ -11,7 +11,7 @@ export const SWEEP_SILENT_MS = 10_000;
 /** A wide task looks at each file in full, and scans in full, at least this often. */
 export const IN_FULL_MS = 300_000;
 /** After a change that the kernel has not reported, no sweep is left out for this long. */
-export const DISTRUST_MS = 3_600_000;
+const DISTRUST_MS = 3_600_000;
 
 /** Returns the time since which the kernel has reported no write to the task's files. Undefined: it might not report one. */
 export type Silence = () => number | undefined;

@@ -17,7 +17,7 @@ import { lastAtPathMs, wasAtPath } from "../lanes/gap.ts";
 import type { NamedFile } from "../lanes/scan-result.ts";
 
 /** A copy is made right before its file is truncated. A large one takes this long at most. */
-export const COPY_TAKES_MS = 600_000;
+const COPY_TAKES_MS = 600_000;
 
 /** A larger folder is not read here, because thousands of its files may be truncated at once. The next search reads it once for all. */
 const FOLDER_BYTES_MAX = 8n * 1024n;

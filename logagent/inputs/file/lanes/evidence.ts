@@ -10,7 +10,7 @@ import {
 import type { FileStamp } from "../disk/file-stamp.ts";
 
 /** Two events this close may belong to one rotation: a service may open its next log late. */
-export const ROTATION_TAKES_NS = 10_000_000_000n;
+const ROTATION_TAKES_NS = 10_000_000_000n;
 /** A number up to this counts generations. A larger one may be a port or a process id. */
 const SMALL_NUMBER_MAX = 99;
 /** A plain number. Times have more digits, and only counters are padded with zeros. */

@@ -17,7 +17,7 @@ import type { ScanResult } from "./scan-result.ts";
 export type State = "found" | "waiting" | "open" | "drained" | "closed" | "written off";
 
 /** From each state to those that may follow it. */
-export const TRANSITIONS: Readonly<Record<State, readonly State[]>> = {
+const TRANSITIONS: Readonly<Record<State, readonly State[]>> = {
   found: ["waiting", "open", "closed", "written off"],
   waiting: ["found", "open", "closed", "written off"],
   open: ["drained", "closed"],

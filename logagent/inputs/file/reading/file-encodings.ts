@@ -14,7 +14,7 @@ import type { TailedFile } from "../held/tailed-file.ts";
 import { readOnce } from "./read-chunk.ts";
 
 /** A wrong encoding is reported for at most this many paths at a time. The latest ones are kept. */
-export const TOLD_MAX = 10;
+const TOLD_MAX = 10;
 /** The prefix of the subject of an encoding problem. The path follows it. */
 export const ABOUT_ENCODING = "encoding of ";
 

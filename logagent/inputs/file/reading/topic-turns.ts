@@ -7,7 +7,7 @@ import type { SourceContext } from "../context/source-context.ts";
 import type { Shipment, TailedFile } from "../held/tailed-file.ts";
 
 /** A delivery that waits this long releases its chunk if others need one. It does so at once if the sink knows why it waits. */
-export const STUCK_AFTER_MS = 2_000;
+const STUCK_AFTER_MS = 2_000;
 /** One entry may ship to this many topics. Each topic needs separate buffers and metrics. */
 export const TOPICS_PER_ENTRY_MAX = 256;
 /** A topic that was unused for this long makes room for another one. */

@@ -11,7 +11,7 @@ export const WORKERS_MAX = 4;
 export const EXPRESS_MS = 2_000;
 export const RULE_WORKER_FAILED = "ERULEWORKER";
 /** A thread that had no job for this long exits, and frees its memory. */
-export const WORKER_IDLE_MS = 60_000;
+const WORKER_IDLE_MS = 60_000;
 
 export interface RuleWorkersOptions {
   /** Starts a thread that responds to each job with a `JobResult`. Both are serialized with `node:v8`. */

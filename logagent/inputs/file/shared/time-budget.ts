@@ -4,7 +4,7 @@ import type { WorkBudget } from "../../../pipeline/rules/work-budget.ts";
 /** The clock is read after this many steps, which take well under a millisecond. */
 const STEPS_PER_CHECK = 16_000;
 /** The largest operation on the event loop, such as a pattern of 20 steps on 6 KB. It can't be interrupted, and may take 20 ms. */
-export const INLINE_STEPS_MAX = 120_000;
+const INLINE_STEPS_MAX = 120_000;
 /** A run on the event loop may use this much CPU time beyond its slice to reach the end of a record. */
 export const OVERRUN_MS_MAX = 15;
 

@@ -15,7 +15,7 @@ import {
 } from "./frame-boundary.ts";
 
 /** Longer messages are emitted in pieces of this size. */
-export const SYSLOG_MESSAGE_BYTES_MAX = 1024 * 1024;
+const SYSLOG_MESSAGE_BYTES_MAX = 1024 * 1024;
 
 const EMPTY: Buffer = Buffer.alloc(0);
 /** `999999999 <191>` */

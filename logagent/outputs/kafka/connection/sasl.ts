@@ -10,7 +10,7 @@ import { OauthTokens } from "./oauth-tokens.ts";
 import { scram } from "./scram.ts";
 
 /** Sends one SASL message and resolves with the broker's response. */
-export type Exchange = (text: string) => Promise<string>;
+type Exchange = (text: string) => Promise<string>;
 
 export interface Mechanism {
   readonly name: string;

@@ -32,7 +32,7 @@ export const LIST_OFFSETS: Api<
   },
 };
 
-export interface AbortedTransaction {
+interface AbortedTransaction {
   readonly producerId: bigint;
   readonly firstOffset: number;
 }

@@ -7,7 +7,7 @@ const ACKS_ALL = -1;
 /** The first version that identifies topics by id (KIP-516). */
 const TOPIC_IDS_FROM = 13;
 /** From this version on, a transactional request opts into transaction version 2 (KIP-890). */
-export const ADDS_PARTITIONS_FROM = 12;
+const ADDS_PARTITIONS_FROM = 12;
 /** The first version that allows zstd (KIP-110). */
 export const ZSTD_FROM = 7;
 

@@ -1,6 +1,6 @@
 /** A name that occurs several times in a message has a list of values. */
 export type AttributeValue = string | readonly string[];
-export type NamedValues = Readonly<Record<string, AttributeValue>>;
+type NamedValues = Readonly<Record<string, AttributeValue>>;
 
 /** Metadata of a syslog or journal message. The `logagent` schema writes these names; `ecs` and `otel` map them. */
 export interface Attributes {

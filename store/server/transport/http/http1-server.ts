@@ -6,7 +6,7 @@ import { StoreError } from "../../../proto/errors.ts";
 import { type HttpHandler, type HttpRequest, type HttpResponse, headersOf } from "./exchange.ts";
 
 /** Idle timeout while we wait for an HTTP/1 client to send or read. Also the total deadline for the headers. */
-export const HTTP1_IDLE_MS = 60_000;
+const HTTP1_IDLE_MS = 60_000;
 /** A connection with more pipelined requests is closed. */
 export const PIPELINED_REQUESTS_MAX = 256;
 /** A watch may be idle for days, so TCP keepalive detects dead clients. */

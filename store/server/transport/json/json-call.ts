@@ -17,9 +17,9 @@ import { writeResponse } from "./write-response.ts";
 const METADATA_PREFIX = "grpc-metadata-";
 
 /** Size limit of a JSON request, as a multiple of the gRPC limit. Base64 alone adds a third. */
-export const JSON_SIZE_FACTOR = 2;
+const JSON_SIZE_FACTOR = 2;
 /** Limit for one marshalled response, whose JSON must fit in a single string. */
-export const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;
 
 const BODY_BROKEN = new DOMException("The client has left", "AbortError");
 
@@ -162,7 +162,7 @@ async function* cancelOnError(body: HttpRequest["body"]): AsyncGenerator<Uint8Ar
  * Builds the call context from the Authorization, `Grpc-Metadata-*` and `Grpc-Timeout` headers. Deliberately omits the
  * client certificate. Throws CallError.
  */
-export function contextOf({ headers, peer, signal }: HttpRequest, clock: Pick<Clock, "sleep">): CallContext {
+function contextOf({ headers, peer, signal }: HttpRequest, clock: Pick<Clock, "sleep">): CallContext {
   const metadata = new Map<string, string>();
   for (const [name, value] of headers) {
     if (name === "authorization") metadata.set(name, value);

@@ -11,7 +11,7 @@ export interface Output {
   readonly stderr: string;
 }
 
-export interface Call {
+interface Call {
   readonly args: readonly string[];
   readonly stdin: string;
   readonly env: Readonly<Record<string, string>>;

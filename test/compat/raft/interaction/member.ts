@@ -271,7 +271,7 @@ export interface Work<Job> {
 }
 
 /** Wraps a write as etcd's MsgStorageAppend, with the messages that must wait for it. */
-export function appendWork(id: bigint, write: Write, waiting: readonly Message[]): Work<Write> {
+function appendWork(id: bigint, write: Write, waiting: readonly Message[]): Work<Write> {
   const { hardState, entries, snapshot, upTo } = write;
   const responses = waiting.map(envelopeOf);
   if (isReported(write)) {
@@ -286,12 +286,12 @@ export function appendWork(id: bigint, write: Write, waiting: readonly Message[]
 }
 
 /** etcd sends MsgStorageAppendResp only for a write with entries or a snapshot. */
-export function isReported({ upTo, snapshot }: Write): boolean {
+function isReported({ upTo, snapshot }: Write): boolean {
   return upTo !== undefined || snapshot !== undefined;
 }
 
 /** Wraps committed entries as etcd's MsgStorageApply. */
-export function applyWork(id: bigint, entries: readonly Entry[]): Work<readonly Entry[]> {
+function applyWork(id: bigint, entries: readonly Entry[]): Work<readonly Entry[]> {
   const report = referenceMessage({ type: "MsgStorageApplyResp", from: APPLY_THREAD, to: id }, { entries });
   return {
     shown: referenceMessage({ type: "MsgStorageApply", from: id, to: APPLY_THREAD }, { entries }),
@@ -301,7 +301,7 @@ export function applyWork(id: bigint, entries: readonly Entry[]): Work<readonly 
 }
 
 /** The storage message with its responses attached, as it appears in a Ready. */
-export function withResponses({ shown, responses }: Work<unknown>): ReferenceMessage {
+function withResponses({ shown, responses }: Work<unknown>): ReferenceMessage {
   return { ...shown, responses: responses.map((response) => response.shown) };
 }
 

@@ -80,7 +80,7 @@ function brokerSettings(
 }
 
 /** A broker that any round may kill, whatever the other rounds are doing. */
-export class SharedBroker {
+class SharedBroker {
   kills = 0;
   readonly #kafka: KafkaServer;
   /** Serializes topic creation with kills. */

@@ -14,7 +14,7 @@ const POLL_MS = 250;
 const SIDE_BY_SIDE_MS = 1_500;
 
 /** Counters of effective faults. Each is incremented only under the condition noted. */
-export const NO_FAULTS = {
+const NO_FAULTS = {
   agentKills: 0,
   /** The killed incarnation had acknowledged lines. */
   killsWhileShipping: 0,

@@ -4,7 +4,7 @@ import type { Server } from "./server.ts";
 
 const SERVERS_MAX = 4;
 /** The pool is small, so that addresses are soon reused by other machines. */
-export const ADDRESSES = [1, 2, 3, 4, 5].map((host) => `10.0.0.${host}`);
+const ADDRESSES = [1, 2, 3, 4, 5].map((host) => `10.0.0.${host}`);
 const IDENTITIES = [...ADDRESSES, "127.0.0.1", "named"];
 
 /** Returns a description for the scenario log. */

@@ -21,7 +21,7 @@ import type { Intent, World } from "./world.ts";
 
 const STEPS = [[100], [1, 100], [10, 50, 100]];
 /** Long enough for any harmful entry or dead host to show in the statuses. */
-export const BAKE_MS = 40_000;
+const BAKE_MS = 40_000;
 const GATES = { ...DEFAULT_GATES, lagMs: 5_000 };
 /** Enough keys to need three transactions. These hosts have no agents. */
 const SPARE_HOSTS = 270;

@@ -145,7 +145,7 @@ export interface Span {
   readonly end: string | undefined;
 }
 
-export function isIn({ start, end }: Span, key: string): boolean {
+function isIn({ start, end }: Span, key: string): boolean {
   return end === undefined ? key === start : key >= start && key < end;
 }
 

@@ -77,7 +77,7 @@ export class CoreDisk {
   }
 }
 
-export const EMPTY_CONF_STATE: ConfState = {
+const EMPTY_CONF_STATE: ConfState = {
   voters: [],
   votersOutgoing: [],
   learners: [],

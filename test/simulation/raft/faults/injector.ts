@@ -11,7 +11,7 @@ export interface Fault {
   inject(): InjectedFault | undefined;
 }
 
-export interface InjectedFault {
+interface InjectedFault {
   /** The target and parameters, for the log. */
   readonly what: string;
   /** Ends the fault. A no-op for instantaneous faults. */

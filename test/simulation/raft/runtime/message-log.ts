@@ -89,7 +89,7 @@ class Ring<Item> {
 }
 
 /** For example "a1→a2 t3 append prev 2/7 +2 commit 7". */
-export function formatMessage(message: Message): string {
+function formatMessage(message: Message): string {
   const { from, to, term, kind } = message;
   const head = `${from.toString(16)}→${to.toString(16)} t${term} ${kind}`;
   switch (message.kind) {

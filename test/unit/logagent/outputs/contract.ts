@@ -5,7 +5,7 @@ import type { Sink } from "../../../../logagent/outputs/output.ts";
 import { RecordedFile } from "./recorded-file.ts";
 
 /** A line as stored at the destination. */
-export interface ArrivedLine {
+interface ArrivedLine {
   readonly value: Buffer;
   /** `<file id>:<offset>`, if the destination stores headers. */
   readonly pos?: string;

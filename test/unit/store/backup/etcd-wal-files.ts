@@ -3,7 +3,7 @@ import { EtcdWalReader, RECORD_KIND, type WalRecord } from "../../../../store/ba
 import { BinaryWriter } from "../../../../store/proto/binary-writer.ts";
 import { fileOf } from "./files-in-memory.ts";
 
-export function message(fields: Readonly<Record<number, number | Buffer>>): Buffer {
+function message(fields: Readonly<Record<number, number | Buffer>>): Buffer {
   const writer = new BinaryWriter();
   for (const [field, value] of Object.entries(fields)) {
     if (typeof value === "number") writer.uint32(Number(field) << 3).int64(BigInt(value));

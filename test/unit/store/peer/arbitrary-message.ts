@@ -42,7 +42,7 @@ const confState = record({
   autoLeave: fc.boolean(),
 });
 
-export const snapshotMessage: fc.Arbitrary<SnapshotMessage> = of("snapshot", {
+const snapshotMessage: fc.Arbitrary<SnapshotMessage> = of("snapshot", {
   snapshot: record({ term: number, index: number, confState }),
 });
 

@@ -18,7 +18,7 @@ import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
 export const CLUSTER = 0xcdf818194e3a8c32n;
 
 /** Short timeouts, to keep the tests fast. */
-export const FAST_LIMITS: Partial<PeerLimits> = {
+const FAST_LIMITS: Partial<PeerLimits> = {
   dialMs: 1_000,
   helloMs: 500,
   backoff: { baseMs: 5, maxMs: 40 },

@@ -2,9 +2,9 @@ import type { ProducerState } from "../../../../../logagent/outputs/batching/des
 
 /** Error codes of the Kafka protocol. */
 export const NONE = 0;
-export const OUT_OF_ORDER_SEQUENCE_NUMBER = 45;
-export const INVALID_PRODUCER_EPOCH = 47;
-export const UNKNOWN_PRODUCER_ID = 59;
+const OUT_OF_ORDER_SEQUENCE_NUMBER = 45;
+const INVALID_PRODUCER_EPOCH = 47;
+const UNKNOWN_PRODUCER_ID = 59;
 
 /** How many batches per producer a broker retains for deduplication. */
 const REMEMBERED = 5;
