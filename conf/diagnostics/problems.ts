@@ -2,7 +2,7 @@
  * Every problem that an agent reports or that logctl derives from its status.
  *
  * Codes and parameter names are a released interface. Messages and advice are for people and may be reworded, with one exception: the
- * logctl of the first releases recognizes an `isInputDown` problem by the first words of its message (released-gates.test.ts).
+ * logctl of the first releases recognizes an `isInputDown` problem by the first words of its message (rollout-gates.test.ts).
  * docs/operations/problems.md is generated from this table by `npm run generate`.
  */
 

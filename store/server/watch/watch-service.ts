@@ -323,7 +323,7 @@ export interface EntryHost {
   offer(entry: WatchEntry, output: WatchOutput): boolean;
 }
 
-/** One watch on a stream. It implements WatchOutlet itself, because a closure would add 100 bytes per idle watch. */
+/** One watch on a stream. It implements WatchSubscriber itself, because a closure would add 100 bytes per idle watch. */
 export class WatchEntry implements WatchSubscriber {
   readonly watchId: number;
   readonly fragment: boolean;

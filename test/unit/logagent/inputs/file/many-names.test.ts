@@ -121,7 +121,7 @@ suite("a folder with very many names", () => {
     });
   });
 
-  test("inodesIn() gives the event loop its turn, and does not say that a folder with too many names is complete", async () => {
+  test("listInodes() gives the event loop its turn, and does not say that a folder with too many names is complete", async () => {
     makeNames(NAMES);
     const turns = await turnsWhile(() => listInodes(folder));
     assert.ok(turns >= NAMES / 1_000, `${turns} turns`);
