@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { untilAborted } from "../../base/async/abort.ts";
 import type { StoreClient, StoreClientOptions } from "../../store/client/client.ts";
 import { UsageError } from "../errors.ts";
 import { fieldsFormat } from "../format/fields.ts";
@@ -6,11 +7,9 @@ import { FORMATS, type Format, type FormatName, type FormatOptions } from "../fo
 import { jsonFormat } from "../format/json.ts";
 import { simpleFormat } from "../format/simple.ts";
 import { tableFormat } from "../format/table.ts";
-import { findEndpoints } from "./find-endpoints.ts";
-import { clientOptions, type GlobalOptions, readGlobalOptions } from "./global-options.ts";
+import { clientOptions, endpointList, type GlobalOptions, readGlobalOptions } from "./global-options.ts";
 import { askPassword, SharedInput } from "./input.ts";
-import type { Io } from "./io.ts";
-import { escapedIo } from "./io.ts";
+import { escapedIo, type Io } from "./io.ts";
 
 /** Machine-readable formats, which do their own escaping. */
 const DATA_FORMATS: readonly string[] = ["json", "fields", "protobuf"] satisfies FormatName[];
@@ -155,4 +154,22 @@ export async function endpointsOf(session: Session, command: Command): Promise<r
   const client = await session.client();
   const { members } = await client.memberList({ signal: session.signal });
   return members.flatMap((member) => member.clientUrls);
+}
+
+/** Resolves the SRV records of `--discovery-srv`. Falls back to `--endpoints` if they yield no usable endpoint. */
+export async function findEndpoints(
+  options: GlobalOptions,
+  io: Pick<Io, "err" | "signal">,
+): Promise<string[]> {
+  const found = options.discoverySrv === "" ? [] : await discover(options, io);
+  return found.length > 0 ? found : endpointList(options.endpoints);
+}
+
+async function discover(options: GlobalOptions, io: Pick<Io, "err" | "signal">): Promise<string[]> {
+  const { clientEndpointsBySrv, systemResolveSrv: resolve } = await import("../../base/net/srv-records.ts");
+  const query = { domain: options.discoverySrv, serviceName: options.discoverySrvName, resolve };
+  const found = await untilAborted(clientEndpointsBySrv(query), io);
+  const ignored = options.insecureDiscovery ? [] : found.filter((url) => url.startsWith("http://"));
+  for (const url of ignored) io.err(`ignoring discovered insecure endpoint ${JSON.stringify(url)}\n`);
+  return found.filter((url) => !ignored.includes(url));
 }

@@ -1,12 +1,17 @@
-import type { Clock } from "../../base/async/clock.ts";
-import { systemClock } from "../../base/async/clock.ts";
+import { type Clock, systemClock } from "../../base/async/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { type Random, systemRandom } from "../../base/random.ts";
 import { FLEET_LEASE_KEY } from "../proto/extensions.ts";
-import { AlarmRequest_AlarmAction, AlarmType } from "../proto/gen/rpc.ts";
+import {
+  AlarmRequest_AlarmAction,
+  AlarmType,
+  type RangeRequest,
+  type RangeResponse,
+  type RangeStreamResponse,
+} from "../proto/gen/rpc.ts";
 import { AuthCalls } from "./auth-calls.ts";
 import { AuthToken, type Credentials } from "./auth-token.ts";
-import { type CallContext, type CallPlan, callUnary, callWithRetries } from "./call.ts";
+import { type Attempt, type CallContext, type CallPlan, callUnary, callWithRetries } from "./call.ts";
 import { ClusterCalls } from "./cluster-calls.ts";
 import type { Connection, MessageLimits, TlsOptions, TlsSource } from "./connection.ts";
 import { Connections } from "./connections.ts";
@@ -23,11 +28,11 @@ import {
 } from "./decode-results.ts";
 import { deleteRequest, isReadOnly, putRequest, rangeRequest, txnRequest } from "./encode-operations.ts";
 import { type EndpointDefaults, parseEndpoint } from "./endpoint.ts";
+import { TransportError } from "./failure.ts";
 import { toBuffer } from "./key-range.ts";
 import { type KeepAliveOptions, keepAliveOnce } from "./lease-keep-alive.ts";
 import { type ClientLimits, clientLimits } from "./limits.ts";
 import { METHODS, type Method } from "./method.ts";
-import { streamRange } from "./range-stream.ts";
 import type {
   Alarm,
   AlarmsResult,
@@ -292,4 +297,44 @@ export function callContextOf(options: StoreClientOptions): CallContext {
   });
   const auth = options.credentials === undefined ? undefined : new AuthToken(options.credentials);
   return { connections, limits, clock, random, auth };
+}
+
+/** Reads a range with RangeStream and joins the chunks. A broken stream is retried from the start. */
+export function streamRange(
+  context: CallContext,
+  request: RangeRequest,
+  plan: CallPlan,
+): Promise<RangeResponse> {
+  return callWithRetries(context, plan, (attempt) => read(attempt, request));
+}
+
+async function read(
+  { connection, metadata, signal, timeoutMs }: Attempt,
+  request: RangeRequest,
+): Promise<RangeResponse> {
+  signal.throwIfAborted();
+  const call = connection.stream(METHODS.rangeStream, metadata);
+  // Our own cancel() emits an error after the iteration has ended.
+  call.on("error", () => undefined);
+  const cancel = () => call.cancel();
+  signal.addEventListener("abort", cancel, { once: true });
+  const timer = setTimeout(
+    () => call.destroy(new TransportError("no answer in time", { maybeSent: true })),
+    timeoutMs,
+  );
+  try {
+    call.end(request);
+    const chunks: RangeResponse[] = [];
+    for await (const { rangeResponse } of call as AsyncIterable<RangeStreamResponse>) {
+      if (rangeResponse !== undefined) chunks.push(rangeResponse);
+    }
+    const last = chunks.at(-1);
+    if (last?.header === undefined)
+      throw new TransportError("the store ended the stream before its last piece", { maybeSent: true });
+    return { ...last, kvs: chunks.flatMap((chunk) => chunk.kvs) };
+  } finally {
+    clearTimeout(timer);
+    signal.removeEventListener("abort", cancel);
+    cancel();
+  }
 }

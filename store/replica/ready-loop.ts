@@ -15,7 +15,6 @@ import { Leadership } from "./leadership.ts";
 import { ReadyDispatcher } from "./ready-dispatcher.ts";
 import type { ProposeOptions, Replica } from "./replica.ts";
 import type { ReplicaLimits } from "./replica-limits.ts";
-import { createRequestIds } from "./request-id.ts";
 import { Shutdown } from "./shutdown.ts";
 import { SnapshotExchange, type SnapshotStore } from "./snapshot-exchange.ts";
 import { LoopDelay, Ticker } from "./ticker.ts";
@@ -310,4 +309,21 @@ export class ReadyLoop<State extends ReplicaState>
     this.#options.logger.info({ role, term, leader: idText(leader) }, "raft role changed");
     this.#schedule();
   }
+}
+
+const LOW_16 = 0xffffn;
+const LOW_40 = (1n << 40n) - 1n;
+
+/**
+ * Generates request ids that are unique across members and restarts, in the layout of etcd's `idutil`: 16 bits of
+ * member id, 40 bits of wall time in milliseconds, and an 8-bit counter that overflows into the time. Below 256 ids per
+ * millisecond, it never overtakes the clock.
+ */
+export function createRequestIds(memberId: bigint, clock: Clock): () => bigint {
+  const prefix = (memberId & LOW_16) << 48n;
+  let suffix = (BigInt(Math.floor(clock.wallMs())) & LOW_40) << 8n;
+  return () => {
+    suffix = BigInt.asUintN(48, suffix + 1n);
+    return BigInt.asUintN(64, prefix | suffix);
+  };
 }

@@ -1,20 +1,43 @@
+/** The editor's reference of entry fields, generated from the schemas. */
+
 import { isDeepStrictEqual } from "node:util";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { Wakeable } from "../../../base/async/wakeable.ts";
+import { entrySchema, schemaOf } from "../../../conf/collect/entry.ts";
+import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { keyOfSetting } from "../../../conf/fleet/keys.ts";
+import { fieldTree, type TreeField } from "../../../conf/schema/schema-fields.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { HostChanges } from "../../../ctl/fleet/live-keys.ts";
+import { flowYaml } from "../../../ctl/fleet/plan/flow-yaml.ts";
 import { digestOrNull, textOf } from "../../../ctl/fleet/rollout/storage/edits.ts";
-import type { ChangeMessage, StoredValue, Target } from "../../protocol/change.ts";
+import type { ChangeMessage, Field, StoredValue, Target } from "../../protocol/change.ts";
 import { ApiError } from "../http/api-error.ts";
 import type { RequestContext, ViewParams } from "../http/module.ts";
 import { draftText } from "./draft.ts";
 import { engineContext } from "./drive-rollout.ts";
-import { entryFields } from "./entry-fields.ts";
 import { groupsOf, type HostMembership, MembershipCache, membershipOf, uptakeOf } from "./host-groups.ts";
 import { RolloutWatcher } from "./rollout-watcher.ts";
 import { settingOf, summarizeHosts, targetSchema } from "./target.ts";
 import type { WorkThrottle } from "./work-throttle.ts";
+
+const TYPE_LABELS: Readonly<Record<TreeField["kind"], string>> = {
+  string: "text",
+  number: "number",
+  boolean: "true | false",
+  list: "[list]",
+  section: "{fields}",
+};
+
+/** Not in any schema, because entries with `off` are removed when the lists are merged. */
+const OFF: Field = {
+  name: "off",
+  takes: TYPE_LABELS.boolean,
+  description: "Turns off the entry with just this path in the lists that count after this one.",
+  usual: "false",
+  isRequired: false,
+  fields: [],
+};
 
 /** The minimum interval between two updates. */
 const UPDATE_MS_MIN = 250;
@@ -106,4 +129,18 @@ function storedValueOf(target: Target, { prefix, keys }: FleetKeys): StoredValue
   };
   storedValues.set(kv, stored);
   return stored;
+}
+
+export function entryFields(): readonly Field[] {
+  const sources = MESSAGE_SOURCES.flatMap((source) =>
+    fieldTree(schemaOf(source).entry).filter(({ name }) => name === source),
+  ).map((source) => ({ ...source, isRequired: false }));
+  return [...[...fieldTree(entrySchema), ...sources].map(fieldOf), OFF];
+}
+
+function fieldOf({ name, kind, words, description, defaultValue, isRequired, fields }: TreeField): Field {
+  const usual =
+    defaultValue === undefined || typeof defaultValue === "object" ? null : flowYaml(defaultValue);
+  const takes = words?.join(" | ") ?? TYPE_LABELS[kind];
+  return { name, takes, description, usual, isRequired, fields: fields.map(fieldOf) };
 }

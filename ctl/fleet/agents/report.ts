@@ -1,13 +1,19 @@
 import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { messagesOf, type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { HostLists } from "../../../conf/fleet/host-lists.ts";
-import { ALL, settingOfKey } from "../../../conf/fleet/keys.ts";
+import { ALL, settingOfKey, switchKey } from "../../../conf/fleet/keys.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
-import type { KnownKeys } from "../fleet-keys.ts";
-import { byKey } from "../fleet-keys.ts";
-import { type ConfigOutcome, outcomeOf, readStatus } from "../hosts.ts";
+import { byKey, type KnownKeys } from "../fleet-keys.ts";
+import {
+  assignedLists,
+  type ConfigOutcome,
+  type FleetHost,
+  followsGroups,
+  listsOf,
+  outcomeOf,
+  readStatus,
+} from "../hosts.ts";
 import { STATUS_KEY } from "../key-names.ts";
-import { type ListsCache, listsCache } from "../lists-cache.ts";
 import type { AgentTask } from "./agent-tasks.ts";
 import {
   type Finding,
@@ -20,6 +26,15 @@ import {
   worstFirst,
 } from "./findings.ts";
 import { groupProblems, type MissingListCheck, missingListCheck } from "./group-findings.ts";
+
+/** The results of {@link listsOf} and {@link assignedLists} for a host. */
+interface ListsOfHost {
+  readonly wanted: HostLists;
+  readonly assigned: HostLists;
+}
+
+/** `hasSettings`: the host has its own list or `groups` key. */
+export type ListsCache = (host: FleetHost, hasSettings: boolean) => ListsOfHost;
 
 /** One agent's state, derived from its own keys and those of its groups. */
 export interface AgentReport {
@@ -240,4 +255,25 @@ function problemsOf(status: AgentStatus): string[] {
       .map((task) => `${task.path}: waiting for file`),
     ...warnings,
   ];
+}
+
+/**
+ * Memoizes hosts' lists for one snapshot of the keys. Outside a rollout, hosts without their own settings differ only
+ * by the groups in their agent.yaml, so the lists are computed once per combination of groups.
+ */
+export function listsCache(fleet: KnownKeys): ListsCache {
+  const isInRollout = fleet.keys.has(switchKey(fleet.prefix));
+  const byGroups = new Map<string, ListsOfHost>();
+  return (host, hasSettings) => {
+    if (hasSettings || isInRollout || !followsGroups(host)) return listsOfHost(host, fleet);
+    const groups = JSON.stringify(host.status?.groups ?? []);
+    const lists = byGroups.get(groups) ?? listsOfHost(host, fleet);
+    byGroups.set(groups, lists);
+    return lists;
+  };
+}
+
+function listsOfHost(host: FleetHost, fleet: KnownKeys): ListsOfHost {
+  const wanted = listsOf(host, fleet);
+  return { wanted, assigned: followsGroups(host) ? wanted : assignedLists(host, fleet) };
 }

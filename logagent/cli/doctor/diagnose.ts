@@ -2,11 +2,16 @@ import { untilAborted } from "../../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { CHECKS, failed, type Result, skipped } from "../../diagnostics/checks/finding.ts";
 import { checkAgent } from "./checks/agent.ts";
+import type { ClockFacts } from "./checks/time.ts";
 import { deadline, totalTimeoutMs } from "./examination.ts";
 import { runExaminer } from "./examiner.ts";
 import { type FoundTarget, findTarget, type TargetOptions } from "./facts/find-target.ts";
-import { isClockSynchronized } from "./facts/kernel-clock.ts";
 import { readInotify } from "./facts/processes.ts";
+
+/** The layout of `struct timex` on 64-bit machines. */
+const TIMEX = { bytes: 208, maxErrorAt: 24 } as const;
+/** `maxerror` saturates at this value if nothing disciplines the clock. `timedatectl` uses the same test. */
+const UNSYNCHRONIZED_MICROSECONDS = 16_000_000n;
 
 /** Locates the agent and runs all checks. `args` are the raw options. Resolves within {@link totalTimeoutMs}. */
 export async function diagnose(
@@ -38,4 +43,19 @@ export async function diagnose(
     total,
   );
   return [{ check: "agent", findings: checkAgent(target, { ...facts, args }) }, ...examined];
+}
+
+/** Calls adjtimex(2) with no modes set, which only reads. */
+export async function isClockSynchronized(): Promise<ClockFacts["isSynchronized"]> {
+  if (process.arch !== "x64" && process.arch !== "arm64") return `it cannot be read on ${process.arch}`;
+  try {
+    const { default: koffi } = await import("koffi");
+    const timex = Buffer.alloc(TIMEX.bytes);
+    const state: number = koffi.load("libc.so.6").func("int adjtimex(void *)")(timex);
+    return state < 0
+      ? "the kernel does not tell it"
+      : timex.readBigInt64LE(TIMEX.maxErrorAt) < UNSYNCHRONIZED_MICROSECONDS;
+  } catch (error) {
+    return errorMessage(error);
+  }
 }

@@ -7,18 +7,29 @@ import { systemRandom } from "../../../base/random.ts";
 import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import { STATUS_LOSSES_MAX } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
-import type { TaskDeps } from "../../runtime/task.ts";
+import type { InputStats, InputTask, TaskDeps, TaskStatus } from "../../runtime/task.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
 import type { MessageDeps } from "../shared/types.ts";
-import type { JournalProgress } from "./checkpointer.ts";
-import { JournalCheckpointer } from "./checkpointer.ts";
+import { JournalCheckpointer, type JournalProgress } from "./checkpointer.ts";
 import type { JournalFile } from "./file-header.ts";
 import { JournalProcessor, type PositionedProgress, type ProcessorDeps } from "./journal-processor.ts";
 import { JournalReader } from "./journal-reader.ts";
 import { type JournalScan, JournalScanner } from "./journal-scanner.ts";
-import { inputStatsOf, type JournalStatus, type JournalTask } from "./journal-status.ts";
 import { type JournalLoss, lossText, NO_LOSSES } from "./losses.ts";
 import { backlogOf, initialPosition } from "./position.ts";
+
+/** These count all journal entries, including those that the filters exclude. */
+export interface JournalStats {
+  /** An estimate of the unread entries. */
+  readonly entriesBehind: number;
+  readonly entriesLost: number;
+  /** Newest first, including earlier runs. Each reason starts with the number of entries. */
+  readonly losses: readonly JournalLoss[];
+}
+
+/** `/tasks` shows the field `journal`. */
+export type JournalStatus = TaskStatus & { readonly journal: JournalStats };
+export type JournalTask = InputTask & { readonly status: JournalStatus };
 
 /** How often the file headers are read. */
 export const SCAN_EVERY_MS = 5_000;
@@ -231,4 +242,25 @@ async function ownProcess({ journal }: JournalEntry, { config }: JournalDeps): P
   if ((journal.units ?? journal.identifiers) !== undefined && config.sink.type !== "stdout") return undefined;
   const bootId = await readFile("/proc/sys/kernel/random/boot_id", "latin1").catch(() => "");
   return { pid: String(process.pid), bootId: bootId.trim().replaceAll("-", "") };
+}
+
+export function inputStatsOf({ entriesBehind, entriesLost, losses }: JournalStats): InputStats {
+  return {
+    entriesBehind,
+    losses,
+    metrics: [
+      {
+        name: "logagent_journal_entries_behind",
+        help: "Entries of the journal that are not read yet, whether the filters take them or not",
+        kind: "gauge",
+        value: entriesBehind,
+      },
+      {
+        name: "logagent_journal_entries_lost_total",
+        help: "Entries of the journal that were gone before they were read, whether the filters take them or not",
+        kind: "counter",
+        value: entriesLost,
+      },
+    ],
+  };
 }

@@ -1,7 +1,6 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import type { Clock } from "../../../base/async/clock.ts";
-import { systemLater } from "../../../base/async/clock.ts";
+import { type Clock, systemLater } from "../../../base/async/clock.ts";
 import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { type FolderLock, lockFolder } from "../../../base/fs/folder-lock.ts";
@@ -16,7 +15,8 @@ import type { Lessor } from "../../lease/types.ts";
 import { type BootstrapConfig, type BootstrapPlan, initialLog } from "../../membership/bootstrap.ts";
 import { findMember, type Member } from "../../membership/types.ts";
 import type { CallHandler } from "../../peer/peer-call.ts";
-import type { TcpTransport } from "../../peer/tcp-transport.ts";
+import { PEER_LIMITS } from "../../peer/peer-limits.ts";
+import { TcpTransport } from "../../peer/tcp-transport.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ReplicaLimits } from "../../replica/replica-limits.ts";
@@ -26,9 +26,11 @@ import type { WalIdentity, WalStart } from "../../wal/wal.ts";
 import { setUpWalDir } from "../../wal/wal-dir.ts";
 import type { WatchHub } from "../../watch/types.ts";
 import { removeSnapshotCopies } from "../maintenance/snapshot-stream.ts";
-import { MemberPeers } from "../peers/member-peers.ts";
-import { memberTransport } from "../peers/member-transport.ts";
+import { MemberPeers, type PeerWiring } from "../peers/member-peers.ts";
 import { openMemberReplica, openMemberState } from "./open-replica.ts";
+
+/** Headroom above the largest request, for the rest of the append message and its encoding. */
+const MESSAGE_OVERHEAD_BYTES = 2 * 1024 * 1024;
 
 /** A member with its storage and transport open. The services are built on this. */
 export interface OpenedMember extends AsyncDisposable {
@@ -215,4 +217,34 @@ async function lockDataFolder(folder: string): Promise<FolderLock> {
       { cause: error },
     );
   }
+}
+
+/** Creates the TCP transport between members. */
+export function memberTransport(
+  options: {
+    /** etcd `--max-request-bytes`. An entry of this size must fit in a message, or replication would stall on it. */
+    readonly requestBytesMax: number;
+    /** Handles peer calls, which bypass Raft. */
+    readonly onCall: CallHandler;
+    readonly peerTls?: TlsDialer | undefined;
+    readonly clock: Clock;
+    readonly random: Random;
+    readonly logger: Logger;
+  },
+  { identity, ...wiring }: PeerWiring,
+): TcpTransport {
+  const { onCall, clock, random, logger, requestBytesMax } = options;
+  return new TcpTransport({
+    ...wiring,
+    id: identity.memberId,
+    clusterId: identity.clusterId,
+    onCall,
+    tls: options.peerTls,
+    clock,
+    random,
+    logger,
+    limits: {
+      messageBytesMax: Math.max(PEER_LIMITS.messageBytesMax, requestBytesMax + MESSAGE_OVERHEAD_BYTES),
+    },
+  });
 }

@@ -8,10 +8,54 @@ import type { LoopDelay } from "../../replica/ticker.ts";
 import type { WatchHub } from "../../watch/types.ts";
 import { ETCD_API_VERSION, ETCD_MINOR_VERSION } from "../version.ts";
 import { CallMetrics } from "./call-metrics.ts";
-import { HealthMetrics } from "./health-metrics.ts";
 import { measureCommits } from "./measured-disk.ts";
 import { type MeasuredTransport, registerPeerMetrics } from "./peer-metrics.ts";
 import { sampleRoundTrips } from "./round-trips.ts";
+
+/** Results of the health probes. */
+export class HealthMetrics {
+  readonly #successes: Counter;
+  readonly #failures: Counter;
+  readonly #lastResults: Gauge<"type" | "name">;
+  readonly #results: Counter<"type" | "name" | "status">;
+
+  constructor(registry: Registry) {
+    const registers = [registry];
+    this.#successes = new Counter({
+      name: "etcd_server_health_success",
+      help: "Answers of /health that said true.",
+      registers,
+    });
+    this.#failures = new Counter({
+      name: "etcd_server_health_failures",
+      help: "Answers of /health that said false.",
+      registers,
+    });
+    this.#lastResults = new Gauge({
+      name: "etcd_server_healthcheck",
+      help: "Whether a check of /livez or /readyz passed the last time.",
+      labelNames: ["type", "name"],
+      registers,
+    });
+    this.#results = new Counter({
+      name: "etcd_server_healthchecks_total",
+      help: "Checks of /livez and /readyz, by result.",
+      labelNames: ["type", "name", "status"],
+      registers,
+    });
+  }
+
+  /** Counts a /health response. */
+  countHealthResponse(isHealthy: boolean): void {
+    (isHealthy ? this.#successes : this.#failures).inc();
+  }
+
+  /** `type` is "livez" or "readyz". */
+  countCheck(check: { readonly type: string; readonly name: string }, hasPassed: boolean): void {
+    this.#lastResults.set(check, hasPassed ? 1 : 0);
+    this.#results.inc({ ...check, status: hasPassed ? "success" : "error" });
+  }
+}
 
 /** etcd's buckets: 1 ms, doubling. */
 const DISK_BUCKETS_SECONDS = Array.from({ length: 14 }, (_, power) => 0.001 * 2 ** power);

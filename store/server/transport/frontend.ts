@@ -7,12 +7,13 @@ import type { TlsProvider } from "../../tls/provider.ts";
 import { HttpEndpoints } from "../health/http-endpoints.ts";
 import type { StoreMetrics } from "../metrics/store-metrics.ts";
 import type { ServiceTable } from "../rpc/service.ts";
-import { v2Route } from "../v2/v2-route.ts";
+import type { V2Api, V2ApiOptions } from "../v2/v2-api.ts";
 import { ClientListeners } from "./client-listeners.ts";
 import type { GrpcAdapterClass } from "./grpc-adapter.ts";
 import { withBrowserAccess } from "./http/browser-access.ts";
-import { routeHttp } from "./http/routes.ts";
-import { jsonGateway } from "./json/gateway.ts";
+import { type HttpHandler, NOT_FOUND } from "./http/exchange.ts";
+import { type Routes, routeHttp } from "./http/routes.ts";
+import type { JsonGatewayOptions } from "./json/json-call.ts";
 
 export interface FrontendOptions {
   readonly flags: StoreFlags;
@@ -67,4 +68,38 @@ export function createFrontend(options: FrontendOptions): Frontend {
   const metricsHandler = routeHttp([probes], logger);
   const listeners = new ClientListeners({ grpc, httpHandler, metricsHandler, tls: options.tls, logger });
   return { listeners, stopped: v2.stopped };
+}
+
+/** JSON over HTTP, compatible with etcd's grpc-gateway. The implementation is loaded on the first request. */
+export function jsonGateway(options: JsonGatewayOptions): Routes {
+  let loading: Promise<HttpHandler> | undefined;
+  const handle: HttpHandler = async (request) => {
+    if (!options.isEnabled) return NOT_FOUND;
+    loading ??= import("./json/json-handler.ts").then(({ jsonHandler }) => jsonHandler(options));
+    return (await loading)(request);
+  };
+  return ["/v3/", "/v3beta/"].map((prefix) => ({ prefix, handle }));
+}
+
+const prefix = "/v2/";
+
+/** The route for the v2 API. Without `--enable-v2` it returns 404, and the implementation isn't loaded. */
+export function v2Route(
+  flags: {
+    readonly "enable-v2": boolean;
+    readonly "max-request-bytes": number;
+    readonly "max-txn-ops": number;
+  },
+  options: Omit<V2ApiOptions, "requestBytesMax" | "txnOpsMax"> & {
+    readonly onFatal: (error: unknown) => void;
+  },
+): V2Api & { readonly prefix: string } {
+  if (!flags["enable-v2"]) return { prefix, handle: async () => NOT_FOUND, stopped: Promise.resolve() };
+  const limits = { requestBytesMax: flags["max-request-bytes"], txnOpsMax: flags["max-txn-ops"] };
+  const api = import("../v2/v2-api.ts").then(({ startV2Api }) => startV2Api({ ...options, ...limits }));
+  return {
+    prefix,
+    handle: async (request) => (await api).handle(request),
+    stopped: api.then(({ stopped }) => stopped).catch(options.onFatal),
+  };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
-import { residentBytes } from "../../../ctl/maintenance/check/resident-bytes.ts";
+import { residentBytes } from "../../../ctl/maintenance/check/datascale.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { startLogctl } from "../../support/ctl/in-background.ts";
 import { STORES } from "../../support/etcd/stores.ts";

@@ -3,7 +3,7 @@ import { symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
-import { residentBytes } from "../../../ctl/maintenance/check/resident-bytes.ts";
+import { residentBytes } from "../../../ctl/maintenance/check/datascale.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { type EtcdServer, etcdctl, startEtcd } from "../../support/etcd/etcd.ts";
 import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";

@@ -1,6 +1,25 @@
+import type { RE2Set } from "re2js";
 import { invariant } from "../../../../base/invariant.ts";
+import { re2 } from "../../../../base/patterns/re2.ts";
 import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "../joiner.ts";
-import { PatternSet } from "./pattern-set.ts";
+
+/** RE2 patterns that are matched in a single pass, at about the cost of one. */
+export class PatternSet {
+  readonly #patterns: readonly string[];
+  #engine: RE2Set | undefined;
+
+  /** The patterns are anchored at the start, and compiled on first use. */
+  constructor(patterns: readonly string[]) {
+    this.#patterns = patterns;
+  }
+
+  /** The index of the first pattern that matches, if any. */
+  first(bytes: Uint8Array): number | undefined {
+    this.#engine ??= compile(this.#patterns);
+    const matches = this.#engine.match(bytes);
+    return matches.length === 0 ? undefined : Math.min(...matches);
+  }
+}
 
 /**
  * A state machine for one language's stack traces.
@@ -67,4 +86,12 @@ function indexIn(names: readonly string[], name: string): number {
   const index = names.indexOf(name);
   invariant(index !== -1, `"${name}" is one of ${names.join(", ")}`);
   return index;
+}
+
+function compile(patterns: readonly string[]): RE2Set {
+  const { RE2Set: Engine } = re2();
+  const engine = new Engine(Engine.ANCHOR_START);
+  for (const pattern of patterns) engine.add(pattern);
+  engine.compile();
+  return engine;
 }

@@ -1,16 +1,23 @@
+import { promisify } from "node:util";
+import { gunzip, inflate } from "node:zlib";
 import { TIMER_MS_MAX } from "../../../../base/async/clock.ts";
+import { errorCode } from "../../../../base/errors.ts";
 import type { Client } from "../../../http2/client-socket.ts";
 import { ERROR, type Span } from "../../../http2/protocol.ts";
 import type { RequestHead } from "../../../http2/request-head.ts";
 import type { Stream, StreamListener } from "../../../http2/stream.ts";
 import { GRPC_CODE, StoreError } from "../../../proto/errors.ts";
 import { Cancellation } from "../../../replica/cancellation.ts";
-import type { CallContext, Handler } from "../../rpc/service.ts";
+import { type CallContext, CallError, type Handler } from "../../rpc/service.ts";
 import { type GrpcStatus, statusOf } from "../../rpc/status.ts";
 import { type GrpcAdapterOptions, RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
-import { decompress } from "./decompress.ts";
 import { ReceiveBuffer } from "./receive-buffer.ts";
 import { OK_TRAILERS, prefixOf, RESPONSE_HEADERS, trailersOf, trailersOnly } from "./wire.ts";
+
+const CODECS = new Map([
+  ["gzip", promisify(gunzip)],
+  ["deflate", promisify(inflate)],
+]);
 
 /** State shared by the calls of one connection. */
 export interface ConnectionState {
@@ -186,5 +193,30 @@ export class Call extends Cancellation implements StreamListener, CallContext {
 
   #statusOf(error: unknown): GrpcStatus {
     return statusOf(error, { path: this.#path, logger: this.#connection.options.logger });
+  }
+}
+
+/** Decompresses a message on the thread pool, up to `bytesMax`. Throws CallError. */
+export async function decompress(
+  message: Buffer,
+  { encoding, bytesMax }: { readonly encoding: string; readonly bytesMax: number },
+): Promise<Buffer> {
+  if (encoding === "identity") return message;
+  const codec = CODECS.get(encoding);
+  if (codec === undefined) {
+    throw new CallError(
+      GRPC_CODE.unimplemented,
+      `Cannot unpack a message: encoding "${encoding}", expected gzip or deflate`,
+    );
+  }
+  try {
+    return await codec(message, { maxOutputLength: bytesMax });
+  } catch (error) {
+    throw errorCode(error) === "ERR_BUFFER_TOO_LARGE"
+      ? new CallError(
+          GRPC_CODE.resourceExhausted,
+          `Cannot unpack a message: it has more than ${bytesMax} bytes`,
+        )
+      : new CallError(GRPC_CODE.internal, `Cannot unpack a message: it is not ${encoding}`);
   }
 }

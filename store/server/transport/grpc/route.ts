@@ -3,13 +3,13 @@ import type { RequestHandler } from "../../../http2/connection.ts";
 import type { RequestHead } from "../../../http2/request-head.ts";
 import type { Stream, StreamListener } from "../../../http2/stream.ts";
 import { GRPC_CODE } from "../../../proto/errors.ts";
+import type { UnaryHandler } from "../../rpc/service.ts";
 import type { GrpcStatus } from "../../rpc/status.ts";
 import type { GrpcAdapterOptions } from "../grpc-adapter.ts";
 import { Http2Exchange } from "../http/http2-exchange.ts";
-import { Call, type ConnectionState } from "./call.ts";
+import { Call, type ConnectionState, type Exchange } from "./call.ts";
 import { StreamExchange } from "./stream-exchange.ts";
-import { UnaryExchange } from "./unary-exchange.ts";
-import { parseTimeoutMs, trailersOf, trailersOnly } from "./wire.ts";
+import { PREFIX_BYTES, parseTimeoutMs, trailersOf, trailersOnly } from "./wire.ts";
 
 /** Routes the requests of one connection to gRPC handlers or to the HTTP handler. */
 export function router(options: GrpcAdapterOptions, client: Client): RequestHandler {
@@ -59,4 +59,49 @@ function beginCall(
 
 function refuse(stream: Stream, status: GrpcStatus): undefined {
   stream.end(trailersOnly(trailersOf(status)));
+}
+
+const NOT_ONE_MESSAGE = {
+  code: GRPC_CODE.unimplemented,
+  details: "logstore: this method takes exactly one message",
+};
+
+/** Runs a unary handler once its request is complete. */
+export class UnaryExchange implements Exchange {
+  readonly #call: Call;
+  readonly #handle: UnaryHandler;
+
+  constructor(call: Call, handle: UnaryHandler) {
+    this.#call = call;
+    this.#handle = handle;
+  }
+
+  onRequestBytes(): void {
+    const call = this.#call;
+    const { receiveBuffer, stream } = call;
+    if (!call.wantMessage()) {
+      if (stream.hasRequestEnded) call.refuse(NOT_ONE_MESSAGE);
+    } else if (receiveBuffer.length > PREFIX_BYTES + receiveBuffer.messageBytes) call.refuse(NOT_ONE_MESSAGE);
+    else if (!stream.hasRequestEnded) stream.replenishWindow();
+    else if (receiveBuffer.isCompressed) call.decompressNext((message) => this.#run(message));
+    else this.#run(receiveBuffer.take());
+  }
+
+  #run(request: Buffer): void {
+    const call = this.#call;
+    call.countReceived(request);
+    const fail = (error: unknown) => call.fail("unary", error);
+    try {
+      this.#handle(request, call).then((response) => {
+        try {
+          call.send(response);
+          call.succeed("unary");
+        } catch (error) {
+          fail(error);
+        }
+      }, fail);
+    } catch (error) {
+      fail(error);
+    }
+  }
 }

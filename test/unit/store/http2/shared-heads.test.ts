@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sharedBlock, sharedField } from "../../../../store/http2/shared-heads.ts";
+import { sharedBlock, sharedField } from "../../../../store/http2/hpack-decoder.ts";
 
 function headOf(path: string, more: Record<string, string> = {}) {
   const headers = { ":method": "POST", ":scheme": "http", ":path": path, ...more };

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LIST_FIELDS } from "../../../../../conf/collect/parse-config.ts";
 import type { Target } from "../../../../../console/protocol/change.ts";
+import { entryFields } from "../../../../../console/server/change/change-feed.ts";
 import { draftText } from "../../../../../console/server/change/draft.ts";
-import { entryFields } from "../../../../../console/server/change/entry-fields.ts";
 import { checkDraft, reviewDraft } from "../../../../../console/server/change/validate-draft.ts";
 import { alive, entry, fleetOf, type Keys } from "../../../ctl/fleet/plan/plan-fixture.ts";
 

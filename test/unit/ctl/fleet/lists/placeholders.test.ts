@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { validatePut } from "../../../../../ctl/fleet/guards/validate-put.ts";
-import { withPlaceholders } from "../../../../../ctl/fleet/lists/placeholders.ts";
+import { withPlaceholders } from "../../../../../ctl/fleet/lists/host-validator.ts";
 import { alive, fleetOf } from "../plan/plan-fixture.ts";
 
 const HOSTNAME = `\${hostname}`;
