@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { countHealths, type HostRow } from "../../../../../console/protocol/fleet.ts";
 import { bytesText, durationText, rateText, sentence } from "../../../../../console/web/components/format.ts";
 import { selectHosts, withMessage } from "../../../../../console/web/fleet/fleet-state.ts";
-import { offsetsOf, renderedRows } from "../../../../../console/web/fleet/host-list.tsx";
+import { offsetsOf, renderedRows } from "../../../../../console/web/fleet/row-window.ts";
 import { FrameReader } from "../../../../../console/web/shell/frames.ts";
 
 const row = (id: string, more: Partial<HostRow> = {}): HostRow => ({
