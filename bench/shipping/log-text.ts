@@ -1,5 +1,5 @@
 import { closeSync, openSync, readSync, writeSync } from "node:fs";
-import { seededRandom } from "../../base/random.ts";
+import { seededRandom } from "../../test/support/simulation/seeded-random.ts";
 
 const LINE_BYTES = 150;
 /** Far more than a batch, so that no codec sees the repetition. */

@@ -1,11 +1,10 @@
 import { join } from "node:path";
 import { withoutBrackets } from "../../base/net/address.ts";
-import type { KeyPairPaths, NamedPath, TlsSettings } from "../../base/net/tls-settings.ts";
 import { UsageError } from "./command-line.ts";
 import { listOf } from "./flag-types.ts";
 import { storeFlagsSchema } from "./flags.ts";
 import type { GatewayFlags, GrpcProxyFlags } from "./proxy-flags.ts";
-import { tlsProtocol } from "./tls.ts";
+import { pairOf, pathOf, tlsProtocol } from "./tls.ts";
 
 /** A proxy's listen address, with its URL and flag for error messages. */
 export interface ProxyAddress {
@@ -180,22 +179,4 @@ function protocolOf(flags: GrpcProxyFlags): ReturnType<typeof tlsProtocol> {
     if (!(error instanceof UsageError)) throw error;
     throw new UsageError(error.message.replace("--cipher-suites", "--listen-cipher-suites"));
   }
-}
-
-function pathOf<Flag extends string>(
-  flags: Readonly<Record<Flag, string>>,
-  flag: Flag,
-): NamedPath | undefined {
-  return flags[flag] === "" ? undefined : { path: flags[flag], flag };
-}
-
-function pairOf(
-  flags: GrpcProxyFlags,
-  [certFlag, keyFlag]: readonly ["cert" | "cert-file", "key" | "key-file"],
-): KeyPairPaths | undefined {
-  const [cert, key] = [pathOf(flags, certFlag), pathOf(flags, keyFlag)];
-  if (cert !== undefined && key !== undefined) return { cert, key };
-  if (cert === undefined && key === undefined) return undefined;
-  const [has, lacks] = cert === undefined ? [keyFlag, certFlag] : [certFlag, keyFlag];
-  throw new UsageError(`Cannot use --${has} alone: expected --${lacks} too`);
 }

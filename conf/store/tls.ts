@@ -6,7 +6,6 @@ import { listOf } from "./flag-types.ts";
 import type { StoreFlags } from "./flags.ts";
 
 type Side = "client" | "peer";
-type TextFlag = {
   [Name in keyof StoreFlags]: StoreFlags[Name] extends string ? Name : never;
 }[keyof StoreFlags];
 
@@ -97,13 +96,15 @@ function admission(
   return { requiresCertificate, allowedNames: listOf(flags[names]), allowedHosts: listOf(flags[hosts]) };
 }
 
-function pathOf(flags: StoreFlags, flag: TextFlag): NamedPath | undefined {
+type TextFlags<Flag extends string> = Readonly<Record<NoInfer<Flag>, string>>;
+
+export function pathOf<Flag extends string>(flags: TextFlags<Flag>, flag: Flag): NamedPath | undefined {
   return flags[flag] === "" ? undefined : { path: flags[flag], flag };
 }
 
-function pairOf(
-  flags: StoreFlags,
-  [certFlag, keyFlag]: readonly [TextFlag, TextFlag],
+export function pairOf<Flag extends string>(
+  flags: TextFlags<Flag>,
+  [certFlag, keyFlag]: readonly [Flag, Flag],
 ): KeyPairPaths | undefined {
   const [cert, key] = [pathOf(flags, certFlag), pathOf(flags, keyFlag)];
   if (cert !== undefined && key !== undefined) return { cert, key };

@@ -24,7 +24,7 @@ export interface Sink extends AsyncDisposable {
    * Called when a task ends. Drops the lines of its files without acknowledging them, unless they are already in
    * flight. Stops refreshing the metadata of its topics, unless other lines are waiting for them.
    */
-  abandon?(task: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void;
+  abandon?(task: StoppedTask): void;
   /** File bytes that are accepted but not yet acknowledged. */
   readonly inFlightBytes: number;
   /** Stops immediately, without waiting for acknowledgements. Idempotent. */
@@ -99,7 +99,7 @@ export interface TransactionalSink extends Sink {
   ): Promise<void>;
   /** Adds the changes to the next transaction. Staging the same object twice is a no-op. `flush()` waits for them. */
   stage(changes: StagedChanges): void;
-  abandon(task: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void;
+  abandon(task: StoppedTask): void;
   readonly state: SessionState;
   readonly counts: TransactionCounts;
 }
@@ -177,4 +177,9 @@ export interface TransactionCounts {
 /** The prefix of all keys of an identity. Identities contain no slash. The sink reserves the key `<prefix>run`. */
 export function keyPrefixOf(identity: string): string {
   return `${identity}/`;
+}
+
+export interface StoppedTask {
+  readonly topics: readonly string[];
+  readonly files: readonly ShippedFile[];
 }

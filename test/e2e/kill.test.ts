@@ -3,12 +3,13 @@ import { appendFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Random, seededRandom } from "../../base/random.ts";
+import type { Random } from "../../base/random.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { type HarnessAgent, openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { startKafka, uniqueTopic } from "../support/kafka/broker.ts";
 import { type ConsumedRecord, consumeAll } from "../support/kafka/consume.ts";
 import { eventually } from "../support/process.ts";
+import { seededRandom } from "../support/simulation/seeded-random.ts";
 
 /**
  * Kills the agent, the store and the broker ten times each, at random moments under load. Acknowledged puts must

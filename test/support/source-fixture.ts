@@ -5,7 +5,7 @@ import { pino } from "pino";
 import type { Disk } from "../../base/fs/disk.ts";
 import { nodeDisk } from "../../base/fs/node-disk.ts";
 import type { Logger } from "../../base/log/logger.ts";
-import { type Random, seededRandom } from "../../base/random.ts";
+import type { Random } from "../../base/random.ts";
 import { OPEN_FILES_DEFAULT_MAX } from "../../conf/agent/config.ts";
 import { entrySchema, type FileEntry } from "../../conf/collect/entry.ts";
 import { SourceContext } from "../../logagent/inputs/file/context/source-context.ts";
@@ -22,6 +22,7 @@ import { TailSource } from "../../logagent/inputs/file/tail-source.ts";
 import { CheckpointStore } from "../../logagent/state/checkpoints/checkpoint-store.ts";
 import { ManualClock } from "./fakes/manual-clock.ts";
 import { MemorySink } from "./fakes/memory-sink.ts";
+import { seededRandom } from "./simulation/seeded-random.ts";
 
 /** A parsed log line of the agent. */
 export interface Logged {

@@ -3,7 +3,7 @@ import { untilAborted } from "../../../base/async/abort.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent/config.ts";
 import type { QueueDeps } from "../options.ts";
-import type { Delivery, ShippedFile, Sink, TopicStatus } from "../output.ts";
+import type { Delivery, ShippedFile, Sink, StoppedTask, TopicStatus } from "../output.ts";
 import type { Destination } from "./destination.ts";
 import { FailureLog } from "./failure-log.ts";
 import { MemoryBudget } from "./memory-budget.ts";
@@ -123,13 +123,7 @@ export class BatchedSink implements Sink {
     return this.#topics.get(topic)?.canAccept(file, key) ?? false;
   }
 
-  abandon({
-    topics,
-    files,
-  }: {
-    readonly topics: readonly string[];
-    readonly files: readonly ShippedFile[];
-  }): void {
+  abandon({ topics, files }: StoppedTask): void {
     for (const name of topics) this.#topics.get(name)?.abandon(files);
   }
 

@@ -15,6 +15,7 @@ import type {
   SessionState,
   ShippedFile,
   StagedChanges,
+  StoppedTask,
   TopicStatus,
   TransactionalSink,
   TransactionCounts,
@@ -141,7 +142,7 @@ export class TransactionSink implements TransactionalSink {
     return this.#committer?.backlog.topic(name)?.status ?? { kind: "unknown" };
   }
 
-  abandon({ files }: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void {
+  abandon({ files }: StoppedTask): void {
     this.#open?.abandon(files);
   }
 

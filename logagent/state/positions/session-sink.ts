@@ -8,6 +8,7 @@ import type {
   Rejection,
   ShippedFile,
   Sink,
+  StoppedTask,
   TopicStatus,
   TransactionalSink,
 } from "../../outputs/output.ts";
@@ -39,13 +40,7 @@ export class SessionSink implements Pick<Sink, "deliver" | "topic" | "abandon"> 
     return this.#sink.topic(name);
   }
 
-  abandon({
-    topics,
-    files,
-  }: {
-    readonly topics: readonly string[];
-    readonly files: readonly ShippedFile[];
-  }): void {
+  abandon({ topics, files }: StoppedTask): void {
     const known = this.#ended.aborted ? [] : files.flatMap((file) => this.#files.get(file) ?? []);
     for (const topic of topics) this.topics.delete(topic);
     this.#sink.abandon({ topics, files: known });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { before, suite, test } from "node:test";
-import { seededRandom } from "../../../base/random.ts";
 import { etcdctl, etcdutl } from "../../support/etcd/etcd.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { damage, readAll } from "../../unit/store/backup/files-in-memory.ts";
 import {
   clientOf,

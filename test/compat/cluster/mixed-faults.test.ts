@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seededRandom } from "../../../base/random.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { AgentWorkload } from "./agent-workload.ts";
 import { ClusterFixture } from "./cluster-fixture.ts";
 import type { FaultName } from "./faults.ts";

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { seededRandom } from "../../../base/random.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { AgentWorkload } from "./agent-workload.ts";
 import { ClusterFixture } from "./cluster-fixture.ts";
 import { FAULTS, type FaultName } from "./faults.ts";

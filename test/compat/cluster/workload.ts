@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Random, seededRandom } from "../../../base/random.ts";
+import type { Random } from "../../../base/random.ts";
 import { StoreClient } from "../../../store/client/client.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { EtcdctlRegisterClient } from "./etcdctl-register-client.ts";
 import { History } from "./history.ts";
 import { Leases } from "./leases.ts";

@@ -1,9 +1,9 @@
 // Sends the same requests to etcd 3.4 and logstore. TEST_SEED replays a run, and V2_REQUESTS sets its length.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { seededRandom } from "../../../base/random.ts";
 import { startOldEtcd } from "../../support/etcd/old-etcd.ts";
 import { eventually } from "../../support/process.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { type Known, RandomRequests } from "./random-requests.ts";
 import { Side } from "./side.ts";
 import { startV2Store, summaryOf, type V2Request, v2ctl, type Waiter } from "./v2-client.ts";

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { seededRandom } from "../../../base/random.ts";
 import { ensureClassArchive } from "../../support/kafka/broker.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { Audit } from "./audit.ts";
 import { type FaultFixture, openFaultFixture } from "./fault-fixture.ts";
 import { FAULTS, type Fault, shuffled } from "./faults.ts";

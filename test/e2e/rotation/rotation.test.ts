@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seededRandom } from "../../../base/random.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import type { ModeName } from "./modes.ts";
 import { RotationFixture } from "./rotation-fixture.ts";
 import { runRound } from "./round.ts";

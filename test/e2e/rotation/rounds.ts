@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { seededRandom } from "../../../base/random.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { MODE_NAMES, type ModeName } from "./modes.ts";
 import { RotationFixture } from "./rotation-fixture.ts";
 import { type RoundResult, runRound } from "./round.ts";

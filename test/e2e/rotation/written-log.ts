@@ -1,4 +1,4 @@
-import { seededRandom } from "../../../base/random.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 
 /** A whole line, or a fragment of one that a rotation split. `from` and `to` are offsets in the log's stream. */
 export interface Piece {

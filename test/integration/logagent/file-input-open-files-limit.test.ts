@@ -12,12 +12,12 @@ import {
   writeFileSync,
 } from "node:fs";
 import { suite, test } from "node:test";
-import { seededRandom } from "../../../base/random.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import { SEARCH_MS } from "../../../logagent/inputs/file/context/scan-timing.ts";
 import { TURN_MS } from "../../../logagent/inputs/file/shared/open-files.ts";
 import { tailStatus } from "../../../logagent/inputs/file/tail-status.ts";
 import { watchFs } from "../../simulation/file-input/watched-fs.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { type Running, SourceFixture } from "../../support/source-fixture.ts";
 import { kernelTick, openCase } from "../../unit/logagent/inputs/file/reported-bugs/tail-case.ts";
 

@@ -1,5 +1,4 @@
 import { createHash } from "node:crypto";
-import { seededRandom } from "../../../base/random.ts";
 import { HeaderTemplate } from "../../../logagent/outputs/kafka/records/header-template.ts";
 import { RecordBatchEncoder } from "../../../logagent/outputs/kafka/records/record-batch.ts";
 import { RecordBuffers } from "../../../logagent/outputs/kafka/records/record-buffers.ts";
@@ -8,6 +7,7 @@ import { simdModule } from "../../../logagent/pipeline/encode/simd/module.ts";
 import { returnSlot, SLOT_BYTES, takeSlot } from "../../../logagent/pipeline/encode/slots.ts";
 import { findLines } from "../../../logagent/pipeline/framing/find-lines.ts";
 import type { LineSpans } from "../../../logagent/pipeline/framing/types.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 
 export const SEEDS = 300;
 

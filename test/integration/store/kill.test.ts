@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { seededRandom } from "../../../base/random.ts";
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../../store/proto/gen/rpc.ts";
 import { startLogstore } from "../../support/etcd/logstore.ts";
 import { RawClient } from "../../support/etcd/raw-client.ts";
 import { freePort, temporaryFolder } from "../../support/process.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 
 const ROUNDS = 10;
 const WRITERS = 32;

@@ -1,5 +1,5 @@
-import { seededRandom } from "../../../base/random.ts";
 import { FINGERPRINT_BYTES } from "../../../logagent/inputs/file/identity/file-hash.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import type { Content } from "./content.ts";
 import type { Inode } from "./inode.ts";
 import { type Op, type OpKind, pick } from "./plan.ts";

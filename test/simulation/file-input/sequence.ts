@@ -1,7 +1,8 @@
-import { type Random, seededRandom } from "../../../base/random.ts";
+import type { Random } from "../../../base/random.ts";
 import { ROTATE_WAIT_MAX_MS } from "../../../logagent/inputs/file/held/rotation-times.ts";
 import { READ_RETRY_MAX_MS } from "../../../logagent/inputs/file/losses/read-trouble.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
 import { Arrivals } from "./arrivals.ts";
 import type { Content } from "./content.ts";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { type Random, seededRandom } from "../../../base/random.ts";
+import type { Random } from "../../../base/random.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 
 /** `FUZZ_TIMES=100` runs 100 times as many seeds. `FUZZ_SEED=17` runs only that seed. */
 const TIMES = Number(process.env.FUZZ_TIMES ?? 1);

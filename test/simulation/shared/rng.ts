@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { type Random, seededRandom } from "../../../base/random.ts";
+import type { Random } from "../../../base/random.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 
 /** A seeded PRNG with sampling helpers. */
 export class Rng {

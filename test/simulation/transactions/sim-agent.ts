@@ -1,10 +1,10 @@
 import { pino } from "pino";
-import { seededRandom } from "../../../base/random.ts";
 import { MemoryBudget } from "../../../logagent/outputs/batching/memory-budget.ts";
 import type { KafkaOptions } from "../../../logagent/outputs/kafka/producer-settings.ts";
 import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transactional-destination.ts";
 import type { Session, SessionLoss, TransactionalSink } from "../../../logagent/outputs/output.ts";
 import { TransactionSink } from "../../../logagent/outputs/transactions/transaction-sink.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 import { FIRST_PORT } from "./broker/cluster.ts";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import { seededRandom } from "../../../base/random.ts";
 import { type Backend, BUCKETS, type Bucket } from "../../../store/backend/backend.ts";
 import { below, pick } from "../../simulation/fuzz/seeds.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 
 /** Generates a store-like workload: appends of small and large values, compactions, and overwrites in small buckets. */
 export class BackendHistory {

@@ -1,5 +1,5 @@
 import type { Clock } from "../../../../base/async/clock.ts";
-import { counted } from "../../../../base/text/format.ts";
+import { counted, someOf } from "../../../../base/text/format.ts";
 import type { Io } from "../../../cli/io.ts";
 import { canRedraw, Screen, type ScreenIo } from "../../../cli/screen.ts";
 import { formatDuration, formatSeconds } from "../../../format/go-text.ts";
@@ -141,7 +141,7 @@ function namedHosts({ refused, away, late }: WaitResult, lateWord: string): stri
   const line = (word: string, ips: readonly string[], reason?: string) =>
     ips.length === 0
       ? []
-      : [oneLine(`${word}: ${someNames(ips)}${reason === undefined ? "" : `: ${reason}`}`)];
+      : [oneLine(`${word}: ${someOf(ips, NAMES_SHOWN_MAX)}${reason === undefined ? "" : `: ${reason}`}`)];
   const ipsOf = (refusals: readonly Refusal[]) => refusals.map(({ ip }) => ip);
   return [
     ...byReason
@@ -154,9 +154,4 @@ function namedHosts({ refused, away, late }: WaitResult, lateWord: string): stri
     ...line("away", away),
     ...line(lateWord, late),
   ];
-}
-
-function someNames(ips: readonly string[]): string {
-  const more = ips.length - NAMES_SHOWN_MAX;
-  return `${ips.slice(0, NAMES_SHOWN_MAX).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
 }

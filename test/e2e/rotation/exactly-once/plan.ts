@@ -1,4 +1,4 @@
-import { seededRandom } from "../../../../base/random.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { MODE_NAMES, MODES, type Mode, type ModeName } from "../modes.ts";
 
 /** The fault schedule of a round. */

@@ -1,6 +1,7 @@
 import { getCallSites } from "node:util";
-import { type Random, seededRandom } from "../../../../base/random.ts";
+import type { Random } from "../../../../base/random.ts";
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import type { Inode } from "../inode.ts";
 import { ModelLog } from "../once/model-log.ts";
 import { pick } from "../plan.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Random } from "../../../../base/random.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { History } from "../store/history.ts";
 import type { Server } from "./server.ts";

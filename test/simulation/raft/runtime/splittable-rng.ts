@@ -1,4 +1,5 @@
-import { type Random, seededRandom } from "../../../../base/random.ts";
+import type { Random } from "../../../../base/random.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 /** A seeded PRNG. Each component forks its own, so that an extra draw in one does not shift the others' sequences. */
 export class SplittableRng implements Random {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { backoffMs } from "../../../../base/async/backoff.ts";
-import { seededRandom } from "../../../../base/random.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 const limits = { baseMs: 100, maxMs: 5000 };
 const always = (value: number) => ({ next: () => value, uint64: () => 0n });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
-import { seededRandom } from "../../../../base/random.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 const signal = new AbortController().signal;
 

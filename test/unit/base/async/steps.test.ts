@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { runAtOnce, runInSlices, sortInSteps } from "../../../../base/async/steps.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 function* counting(count: number, onStep: (step: number) => void): Generator<undefined, string> {
   for (let step = 1; step <= count; step += 1) {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { readWholeFile, writeFileAtomically } from "../../../../base/fs/atomic-file.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 const PATH = "/data/file.json";
 const content = (n: number) => Buffer.from(`content ${n} `.repeat(1 + ((n * 37) % 200)));

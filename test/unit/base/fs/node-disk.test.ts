@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { nodeDisk, writeAll } from "../../../../base/fs/node-disk.ts";
-import { seededRandom } from "../../../../base/random.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), "node-disk-"));

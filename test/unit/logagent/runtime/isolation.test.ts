@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { systemClock } from "../../../../base/async/clock.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { LARGE_CHUNK_BYTES } from "../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { BatchedSink } from "../../../../logagent/outputs/batching/batched-sink.ts";
 import {
@@ -13,6 +12,7 @@ import {
 import { LineBatch, newlineBytes } from "../../../../logagent/outputs/batching/line-batch.ts";
 import type { Delivery, ShippedFile } from "../../../../logagent/outputs/output.ts";
 import { recordedLog } from "../../../support/fakes/recorded-log.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { SourceFixture } from "../../../support/source-fixture.ts";
 
 const { signal } = new AbortController();

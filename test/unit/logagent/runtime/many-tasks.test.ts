@@ -4,13 +4,13 @@ import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { type Entry, isFileEntry } from "../../../../conf/collect/entry.ts";
 import { followPaths } from "../../../../logagent/inputs/file/follow-paths.ts";
 import { startTailTask } from "../../../../logagent/inputs/file/tail-task.ts";
 import { Scheduler } from "../../../../logagent/runtime/scheduler.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import { recordedLog } from "../../../support/fakes/recorded-log.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { SourceFixture } from "../../../support/source-fixture.ts";
 
 const SENDER = { ip: "10.0.0.1", partitionBy: "10.0.0.1" };

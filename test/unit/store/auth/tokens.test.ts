@@ -3,7 +3,6 @@ import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { seededRandom } from "../../../../base/random.ts";
 import { AuthStore } from "../../../../store/auth/auth-store.ts";
 import { JwtTokens, readJwtKeys } from "../../../../store/auth/jwt-tokens.ts";
 import { SimpleTokens } from "../../../../store/auth/simple-tokens.ts";
@@ -11,6 +10,7 @@ import type { Tokens } from "../../../../store/auth/types.ts";
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { MemBackend } from "../../../support/fakes/mem-backend.ts";
 import { temporaryFolder } from "../../../support/process.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 const options = { signal: new AbortController().signal };
 const TTL_MS = 10_000;

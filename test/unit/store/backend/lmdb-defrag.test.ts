@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { chmod, copyFile, cp, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { seededRandom } from "../../../../base/random.ts";
 import { type Backend, BUCKETS } from "../../../../store/backend/backend.ts";
 import { LmdbBackend } from "../../../../store/backend/lmdb-backend.ts";
 import { temporaryFolder } from "../../../support/process.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 const MIB = 1024 * 1024;
 const PLENTY = 1024 * MIB;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { seededRandom } from "../../../../base/random.ts";
 import { MemBackend, MemFile } from "../../../support/fakes/mem-backend.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { backendContract, bytes, text } from "./contract.ts";
 
 backendContract("MemBackend", async () => {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CodedError } from "../../../../base/errors.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import type { BackendPair } from "../../../../store/backend/backend.ts";
 import { decodeMeta, encodeMeta, PAGE_KIND } from "../../../../store/backup/bolt-format.ts";
 import { boltPages } from "../../../../store/backup/bolt-writer.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { below, boltFile, damage, pair, readAll } from "./files-in-memory.ts";
 
 const PAGE = 4096;

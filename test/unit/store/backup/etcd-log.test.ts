@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CodedError } from "../../../../base/errors.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { EtcdLog } from "../../../../store/backup/etcd-log.ts";
 import type { WalRecord } from "../../../../store/backup/etcd-wal.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { entry, read, request, snapshot, state, walFiles } from "./etcd-wal-files.ts";
 import { below, damage } from "./files-in-memory.ts";
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CodedError } from "../../../../base/errors.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { openStateMachine } from "../../../../store/apply/state-machine.ts";
 import { type Backend, type BackendPair, BUCKETS } from "../../../../store/backend/backend.ts";
 import { openBolt } from "../../../../store/backup/bolt-reader.ts";
@@ -11,6 +10,7 @@ import { encodeLease, encodeLeaseKey } from "../../../../store/lease/lease-recor
 import { encodeRevisionKey } from "../../../../store/mvcc/revision.ts";
 import { KeyValue } from "../../../../store/proto/gen/kv.ts";
 import { MemBackend } from "../../../support/fakes/mem-backend.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { type Buckets, boltFile, contentOf, damage, fileOf, pair } from "./files-in-memory.ts";
 
 const revisionKey = (revision: number) => encodeRevisionKey(revision, 0, false);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seededRandom } from "../../../../base/random.ts";
 import { untilAlignedMs } from "../../../../store/client/align.ts";
 import { LeaseKeeper } from "../../../../store/client/lease-keeper.ts";
 import { SettlingClock } from "../../../support/fakes/settling-clock.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 test("untilAlignedMs() waits for the first whole second at or after the minimum delay", () => {
   const clock = { wallMs: () => 5_300 };

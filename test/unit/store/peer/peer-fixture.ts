@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock, systemLater } from "../../../../base/async/clock.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { openChannel } from "../../../../store/peer/dial.ts";
 import type { FrameChannel } from "../../../../store/peer/frame-channel.ts";
 import { PEER_LIMITS, type PeerLimits } from "../../../../store/peer/peer-limits.ts";
@@ -14,6 +13,7 @@ import type {
 } from "../../../../store/raft/types.ts";
 import { type LogLine, recordedLog } from "../../../support/fakes/recorded-log.ts";
 import { TcpProxy } from "../../../support/faults/tcp-proxy.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 export const CLUSTER = 0xcdf818194e3a8c32n;
 

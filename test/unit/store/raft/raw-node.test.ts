@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { seededRandom } from "../../../../base/random.ts";
 import { RawNode } from "../../../../store/raft/raw-node.ts";
 import type { Message, RaftLimits, RaftStart, Ready, Write } from "../../../../store/raft/types.ts";
 import { entriesOf, LIMITS } from "../../../support/raft/network.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 const confStateOf = (voters: readonly bigint[]) => ({
   voters,

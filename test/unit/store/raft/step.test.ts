@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { seededRandom } from "../../../../base/random.ts";
 import { RawNode } from "../../../../store/raft/raw-node.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 const UNKNOWN_ID = 9n;
 

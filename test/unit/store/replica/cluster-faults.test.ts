@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { type Random, seededRandom } from "../../../../base/random.ts";
+import type { Random } from "../../../../base/random.ts";
 import type { Message } from "../../../../store/raft/types.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { ClusterFixture, type Member } from "./cluster-fixture.ts";
 import { put, withoutSync } from "./replica-fixture.ts";
 

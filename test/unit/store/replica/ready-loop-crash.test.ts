@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Disk } from "../../../../base/fs/disk.ts";
-import { type Random, seededRandom } from "../../../../base/random.ts";
+import type { Random } from "../../../../base/random.ts";
 import type { ReadyLoop } from "../../../../store/replica/ready-loop.ts";
 import { EMPTY_LIST, type ListImage, ListState } from "../../../support/raft/list-state.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { put, ReplicaFixture, read, turns, withoutSync } from "./replica-fixture.ts";
 
 const SEEDS = 60;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { suite, test } from "node:test";
-import { seededRandom } from "../../../../base/random.ts";
 import { EMPTY_LIST, ListState } from "../../../support/raft/list-state.ts";
 import { NO_SNAPSHOTS } from "../../../support/raft/no-peers.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { FOLDER, put, ReplicaFixture, read, turns } from "./replica-fixture.ts";
 
 suite("openReplica()", () => {

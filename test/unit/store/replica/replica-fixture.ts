@@ -1,6 +1,6 @@
 import { type Logger, pino } from "pino";
 import type { Disk, DiskFile } from "../../../../base/fs/disk.ts";
-import { type Random, seededRandom } from "../../../../base/random.ts";
+import type { Random } from "../../../../base/random.ts";
 import { openReplica, type ReplicaOptions } from "../../../../store/replica/open-replica.ts";
 import type { ReadyLoop } from "../../../../store/replica/ready-loop.ts";
 import type { ProposeOptions } from "../../../../store/replica/replica.ts";
@@ -10,6 +10,7 @@ import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { EMPTY_LIST, type ListImage, ListState, proposal } from "../../../support/raft/list-state.ts";
 import { bootstrapEntries, NO_PEERS, NO_SNAPSHOTS } from "../../../support/raft/no-peers.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 export const FOLDER = "/data/wal";
 

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { pino } from "pino";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { type BootstrapConfig, bootstrapPlan } from "../../../../store/membership/bootstrap.ts";
 import { clusterId, memberId } from "../../../../store/membership/member-id.ts";
 import type { MemberOptions } from "../../../../store/server/bootstrap/open-member.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 const PEER_URLS = ["http://p:2380"];
 const TOKEN = "lone";

@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import { pino } from "pino";
 import type { Disk } from "../../../../base/fs/disk.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { AppliedIndex, readSnapshotMeta } from "../../../../store/apply/applied-index.ts";
 import type { Backend } from "../../../../store/backend/backend.ts";
 import { writeLogId } from "../../../../store/backend/log-id.ts";
@@ -11,6 +10,7 @@ import { recoverSnapshot } from "../../../../store/snap/recover-snapshot.ts";
 import { type LocalSnapshot, SnapshotFolder } from "../../../../store/snap/snapshot-folder.ts";
 import { type OpenedWal, readWalStart, Wal } from "../../../../store/wal/wal.ts";
 import { MemBackend, type MemFile } from "../../../support/fakes/mem-backend.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 export const logger = pino({ level: "silent" });
 export const SNAP = "/data/snap";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seededRandom } from "../../../../base/random.ts";
 import { readSnapshotMeta } from "../../../../store/apply/applied-index.ts";
 import { readLogId, writeLogId } from "../../../../store/backend/log-id.ts";
 import { MemFile } from "../../../support/fakes/mem-backend.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { entry } from "../wal/wal-fixture.ts";
 import { foreignSnapshot, inChunks, SNAP, startMember, stateOf, writeState } from "./snap-fixture.ts";
 

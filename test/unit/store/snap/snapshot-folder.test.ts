@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { errorCode } from "../../../../base/errors.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { readSnapshotMeta } from "../../../../store/apply/applied-index.ts";
 import { LmdbBackend } from "../../../../store/backend/lmdb-backend.ts";
 import { readLogId, writeLogId } from "../../../../store/backend/log-id.ts";
 import { recoverSnapshot } from "../../../../store/snap/recover-snapshot.ts";
 import { MemBackend, MemFile } from "../../../support/fakes/mem-backend.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import {
   CONF,
   collect,

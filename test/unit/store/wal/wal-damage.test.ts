@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { crc32c } from "@node-rs/crc32";
-import { seededRandom } from "../../../../base/random.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { entry, hardState, texts, WalFixture } from "./wal-fixture.ts";
 
 const SECTOR = 512;

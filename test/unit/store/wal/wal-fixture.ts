@@ -1,9 +1,10 @@
 import { join } from "node:path";
 import { type Logger, pino } from "pino";
-import { type Random, seededRandom } from "../../../../base/random.ts";
+import type { Random } from "../../../../base/random.ts";
 import type { Entry, EntryId, HardState } from "../../../../store/raft/types.ts";
 import { type OpenedWal, Wal, type WalOptions } from "../../../../store/wal/wal.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 export const FOLDER = "/data/wal";
 export const START: EntryId = { index: 0, term: 0 };

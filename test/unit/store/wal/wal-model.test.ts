@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { type Random, seededRandom } from "../../../../base/random.ts";
+import type { Random } from "../../../../base/random.ts";
 import type { Entry, EntryId } from "../../../../store/raft/types.ts";
 import type { OpenedWal, Wal } from "../../../../store/wal/wal.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { entry, hardState, START, texts, WalFixture } from "./wal-fixture.ts";
 
 const SEEDS = 250;

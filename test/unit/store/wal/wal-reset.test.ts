@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { errorCode } from "../../../../base/errors.ts";
-import { seededRandom } from "../../../../base/random.ts";
 import { readWalStart } from "../../../../store/wal/wal.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { entry, FOLDER, hardState, texts, WalFixture } from "./wal-fixture.ts";
 
 const TO = { index: 100, term: 3 };

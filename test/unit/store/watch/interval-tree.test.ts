@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { type Random, seededRandom } from "../../../../base/random.ts";
+import type { Random } from "../../../../base/random.ts";
 import { type Interval, IntervalTree } from "../../../../store/watch/interval-tree.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 suite("IntervalTree", () => {
   test("visit() finds the same intervals for a key as a linear search", () => {

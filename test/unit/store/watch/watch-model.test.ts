@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { type Random, seededRandom } from "../../../../base/random.ts";
+import type { Random } from "../../../../base/random.ts";
 import type { WatchOutput } from "../../../../store/watch/types.ts";
+import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { outputTexts, Received, type SpecText, specOf, WatchFixture, type Write } from "./watch-fixture.ts";
 
 const SEEDS = 300;

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { EventEmitter, on } from "node:events";
 import { suite, test } from "node:test";
-import { seededRandom } from "../../../../../base/random.ts";
 import {
   groupListKey,
   hostKeys,
@@ -23,6 +22,7 @@ import { History } from "../../../../simulation/fleet/store/history.ts";
 import { StoreLink } from "../../../../simulation/fleet/store/store-link.ts";
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const HOST = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [], hasFleet: true };
 const LIST = groupListKey("/logagent", "all");

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { CodedError } from "../../../../../base/errors.ts";
-import { seededRandom } from "../../../../../base/random.ts";
 import type { Entry } from "../../../../../conf/collect/entry.ts";
 import { parseLists } from "../../../../../conf/collect/parse-config.ts";
 import { digestOfLists } from "../../../../../conf/fleet/host-lists.ts";
@@ -22,6 +21,7 @@ import type {
 } from "../../../../../store/client/types.ts";
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const KEY = "/logagent/a/collect_config";
 const GOOD = '[{"path":"/a","topic":"t"}]';

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seededRandom } from "../../../../../base/random.ts";
 import { parseLists } from "../../../../../conf/collect/parse-config.ts";
 import { hostKeys, stagedKey, switchKey } from "../../../../../conf/fleet/keys.ts";
 import { digestOf } from "../../../../../conf/fleet/staging.ts";
@@ -10,6 +9,7 @@ import { History } from "../../../../simulation/fleet/store/history.ts";
 import { StoreLink } from "../../../../simulation/fleet/store/store-link.ts";
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const KEYS = hostKeys("/logagent", "a");
 const list = (topic: string) => JSON.stringify([{ path: "/a", topic }]);

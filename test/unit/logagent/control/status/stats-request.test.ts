@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seededRandom } from "../../../../../base/random.ts";
 import {
   encodeStatsRequest,
   requestedStatsIntervalMs,
   statsIntervalMs,
 } from "../../../../../conf/fleet/stats-request.ts";
 import { LineRate, RequestedSchedule } from "../../../../../logagent/control/status/status-writer.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 test("LineRate.sample() reports the recent rate, forgets a burst, and ignores the drop when a task ends", () => {
   const rate = new LineRate();

@@ -3,7 +3,6 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
-import { seededRandom } from "../../../../../base/random.ts";
 import type { AgentStatus } from "../../../../../conf/diagnostics/agent-status.ts";
 import { buildStatus } from "../../../../../logagent/control/status/build-status.ts";
 import { LEASES_KEPT_MAX, PreviousLease } from "../../../../../logagent/control/status/previous-lease.ts";
@@ -20,6 +19,7 @@ import type {
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 const KEY = "/logagent/a/status";

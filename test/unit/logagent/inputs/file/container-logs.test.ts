@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, renameSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { seededRandom } from "../../../../../base/random.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 import { type ProgramWrite, runtimeLog } from "../../pipeline/container/runtime-log.ts";
 

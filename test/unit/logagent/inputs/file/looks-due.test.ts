@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { seededRandom } from "../../../../../base/random.ts";
 import { LooksDue } from "../../../../../logagent/inputs/file/held/looks-due.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 suite("LooksDue", () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { compileGlob, matchesAny } from "../../../../../base/patterns/glob.ts";
-import { seededRandom } from "../../../../../base/random.ts";
 import { PatternIndex } from "../../../../../logagent/inputs/file/shared/pattern-index.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const PATTERNS = [
   "/**",

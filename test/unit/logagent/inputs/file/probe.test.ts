@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { appendFileSync, closeSync, fstatSync, openSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, suite, test } from "node:test";
-import { seededRandom } from "../../../../../base/random.ts";
 import { bytesAt, PROBE_BYTES, Probe } from "../../../../../logagent/inputs/file/disk/probe.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const SIZES = [0, 1, 150, PROBE_BYTES - 1, PROBE_BYTES, PROBE_BYTES + 1, 3 * PROBE_BYTES];
 

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { seededRandom } from "../../../../../base/random.ts";
 import { DeliveryError, type DeliveryRemedy } from "../../../../../logagent/outputs/batching/destination.ts";
 import {
   IN_FLIGHT_MAX,
   RetryWindow,
   type Step,
 } from "../../../../../logagent/outputs/batching/retry-window.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 import { WindowSimulation } from "./window-simulation.ts";
 
 const SEEDS = Number(process.env.SEND_WINDOW_SEEDS ?? 1_000);

@@ -1,4 +1,3 @@
-import { seededRandom } from "../../../../../base/random.ts";
 import type { DeliveryRemedy } from "../../../../../logagent/outputs/batching/destination.ts";
 import { DeliveryError } from "../../../../../logagent/outputs/batching/destination.ts";
 import type {
@@ -10,6 +9,7 @@ import type {
 import type { TransactionSinkOptions } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { TransactionSink } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 import { RecordedFile, testDeps } from "../recorded-file.ts";
 import { MemoryBroker } from "./memory-broker.ts";
 

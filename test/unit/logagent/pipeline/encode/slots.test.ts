@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32c } from "@node-rs/crc32";
-import { seededRandom } from "../../../../../base/random.ts";
 import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { checksum } from "../../../../../logagent/pipeline/encode/checksum.ts";
@@ -13,6 +12,7 @@ import {
   SLOT_BYTES,
   takeSlot,
 } from "../../../../../logagent/pipeline/encode/slots.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const simd = simdModule() ?? assert.fail("no module");
 

@@ -8,7 +8,6 @@ import type { Clock } from "../../../../../base/async/clock.ts";
 import { runAtOnce } from "../../../../../base/async/steps.ts";
 import type { Disk } from "../../../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
-import { seededRandom } from "../../../../../base/random.ts";
 import { newAccount, newRemovedTotals } from "../../../../../logagent/state/checkpoints/account.ts";
 import { type Checkpoint, NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import {
@@ -27,6 +26,7 @@ import {
 } from "../../../../../logagent/state/checkpoints/checkpoint-writer.ts";
 import { listInodes } from "../../../../../logagent/state/checkpoints/folder-inodes.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const FILES = 2_000;
 const SIZE = 100;

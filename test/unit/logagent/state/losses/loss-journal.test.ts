@@ -15,7 +15,6 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { pino } from "pino";
 import type { Disk } from "../../../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
-import { seededRandom } from "../../../../../base/random.ts";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
 import { type Checkpoint, NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
@@ -30,6 +29,7 @@ import {
 } from "../../../../../logagent/state/losses/loss-journal.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { CrashingDisk } from "../../../../support/faults/crashing-disk.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 let folder: string;
 let logged: { level: number; msg: string }[];

@@ -3,7 +3,6 @@ import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { pino } from "pino";
 import { systemClock } from "../../../../../base/async/clock.ts";
-import { seededRandom } from "../../../../../base/random.ts";
 import { GRPC_CODE } from "../../../../../store/proto/errors.ts";
 import { LeaseKeepAliveRequest } from "../../../../../store/proto/gen/rpc.ts";
 import { unavailable } from "../../../../../store/proxy/grpc/member-call.ts";
@@ -12,6 +11,7 @@ import { SharedRenewals } from "../../../../../store/proxy/grpc/shared-renewals.
 import { PROXY_LIMITS } from "../../../../../store/proxy/proxy-limits.ts";
 import { CallError } from "../../../../../store/server/rpc/service.ts";
 import { eventually } from "../../../../support/process.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 /** SharedRenewals with a fake member whose responses the test writes. */
 function fixture() {

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Random, seededRandom } from "../../../../../base/random.ts";
+import type { Random } from "../../../../../base/random.ts";
 import { WatchCreateRequest, WatchResponse } from "../../../../../store/proto/gen/rpc.ts";
 import {
   type Subscriber,
   type Upstream,
   WatchBroadcasts,
 } from "../../../../../store/proxy/grpc/watch-broadcasts.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const KEYS = ["a", "b", "quiet"];
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { seededRandom } from "../../../../../base/random.ts";
 import { AuthStore } from "../../../../../store/auth/auth-store.ts";
 import { Event } from "../../../../../store/proto/gen/kv.ts";
 import { WatchRequest, WatchResponse } from "../../../../../store/proto/gen/rpc.ts";
@@ -15,6 +14,7 @@ import { WatchStream } from "../../../../../store/server/watch/watch-service.ts"
 import type { WatchHub, WatchSpec, WatchSubscriber } from "../../../../../store/watch/types.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { MemBackend } from "../../../../support/fakes/mem-backend.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const BUFFER_BYTES_MAX = 1_000;
 const RESPONSE_BYTES_MAX = 500;

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { seededRandom } from "../../../../../../base/random.ts";
+import { seededRandom } from "../../../../../support/simulation/seeded-random.ts";
 import { linesAt, losses, numbered, openCase, rotate, SETTLED_MS, text } from "./tail-case.ts";
 
 const random = seededRandom(7);

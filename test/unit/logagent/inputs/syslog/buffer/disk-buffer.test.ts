@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { type Random, seededRandom } from "../../../../../../base/random.ts";
+import type { Random } from "../../../../../../base/random.ts";
 import { DiskBuffer } from "../../../../../../logagent/inputs/syslog/buffer/disk-buffer.ts";
 import { MemoryDisk } from "../../../../../support/fakes/memory-disk.ts";
 import { recordedLog } from "../../../../../support/fakes/recorded-log.ts";
+import { seededRandom } from "../../../../../support/simulation/seeded-random.ts";
 import { seedsFrom } from "../../../../../support/simulation/seeds-from.ts";
 
 const FOLDER = "/data/buffers/one";
