@@ -36,7 +36,6 @@ export function runSlice<Result>(
   }
 }
 
-/** Runs all steps synchronously. */
 export function runAtOnce<Result>(steps: Generator<undefined, Result>): Result {
   for (;;) {
     const step = steps.next();

@@ -1,6 +1,5 @@
 import { z } from "zod";
 
-/** The prefix of an agent's default positions topic. */
 export const POSITIONS_TOPIC_PREFIX = "logagent-positions-";
 
 /**

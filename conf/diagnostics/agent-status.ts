@@ -87,7 +87,6 @@ const statusSourceSchema = z.object({
 
 /** What the agent validates a collect config against, so that `logctl put` can run the same checks in advance. */
 const statusAcceptsSchema = z.object({
-  /** The agent's `allow` option. */
   allow: z.array(z.string()),
   /** Keyed by lower-case name, including `hostname` and `ip`. Null if the value is long or named like a secret. */
   variables: z.record(z.string(), z.string().nullable()),

@@ -9,7 +9,6 @@ import { tryParseJson } from "../../base/text/json.ts";
 
 /** The value of the switch. Readers ignore other fields. */
 const switchSchema = z.object({
-  /** The rollout's id. */
   id: z.string().min(1),
   /** Hosts below this percentile run the staged values. It can be fractional in a small fleet. */
   percent: z.number().min(0).max(100),

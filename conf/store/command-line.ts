@@ -41,7 +41,6 @@ export const KNOWN_FLAGS: readonly string[] = [
 
 const known: ReadonlySet<string> = new Set(KNOWN_FLAGS);
 
-/** The flags of one command. */
 export interface FlagNames {
   readonly known: ReadonlySet<string>;
   readonly booleans: ReadonlySet<string>;

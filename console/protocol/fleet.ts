@@ -16,7 +16,6 @@ export interface HostRow {
   /** The `id`, plus the instance ID if two agents share the `id`. */
   readonly key: string;
   readonly id: string;
-  /** The machine's name. */
   readonly name?: string | undefined;
   readonly health: Health;
   readonly groups: readonly string[];

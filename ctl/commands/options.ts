@@ -1,7 +1,6 @@
 import type { Command } from "commander";
 import type { Session } from "../cli/session.ts";
 
-/** `options` */
 export function addOptions(program: Command, session: Session): void {
   program
     .command("options")

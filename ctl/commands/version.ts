@@ -5,7 +5,6 @@ import type { Session } from "../cli/session.ts";
 /** The etcd API version that logctl implements. */
 const API_VERSION = "3.7";
 
-/** `version` */
 export function addVersion(program: Command, session: Session): void {
   program
     .command("version")

@@ -174,7 +174,6 @@ function writeHash({ field, text, head, gap }: FieldsWriter, { endpoint, hash }:
   gap();
 }
 
-/** Writes the lines of `fields`. */
 export interface FieldsWriter {
   /** `"Name" : value` */
   readonly field: (name: string, value: unknown) => void;

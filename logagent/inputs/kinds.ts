@@ -24,7 +24,6 @@ const INPUT_KINDS: { readonly [K in Kind]: InputKind<EntryOf<K>> } = {
   },
 };
 
-/** Opens an agent's input of each kind. */
 export function openInputs(deps: InputDeps): Pick<SupervisorDeps, "startTask" | "detachedWork"> {
   const inputs = new Map(KINDS.map((kind) => [kind, inputKind(kind).open(deps)]));
   return {

@@ -54,7 +54,6 @@ export class Supervisor {
   readonly #deps: SupervisorDeps;
   readonly #detached: readonly DetachedWork[];
   readonly #slots = new Map<string, Slot>();
-  /** Aborts all drains. */
   readonly #abortDrains = new AbortController();
   #sender: Sender | undefined;
   #isClosed = false;

@@ -76,7 +76,6 @@ function* finish(
   }
 }
 
-/** The components that requests are applied to. */
 export interface ApplyDeps {
   readonly store: MvccStore;
   readonly lessor: ReplicatedLessor;

@@ -20,7 +20,6 @@ const KEY_BYTES_SHOWN = 40;
 
 type Source = Pick<Content, "path">;
 
-/** A record of the `key` bucket. */
 export interface KeyRecord {
   readonly revision: number;
   /** Decoded as latin1. */

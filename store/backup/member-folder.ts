@@ -17,7 +17,6 @@ import { type ImportOptions, importContent } from "./import-content.ts";
 /** The size of the initial WAL segments. The store uses its own size for later ones. */
 const SEGMENT_BYTES = 1024 * 1024;
 
-/** A member's position in the Raft log. */
 export interface LogPosition {
   /** The last entry applied to the content. */
   readonly applied: EntryId;

@@ -9,7 +9,6 @@ export interface SnapshotStatus {
   readonly hash: number;
   /** The latest record's revision, or 0. */
   readonly revision: number;
-  /** The number of live keys. */
   readonly totalKey: number;
   readonly totalSize: number;
   /** etcd's storage version. Empty before etcd 3.6 and for our first release. */

@@ -197,7 +197,6 @@ export interface PutResult {
 
 export interface DeleteResult {
   readonly header: Header;
-  /** The number of deleted keys. */
   readonly deleted: number;
   readonly prevKvs: readonly KeyValue[];
 }

@@ -87,7 +87,6 @@ export class Connection implements FrameHandler {
     );
   }
 
-  /** Sends the server's connection preface. */
   sendPreface(): void {
     this.#sender.send(serverSettings(this.#streamsMax));
     this.#sender.send(

@@ -275,7 +275,6 @@ class DeadlineHeap {
     this.#items.length = 0;
   }
 
-  /** Sifts `item` down from the root. */
   #siftDown(item: Deadline): void {
     const { length } = this.#items;
     let at = 0;

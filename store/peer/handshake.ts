@@ -47,7 +47,6 @@ const REFUSALS = [
 ] as const;
 export type Refusal = (typeof REFUSALS)[number];
 
-/** The listener's response to a hello. */
 export interface HelloResponse {
   readonly refusal: Refusal | undefined;
   /** The listener's own IDs and version. */

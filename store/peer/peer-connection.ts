@@ -12,7 +12,6 @@ import { MessageLink } from "./message-link.ts";
 import type { PeerContext, PeerCounters } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
 
-/** The outcome of one connection attempt. */
 interface Attempt {
   readonly url: string;
   /** How long the connection lasted. Undefined if it was never established. */

@@ -202,7 +202,6 @@ async function linger(channel: FrameChannel, limitMs: number): Promise<void> {
   clearTimeout(timer);
 }
 
-/** Reads the frames of one snapshot. */
 class SnapshotReader {
   readonly #channel: FrameChannel;
   #bytes = 0;

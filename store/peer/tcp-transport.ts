@@ -35,7 +35,6 @@ export interface TcpTransportOptions {
   readonly later?: Later;
   /** Required for https:// peer URLs. */
   readonly tls?: TlsDialer | undefined;
-  /** Overrides of PEER_LIMITS. */
   readonly limits?: Partial<PeerLimits>;
 }
 

@@ -496,7 +496,6 @@ function handlePropose(raft: Raft, { id, entry }: ProposeMessage): void {
 
 // ---- Log replication: the leader (Raft §5.3, §5.4) ----
 
-/** The leader's tick. */
 export function tickHeartbeat(raft: Raft): void {
   const { electionTicks, heartbeatTicks } = raft.options.limits;
   raft.heartbeatElapsed += 1;

@@ -148,7 +148,6 @@ export interface RaftCore {
   transferLeader(transferee: bigint): void;
   /** Reports a failed send, which makes the leader probe that follower again. */
   reportUnreachable(id: bigint): void;
-  /** Reports the outcome of sending a snapshot. */
   reportSnapshot(id: bigint, outcome: "delivered" | "failed"): void;
   /** Returns the pending work, or undefined if there is none. */
   ready(): Ready | undefined;
@@ -189,7 +188,6 @@ export interface KeptEntries {
 export interface RaftLimits {
   /** The election timeout in ticks. The actual timeout is randomized in [n, 2n) (Raft §5.2). */
   readonly electionTicks: number;
-  /** The heartbeat interval in ticks. */
   readonly heartbeatTicks: number;
   /** Payload bytes in the leader's log that are uncommitted, or not yet persisted locally. */
   readonly uncommittedBytes: number;

@@ -3,7 +3,6 @@ import type { FlushLimits } from "./flusher.ts";
 
 const MIB = 1024 * 1024;
 
-/** All limits and intervals of a replica. */
 export interface ReplicaLimits extends RaftLimits, FlushLimits {
   /** The Raft tick interval (etcd `--heartbeat-interval`). */
   readonly tickMs: number;

@@ -314,7 +314,6 @@ export interface WalStart {
   /** The entry before the first one in the WAL. Index 0 if the WAL has the full history. */
   readonly after: EntryId;
   readonly logId: bigint;
-  /** The member that owns the WAL. */
   readonly memberId: bigint;
   readonly hasEntries: boolean;
 }

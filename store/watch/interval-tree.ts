@@ -58,7 +58,6 @@ export class IntervalTree<T> {
     visitFrom(this.#root, key, visit);
   }
 
-  /** Whether any interval contains `key`. */
   contains(key: string): boolean {
     let found = false;
     this.visit(key, () => {

@@ -5,7 +5,6 @@ import type { Variables } from "../variables.ts";
 
 /** `Source` is the part of an entry that says what to read, such as `{ journal: Journal }`. */
 export interface InputSchema<Source> {
-  /** The schema of a whole entry. */
   readonly entry: z.ZodObject;
   /** The kind's name in a sentence: "files", "the journal". */
   readonly noun: string;

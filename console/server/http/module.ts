@@ -30,7 +30,6 @@ export interface RequestContext {
   readonly detach: () => RequestContext & Disposable;
   /** No trailing slash. */
   readonly prefix: string;
-  /** The store's endpoints. */
   readonly endpoints: readonly string[];
   /** The URL at which agents reach this console. No trailing slash. */
   readonly advertisedUrl: string;

@@ -16,7 +16,6 @@ export interface Session<User> {
   readonly ended: AbortController;
   readonly startMs: number;
   seenMs: number;
-  /** The number of requests in flight. */
   requests: number;
 }
 

@@ -48,7 +48,6 @@ export interface Audit {
   readonly problems: readonly string[];
 }
 
-/** The current state of the machine. */
 export interface MachineState {
   readonly locations: ReadonlyMap<Checkpoint, FileLocation>;
   /** Whether an agent owns the data folder. If so, it may have deleted files open. */

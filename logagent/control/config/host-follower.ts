@@ -112,7 +112,6 @@ export class HostFollower {
     return false;
   }
 
-  /** Runs until the signal is aborted. */
   run(signal: AbortSignal): Promise<void> {
     return this.#follower.run(signal);
   }

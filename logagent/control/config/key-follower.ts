@@ -8,7 +8,6 @@ import type { WatchEvent, WatchedRange } from "../../../store/client/types.ts";
 
 const RETRY = { baseMs: 250, maxMs: 10_000 } as const;
 
-/** What triggered a read. */
 export interface ReadTrigger {
   readonly ranges: readonly WatchedRange[];
   /** Empty for the first read on a stream. */
@@ -60,7 +59,6 @@ export class KeyFollower {
     this.#stream.abort(new Error("the keys are read again"));
   }
 
-  /** Runs until the signal is aborted. */
   async run(stop: AbortSignal): Promise<void> {
     const { clock, random, onFailure } = this.#deps;
     for (let attempt = 0; !stop.aborted; attempt += 1) {

@@ -37,7 +37,6 @@ const contentSchema = configSchema.extend({
 
 /** The last collect config that was applied. */
 export type LastGood = Readonly<z.output<typeof contentSchema>>;
-/** The saved value of one key. */
 export type SavedSource = Readonly<Omit<z.output<typeof sourceSchema>, "wholeValue">>;
 
 /** The file that lets an agent start while the store is down. */

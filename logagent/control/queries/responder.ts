@@ -35,7 +35,6 @@ export class QueryResponder {
   /** The revisions of the open queries that have already been started. */
   #started = new Set<number>();
   #working: Promise<void> | undefined;
-  /** The keys of the last read. */
   #keys: ReadonlyMap<string, KeyValue> = new Map();
   /** The running work of long-running responses, by query. Their handlers limit the number. */
   readonly #longRunning = new Map<

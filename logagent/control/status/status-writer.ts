@@ -136,7 +136,6 @@ export class StatusWriter {
     this.#connections += 1;
   }
 
-  /** Runs until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     this.#previous = await this.#deps.previousLease.read(this.#deps.key);
     while (!signal.aborted) {

@@ -124,7 +124,6 @@ function header({ name, help, kind }: Metric): string {
   return `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`;
 }
 
-/** Escapes a label value. */
 export function escapeLabel(label: string): string {
   return label.replaceAll("\\", "\\\\").replaceAll("\n", "\\n").replaceAll('"', '\\"');
 }

@@ -2,7 +2,6 @@ import { compilePattern } from "../../../base/patterns/linear-pattern.ts";
 import { type Journal, PRIORITIES } from "../../../conf/collect/inputs/journal.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 
-/** The fields that the filter reads. */
 export const FILTER_FIELDS = [
   "PRIORITY",
   "SYSLOG_IDENTIFIER",

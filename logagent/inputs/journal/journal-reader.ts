@@ -35,7 +35,6 @@ const RAW_FIELDS = ["MESSAGE", ...FILTER_FIELDS];
 interface ReaderDeps {
   readonly processor: JournalProcessor;
   readonly shipper: MessageShipper<JournalProgress>;
-  /** Scans the journal's files. */
   readonly scan: () => Promise<readonly JournalFile[]>;
   /** Called when a journalctl process outputs its first new entry. */
   readonly onProgress: () => void;

@@ -5,7 +5,6 @@ import type { DeadLetter } from "./dead-letters.ts";
 import type { Batch, Destination } from "./destination.ts";
 import { DeliveryError } from "./destination.ts";
 
-/** The replacement for a rejected batch. */
 export interface FixedBatch {
   /** Prepared batches, to be sent in order. */
   readonly parts: readonly Batch[];

@@ -6,7 +6,6 @@ const DIGIT_0 = 0x30;
 const DIGIT_9 = 0x39;
 const NUMBER = /[-+.\deE]+/y;
 
-/** A line that is a JSON object. */
 export class JsonLine {
   readonly text: string;
   /** Numbers are rounded to doubles. */

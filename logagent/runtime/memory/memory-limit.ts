@@ -34,7 +34,6 @@ export interface MemoryState {
 
 export interface MemoryLimitOptions {
   readonly limitBytes: number;
-  /** The full read budget. */
   readonly fullBytes: number;
   /** Called when the read budget changes. 0 pauses reading. */
   readonly onBudget: (bytes: number) => void;

@@ -6,7 +6,6 @@ export const GROW_BELOW = 0.75;
 export const RESUME_BELOW = 0.95;
 /** Each step halves or doubles the read budget. */
 export const HALVINGS_MAX = 6;
-/** The floor of the read budget. */
 export const BUDGET_BYTES_MIN = 4 * 1024 * 1024;
 /**
  * If pausing hasn't helped after this long, something else holds the memory. Reading resumes at the minimum budget,

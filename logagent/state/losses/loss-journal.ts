@@ -171,7 +171,6 @@ async function truncateTo(disk: Disk, path: string, length: number): Promise<voi
 
 /** The losses that the checkpoints include. */
 export interface LossState {
-  /** Number of the last loss record. */
   readonly last: number;
   readonly totals: LossTotals;
 }

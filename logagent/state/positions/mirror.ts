@@ -36,7 +36,6 @@ export interface Attempt {
 interface TopicState {
   /** Every key that may have a value. */
   readonly keys: Set<string>;
-  /** The key of the newest attempt. */
   newestKey: string | undefined;
   /** The {@link changeKeyOf} of the committed value. */
   changeKey: string | undefined;

@@ -16,7 +16,6 @@ export class LeaseProxy {
     this.#options = options;
   }
 
-  /** The number of upstream streams. */
   get streams(): number {
     return [...this.#byToken.values()].reduce((sum, shared) => sum + shared.streams, 0);
   }

@@ -10,7 +10,6 @@ import { type Login, loginHeaders } from "./login.ts";
 import { MemberCall, unavailable } from "./member-call.ts";
 import type { Namespace } from "./namespace.ts";
 
-/** Describes a call to a member. */
 export interface CallSpec {
   readonly path: string;
   readonly login: Login;

@@ -13,7 +13,6 @@ import type { MemberPool } from "./member-pool.ts";
 
 interface SyncOptions extends ProxyDeps, Abortable {
   readonly everyMs: number;
-  /** The proxy's listen address. */
   readonly address: ProxyAddress;
 }
 

@@ -1,6 +1,5 @@
 import type { WatchCreateRequest, WatchResponse } from "../../proto/gen/rpc.ts";
 
-/** One client's watch. */
 export interface Subscriber {
   /** Its start revision, ID and `progressNotify` are ignored here. */
   readonly request: WatchCreateRequest;
@@ -72,7 +71,6 @@ export class WatchBroadcasts {
     this.#createsMax = createsMax;
   }
 
-  /** The number of broadcasts. */
   get size(): number {
     return this.#waiting.size + this.#watchers.size;
   }

@@ -117,7 +117,6 @@ export function leave(calls: LocalCalls, waiter: Waiter): Promise<TxnResponse> {
   });
 }
 
-/** The key range of a queue. */
 export function keysOf(name: Buffer): { readonly key: Buffer; readonly rangeEnd: Buffer } {
   return { key: Buffer.concat([name, Buffer.from("/")]), rangeEnd: Buffer.concat([name, Buffer.from("0")]) };
 }

@@ -45,7 +45,6 @@ export class HealthMetrics {
     });
   }
 
-  /** Counts a /health response. */
   countHealthResponse(isHealthy: boolean): void {
     (isHealthy ? this.#successes : this.#failures).inc();
   }

@@ -8,7 +8,6 @@ import type { WalIdentity } from "../../wal/wal.ts";
 export interface PeerWiring {
   readonly identity: WalIdentity;
   readonly handler: PeerHandler;
-  /** This member's advertised peer URLs. */
   readonly peerUrls: () => readonly string[];
   /** Whether a member is known to have been removed from the cluster. */
   readonly isRemoved: (id: bigint) => boolean;

@@ -87,7 +87,6 @@ export class PeerCalls {
   };
 }
 
-/** Fetches the member list from a peer URL. */
 export const fetchMembers: FetchMembers = async (peerUrl, options) => {
   const handle = await callPeer(peerUrl, { method: MEMBERS_CALL, body: Buffer.alloc(0) }, options);
   const { header, members } = MemberListResponse.decode(handle);

@@ -37,7 +37,6 @@ export class Proposals {
     this.#onFailure = options.onFailure ?? (() => undefined);
   }
 
-  /** The number of in-flight proposals. */
   get pending(): number {
     return this.#pending;
   }

@@ -12,7 +12,6 @@ export const EMPTY_RANGE = "mvcc: watcher range is empty";
 /** The fields of a WatchResponse (rpc.proto). */
 export interface WatchNotice {
   readonly watchId: number;
-  /** The header's revision. */
   readonly revision: number;
   readonly created?: boolean;
   readonly canceled?: boolean;

@@ -22,7 +22,6 @@ type StoreConfig = AgentConfig["store"];
 /** The key used to probe a member. A permission error also proves that it serves. */
 const ANY_KEY = "health";
 
-/** The timeout of one request. */
 export interface RequestTimeout {
   readonly timeoutMs: number;
 }

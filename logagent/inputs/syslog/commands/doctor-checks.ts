@@ -4,7 +4,6 @@ import { changeUnit, editConfig } from "../../../diagnostics/checks/fixes.ts";
 import { command } from "../../../diagnostics/checks/format.ts";
 import type { Target } from "../../../diagnostics/checks/target.ts";
 
-/** A socket that listens on the port. */
 export interface Listener {
   readonly host: string;
   readonly inode: number;

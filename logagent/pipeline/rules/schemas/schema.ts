@@ -36,7 +36,6 @@ export interface MessageMetadata {
   readonly attributes: Attributes;
 }
 
-/** The input of a schema for one record. */
 export interface RecordData {
   readonly text: string;
   /** The parsed line, and the entry's `jsonField` under which it is written. */
