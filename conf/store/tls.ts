@@ -6,8 +6,6 @@ import { listOf } from "./flag-types.ts";
 import type { StoreFlags } from "./flags.ts";
 
 type Side = "client" | "peer";
-  [Name in keyof StoreFlags]: StoreFlags[Name] extends string ? Name : never;
-}[keyof StoreFlags];
 
 /** The flag names for each side. */
 const FLAGS = {
