@@ -1,4 +1,5 @@
 // A dependency-cruiser config: the import rules of docs/architecture.md. Type-only imports count too.
+import { OPTIONS, PURE } from "./purity.js";
 
 /** @typedef {import("dependency-cruiser").IForbiddenRuleType} Rule */
 
@@ -22,7 +23,7 @@ export default {
     mayImport("console/web/", ["base/", "console/protocol/"]),
 
     ...layers("store/", [
-      "proto http2 tls",
+      "proto http2 tls client",
       "raft",
       "wal snap backend",
       "mvcc lease auth membership",
@@ -38,12 +39,11 @@ export default {
 
     ...layers("logagent/", [
       "pipeline",
-      "state/checkpoints state/losses",
+      "state/checkpoints state/losses state/data-files.ts state/torn-line.ts state/versioned-file.ts",
       "outputs",
-      "inputs state/positions runtime diagnostics control/status control/queries",
+      "inputs state runtime diagnostics control/status control/queries",
       "control/config",
       "control/identity",
-      "cli",
     ]),
     forbid(
       "inputs-are-independent",
@@ -73,9 +73,16 @@ export default {
       "scanning",
     ]),
 
-    ...layers("ctl/", ["format", "cli", "concurrency maintenance", "fleet", "commands"]),
-    ...layers("ctl/fleet/", ["lists", "agents", "explain", "guards", "plan", "rollout"]),
-    ...layers("ctl/fleet/rollout/", ["storage", "history", "gates", "cli"]),
+    ...layers("ctl/", [
+      "errors.ts retry.ts",
+      "format",
+      "cli",
+      "concurrency maintenance",
+      "fleet",
+      "commands",
+    ]),
+    ...layers("ctl/fleet/", ["*", "lists", "agents", "explain", "guards", "plan", "rollout"]),
+    ...layers("ctl/fleet/rollout/", ["storage", "history", "gates", "*", "cli"]),
     ...layers("console/server/", ["http", "fleet host change store"]),
 
     usedOnlyBy("logagent/outputs/", "kafkajs|@platformatic/kafka"),
@@ -83,17 +90,11 @@ export default {
     usedOnlyBy("store/tls/", "@peculiar/x509|reflect-metadata"),
     usedOnlyBy("store/backend/", "lmdb"),
     usedOnlyBy("console/web/", "preact|uplot"),
-    forbid("tail-is-for-demos-and-tests", SOURCE, "^node_modules/tail/"),
-    forbid("web-runs-in-a-browser", "^console/web/", "^node_modules/(?!preact/|uplot/)"),
+    { ...forbid("pure-modules-do-not-log", "", "(^|/)node_modules/pino/|^base/log/"), from: { path: PURE } },
+    forbid("tail-is-for-demos-and-tests", SOURCE, "(^|/)node_modules/tail/"),
+    forbid("web-runs-in-a-browser", "^console/web/", "(^|/)node_modules/(?!preact/|uplot/)"),
   ],
-  options: {
-    doNotFollow: { path: "node_modules" },
-    tsPreCompilationDeps: true,
-    enhancedResolveOptions: {
-      exportsFields: ["exports"],
-      conditionNames: ["import", "require", "node", "default"],
-    },
-  },
+  options: { ...OPTIONS, tsPreCompilationDeps: true },
 };
 
 /**
@@ -110,20 +111,30 @@ function mayImport(folder, others) {
 }
 
 /**
- * The subfolders of `parent`, lowest layer first. A layer may import itself and lower layers.
+ * The entries of `parent`, lowest layer first. A layer may import only itself and lower layers, so whatever is not
+ * listed is the top layer. `*` stands for a folder's own files.
  *
  * @type {(parent: string, rows: string[]) => Rule[]}
  */
 function layers(parent, rows) {
-  const pattern = (/** @type {string[]} */ some) => `^${parent}(${some.join(" ").replaceAll(" ", "|")})/`;
-  return rows
-    .slice(0, -1)
-    .map((row, index) => forbid(`layers-of-${parent}`, pattern([row]), pattern(rows.slice(index + 1))));
+  const oneOf = (/** @type {string[]} */ some) =>
+    `(${some.join(" ").replaceAll(" ", "|").replaceAll("*", "[^/]+\\.ts")})(/|$)`;
+  return rows.map((row, index) =>
+    forbid(
+      `layers-of-${parent}`,
+      `^${parent}${oneOf([row])}`,
+      `^${parent}(?!${oneOf(rows.slice(0, index + 1))})`,
+    ),
+  );
 }
 
 /** @type {(folder: string, packages: string) => Rule} */
 function usedOnlyBy(folder, packages) {
-  return forbid(`library-of-${folder}`, `^(?!${folder})(${SOURCE_FOLDERS})/`, `^node_modules/(${packages})/`);
+  return forbid(
+    `library-of-${folder}`,
+    `^(?!${folder})(${SOURCE_FOLDERS})/`,
+    `(^|/)node_modules/(${packages})/`,
+  );
 }
 
 /** @type {(name: string, from: string, to: string) => Rule} */

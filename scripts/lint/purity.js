@@ -8,11 +8,21 @@ const paths = biome.overrides[0].includes.map((/** @type {string} */ glob) => gl
 const missing = paths.filter((name) => !existsSync(name));
 if (missing.length > 0)
   throw new Error(`biome.jsonc lists pure modules that do not exist: ${missing.join(", ")}`);
-const PURE = paths.map((name) => `^${name}`);
+export const PURE = paths.map((name) => `^${name}`);
+
+export const OPTIONS = {
+  doNotFollow: { path: "node_modules" },
+  enhancedResolveOptions: {
+    exportsFields: ["exports"],
+    conditionNames: ["import", "require", "node", "default"],
+  },
+};
 
 /** In the graph, Node's own modules are the names without a file extension. */
-const NODE_BUILTINS = "^(?!buffer$|assert|crypto$|util$|module$)[a-z0-9_/]+$";
-const IO_LIBRARIES = "^node_modules/(pino|lmdb|@grpc|kafkajs|@platformatic/kafka|p-queue|tail)/";
+const NODE_BUILTINS = "^(?!buffer$|assert)[a-z0-9_/]+$";
+const IO_LIBRARIES = "(^|/)node_modules/(pino|lmdb|@grpc|kafkajs|@platformatic/kafka|p-queue|tail)/";
+/** These use Node only for a hash, a deep comparison or to load RE2. The graph has no edges from them. */
+const TRUSTED = "^(store/membership/member-id|conf/fleet/(staging|merge-lists)|base/patterns/re2)\\.ts$";
 
 /** @type {import("dependency-cruiser").IConfiguration} */
 export default {
@@ -21,15 +31,8 @@ export default {
       name: "pure-module-reaches-io",
       severity: "error",
       from: { path: PURE },
-      to: { path: [NODE_BUILTINS, IO_LIBRARIES, "^base/random\\.ts$"], reachable: true },
-    },
-    {
-      name: "pure-module-imports-node",
-      comment: "The exceptions use only a hash function or a deep comparison.",
-      severity: "error",
-      from: { path: PURE, pathNot: "^(store/membership/member-id|conf/fleet/(staging|merge-lists))\\.ts$" },
-      to: { path: "^(crypto|util|module)$" },
+      to: { path: [NODE_BUILTINS, IO_LIBRARIES], reachable: true },
     },
   ],
-  options: { doNotFollow: { path: "node_modules" } },
+  options: { ...OPTIONS, doNotFollow: { path: ["node_modules", TRUSTED] } },
 };

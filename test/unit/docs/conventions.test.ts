@@ -4,6 +4,7 @@ import { existsSync, globSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { root } from "../../../scripts/build/dependency-cache.js";
+import { SUITES } from "../../suites.ts";
 
 const FOLDERS = "base conf store logagent ctl console scripts test bench deploy docs examples".split(" ");
 const filesEndingIn = (endings: string) =>
@@ -42,6 +43,19 @@ test("pathsIn() finds links, code spans and folder listings", () => {
 test("no file marks unfinished work", () => {
   const marked = filesEndingIn("ts|tsx|js|md").filter((file) => /\b(?:TO[D]O|FIX[M]E)\b/.test(read(file)));
   assert.deepEqual(marked, []);
+});
+
+test("every test file is in a suite", () => {
+  const isStray = (file: string) => !Object.keys(SUITES).some((name) => file.startsWith(`test/${name}/`));
+  assert.deepEqual(filesEndingIn("test.ts").filter(isStray), []);
+});
+
+test("no test is skipped", () => {
+  const skips = /\b(?:t|test|suite)\.(?:skip|todo)\(|[{,]\s*(?:skip|todo):\s*[^\s(]/;
+  assert.deepEqual(
+    filesEndingIn("ts").filter((file) => file.startsWith("test/") && skips.test(read(file))),
+    [],
+  );
 });
 
 test("no interface has the prefix I", () => {
