@@ -7,6 +7,7 @@ import {
   ensureOldestKafka,
   ensureRaftScripts,
 } from "./support/deps/programs.js";
+import { promtoolProgram } from "./support/etcd/monitoring.ts";
 import type { Tool } from "./support/runner/tools.ts";
 
 /** A suite is a folder of test/. A test belongs to the lightest suite that has all it needs. */
@@ -21,6 +22,8 @@ export interface Suite {
   readonly programs?: readonly string[];
 }
 
+const ensureBroker = async () => process.env.KAFKA_BROKERS || ensureKafka();
+
 const ONLY_NPM: Suite = { tools: [], downloads: [] };
 
 /** In the order in which their files start: the slow ones first, so that no core idles at the end. */
@@ -30,7 +33,7 @@ export const SUITES = {
     tools: ["java", "mvn", "go", "cc", "python3", "openssl", "apt-get", "ip", "namespaces"],
     downloads: [
       ensureEtcd,
-      ensureKafka,
+      ensureBroker,
       ensureOldestKafka,
       ensureLogrotate,
       ensureJournalTools,
@@ -40,12 +43,11 @@ export const SUITES = {
   },
   compat: {
     tools: ["go", "java", "mvn", "python3", "cc", "openssl", "apt-get", "git history"],
-    downloads: [ensureEtcd, ensureKafka, ensureRaftScripts, ensureJournalTools],
-    hasSharedKafka: true,
+    downloads: [ensureEtcd, ensureBroker, ensureRaftScripts, ensureJournalTools, promtoolProgram],
   },
   packaging: {
-    tools: ["git", "go", "java", "mvn", "python3", "openssl", "apt-get", "ip", "namespaces"],
-    downloads: [ensureEtcd, ensureKafka],
+    tools: ["git clone", "go", "java", "mvn", "python3", "apt-get", "ip", "namespaces", "subuid"],
+    downloads: [ensureKafka, promtoolProgram],
   },
   system: {
     tools: ["python3", "cc", "openssl", "script", "apt-get", "ip", "namespaces"],
@@ -65,7 +67,7 @@ export const SUITES = {
     ],
   },
   install: {
-    tools: ["root", "java", "mvn", "go", "apt-get", "ip", "setfacl", "git history"],
+    tools: ["root", "java", "mvn", "go", "apt-get", "ip", "pgrep", "setfacl", "git history"],
     downloads: [],
     programs: ["test/install/packages/run.ts", "test/install/doctor-fixes/run.ts"],
   },

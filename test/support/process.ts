@@ -303,3 +303,12 @@ class ChildHandle implements RunningProcess {
 function tail(output: string): string {
   return output.trimEnd().split("\n").slice(-LINES_SHOWN).join("\n");
 }
+
+/** A zombie does not count: in a container, PID 1 may never reap it. */
+export function isRunning(pid: number): boolean {
+  try {
+    return !/\) Z /.test(readFileSync(`/proc/${pid}/stat`, "utf8"));
+  } catch {
+    return false;
+  }
+}

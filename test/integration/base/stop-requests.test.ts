@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { isCommandOfNpm } from "../../../base/stop-requests.ts";
-import { eventually, freePort, startProcess, temporaryFolder } from "../../support/process.ts";
+import { eventually, freePort, isRunning, startProcess, temporaryFolder } from "../../support/process.ts";
 
 const LOGCTL = path.resolve(import.meta.dirname, "../../../ctl/bin.js");
 const STORE = path.resolve(import.meta.dirname, "../../../store/bin.js");
@@ -56,6 +56,6 @@ suite("onStopRequest()", () => {
     const logctl = lines.find(({ line }) => line.startsWith(process.execPath));
     assert.ok(logctl);
     await shell.kill();
-    await eventually(() => assert.throws(() => process.kill(logctl.pid, 0), { code: "ESRCH" }));
+    await eventually(() => assert.equal(isRunning(logctl.pid), false));
   });
 });

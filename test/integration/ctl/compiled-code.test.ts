@@ -30,7 +30,7 @@ suite("logctl's compile cache", () => {
 });
 
 test("a command does not load the modules of other commands", async () => {
-  const trace = path.resolve(import.meta.dirname, "../../support/ctl/print-modules.js");
+  const trace = import.meta.resolve("../../support/ctl/print-modules.js");
   const { code, stdout } = await runBin("logctl", ["version"], {
     fromSource: true,
     env: { NODE_OPTIONS: `--import=${trace}` },

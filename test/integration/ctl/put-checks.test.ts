@@ -87,7 +87,7 @@ suite("logctl put validates a collect config against the agent's status", () => 
   });
 
   test("loads none of the checks for a key that belongs to no agent", async () => {
-    const trace = path.resolve(import.meta.dirname, "../../support/ctl/print-modules.js");
+    const trace = import.meta.resolve("../../support/ctl/print-modules.js");
     const env = { NODE_OPTIONS: `--import=${trace}`, ETCDCTL_ENDPOINTS: endpoint };
     const { code, stdout } = await runBin("logctl", ["put", "key", "value"], { env, fromSource: true });
     assert.equal(code, 0);

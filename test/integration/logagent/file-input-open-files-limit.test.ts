@@ -272,7 +272,7 @@ suite("TailSource with fewer descriptors than files", () => {
   });
 
   test("continues with fewer open files after EMFILE", () => {
-    const script = new URL("./ship-with-few-descriptors.ts", import.meta.url).pathname;
+    const script = join(import.meta.dirname, "ship-with-few-descriptors.ts");
     assert.ok(existsSync(script));
     const { stdout, stderr, status } = spawnSync(
       "sh",

@@ -3,18 +3,17 @@ import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
-import { eventually, freePort, run, startProcess, temporaryFolder } from "../../support/process.ts";
+import {
+  eventually,
+  freePort,
+  isRunning,
+  run,
+  startProcess,
+  temporaryFolder,
+} from "../../support/process.ts";
 
 const node = process.execPath;
 const support = path.join(import.meta.dirname, "../../support");
-
-function isRunning(pid: number): boolean {
-  try {
-    return process.kill(pid, 0);
-  } catch {
-    return false;
-  }
-}
 
 test("run() passes stdin, and returns the exit code and output", async () => {
   const script = "process.stdin.pipe(process.stdout); console.error('told'); process.exitCode = 3";

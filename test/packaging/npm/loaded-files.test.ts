@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { startEtcd } from "../../support/etcd/etcd.ts";
+import { startLogstore } from "../../support/harness.ts";
 import { run } from "../../support/process.ts";
 import { npmPackage } from "./npm-package.ts";
 
@@ -10,7 +10,7 @@ const PRINT_MODULES = path.resolve(import.meta.dirname, "../../support/ctl/print
 
 /** Each loaded file adds to the start time. */
 test("logctl put loads only its own bundle, without other commands or schemas", async () => {
-  await using store = await startEtcd();
+  await using store = await startLogstore();
   const folder = await npmPackage();
   const { code, stdout, stderr } = await run(
     process.execPath,

@@ -1,12 +1,10 @@
 // Fetches or builds, and caches, the real Kafka, etcd and logrotate that tests (and `npm start -- --kafka`) use, and
 // the test scripts of etcd-io/raft. Plain JavaScript without dependencies, so that it also runs on the system's Node.
-//   node test/support/deps/programs.js kafka oldest-kafka etcd raft logrotate chromium
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { chmod, copyFile, cp, mkdir, readdir, rm } from "node:fs/promises";
 import path from "node:path";
 import process from "node:process";
-import { fileURLToPath } from "node:url";
 import {
   DependencyError,
   ensureDependency,
@@ -17,7 +15,6 @@ import {
   withDependencyError,
 } from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
-import { ensureChromium } from "./chromium.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 
 const KAFKA_VERSION = "4.1.0";
@@ -251,30 +248,4 @@ export async function ensureLogrotate() {
     (await ensureDependency("logrotate", recipe, (target) => unpackPackages("logrotate", recipe, target)));
   const libraries = await librariesIn(folder);
   return { program: path.join(folder, "usr", "sbin", "logrotate"), libraries };
-}
-
-/** @param {string[]} names */
-async function main(names) {
-  for (const name of names) {
-    if (name === "kafka") await ensureKafka();
-    else if (name === "oldest-kafka") await ensureOldestKafka();
-    else if (name === "etcd") await ensureEtcd();
-    else if (name === "raft") await ensureRaftScripts();
-    else if (name === "logrotate") await ensureLogrotate();
-    else if (name === "chromium") await ensureChromium();
-    else
-      throw new DependencyError(
-        `Unknown dependency "${name}": expected one of kafka, oldest-kafka, etcd, raft, logrotate, chromium`,
-      );
-  }
-}
-
-if (process.argv[1] !== undefined && path.resolve(process.argv[1]) === fileURLToPath(import.meta.url)) {
-  try {
-    await main(process.argv.slice(2));
-  } catch (error) {
-    if (!(error instanceof DependencyError)) throw error;
-    process.stderr.write(`\n${error.message}\n${error.output}\n`);
-    process.exitCode = 1;
-  }
 }

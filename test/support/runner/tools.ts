@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
-import { existsSync, symlinkSync } from "node:fs";
+import { existsSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import process from "node:process";
-import { onPath } from "../../../scripts/build/dependency-cache.js";
+import { DependencyError, onPath } from "../../../scripts/build/dependency-cache.js";
 import { temporaryFolder } from "../process.ts";
 import { RELEASED } from "../release.ts";
 
@@ -14,16 +14,26 @@ interface Requirement {
 const succeeds = (command: string, ...args: string[]): boolean =>
   spawnSync(command, args, { cwd: import.meta.dirname, stdio: "ignore" }).status === 0;
 
+const outputOf = (command: string, ...args: string[]): string =>
+  spawnSync(command, args, { encoding: "utf8" }).stdout ?? "";
+
 const program = (name: string, packages: string): Requirement => ({
   isPresent: () => onPath(name) || existsSync(`/usr/sbin/${name}`),
   fix: `sudo apt-get install ${packages}`,
 });
 
 const TOOLS = {
-  git: program("git", "git"),
-  java: program("java", "openjdk-17-jdk-headless"),
+  "git clone": {
+    isPresent: () => succeeds("git", "rev-parse", "--is-inside-work-tree"),
+    fix: "run it in a git clone, not in a source archive",
+  },
+  java: program("javac", "openjdk-17-jdk-headless"),
   mvn: program("mvn", "maven"),
-  python3: program("python3", "python3 python3-pip"),
+  python3: {
+    isPresent: () => succeeds("python3", "-m", "pip", "--version"),
+    fix: "sudo apt-get install python3 python3-pip",
+  },
+  pgrep: program("pgrep", "procps"),
   cc: program("cc", "gcc libc6-dev"),
   openssl: program("openssl", "openssl"),
   ip: program("ip", "iproute2"),
@@ -31,13 +41,18 @@ const TOOLS = {
   setfacl: program("setfacl", "acl"),
   cargo: { isPresent: () => onPath("cargo"), fix: "rustup default stable (https://rustup.rs)" },
   go: {
-    isPresent: () => onPath("go"),
-    fix: "sudo apt-get install -t bookworm-backports golang-go (1.24 or newer)",
+    // From 1.21 on, Go downloads the toolchain that a module needs. Debian 12 has 1.19.
+    isPresent: () => Number(/^go1\.(\d+)/.exec(outputOf("go", "env", "GOVERSION"))?.[1]) >= 21,
+    fix: "curl -L https://go.dev/dl/go1.26.8.linux-amd64.tar.gz | sudo tar -xzC /usr/local; PATH=/usr/local/go/bin:$PATH",
   },
   "apt-get": { isPresent: () => onPath("apt-get"), fix: "use Debian 12, or the container in .devcontainer/" },
   namespaces: {
     isPresent: () => succeeds("unshare", "--map-root-user", "--mount", "--net", "true"),
-    fix: "sudo apt-get install util-linux uidmap; sudo sysctl kernel.unprivileged_userns_clone=1",
+    fix: "sudo sysctl --ignore kernel.unprivileged_userns_clone=1 kernel.apparmor_restrict_unprivileged_userns=0",
+  },
+  subuid: {
+    isPresent: () => process.getuid?.() === 0 || succeeds("unshare", "--map-root-user", "--map-auto", "true"),
+    fix: "sudo apt-get install uidmap; sudo usermod --add-subuids 100000-165535 --add-subgids 100000-165535 $USER",
   },
   root: { isPresent: () => process.getuid?.() === 0, fix: 'run it again with sudo env PATH="$PATH"' },
   "git history": {
@@ -53,9 +68,17 @@ export function missingTools(tools: readonly Tool[]): string[] {
   return tools.filter((tool) => !TOOLS[tool].isPresent()).map((tool) => `${tool}: ${TOOLS[tool].fix}`);
 }
 
+/** Tests run bundles and native addons from the temporary folder, which a hardened system mounts `noexec`. */
+export function requireExecutableTmp(): void {
+  const script = path.join(temporaryFolder("exec"), "script");
+  writeFileSync(script, "#!/bin/sh\n", { mode: 0o755 });
+  if (!succeeds(script))
+    throw new DependencyError(`Cannot execute ${script}. Set TMPDIR to a folder that allows execution.`);
+}
+
 /** Commands that even a minimal Linux has. */
 const BASE_COMMANDS =
-  "sh bash cat cp dirname env grep gzip head kill ls mkfifo mv readlink rm sed sleep tar true wc".split(" ");
+  "sh bash cat cp dirname env grep gzip head ls mkfifo mv readlink rm sed sleep tar true wc".split(" ");
 
 /**
  * The environment of the suites that need only npm. It hides other programs and the download cache, so a test that
@@ -66,7 +89,8 @@ export function minimalEnvironment(): Record<string, string> {
   const searchPath = (process.env.PATH ?? "").split(path.delimiter);
   for (const name of BASE_COMMANDS) {
     const file = searchPath.map((parent) => path.join(parent, name)).find((one) => existsSync(one));
-    if (file !== undefined) symlinkSync(file, path.join(folder, name));
+    if (file === undefined) throw new DependencyError(`The tests need ${name}, which is not on the PATH.`);
+    symlinkSync(file, path.join(folder, name));
   }
   symlinkSync(process.execPath, path.join(folder, "node"));
   return { PATH: folder, TEST_DOWNLOADS: path.join(folder, "downloads") };

@@ -8,8 +8,8 @@ import { systemRandom } from "../../../../../base/random.ts";
 import type { Feed, RequestContext } from "../../../../../console/server/http/module.ts";
 import { LiveKeys } from "../../../../../ctl/fleet/live-keys.ts";
 import type { StoreClient } from "../../../../../store/client/client.ts";
-import { LONG_TIMEOUT } from "../../../../e2e/console/harness/harness.ts";
 import { eventually } from "../../../../support/process.ts";
+import { LONG_TIMEOUT } from "../http/caller.ts";
 
 export const PREFIX = "/logagent";
 

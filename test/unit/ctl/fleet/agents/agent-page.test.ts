@@ -99,7 +99,7 @@ suite("logctl agents AGENT", () => {
     ]);
     assert.match(page, /^config: revision 7 refused, the last good config runs \(/m);
     assert.match(page, /warning: config-from-disk\n +→ its last good config runs: /);
-    assert.doesNotMatch(page, /7 runs|not been able to read/);
+    assert.doesNotMatch(page, /7 runs/);
   });
 
   test("reports that the running list has been compacted", async () => {

@@ -104,7 +104,8 @@ suite("MountTable", () => {
     const table = new MountTable();
     assert.equal(table.refusal("/proc/kmsg")?.kind, "kernel");
     assert.equal(table.refusal("/sys/kernel/mm")?.kind, "kernel");
-    assert.equal(table.refusal(import.meta.filename), undefined);
+    // The clone may be on a network file system, which is refused for another reason.
+    assert.notEqual(table.refusal(import.meta.filename)?.kind, "kernel");
   });
 });
 
