@@ -8,7 +8,7 @@ import { type Mutation, Observer } from "./checks/observer.ts";
 import { Operations } from "./checks/operations.ts";
 import { RaftInvariants } from "./checks/raft-invariants.ts";
 import { BulkClient } from "./clients/bulk-client.ts";
-import type { ClientWorld } from "./clients/common.ts";
+import type { ClientWorld } from "./clients/client-context.ts";
 import { KvClient } from "./clients/kv-client.ts";
 import { LeaseClient } from "./clients/lease-client.ts";
 import { WatchClient } from "./clients/watch-client.ts";

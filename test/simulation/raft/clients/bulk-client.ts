@@ -16,7 +16,7 @@ import type { LeaseInvariants } from "../checks/lease-invariants.ts";
 import type { WriteOperation } from "../checks/operations.ts";
 import { assertCleared, assertRange, assertSerializable } from "../checks/response-invariants.ts";
 import type { CallResult } from "../runtime/caller.ts";
-import { asBuffer, type ClientWorld, EndpointPicker, isDefiniteFailure, latin1 } from "./common.ts";
+import { asBuffer, type ClientWorld, EndpointPicker, isDefiniteFailure, latin1 } from "./client-context.ts";
 
 const SERVICE = "/etcdserverpb.";
 const TIMEOUT_MS = 5000;

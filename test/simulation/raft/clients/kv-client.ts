@@ -15,7 +15,7 @@ import {
 import type { WriteOperation } from "../checks/operations.ts";
 import { assertRange, assertSerializable, assertTxn } from "../checks/response-invariants.ts";
 import type { CallResult, Endpoint } from "../runtime/caller.ts";
-import { asBuffer, type ClientWorld, EndpointPicker, isDefiniteFailure, latin1 } from "./common.ts";
+import { asBuffer, type ClientWorld, EndpointPicker, isDefiniteFailure, latin1 } from "./client-context.ts";
 
 const TIMEOUT_MS = 5000;
 const KV = "/etcdserverpb.KV/";

@@ -7,7 +7,7 @@ import {
 } from "../../../../store/proto/gen/rpc.ts";
 import type { LeaseInvariants } from "../checks/lease-invariants.ts";
 import type { CallResult } from "../runtime/caller.ts";
-import { type ClientWorld, EndpointPicker } from "./common.ts";
+import { type ClientWorld, EndpointPicker } from "./client-context.ts";
 import type { KvClient } from "./kv-client.ts";
 
 const LEASE = "/etcdserverpb.Lease/";

@@ -4,7 +4,7 @@ import { Violation } from "../../../support/simulation/violation.ts";
 import type { Span } from "../checks/history.ts";
 import type { OpenStream } from "../runtime/caller.ts";
 import type { Timer } from "../runtime/timeline.ts";
-import { type ClientWorld, EndpointPicker } from "./common.ts";
+import { type ClientWorld, EndpointPicker } from "./client-context.ts";
 
 /** The reconnect delay. */
 const PAUSE_MS = 20;
