@@ -1,8 +1,7 @@
 import { Command, Help, type Option } from "commander";
 import { redactCommandError, redactOptionError } from "../base/text/redact.ts";
 import { addGlobalOptions } from "./cli/global-options.ts";
-import type { Io } from "./cli/io.ts";
-import { escapedMessage } from "./cli/io.ts";
+import { escapedMessage, type Io } from "./cli/io.ts";
 import type { Session } from "./cli/session.ts";
 import { fullName, verbIndex } from "./cli/verbs.ts";
 import { versionText } from "./commands/version.ts";

@@ -1,5 +1,4 @@
-import type { Clock } from "./clock.ts";
-import { sleepUnlessAborted } from "./clock.ts";
+import { type Clock, sleepUnlessAborted } from "./clock.ts";
 
 /** An interruptible sleep for a loop. A wake-up that arrives while the loop is busy ends its next pause. */
 export class Wakeable {

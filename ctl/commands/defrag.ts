@@ -1,8 +1,7 @@
 import type { Command } from "commander";
 import { systemClock } from "../../base/async/clock.ts";
 import { ClientError } from "../../store/client/client-error.ts";
-import type { Session } from "../cli/session.ts";
-import { endpointsOf } from "../cli/session.ts";
+import { endpointsOf, type Session } from "../cli/session.ts";
 import { printedCause } from "../errors.ts";
 import { formatDuration } from "../format/go-text.ts";
 

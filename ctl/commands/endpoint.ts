@@ -4,8 +4,7 @@ import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import { addNegations, countOption } from "../cli/flags.ts";
 import { readVariables } from "../cli/global-options.ts";
-import type { Session } from "../cli/session.ts";
-import { endpointsOf } from "../cli/session.ts";
+import { endpointsOf, type Session } from "../cli/session.ts";
 import { CommandFailed, printedCause } from "../errors.ts";
 import type { EndpointHash, EndpointHealth, EndpointStatus } from "../format/format.ts";
 

@@ -10,8 +10,7 @@ import {
   PAGE_KIND,
   readNumber,
 } from "./bolt-format.ts";
-import type { Content } from "./content.ts";
-import { damaged } from "./content.ts";
+import { type Content, damaged } from "./content.ts";
 import type { ReadOnlyFile } from "./read-only-file.ts";
 
 /** bbolt uses the page size of the machine that created the file. */

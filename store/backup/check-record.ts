@@ -6,8 +6,7 @@ import { decodeRevisionKey } from "../mvcc/revision.ts";
 import { Role, User } from "../proto/gen/auth.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
 import { AlarmMember } from "../proto/gen/rpc.ts";
-import type { Content } from "./content.ts";
-import { damaged } from "./content.ts";
+import { type Content, damaged } from "./content.ts";
 
 /** A revision key in hex: main and sub revision (below 2^53) separated by "_", followed by "t" for a tombstone. */
 const REVISION = /^00[01][0-9a-f]{13}5f00[01][0-9a-f]{13}(?:74)?$/;

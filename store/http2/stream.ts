@@ -1,5 +1,4 @@
-import type { ControlFrame } from "./control-frames.ts";
-import { windowUpdate } from "./control-frames.ts";
+import { type ControlFrame, windowUpdate } from "./control-frames.ts";
 import { HTTP2_LIMITS } from "./http2-limits.ts";
 import type { ErrorCode, Span } from "./protocol.ts";
 

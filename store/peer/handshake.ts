@@ -1,6 +1,5 @@
 import { idText } from "../raft/id-text.ts";
-import type { FieldWriter } from "./fields.ts";
-import { FieldReader } from "./fields.ts";
+import { FieldReader, type FieldWriter } from "./fields.ts";
 import { encodeFrame, FRAME_TYPE, type Frame } from "./frame.ts";
 import { PeerError } from "./peer-error.ts";
 

@@ -9,8 +9,7 @@ import type {
   ProposeMessage,
   SnapshotMeta,
 } from "../raft/types.ts";
-import type { FieldWriter } from "./fields.ts";
-import { FieldReader } from "./fields.ts";
+import { FieldReader, type FieldWriter } from "./fields.ts";
 
 /** The limit for each ID list of a ConfState, far above any real cluster's size. */
 const CONF_STATE_IDS_MAX = 1_024;

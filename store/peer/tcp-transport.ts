@@ -1,5 +1,4 @@
-import type { Clock } from "../../base/async/clock.ts";
-import { type Later, systemLater } from "../../base/async/clock.ts";
+import { type Clock, type Later, systemLater } from "../../base/async/clock.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import { idText } from "../raft/id-text.ts";
@@ -7,8 +6,7 @@ import type { Message, SnapshotMessage } from "../raft/types.ts";
 import type { TlsDialer } from "../tls/types.ts";
 import type { FrameChannel } from "./frame-channel.ts";
 import type { ConnectionKind, Hello, Refusal } from "./handshake.ts";
-import type { PeerCall, PeerCallOptions } from "./peer-call.ts";
-import { type CallHandler, CallServer } from "./peer-call.ts";
+import { type CallHandler, CallServer, type PeerCall, type PeerCallOptions } from "./peer-call.ts";
 import type { PeerContext, PeerCounters } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
 import { PEER_LIMITS, type PeerLimits } from "./peer-limits.ts";

@@ -1,7 +1,6 @@
 /** The hooks through which views talk to the server. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Header } from "../../protocol/api.ts";
-import { ACTIONS_PATH, type Problem } from "../../protocol/api.ts";
+import { ACTIONS_PATH, type Header, type Problem } from "../../protocol/api.ts";
 import { useCell } from "./cell.ts";
 import { type PostResult, post } from "./post.ts";
 import { header, subscribe } from "./stream.ts";

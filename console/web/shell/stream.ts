@@ -1,10 +1,10 @@
 /** The page's single event stream. It carries the header and the current view's feed. */
 
-import type { Header } from "../../protocol/api.ts";
 import {
   type Frame,
   HEADER_FEED,
   HEARTBEAT_INTERVAL_MS,
+  type Header,
   type Problem,
   STREAM_PATH,
 } from "../../protocol/api.ts";

@@ -1,6 +1,5 @@
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
-import type { LiveKeys } from "../live-keys.ts";
-import { HostChanges } from "../live-keys.ts";
+import { HostChanges, type LiveKeys } from "../live-keys.ts";
 import { type AgentReport, identityReports, joinedReports } from "./report.ts";
 
 /** The fleet at one moment. */

@@ -6,8 +6,7 @@ import {
   type RemovedTotals,
 } from "../../state/checkpoints/account.ts";
 import { type Checkpoint, stableKeyOf } from "../../state/checkpoints/checkpoint.ts";
-import type { JournaledLoss } from "../../state/losses/loss-codec.ts";
-import { weightOf } from "../../state/losses/loss-codec.ts";
+import { type JournaledLoss, weightOf } from "../../state/losses/loss-codec.ts";
 import type { FileLocation } from "./file-locations.ts";
 import { accountedLosses, lossProblems } from "./loss-problems.ts";
 import type { StoredAccounts } from "./read-accounts.ts";

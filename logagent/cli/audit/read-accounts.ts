@@ -6,8 +6,7 @@ import { allCommands } from "../../inputs/kinds.ts";
 import { newRemovedTotals } from "../../state/checkpoints/account.ts";
 import { type CheckpointContent, decodeCheckpoints } from "../../state/checkpoints/checkpoint-codec.ts";
 import { CURRENT_FILE, PREVIOUS_FILE, readError } from "../../state/checkpoints/checkpoint-file.ts";
-import type { JournaledLoss } from "../../state/losses/loss-codec.ts";
-import { decodeJournal, type JournalFile } from "../../state/losses/loss-codec.ts";
+import { decodeJournal, type JournaledLoss, type JournalFile } from "../../state/losses/loss-codec.ts";
 import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../state/losses/loss-journal.ts";
 
 /** The accounting data in an agent's data folder. */

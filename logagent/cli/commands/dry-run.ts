@@ -20,8 +20,7 @@ import { OpenFiles } from "../../inputs/file/shared/open-files.ts";
 import { ScanQueue } from "../../inputs/file/shared/scan-queue.ts";
 import { openFilesLimit } from "../../runtime/open-files-limit.ts";
 import { WrittenFiles } from "../../runtime/own-files/written-files.ts";
-import type { CheckpointStoreOptions } from "../../state/checkpoints/checkpoint-store.ts";
-import { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
+import { CheckpointStore, type CheckpointStoreOptions } from "../../state/checkpoints/checkpoint-store.ts";
 import { readOnlyDisk } from "../../state/checkpoints/null-disk.ts";
 import { dataPath } from "../../state/data-files.ts";
 

@@ -11,8 +11,7 @@ import { mayGoOn } from "../../inputs/file/identity/record-of-file.ts";
 import type { Inspection } from "../../inputs/file/inspect.ts";
 import { compareAges } from "../../inputs/file/lanes/age.ts";
 import type { Action, Decision, Step } from "../../inputs/file/lanes/plan.ts";
-import type { UnclearFile } from "../../inputs/file/scanning/unclear-files.ts";
-import { howToShip } from "../../inputs/file/scanning/unclear-files.ts";
+import { howToShip, type UnclearFile } from "../../inputs/file/scanning/unclear-files.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 

@@ -1,6 +1,5 @@
 import { backoffMs } from "../../../base/async/backoff.ts";
-import type { Clock } from "../../../base/async/clock.ts";
-import { sleepUnlessAborted } from "../../../base/async/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { InvariantError } from "../../../base/invariant.ts";
 import type { Random } from "../../../base/random.ts";
 import type { StoreClient } from "../../../store/client/client.ts";

@@ -4,8 +4,7 @@ import { readLists } from "../config/entry-checks.ts";
 import { type FollowedHost, HostFollower, type HostRead } from "../config/host-follower.ts";
 import { lastGoodOf } from "../config/last-good.ts";
 import type { Candidate } from "./choose-identity.ts";
-import type { MemberDeps } from "./member-deps.ts";
-import { hostOf } from "./member-deps.ts";
+import { hostOf, type MemberDeps } from "./member-deps.ts";
 
 interface Followed {
   readonly follower: HostFollower;

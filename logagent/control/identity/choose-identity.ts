@@ -2,8 +2,7 @@ import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { LastGood } from "../config/last-good.ts";
 import type { Condition } from "../status/agent-view.ts";
 import type { KeyState } from "../status/config-state.ts";
-import type { Addresses } from "./machine.ts";
-import { isSharedAddress } from "./machine.ts";
+import { type Addresses, isSharedAddress } from "./machine.ts";
 
 /** What the store holds for an identity that the agent could switch to. */
 export type Candidate =

@@ -9,8 +9,7 @@ import { type HostPort, splitHostPort } from "../../../base/net/address.ts";
 import { lookupHost } from "../../../base/net/lookup.ts";
 import { interfaces } from "../../../base/net/network-interfaces.ts";
 import { parseEndpoint } from "../../../store/client/endpoint.ts";
-import type { Machine } from "./machine.ts";
-import { isSharedAddress } from "./machine.ts";
+import { isSharedAddress, type Machine } from "./machine.ts";
 
 const SYS_CLASS_NET = "/sys/class/net";
 /** Container engines, hypervisors and Kubernetes give these interfaces the same address on every host. */

@@ -15,8 +15,7 @@ import type { Condition } from "../status/agent-view.ts";
 import type { KeyState } from "../status/config-state.ts";
 import { PreviousLease } from "../status/previous-lease.ts";
 import { StatusWriter } from "../status/status-writer.ts";
-import type { MemberDeps } from "./member-deps.ts";
-import { hostOf } from "./member-deps.ts";
+import { hostOf, type MemberDeps } from "./member-deps.ts";
 
 /** The default TTL. `store.leaseSeconds` or the store may override it. */
 const LEASE_SECONDS = 30;

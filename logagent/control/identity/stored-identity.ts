@@ -5,8 +5,7 @@ import type { Logger } from "../../../base/log/logger.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { Sender } from "../../runtime/task.ts";
 import { dataPath } from "../../state/data-files.ts";
-import type { VersionedFile } from "../../state/versioned-file.ts";
-import { versionedFile } from "../../state/versioned-file.ts";
+import { type VersionedFile, versionedFile } from "../../state/versioned-file.ts";
 import type { Condition } from "../status/agent-view.ts";
 import { isSharedAddress } from "./machine.ts";
 

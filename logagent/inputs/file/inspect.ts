@@ -12,8 +12,7 @@ import type { Step } from "./lanes/plan.ts";
 import { fileKeyOf } from "./lanes/scan-result.ts";
 import { FINISHED_KEPT_MAX } from "./scanning/bookkeeping.ts";
 import { Survey } from "./scanning/survey.ts";
-import type { UnclearFile } from "./scanning/unclear-files.ts";
-import { unclearFiles } from "./scanning/unclear-files.ts";
+import { type UnclearFile, unclearFiles } from "./scanning/unclear-files.ts";
 
 /** The plan that an agent would make for the files of one entry if it started now. */
 export interface Inspection {

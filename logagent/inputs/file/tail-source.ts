@@ -6,8 +6,7 @@ import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";
 import type { SourceContext } from "./context/source-context.ts";
 import type { FolderHints, Hint } from "./disk/folder-hints.ts";
-import type { Backlog } from "./following/backlog.ts";
-import { backlogOf, progressOf, rotatedOf } from "./following/backlog.ts";
+import { type Backlog, backlogOf, progressOf, rotatedOf } from "./following/backlog.ts";
 import { closeFile } from "./following/closing.ts";
 import { Following } from "./following/following.ts";
 import { HeldFiles } from "./held/held-files.ts";

@@ -2,8 +2,7 @@ import { type BackoffLimits, backoffMs } from "../../../base/async/backoff.ts";
 import type { CodedError } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Random } from "../../../base/random.ts";
-import type { ProducerIdAndEpoch, ProducerState } from "./destination.ts";
-import { DeliveryError } from "./destination.ts";
+import { DeliveryError, type ProducerIdAndEpoch, type ProducerState } from "./destination.ts";
 
 /**
  * Like `max.in.flight.requests.per.connection`, but per partition. A broker remembers a producer's last five batches,

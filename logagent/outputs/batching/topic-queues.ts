@@ -7,8 +7,7 @@ import { Latch } from "./latch.ts";
 import type { ByteAccount, MemoryBudget } from "./memory-budget.ts";
 import type { QueueContext, QueueHost } from "./partition-queue.ts";
 import { PartitionQueue, UNPREPARED_BYTES_MAX } from "./partition-queue.ts";
-import type { PartitionSlice } from "./partitioner.ts";
-import { partitionFor, partitionOf } from "./partitioner.ts";
+import { type PartitionSlice, partitionFor, partitionOf } from "./partitioner.ts";
 import { TopicInfoCache } from "./topic-info-cache.ts";
 
 interface Failure {

@@ -1,7 +1,6 @@
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
-import type { Compression } from "../../pipeline/encode/batch-header.ts";
-import { BATCH_HEADER_BYTES, NO_PRODUCER } from "../../pipeline/encode/batch-header.ts";
+import { BATCH_HEADER_BYTES, type Compression, NO_PRODUCER } from "../../pipeline/encode/batch-header.ts";
 import {
   type Batch,
   DeliveryError,
@@ -13,14 +12,12 @@ import {
 } from "../batching/destination.ts";
 import type { SinkDeps } from "../options.ts";
 import type { Delivery } from "../output.ts";
-import type { TopicConfig, TopicMetadata } from "./cluster/cluster.ts";
-import { Cluster } from "./cluster/cluster.ts";
+import { Cluster, type TopicConfig, type TopicMetadata } from "./cluster/cluster.ts";
 import { ClusterPin } from "./cluster/cluster-pin.ts";
 import { Dialer } from "./connection/dial.ts";
 import { CODES, outcomeOf } from "./error-codes.ts";
 import { protocolError } from "./kafka-errors.ts";
-import type { KafkaOptions } from "./producer-settings.ts";
-import { BATCH_BYTES_MAX, missingTopic, warningsOf } from "./producer-settings.ts";
+import { BATCH_BYTES_MAX, type KafkaOptions, missingTopic, warningsOf } from "./producer-settings.ts";
 import { HeaderTemplates, KafkaBatch, newKafkaBatch } from "./records/kafka-batch.ts";
 import { RecordBuffers } from "./records/record-buffers.ts";
 import { Timestamps } from "./timestamps.ts";

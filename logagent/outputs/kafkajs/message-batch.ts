@@ -4,8 +4,7 @@ import { partHeader, type RuntimeStamps, STREAM_NAMES } from "../../pipeline/fra
 import { BatchLedger } from "../batching/batch-ledger.ts";
 import type { Batch } from "../batching/destination.ts";
 import { PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "../kafka/records/header-template.ts";
-import type { TimedBatch } from "../kafka/timestamps.ts";
-import { READ_AT_HEADER } from "../kafka/timestamps.ts";
+import { READ_AT_HEADER, type TimedBatch } from "../kafka/timestamps.ts";
 import type { Delivery } from "../output.ts";
 
 /** Memory per line for the message object, its headers and its buffer. */

@@ -2,8 +2,7 @@ import { splitByPartition } from "../batching/partitioner.ts";
 import type { ShippedFile, StagedChanges } from "../output.ts";
 import type { SessionContext } from "./context.ts";
 import type { BacklogState } from "./schedule.ts";
-import type { TopicTxnBatch } from "./topic-backlog.ts";
-import { TopicBacklog } from "./topic-backlog.ts";
+import { TopicBacklog, type TopicTxnBatch } from "./topic-backlog.ts";
 import type { AdmittedDelivery } from "./txn-batch.ts";
 
 /** Memory charged for a delivery without lines, so that their number is bounded too. */

@@ -1,7 +1,6 @@
 import { Buffer } from "node:buffer";
 import { tryParseJson } from "../../../base/text/json.ts";
-import type { SessionLoss } from "../output.ts";
-import { keyPrefixOf } from "../output.ts";
+import { keyPrefixOf, type SessionLoss } from "../output.ts";
 
 /** Written by every transaction next to its positions. It identifies the last committed transaction and its writer. */
 export interface RunMark {

@@ -6,10 +6,8 @@ import type { Position, PositionWrite, SessionFailure, SessionLoss } from "../ou
 import { keyPrefixOf } from "../output.ts";
 import { sinkProblem } from "../problems.ts";
 import type { SessionContext } from "./context.ts";
-import type { Resolution } from "./run-mark.ts";
-import { encodeMark, isForeign, markKeyOf, resolveOutcome, SUPERSEDED } from "./run-mark.ts";
-import type { Producer } from "./transactional-destination.ts";
-import { ProducerLost } from "./transactional-destination.ts";
+import { encodeMark, isForeign, markKeyOf, type Resolution, resolveOutcome, SUPERSEDED } from "./run-mark.ts";
+import { type Producer, ProducerLost } from "./transactional-destination.ts";
 
 /** A successor writes its mark right after fencing us. Wait this long for it before reading the mark. */
 const SUCCESSOR_GRACE_MS = 1_000;

@@ -1,7 +1,6 @@
 import { invariant } from "../../../base/invariant.ts";
 import type { Problem, SinkProblemCode } from "../../../conf/diagnostics/problems.ts";
-import type { Batch, TopicInfo } from "../batching/destination.ts";
-import { DeliveryError } from "../batching/destination.ts";
+import { type Batch, DeliveryError, type TopicInfo } from "../batching/destination.ts";
 import { fixRejectedBatch } from "../batching/fix-rejected-batch.ts";
 import type { ByteAccount } from "../batching/memory-budget.ts";
 import { UNPREPARED_BYTES_MAX } from "../batching/partition-queue.ts";
@@ -10,8 +9,7 @@ import { TopicInfoCache } from "../batching/topic-info-cache.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "../output.ts";
 import { sinkProblem } from "../problems.ts";
 import type { SessionContext } from "./context.ts";
-import type { AdmittedDelivery, PartitionBatch, TxnBatchHost } from "./txn-batch.ts";
-import { TxnBatch } from "./txn-batch.ts";
+import { type AdmittedDelivery, type PartitionBatch, TxnBatch, type TxnBatchHost } from "./txn-batch.ts";
 
 export type TopicTxnBatch = TxnBatch<TopicBacklog>;
 

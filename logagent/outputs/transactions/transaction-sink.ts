@@ -1,6 +1,5 @@
 import { setMaxListeners } from "node:events";
-import type { Abortable } from "../../../base/async/abort.ts";
-import { rejectWhenAborted, untilAborted } from "../../../base/async/abort.ts";
+import { type Abortable, rejectWhenAborted, untilAborted } from "../../../base/async/abort.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent/config.ts";

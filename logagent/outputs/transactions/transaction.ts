@@ -1,8 +1,7 @@
 import { DeliveryError } from "../batching/destination.ts";
 import type { PositionWrite, ShippedFile } from "../output.ts";
 import type { TopicTxnBatch } from "./topic-backlog.ts";
-import type { Producer } from "./transactional-destination.ts";
-import { ProducerLost, SKIPPED } from "./transactional-destination.ts";
+import { type Producer, ProducerLost, SKIPPED } from "./transactional-destination.ts";
 import type { PartitionBatch } from "./txn-batch.ts";
 
 export interface BatchFailure {

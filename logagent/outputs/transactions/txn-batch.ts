@@ -1,8 +1,7 @@
 import type { BatchLedger } from "../batching/batch-ledger.ts";
 import type { Batch, DeliveryError } from "../batching/destination.ts";
 import type { FixedBatch } from "../batching/fix-rejected-batch.ts";
-import type { PartitionSlice } from "../batching/partitioner.ts";
-import { partitionOf } from "../batching/partitioner.ts";
+import { type PartitionSlice, partitionOf } from "../batching/partitioner.ts";
 import type { Delivery, PositionedFile, ShippedFile } from "../output.ts";
 
 /** The minimum buffer size of a record batch. */

@@ -1,10 +1,8 @@
 import type { FramingRules } from "../framing/line-framing.ts";
-import type { LogPosition } from "../framing/types.ts";
-import { type Flush, NO_FLUSH, STREAM_NAMES } from "../framing/types.ts";
+import { type Flush, type LogPosition, NO_FLUSH, STREAM_NAMES } from "../framing/types.ts";
 import { findRows, type RowFormat, type RowRest, type Rows } from "./find-rows.ts";
 import { FLUSH_ALL, frameStream } from "./frame-stream.ts";
-import type { ReadRecords } from "./log-records.ts";
-import { LogRecords, WholeLines } from "./log-records.ts";
+import { LogRecords, type ReadRecords, WholeLines } from "./log-records.ts";
 import { type StreamTimeouts, unwrapRows } from "./stream-text.ts";
 
 export interface LogRules {

@@ -1,5 +1,4 @@
-import type { StreamPosition } from "../framing/types.ts";
-import { isLineStart, LINE_START, type PartMark } from "../framing/types.ts";
+import { isLineStart, LINE_START, type PartMark, type StreamPosition } from "../framing/types.ts";
 import type { Rows } from "./find-rows.ts";
 import type { StreamRecords } from "./frame-stream.ts";
 

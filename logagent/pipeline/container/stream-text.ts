@@ -1,6 +1,5 @@
 import type { LineCoding } from "../framing/line-coding.ts";
-import type { LogPosition, StreamPosition } from "../framing/types.ts";
-import { LINE_START, STREAM_NAMES } from "../framing/types.ts";
+import { LINE_START, type LogPosition, STREAM_NAMES, type StreamPosition } from "../framing/types.ts";
 import type { Rows } from "./find-rows.ts";
 import { writeJsonText } from "./json-text.ts";
 import { timeMs } from "./row-time.ts";

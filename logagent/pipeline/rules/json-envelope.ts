@@ -1,8 +1,7 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { isJson } from "../../../conf/collect/common-fields.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
-import type { PartMark } from "../framing/types.ts";
-import { partHeader } from "../framing/types.ts";
+import { type PartMark, partHeader } from "../framing/types.ts";
 import { JsonLine } from "./json-line.ts";
 import { ecsSchema } from "./schemas/ecs.ts";
 import { logagentSchema } from "./schemas/logagent.ts";

@@ -1,5 +1,4 @@
-import type { LineSpans, PartMark } from "../framing/types.ts";
-import { type RuntimeStamps, STREAM_NAMES } from "../framing/types.ts";
+import { type LineSpans, type PartMark, type RuntimeStamps, STREAM_NAMES } from "../framing/types.ts";
 import { ByteArena } from "./byte-arena.ts";
 import type { JsonEnvelope } from "./json-envelope.ts";
 import type { RecordStamp } from "./schemas/schema.ts";

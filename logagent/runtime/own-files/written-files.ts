@@ -7,14 +7,13 @@ import { presentPath } from "../../inputs/file/disk/open-file.ts";
 import type { OwnFiles } from "../../inputs/file/disk/own-files.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
 import { outputFileName } from "../../outputs/topic-file-name.ts";
-import type { FileIdentity } from "../../state/checkpoints/checkpoint.ts";
-import { keyOf } from "../../state/checkpoints/checkpoint.ts";
+import { type FileIdentity, keyOf } from "../../state/checkpoints/checkpoint.ts";
 import { DATA_FILES } from "../../state/data-files.ts";
-import type { OutputManifest } from "./output-manifest.ts";
 import {
   MANIFESTS_FOLDER,
   manifestPath,
   manifestsIn,
+  type OutputManifest,
   readManifest,
   readsAny,
   writeManifest,

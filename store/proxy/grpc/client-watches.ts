@@ -7,8 +7,7 @@ import {
   WatchRequest,
   WatchResponse,
 } from "../../proto/gen/rpc.ts";
-import type { CallContext } from "../../server/rpc/service.ts";
-import { decodeRequest } from "../../server/rpc/service.ts";
+import { type CallContext, decodeRequest } from "../../server/rpc/service.ts";
 import { OutboundQueue } from "../../server/watch/outbound-queue.ts";
 import { DUPLICATE_ID } from "../../server/watch/watch-response.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";

@@ -1,6 +1,5 @@
 import { LeaseKeepAliveRequest } from "../../proto/gen/rpc.ts";
-import type { StreamHandler } from "../../server/rpc/service.ts";
-import { decodeRequest } from "../../server/rpc/service.ts";
+import { decodeRequest, type StreamHandler } from "../../server/rpc/service.ts";
 import type { ProxyDeps } from "../deps.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { type Token, tokenOf } from "./login.ts";

@@ -1,7 +1,6 @@
 import { ProtoFields } from "../../backup/proto-fields.ts";
 import { RangeRequest, ResponseHeader, TxnRequest } from "../../proto/gen/rpc.ts";
-import type { Handler, ServiceTable } from "../../server/rpc/service.ts";
-import { decodeRequest } from "../../server/rpc/service.ts";
+import { decodeRequest, type Handler, type ServiceTable } from "../../server/rpc/service.ts";
 import { callSpecOf, checkSize, type PassOptions, passThrough } from "./pass-through.ts";
 
 /** Returns the linearizable form of a serializable read, or undefined for any other request. */

@@ -1,7 +1,6 @@
 import { invariant } from "../../../base/invariant.ts";
 import { AlarmRequest, AlarmRequest_AlarmAction } from "../../proto/gen/rpc.ts";
-import type { CallContext, Handler, ServiceTable } from "../rpc/service.ts";
-import { decodeRequest } from "../rpc/service.ts";
+import { type CallContext, decodeRequest, type Handler, type ServiceTable } from "../rpc/service.ts";
 import type { Callers } from "./callers.ts";
 
 /**

@@ -19,8 +19,7 @@ import type { ReplicaLimits } from "../../replica/replica-limits.ts";
 import type { SnapshotStore } from "../../replica/snapshot-exchange.ts";
 import { recoverSnapshot } from "../../snap/recover-snapshot.ts";
 import { SnapshotFolder } from "../../snap/snapshot-folder.ts";
-import type { WalIdentity } from "../../wal/wal.ts";
-import { readWalStart, type WalStart } from "../../wal/wal.ts";
+import { readWalStart, type WalIdentity, type WalStart } from "../../wal/wal.ts";
 import type { MemberPeers } from "../peers/member-peers.ts";
 
 export interface MemberState {

@@ -14,8 +14,7 @@ import {
 } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
-import type { CallContext, Handler, ServiceTable } from "../rpc/service.ts";
-import { decodeRequest } from "../rpc/service.ts";
+import { type CallContext, decodeRequest, type Handler, type ServiceTable } from "../rpc/service.ts";
 import type { MemberChanges } from "./member-changes.ts";
 
 /**

@@ -1,8 +1,7 @@
 import { CodedError } from "../../../base/errors.ts";
 import { fromMessage, toMessage } from "../../membership/member-codec.ts";
 import type { FetchMembers } from "../../membership/remote-cluster.ts";
-import type { CallHandler } from "../../peer/peer-call.ts";
-import { callPeer } from "../../peer/peer-call.ts";
+import { type CallHandler, callPeer } from "../../peer/peer-call.ts";
 import { StoreError } from "../../proto/errors.ts";
 import {
   HashKVRequest,

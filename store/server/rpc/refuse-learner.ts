@@ -1,8 +1,7 @@
 import { StoreError } from "../../proto/errors.ts";
 import { RangeRequest } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { Handler, ServiceTable, UnaryHandler } from "./service.ts";
-import { decodeRequest } from "./service.ts";
+import { decodeRequest, type Handler, type ServiceTable, type UnaryHandler } from "./service.ts";
 
 const STATUS = "/etcdserverpb.Maintenance/Status";
 const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";

@@ -1,5 +1,4 @@
-import type { Clock } from "../../../base/async/clock.ts";
-import { type Later, systemLater } from "../../../base/async/clock.ts";
+import { type Clock, type Later, systemLater } from "../../../base/async/clock.ts";
 import { runSlice } from "../../../base/async/steps.ts";
 
 /** Kept short: a put takes about six event loop turns, and may wait for a slice in each. */

@@ -1,5 +1,4 @@
-import type { HostPort } from "../../../../base/net/address.ts";
-import { hostPortText } from "../../../../base/net/address.ts";
+import { type HostPort, hostPortText } from "../../../../base/net/address.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import {
   type ErrorInfo,

@@ -1,7 +1,6 @@
 /** Suggests a fix for a failed connection to a store member or a broker. */
 
-import type { HostPort } from "../../../../base/net/address.ts";
-import { hostPortText } from "../../../../base/net/address.ts";
+import { type HostPort, hostPortText } from "../../../../base/net/address.ts";
 import { isTlsMisconfigured, isVerifyError } from "../../../../base/net/tls-errors.ts";
 import type { ErrorInfo, Fix } from "../../../diagnostics/checks/finding.ts";
 import { editConfig, editOption } from "../../../diagnostics/checks/fixes.ts";

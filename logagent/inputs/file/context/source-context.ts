@@ -1,11 +1,9 @@
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import type { BytesHash, Checkpoint, LossReason } from "../../../state/checkpoints/checkpoint.ts";
-import type { Loss } from "../../../state/losses/loss.ts";
-import { lossesOfRest, lostBytes } from "../../../state/losses/loss.ts";
+import { type Loss, lossesOfRest, lostBytes } from "../../../state/losses/loss.ts";
 import type { OpenLimits } from "../disk/open-file.ts";
-import type { ContentLedgerOptions } from "./content-ledger.ts";
-import { ContentLedger } from "./content-ledger.ts";
+import { ContentLedger, type ContentLedgerOptions } from "./content-ledger.ts";
 import { Problems } from "./problems.ts";
 import { RefusedLines } from "./refused-lines.ts";
 import { ScanTiming } from "./scan-timing.ts";

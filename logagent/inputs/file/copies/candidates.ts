@@ -1,12 +1,10 @@
 import { isNamedAfter, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import { hasTimeOf } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { hashOf } from "../identity/file-hash.ts";
 import { ageOf, compareAges } from "../lanes/age.ts";
-import type { Copy, Whereabouts } from "./made-of.ts";
-import { KNOWN_BYTES_MIN } from "./made-of.ts";
+import { type Copy, KNOWN_BYTES_MIN, type Whereabouts } from "./made-of.ts";
 
 type Records = readonly Checkpoint[];
 

@@ -4,10 +4,8 @@ import { type Checkpoint, hasSeenPastHeader } from "../../../state/checkpoints/c
 import { hasTimeOf, timesFitFile, timesFitRecord } from "../compressed/packed-times.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
-import type { OpenLimits } from "../disk/open-file.ts";
-import { peek } from "../disk/open-file.ts";
-import type { Digest } from "../identity/digest.ts";
-import { beginsWith, holdsRecord } from "../identity/digest.ts";
+import { type OpenLimits, peek } from "../disk/open-file.ts";
+import { beginsWith, type Digest, holdsRecord } from "../identity/digest.ts";
 import { holdsShipped } from "../identity/file-hash.ts";
 import { copiedAtMs, mayBeCopyByTime } from "../identity/may-have-copy.ts";
 import { writtenSize } from "../identity/written-end.ts";

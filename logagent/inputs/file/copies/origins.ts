@@ -12,13 +12,11 @@ import { endedNs, mayBeGrowing, timesFitRecord } from "../compressed/packed-time
 import { whyUnreadable } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { fileErrorProblem } from "../disk/file-problems.ts";
-import type { OpenedFile } from "../disk/open-file.ts";
-import { openAgain, peek, presentPath } from "../disk/open-file.ts";
+import { type OpenedFile, openAgain, peek, presentPath } from "../disk/open-file.ts";
 import { bytesAt } from "../disk/probe.ts";
 import { mayRenumber } from "../disk/renumbering.ts";
 import { statOf } from "../disk/stat-of.ts";
-import type { Digest } from "../identity/digest.ts";
-import { beginsWith, digestOfFile, digestOfPacked, packedHead } from "../identity/digest.ts";
+import { beginsWith, type Digest, digestOfFile, digestOfPacked, packedHead } from "../identity/digest.ts";
 import { FINGERPRINT_BYTES, hashOf, holdsFurthest } from "../identity/file-hash.ts";
 import { fileKeyOf, type NamedFile } from "../lanes/scan-result.ts";
 import { Candidates, rank } from "./candidates.ts";

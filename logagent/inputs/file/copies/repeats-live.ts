@@ -1,6 +1,5 @@
 import type { SourceContext } from "../context/source-context.ts";
-import type { OpenedFile } from "../disk/open-file.ts";
-import { peek } from "../disk/open-file.ts";
+import { type OpenedFile, peek } from "../disk/open-file.ts";
 import { beginsWith, digestOfFile } from "../identity/digest.ts";
 import type { NamedFile } from "../lanes/scan-result.ts";
 

@@ -2,13 +2,11 @@ import { type BigIntStats, closeSync, constants, openSync, readlinkSync } from "
 import { errorCode } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
-import { stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { type FileIdentity, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { AllowList } from "./allow-list.ts";
 import { fileErrorProblem, refusalProblem, wrongTypeProblem } from "./file-problems.ts";
 import type { MountRefusal, MountTable } from "./mount-table.ts";
-import type { OwnFiles } from "./own-files.ts";
-import { ownFileProblem } from "./own-files.ts";
+import { type OwnFiles, ownFileProblem } from "./own-files.ts";
 
 /** The kernel adds this suffix to the path of an open file that was deleted. */
 const DELETED = / \(deleted\)$/;

@@ -10,15 +10,13 @@ import {
 import { NEW } from "../copies/origins.ts";
 import { presentPath } from "../disk/open-file.ts";
 import { byAge } from "../lanes/age.ts";
-import type { Verdict } from "../lanes/evidence.ts";
-import { wasRenamed } from "../lanes/evidence.ts";
+import { type Verdict, wasRenamed } from "../lanes/evidence.ts";
 import { isBornSince } from "../lanes/gap.ts";
 import type { NamedFile } from "../lanes/scan-result.ts";
 import type { IsInGap, PathFacts } from "./findings.ts";
 import { WAS_LIVE } from "./other-names.ts";
 import type { Relatives } from "./relatives.ts";
-import type { Named } from "./suspects.ts";
-import { beginsLike, learnedName } from "./suspects.ts";
+import { beginsLike, learnedName, type Named } from "./suspects.ts";
 
 const NOT_MOVED: Verdict = { kind: "unclear", why: "it was written in its folder, and not moved there" };
 

@@ -9,8 +9,7 @@ import { realPathOf, statOf } from "../disk/stat-of.ts";
 import { byAge } from "../lanes/age.ts";
 import type { IsInGap, PathFacts } from "./findings.ts";
 import type { Relatives } from "./relatives.ts";
-import type { Named } from "./suspects.ts";
-import { learnedName } from "./suspects.ts";
+import { learnedName, type Named } from "./suspects.ts";
 
 type Options = Abortable & { readonly searchedAtMs: number };
 

@@ -1,24 +1,22 @@
 import { basename, dirname, join } from "node:path";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import type { GenerationName } from "../../../../base/patterns/rotated-names.ts";
 import {
   changingPartOf,
+  type GenerationName,
   isCompressedName,
   isDate,
   keysOfLog,
   parseRotatedName,
   parseUnmarkedName,
 } from "../../../../base/patterns/rotated-names.ts";
-import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
-import { stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, type FileIdentity, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { FolderInodes } from "../../../state/checkpoints/folder-inodes.ts";
 import { foldersOf } from "../../../state/checkpoints/pruner.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { isClearlyOf } from "../lanes/evidence.ts";
-import type { NamedFile } from "../lanes/scan-result.ts";
-import { fileKeyOf } from "../lanes/scan-result.ts";
+import { fileKeyOf, type NamedFile } from "../lanes/scan-result.ts";
 import type { PathFacts } from "./findings.ts";
 
 /** A file whose name may be that of a log's generation. */

@@ -4,8 +4,8 @@ import {
   parseRotatedName,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import {
+  type Checkpoint,
   hasEndedInPlace,
   isDetached,
   isDistinct,
@@ -16,8 +16,7 @@ import {
 import { hasTimeOf } from "../compressed/packed-times.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Whereabouts } from "../copies/made-of.ts";
-import type { Origin } from "../copies/origins.ts";
-import { BEING_MADE, CHANGING, NEW, Origins } from "../copies/origins.ts";
+import { BEING_MADE, CHANGING, NEW, type Origin, Origins } from "../copies/origins.ts";
 import { COPY_WAIT_MS, repeatsLiveFile } from "../copies/repeats-live.ts";
 import { bornNs } from "../disk/file-stamp.ts";
 import { msOf } from "../disk/kernel-tick.ts";
@@ -28,13 +27,11 @@ import { isWrittenAgain } from "../identity/may-have-copy.ts";
 import { byAge, wasRotatedBefore } from "../lanes/age.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import { isBornSince, lastAtPathMs, wasAtPath } from "../lanes/gap.ts";
-import type { NamedFile, ScanResult } from "../lanes/scan-result.ts";
-import { fileKeyOf } from "../lanes/scan-result.ts";
+import { fileKeyOf, type NamedFile, type ScanResult } from "../lanes/scan-result.ts";
 import type { Findings, IsInGap, PathFacts, Relative } from "./findings.ts";
 import type { FolderView, Namesake } from "./folder-view.ts";
 import { mayReuseInode } from "./known-files.ts";
-import type { Found, Named } from "./suspects.ts";
-import { beginsLike, isDoubtful, judgeFound } from "./suspects.ts";
+import { beginsLike, type Found, isDoubtful, judgeFound, type Named } from "./suspects.ts";
 
 const NO_BIRTH: Verdict = {
   kind: "unclear",

@@ -1,7 +1,6 @@
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { isCompressedName, keysOfLog, parseRotatedName } from "../../../../base/patterns/rotated-names.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { isUnreadCompressed } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isUnreadCompressed } from "../../../state/checkpoints/checkpoint.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { AlikeNames } from "./alike-names.ts";
 import { DatedTargets } from "./dated-targets.ts";

@@ -1,17 +1,13 @@
 import { basename, dirname } from "node:path";
-import type { GenerationName } from "../../../../base/patterns/rotated-names.ts";
-import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
+import { type GenerationName, isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";
-import type { OpenLimits } from "../disk/open-file.ts";
-import { peek } from "../disk/open-file.ts";
+import { type OpenLimits, peek } from "../disk/open-file.ts";
 import { holdsBefore } from "../identity/file-hash.ts";
-import type { PlacedName, Verdict } from "../lanes/evidence.ts";
-import { judgeSuspects, mayBeStranger } from "../lanes/evidence.ts";
+import { judgeSuspects, mayBeStranger, type PlacedName, type Verdict } from "../lanes/evidence.ts";
 import { isBornSince, lastAtPathMs } from "../lanes/gap.ts";
-import type { NamedFile } from "../lanes/scan-result.ts";
-import { fileKeyOf } from "../lanes/scan-result.ts";
+import { fileKeyOf, type NamedFile } from "../lanes/scan-result.ts";
 import type { Findings, PathFacts } from "./findings.ts";
 import type { Namesake } from "./folder-view.ts";
 

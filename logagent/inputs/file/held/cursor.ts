@@ -1,5 +1,4 @@
-import type { Flush, LinePosition } from "../../../pipeline/framing/types.ts";
-import { LINE_START } from "../../../pipeline/framing/types.ts";
+import { type Flush, LINE_START, type LinePosition } from "../../../pipeline/framing/types.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import type { BytesHash } from "../../../state/checkpoints/checkpoint.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";

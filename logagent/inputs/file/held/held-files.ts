@@ -1,15 +1,13 @@
 import { dirname } from "node:path";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, keyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { presentPath } from "../disk/open-file.ts";
 import type { Generation } from "../lanes/generation.ts";
 import { Lanes } from "../lanes/lanes.ts";
 import { nextLookMs } from "./look-times.ts";
 import { LooksDue } from "./looks-due.ts";
-import type { Silence } from "./quiet-files.ts";
-import { IN_FULL_MS, QuietFiles, WIDE_FILES_MIN } from "./quiet-files.ts";
+import { IN_FULL_MS, QuietFiles, type Silence, WIDE_FILES_MIN } from "./quiet-files.ts";
 import { IDLE_MS } from "./rotation-times.ts";
 import type { NewlyOpen } from "./seen-file.ts";
 import { Series } from "./series.ts";

@@ -2,8 +2,7 @@ import { dirname } from "node:path";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
 import { compareInSeries, compareLastWrites } from "../lanes/age.ts";
 import type { Lanes } from "../lanes/lanes.ts";
-import type { SeriesName } from "./series-name.ts";
-import { APPENDED_NUMBER, readSeriesName } from "./series-name.ts";
+import { APPENDED_NUMBER, readSeriesName, type SeriesName } from "./series-name.ts";
 import type { TailedFile } from "./tailed-file.ts";
 
 interface Member extends Omit<SeriesName, "series"> {

@@ -1,5 +1,4 @@
-import type { Flush } from "../../../pipeline/framing/types.ts";
-import { NO_FLUSH } from "../../../pipeline/framing/types.ts";
+import { type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { Checkpoint, LossReason } from "../../../state/checkpoints/checkpoint.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";

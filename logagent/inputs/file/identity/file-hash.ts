@@ -1,6 +1,5 @@
 import { hash } from "node:crypto";
-import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
+import { type BytesHash, type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import { type FileBytes, readBytes } from "../disk/probe.ts";
 import { withoutZeros } from "./written-end.ts";
 

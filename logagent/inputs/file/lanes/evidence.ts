@@ -1,7 +1,7 @@
-import type { GenerationName } from "../../../../base/patterns/rotated-names.ts";
 import {
   compareMarks,
   formOf,
+  type GenerationName,
   isDate,
   isNumberAndDate,
   isOnlyDate,

@@ -1,9 +1,7 @@
 import { invariant } from "../../../../base/invariant.ts";
-import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { isDone } from "../../../state/checkpoints/checkpoint.ts";
+import { type BytesHash, type Checkpoint, isDone } from "../../../state/checkpoints/checkpoint.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
-import type { Age } from "./age.ts";
-import { UNKNOWN_AGE } from "./age.ts";
+import { type Age, UNKNOWN_AGE } from "./age.ts";
 import type { ScanResult } from "./scan-result.ts";
 
 /**

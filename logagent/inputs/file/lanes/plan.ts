@@ -1,7 +1,6 @@
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { isDone } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDone } from "../../../state/checkpoints/checkpoint.ts";
 import { sameStamp } from "../disk/file-stamp.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import type { Generation } from "./generation.ts";

@@ -1,6 +1,5 @@
 import { errorCode } from "../../../../base/errors.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { isDistinct } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDistinct } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { descriptorOf, type FileBytes, type Probe } from "../disk/probe.ts";

@@ -5,8 +5,7 @@ import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excl
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { type FileStats, fileAt } from "../disk/file-at.ts";
-import type { FoundFiles } from "../disk/find-files.ts";
-import { findFiles } from "../disk/find-files.ts";
+import { type FoundFiles, findFiles } from "../disk/find-files.ts";
 import { literalNameProblem } from "../disk/literal-name.ts";
 import { fileKeyOf } from "../lanes/scan-result.ts";
 import { LEFT_OUT } from "../shared/file-claims.ts";

@@ -7,8 +7,7 @@ import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import type { Shipment, TailedFile } from "../held/tailed-file.ts";
 import { hashOf, TAIL_BYTES } from "../identity/file-hash.ts";
 import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../shared/chunk-pool.ts";
-import type { ChunkRead } from "./read-chunk.ts";
-import { readChunk } from "./read-chunk.ts";
+import { type ChunkRead, readChunk } from "./read-chunk.ts";
 import type { Shipping } from "./shipping.ts";
 
 export interface ShipOptions {

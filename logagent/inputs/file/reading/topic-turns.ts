@@ -1,8 +1,7 @@
 import type { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { textsOfFile, topicOfFile } from "../../../pipeline/rules/path-variables.ts";
-import type { RecordKeys } from "../../../pipeline/rules/record-key.ts";
-import { keyOfAll, recordKeys } from "../../../pipeline/rules/record-key.ts";
+import { keyOfAll, type RecordKeys, recordKeys } from "../../../pipeline/rules/record-key.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Shipment, TailedFile } from "../held/tailed-file.ts";
 

@@ -1,5 +1,4 @@
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { isDone, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDone, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { endAwaitedSearch } from "../held/awaited-search.ts";
 import type { HeldFiles } from "../held/held-files.ts";

@@ -1,7 +1,6 @@
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { isDone, NO_BYTES, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDone, NO_BYTES, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";
 import { msOf } from "../disk/kernel-tick.ts";
@@ -9,8 +8,7 @@ import type { Findings, Relative } from "../finding/findings.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { mintUnseen } from "../identity/mint-record.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
-import type { Place } from "../lanes/scan-result.ts";
-import { fileKeyOf } from "../lanes/scan-result.ts";
+import { fileKeyOf, type Place } from "../lanes/scan-result.ts";
 import { endWithCopy } from "../losses/write-off.ts";
 
 /** Records the search's results for unknown files. Each generation among them gets a scan result. */

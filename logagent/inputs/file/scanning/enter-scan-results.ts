@@ -4,8 +4,7 @@ import type { Findings } from "../finding/findings.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { Lane } from "../lanes/lane.ts";
-import type { ScanResult } from "../lanes/scan-result.ts";
-import { fileKeyOf } from "../lanes/scan-result.ts";
+import { fileKeyOf, type ScanResult } from "../lanes/scan-result.ts";
 
 interface Options {
   readonly signal: AbortSignal;

@@ -10,8 +10,7 @@ import { digestOfFile } from "../identity/digest.ts";
 import { holdsShipped } from "../identity/file-hash.ts";
 import { resume } from "../identity/record-of-file.ts";
 import { endWithCopy, writeOff } from "../losses/write-off.ts";
-import type { Opening, StepResult } from "./opening.ts";
-import { aboutOf, openSighted } from "./opening.ts";
+import { aboutOf, type Opening, openSighted, type StepResult } from "./opening.ts";
 
 /** Unpacks a compressed file into the data folder, and holds that content. Rejects with the signal's reason. */
 export async function openPacked(

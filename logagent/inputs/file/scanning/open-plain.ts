@@ -3,8 +3,7 @@ import { dirname } from "node:path";
 import { errorCode } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { isDone } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDone } from "../../../state/checkpoints/checkpoint.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { fileErrorProblem } from "../disk/file-problems.ts";
@@ -19,12 +18,10 @@ import { type Recognition, recognize, resume } from "../identity/record-of-file.
 import { writtenSize } from "../identity/written-end.ts";
 import { isClearlyOf } from "../lanes/evidence.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";
-import type { ScanResult } from "../lanes/scan-result.ts";
-import { fileKeyOf } from "../lanes/scan-result.ts";
+import { fileKeyOf, type ScanResult } from "../lanes/scan-result.ts";
 import { noteSeen, noteWaiting } from "../losses/unread.ts";
 import type { LeftFile } from "../shared/left-files.ts";
-import type { Opening, StepResult } from "./opening.ts";
-import { aboutOf, openSighted } from "./opening.ts";
+import { aboutOf, type Opening, openSighted, type StepResult } from "./opening.ts";
 
 /** Opens a plain file, and finds or makes its record. */
 export function openPlain(opening: Opening, held: HeldFiles): StepResult {

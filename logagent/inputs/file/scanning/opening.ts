@@ -1,7 +1,6 @@
 import { NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
-import type { OpenedFile } from "../disk/open-file.ts";
-import { openAgain } from "../disk/open-file.ts";
+import { type OpenedFile, openAgain } from "../disk/open-file.ts";
 import { mintUnseen } from "../identity/mint-record.ts";
 import type { Generation, State } from "../lanes/generation.ts";
 import type { NamedFile } from "../lanes/scan-result.ts";

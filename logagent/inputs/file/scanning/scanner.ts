@@ -13,10 +13,8 @@ import { ABOUT_ENCODING } from "../reading/file-encodings.ts";
 import { forgetFinished, noteScanResults } from "./bookkeeping.ts";
 import { openPacked } from "./open-packed.ts";
 import { openLeft, openPlain, openUnchanged } from "./open-plain.ts";
-import type { Opening, StepResult } from "./opening.ts";
-import { ABOUT_ROTATED } from "./opening.ts";
-import type { ScanPlan } from "./survey.ts";
-import { Survey } from "./survey.ts";
+import { ABOUT_ROTATED, type Opening, type StepResult } from "./opening.ts";
+import { type ScanPlan, Survey } from "./survey.ts";
 import { reportUnclear } from "./unclear-files.ts";
 
 /** Compressed files of one entry that are unpacked at a time. Each takes disk space until it is shipped. */

@@ -8,8 +8,7 @@ import { LogRateLimiter } from "../../../../base/log/rate-limiter.ts";
 import { readNamedTlsFiles } from "../../../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
-import type { Intake } from "./listener.ts";
-import { ListenError } from "./listener.ts";
+import { type Intake, ListenError } from "./listener.ts";
 
 export type SyslogTls = AgentConfig["syslog"]["tls"];
 

@@ -1,6 +1,5 @@
 import { backoffMs } from "../../../../base/async/backoff.ts";
-import type { HostPort } from "../../../../base/net/address.ts";
-import { hostPortText } from "../../../../base/net/address.ts";
+import { type HostPort, hostPortText } from "../../../../base/net/address.ts";
 import type { DeliveryError } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { KafkaConnection } from "../connection/connection.ts";

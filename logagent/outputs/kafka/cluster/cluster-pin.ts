@@ -2,8 +2,7 @@ import { z } from "zod";
 import { errorMessage } from "../../../../base/errors.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
-import type { VersionedFile } from "../../../state/versioned-file.ts";
-import { versionedFile } from "../../../state/versioned-file.ts";
+import { type VersionedFile, versionedFile } from "../../../state/versioned-file.ts";
 import { DeliveryError } from "../../batching/destination.ts";
 import type { KafkaOptions } from "../producer-settings.ts";
 

@@ -1,6 +1,5 @@
 import { setMaxListeners } from "node:events";
-import type { Clock } from "../../../../base/async/clock.ts";
-import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { DeliveryError } from "../../batching/destination.ts";
 import type { KafkaConnection } from "../connection/connection.ts";

@@ -1,8 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { BATCH_HEADER_BYTES } from "../../../pipeline/encode/batch-header.ts";
-import type { ProducerState } from "../../batching/destination.ts";
-import { DeliveryError } from "../../batching/destination.ts";
+import { DeliveryError, type ProducerState } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
 import { CODES, NETWORK_REMEDIES } from "../error-codes.ts";

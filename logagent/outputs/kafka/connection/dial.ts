@@ -6,13 +6,11 @@ import { clientContext } from "../../../../base/net/tls-client.ts";
 import { readTlsFiles } from "../../../../base/net/tls-files.ts";
 import type { SinkDeps } from "../../options.ts";
 import { isConnectionReset, tlsFileError } from "../kafka-errors.ts";
-import type { KafkaOptions } from "../producer-settings.ts";
-import { clientIdOf, REQUEST_TIMEOUT_MS_DEFAULT } from "../producer-settings.ts";
+import { clientIdOf, type KafkaOptions, REQUEST_TIMEOUT_MS_DEFAULT } from "../producer-settings.ts";
 import { METADATA } from "../protocol/metadata.ts";
 import { PRODUCE } from "../protocol/produce.ts";
 import { KafkaConnection } from "./connection.ts";
-import type { Mechanism } from "./sasl.ts";
-import { logIn, mechanismOf } from "./sasl.ts";
+import { logIn, type Mechanism, mechanismOf } from "./sasl.ts";
 
 export const CONNECT_TIMEOUT_MS = 5_000;
 /** Load balancers silently drop idle connections after a few minutes. */

@@ -1,7 +1,6 @@
 import type { TransactionInfo } from "../../../pipeline/encode/batch-header.ts";
 import type { Api } from "./api.ts";
-import type { WireReader } from "./wire.ts";
-import { NO_UUID } from "./wire.ts";
+import { NO_UUID, type WireReader } from "./wire.ts";
 
 const ACKS_ALL = -1;
 /** The first version that identifies topics by id (KIP-516). */

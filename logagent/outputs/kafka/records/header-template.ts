@@ -1,5 +1,4 @@
-import type { PartMark } from "../../../pipeline/framing/types.ts";
-import { partHeader, STREAM_NAMES } from "../../../pipeline/framing/types.ts";
+import { type PartMark, partHeader, STREAM_NAMES } from "../../../pipeline/framing/types.ts";
 import type { ShippedFile } from "../../output.ts";
 import { writeVarint } from "../protocol/varint.ts";
 

@@ -4,10 +4,8 @@ import { compress, decompress, withCompressed } from "../../../pipeline/encode/c
 import { BatchLedger } from "../../batching/batch-ledger.ts";
 import type { Batch, ProducerState } from "../../batching/destination.ts";
 import type { Delivery, ShippedFile } from "../../output.ts";
-import type { TimedBatch } from "../timestamps.ts";
-import { READ_AT_HEADER } from "../timestamps.ts";
-import type { RecordFields } from "./decoded-records.ts";
-import { readRecords, withHeader, writeRecords } from "./decoded-records.ts";
+import { READ_AT_HEADER, type TimedBatch } from "../timestamps.ts";
+import { type RecordFields, readRecords, withHeader, writeRecords } from "./decoded-records.ts";
 import { HeaderTemplate, PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "./header-template.ts";
 import { RECORD_OVERHEAD_BYTES_MAX, RecordBatchEncoder } from "./record-batch.ts";
 import type { RecordBuffers } from "./record-buffers.ts";

@@ -1,8 +1,7 @@
 import { BatchLedger } from "../../batching/batch-ledger.ts";
 import type { PositionWrite } from "../../output.ts";
 import { varlong } from "../protocol/varint.ts";
-import type { RecordFields } from "./decoded-records.ts";
-import { writeRecords } from "./decoded-records.ts";
+import { type RecordFields, writeRecords } from "./decoded-records.ts";
 import { HeaderTemplates, KafkaBatch } from "./kafka-batch.ts";
 import { RECORD_OVERHEAD_BYTES_MAX } from "./record-batch.ts";
 

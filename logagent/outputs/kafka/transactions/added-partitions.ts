@@ -1,7 +1,6 @@
 import type { SendTarget } from "../../batching/destination.ts";
 import { CODES } from "../error-codes.ts";
-import type { TransactionalIdentity } from "../protocol/transactions.ts";
-import { ADD_PARTITIONS } from "../protocol/transactions.ts";
+import { ADD_PARTITIONS, type TransactionalIdentity } from "../protocol/transactions.ts";
 import type { Coordinator } from "./coordinator.ts";
 
 interface PendingRequest {

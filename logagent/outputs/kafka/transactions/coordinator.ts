@@ -1,6 +1,5 @@
 import { hostPortText } from "../../../../base/net/address.ts";
-import type { ProducerIdAndEpoch } from "../../batching/destination.ts";
-import { DeliveryError } from "../../batching/destination.ts";
+import { DeliveryError, type ProducerIdAndEpoch } from "../../batching/destination.ts";
 import type { TransactionOptions } from "../../transactions/transactional-destination.ts";
 import type { Broker } from "../cluster/broker.ts";
 import type { Cluster } from "../cluster/cluster.ts";

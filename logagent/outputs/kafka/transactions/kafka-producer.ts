@@ -1,8 +1,7 @@
 import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import type { Batch, SendTarget } from "../../batching/destination.ts";
-import { DeliveryError } from "../../batching/destination.ts";
+import { type Batch, DeliveryError, type SendTarget } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { PositionWrite } from "../../output.ts";
 import type { Producer, TransactionOptions } from "../../transactions/transactional-destination.ts";

@@ -2,12 +2,12 @@ import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { errorCode } from "../../../../base/errors.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { Position } from "../../output.ts";
-import type {
-  Producer,
-  TransactionalDestination,
-  TransactionOptions,
+import {
+  type Producer,
+  ProducerLost,
+  type TransactionalDestination,
+  type TransactionOptions,
 } from "../../transactions/transactional-destination.ts";
-import { ProducerLost } from "../../transactions/transactional-destination.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { KafkaDestination } from "../kafka-destination.ts";
 import type { KafkaOptions } from "../producer-settings.ts";

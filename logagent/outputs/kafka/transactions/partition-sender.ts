@@ -1,5 +1,4 @@
-import type { Batch, SendTarget } from "../../batching/destination.ts";
-import { DeliveryError } from "../../batching/destination.ts";
+import { type Batch, DeliveryError, type SendTarget } from "../../batching/destination.ts";
 import { IN_FLIGHT_MAX, SEQUENCE_MODULUS } from "../../batching/retry-window.ts";
 import type { SinkDeps } from "../../options.ts";
 import { SKIPPED } from "../../transactions/transactional-destination.ts";

@@ -1,14 +1,12 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
-import type { SendTarget } from "../../batching/destination.ts";
-import { DeliveryError } from "../../batching/destination.ts";
+import { DeliveryError, type SendTarget } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { Position } from "../../output.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { CODES } from "../error-codes.ts";
 import { protocolError } from "../kafka-errors.ts";
 import type { Api } from "../protocol/api.ts";
-import type { Fetched } from "../protocol/fetch.ts";
-import { FETCH, LIST_OFFSETS } from "../protocol/fetch.ts";
+import { FETCH, type Fetched, LIST_OFFSETS } from "../protocol/fetch.ts";
 import type { HasErrorCode } from "../protocol/transactions.ts";
 import { committedRecords } from "../records/committed-records.ts";
 import { authorizationError } from "./positions-topic.ts";

@@ -1,7 +1,6 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { BATCH_HEADER_BYTES } from "../../../pipeline/encode/batch-header.ts";
-import type { SendTarget } from "../../batching/destination.ts";
-import { DeliveryError } from "../../batching/destination.ts";
+import { DeliveryError, type SendTarget } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import { ProducerLost } from "../../transactions/transactional-destination.ts";
 import type { Cluster, TopicMetadata } from "../cluster/cluster.ts";

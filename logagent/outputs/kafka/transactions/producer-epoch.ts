@@ -2,8 +2,7 @@ import { DeliveryError } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import { ProducerLost } from "../../transactions/transactional-destination.ts";
 import { CODES } from "../error-codes.ts";
-import type { TransactionalIdentity } from "../protocol/transactions.ts";
-import { END_TRANSACTION, END_TRANSACTION_2 } from "../protocol/transactions.ts";
+import { END_TRANSACTION, END_TRANSACTION_2, type TransactionalIdentity } from "../protocol/transactions.ts";
 import type { Coordinator } from "./coordinator.ts";
 import { Retrier } from "./retrier.ts";
 

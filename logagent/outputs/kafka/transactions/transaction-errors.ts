@@ -1,8 +1,6 @@
 import { DeliveryError } from "../../batching/destination.ts";
-import type { TransactionOptions } from "../../transactions/transactional-destination.ts";
-import { ProducerLost } from "../../transactions/transactional-destination.ts";
-import type { ErrorName } from "../error-codes.ts";
-import { outcomeOf } from "../error-codes.ts";
+import { ProducerLost, type TransactionOptions } from "../../transactions/transactional-destination.ts";
+import { type ErrorName, outcomeOf } from "../error-codes.ts";
 import { protocolError } from "../kafka-errors.ts";
 
 interface Handling {

@@ -1,6 +1,5 @@
 import { toRfc3339 } from "../time/instant.ts";
-import type { Schema } from "./schema.ts";
-import { members, objectMember } from "./schema.ts";
+import { members, objectMember, type Schema } from "./schema.ts";
 
 /** `{"time", "ip", "path", "offset", "stream", "line", <static fields>, "pos", "host", "lineTime", "attributes", "part"}` */
 export const logagentSchema: Schema = ({ ip, host, path, readAt, fields }, jsonField) => {

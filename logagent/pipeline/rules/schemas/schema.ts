@@ -1,6 +1,5 @@
 import type { JsonLine } from "../json-line.ts";
-import type { Instant } from "../time/instant.ts";
-import { fromRfc3339 } from "../time/instant.ts";
+import { fromRfc3339, type Instant } from "../time/instant.ts";
 import type { Attributes } from "./attributes.ts";
 
 /** A longer line is not included as both text and object, because the record could exceed the topic's size limit. */

@@ -1,12 +1,8 @@
-import type { GroupPattern } from "../../../../base/patterns/linear-pattern.ts";
-import { compileGroups } from "../../../../base/patterns/linear-pattern.ts";
+import { compileGroups, type GroupPattern } from "../../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
-import type { JsonLine } from "../json-line.ts";
-import { fieldsOfTruncatedJson } from "../json-line.ts";
-import type { TimeParts } from "./formats.ts";
-import { findTime } from "./formats.ts";
-import type { Instant } from "./instant.ts";
-import { fromEpoch, instantOf } from "./instant.ts";
+import { fieldsOfTruncatedJson, type JsonLine } from "../json-line.ts";
+import { findTime, type TimeParts } from "./formats.ts";
+import { fromEpoch, type Instant, instantOf } from "./instant.ts";
 import { isDatabaseName, offsetMsOf, Zone } from "./zones.ts";
 
 /** A timestamp further into a line is probably content, and not the line's own time. */
