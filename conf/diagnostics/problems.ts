@@ -82,6 +82,7 @@ const reasonOnly = ({ reason }: Reason) => reason;
 const sinkError: (params: SinkError) => string = reasonOnly;
 const fileError = ({ action, path, target, reason }: FileError) =>
   `Cannot ${action} ${path}${target === undefined ? "" : ` (it leads to ${target})`}: ${reason}`;
+// Keep this wording: older versions of logctl match it.
 const rejection = ({ topic, reason }: Rejection) => `Topic ${topic} refuses lines for good: ${reason}`;
 const unfollowed = (groups: string) =>
   `it does not follow ${groups.includes(",") ? "groups" : "group"} ${groups}`;

@@ -121,7 +121,6 @@ export interface HostLoss {
 }
 
 /** The `tail/ID?path=` feed. The server buffers nothing: each message has only new lines. */
-
 export interface TailMessage {
   readonly state: TailState;
   readonly items: readonly TailItem[];

@@ -40,12 +40,14 @@ export interface InputCommands<E> {
   /** `logagent explain`: what a message entry ships, as in "all messages of this machine's journal". */
   explain?(entry: E): string;
   /** `logagent explain`: whether a message entry reads this file or folder. */
-  reads?(entry: E, path: string): boolean;
+  readsPath?(entry: E, path: string): boolean;
   /** `logagent preview`: ships to `deps.sink` until the end of the input, and stores nothing. */
   preview?(entry: E, context: PreviewContext): Promise<RuleCounts>;
-  /** How to preview this kind, or why that is impossible. */
-  readonly previewHint?: string;
-  /** `logagent doctor`. It runs as the agent's user, who may not be able to read our code, so it must not import. */
+  /** The error for a `preview` command line that names this kind in the wrong way. */
+  readonly previewUsage?: string;
+  /** The error for a kind without `preview`. */
+  readonly noPreviewReason?: string;
+  /** `logagent doctor`. Runs after privileges are dropped, when our code may be unreadable: don't use `import()`. */
   diagnose?(entry: E, context: DoctorContext): Promise<Diagnosis>;
   /** `logagent doctor`: how many more bytes the entry may store in the data folder. */
   diskGrowth?(entry: E, dataDir: string): number;

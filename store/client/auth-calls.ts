@@ -34,7 +34,7 @@ import {
   AuthUserRevokeRoleResponse,
   type ResponseHeader,
 } from "../proto/gen/rpc.ts";
-import { type CallContext, type CallPlan, callUnary } from "./call.ts";
+import { type CallContext, type CallPlan, callUnary, once } from "./call.ts";
 import { headerOf } from "./decode-results.ts";
 import { type Method, method } from "./method.ts";
 import type {
@@ -234,10 +234,6 @@ export class AuthCalls {
   ): Promise<AuthChangeResult> {
     return { header: headerOf(await callUnary(this.#context, method, request, plan)) };
   }
-}
-
-function once(what: string, { signal }: CallOptions): CallPlan {
-  return { what, repeatable: false, signal };
 }
 
 function read(what: string, { signal }: CallOptions): CallPlan {

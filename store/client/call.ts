@@ -157,3 +157,8 @@ function clientError(options: {
   })();
   return new ClientError(code, message, { detail, retryable, cause });
 }
+
+/** The plan of a call that is not safe to repeat. */
+export function once(what: string, { signal }: Pick<CallPlan, "signal">): CallPlan {
+  return { what, repeatable: false, signal };
+}

@@ -1,5 +1,5 @@
 import { DowngradeRequest_DowngradeAction } from "../proto/gen/rpc.ts";
-import { type CallContext, type CallPlan, callUnary } from "./call.ts";
+import { type CallContext, type CallPlan, callUnary, once } from "./call.ts";
 import { headerOf, memberOf } from "./decode-results.ts";
 import { METHODS } from "./method.ts";
 import type {
@@ -68,10 +68,6 @@ export class ClusterCalls {
     );
     return { header: headerOf(response), version: response.version };
   }
-}
-
-function once(what: string, { signal }: CallOptions): CallPlan {
-  return { what, repeatable: false, signal };
 }
 
 function listOf(

@@ -1,3 +1,4 @@
+// TCP, Unix socket and TLS setup for peer connections.
 import { createServer, type Server, type Socket } from "node:net";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { type SocketAddress, socketPathOf, withoutBrackets } from "../../base/net/address.ts";
@@ -5,8 +6,6 @@ import { dial } from "../../base/net/dial.ts";
 import { listenOn } from "../../base/net/listen.ts";
 import type { TlsAcceptor, TlsDialer } from "../tls/types.ts";
 import { PeerError } from "./peer-error.ts";
-
-/** TCP, Unix socket and TLS setup for peer connections. */
 
 /** TCP keep-alive detects a dead host on connections that have no pings. */
 const KEEPALIVE_IDLE_MS = 30_000;

@@ -36,7 +36,7 @@ export async function messageBlocks(typed: string, agent: AgentOnDisk): Promise<
 export async function readerBlocks(path: string, agent: AgentOnDisk): Promise<readonly string[]> {
   const readers: MessageEntry[] = [];
   for (const entry of messageEntries(agent))
-    if ((await commandsOf(kindOf(entry))).reads?.(entry, path)) readers.push(entry);
+    if ((await commandsOf(kindOf(entry))).readsPath?.(entry, path)) readers.push(entry);
   return entryBlocks(readers, agent);
 }
 

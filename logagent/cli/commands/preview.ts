@@ -120,13 +120,13 @@ async function previewedEntry(path: string, flags: PreviewFlags, variables: Vari
     (kind) => kind in extra || (isOfMessages && path.split(":")[0] === kind),
   );
   for (const kind of kinds) {
-    const { preview, previewHint = `${schemaOf(kind).noun} has no preview` } = await commandsOf(kind);
-    if (preview === undefined) throw refused(previewHint);
+    const { preview, noPreviewReason = `${schemaOf(kind).noun} has no preview` } = await commandsOf(kind);
+    if (preview === undefined) throw refused(noPreviewReason);
   }
   // A message entry is previewed under the bare name of its kind.
   const misnamed = kinds.find((kind) => !isOfMessages || path !== kind);
   if (misnamed !== undefined)
-    throw refused((await commandsOf(misnamed)).previewHint ?? `write: logagent preview ${misnamed}`);
+    throw refused((await commandsOf(misnamed)).previewUsage ?? `write: logagent preview ${misnamed}`);
   if (off === true) printNote("The entry is off. This is what it would ship if it were on.");
   const parsed = parseEntry({
     ...(isOfMessages ? { [path]: {}, ...extra } : { ...extra, path: resolve(path) }),

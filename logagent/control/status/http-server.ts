@@ -113,6 +113,7 @@ function tasksOf(view: AgentView) {
     memory: view.memory(),
     tasks: tasks.map((task) => ({
       ...task,
+      // Internal. /tasks shows a kind's stats in its own field, such as `journal`.
       inputStats: undefined,
       entry: numberOf(task.path),
       ...reportProblems(problemsOf(task, view.topic(task.topic))),

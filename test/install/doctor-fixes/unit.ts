@@ -105,7 +105,7 @@ export function unitFixes(): void {
       const misconfigured = await doctor();
       misconfigured.has("sources", "warning", /no message in the journal passes/);
       misconfigured.has("sources", "failed", /has no certificate/);
-      misconfigured.has("disk", "warning", /the buffers of syslog may take 1 TiB more/);
+      misconfigured.has("disk", "warning", /input buffers may take 1 TiB more/);
       assert.match(await fix("sources", "failed", /another program has the port/), /logstore/);
     });
 

@@ -109,7 +109,7 @@ export function checkFolder({ path, state }: FolderFacts, target: Target): Findi
   }
 }
 
-/** `buffersBytes` is how much the syslog buffers may still grow. */
+/** `buffersBytes` is how much the disk buffers of inputs may still grow. */
 export function checkFreeSpace({ path, space }: FolderFacts, buffersBytes = 0): Finding {
   if (space === undefined) return skipped(`${path} cannot be looked at`);
   const { freeBytes, freeInodes, mountPoint } = space;
@@ -124,7 +124,7 @@ export function checkFreeSpace({ path, space }: FolderFacts, buffersBytes = 0): 
     return failed(`only ${text}`, largest("--inodes"));
   if (buffersBytes > 0 && freeBytes < buffersBytes + FREE_BYTES.low) {
     const { advice, commands } = largest();
-    return warning(`only ${text}, and the buffers of syslog may take ${sizeText(buffersBytes)} more`, {
+    return warning(`only ${text}, and input buffers may take ${sizeText(buffersBytes)} more`, {
       advice: `${advice} Or lower bufferBytes.`,
       commands,
     });

@@ -6,10 +6,10 @@ import { collectJournalFacts } from "./doctor-facts.ts";
 
 export const JOURNAL_COMMANDS: InputCommands<JournalEntry> = {
   explain: journalText,
-  reads: ({ journal: { directory = JOURNAL_DIRECTORY_DEFAULT } }, path) =>
+  readsPath: ({ journal: { directory = JOURNAL_DIRECTORY_DEFAULT } }, path) =>
     `${path}/`.startsWith(directory.replace(/\/*$/, "/")),
   preview: async (entry, context) => (await import("./preview.ts")).previewJournal(entry, context),
-  previewHint: `for the journal write: logagent preview journal --entry '{"journal": {"units": […]}}'`,
+  previewUsage: `for the journal write: logagent preview journal --entry '{"journal": {"units": […]}}'`,
   diagnose: async (entry, context) => ({
     findings: checkJournal(await collectJournalFacts(entry, context), context.target),
   }),

@@ -12,7 +12,7 @@ export const SYSLOG_COMMANDS: InputCommands<SyslogEntry> = {
     return [`${shownValue(path)} stays closed: set syslog.tls.cert and syslog.tls.key in the agent's file`];
   },
   explain: ({ syslog }) => `the messages that arrive at ${syslog.listen}`,
-  previewHint: "a preview opens no port. Try the rules on a file with some messages",
+  noPreviewReason: "a preview opens no port. Try the rules on a file with some messages",
   async diagnose(entry, { config, target, signal }) {
     const facts = await collectSyslogFacts(entry, { signal });
     return { findings: checkSyslog(facts, { target, hasCertificate: hasCertificate(config) }) };
