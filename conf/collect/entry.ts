@@ -42,7 +42,7 @@ export function schemaOf(kind: Kind): InputSchema<never> {
 /** Detects conflicts between the entries of one list. */
 export function listConflicts(): ConflictCheck<Entry> {
   const checks = new Map(KINDS.map((kind) => [kind, schemaOf(kind).conflicts?.()]));
-  return { take: (entry, name) => checks.get(kindOf(entry))?.take(entry, name) };
+  return { claim: (entry, name) => checks.get(kindOf(entry))?.claim(entry, name) };
 }
 
 // The rest is for raw entries: parsed from JSON or YAML, but not validated.

@@ -37,7 +37,7 @@ export function listChecks(
     const findings: readonly EntryFinding[] = [
       schemaOf(kindOf(filled)).checkAllow?.(filled, allowed) ?? {},
       excludedPatterns(filled),
-      { refusal: conflicts.take(filled, shownValue(filled.path)) },
+      { refusal: conflicts.claim(filled, shownValue(filled.path)) },
       unique(filled),
       { refusal: deliveryRefusal(filled, sink) },
       { refusal: sink === "kafka" ? positionsTopicRefusal(filled.topic, positionsTopic) : undefined },

@@ -104,7 +104,7 @@ function checkList(merged: MergedList, { checks = [], isStored = false }: ParseO
       const first = numbers.get(entry.path);
       if (first !== undefined) return duplicatePathMessage(entry, first);
       numbers.set(entry.path, placed.number);
-      return conflicts.take(entry, nameOf(placed));
+      return conflicts.claim(entry, nameOf(placed));
     };
     const allChecks = [controlCharacterInPath, entryWarnings, ...checks];
     const { entry, refusals, warnings } = readEntry(placed.written, {

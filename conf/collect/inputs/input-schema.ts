@@ -47,7 +47,7 @@ interface Hints {
 
 /** Claims an entry's resource under `name`, or returns an error message if an earlier entry has it. */
 export interface ConflictCheck<Source> {
-  take(source: Source, name: string): string | undefined;
+  claim(source: Source, name: string): string | undefined;
 }
 
 /** The result of an additional check on one entry. */

@@ -153,7 +153,7 @@ class TakenPorts implements ConflictCheck<Source> {
   readonly #ports = new Map<string, Port>();
 
   /** Ignores addresses that are not interpolated yet. */
-  take({ syslog }: Source, name: string): string | undefined {
+  claim({ syslog }: Source, name: string): string | undefined {
     if (variablesIn(syslog.listen).length > 0) return undefined;
     const { protocol, host, port } = syslogAddress(syslog.listen);
     const place = `${protocol === "udp" ? "UDP" : "TCP"} port ${port}`;

@@ -28,7 +28,7 @@ export class RolloutWatcher {
   #isDenied = false;
   #failure: { readonly error: unknown } | undefined;
   /** This and `#history` are undefined when they need to be read again. */
-  #standing: Promise<RolloutSnapshot> | undefined;
+  #snapshot: Promise<RolloutSnapshot> | undefined;
   #history: Promise<History> | undefined;
   #running: Running | undefined;
   #rendered: { readonly of: History; readonly history: ChangeMessage["history"] } | undefined;
@@ -62,8 +62,8 @@ export class RolloutWatcher {
 
   async #read() {
     if (this.#failure !== undefined) throw this.#failure.error;
-    this.#standing ??= readRolloutSnapshot(this.#engine);
-    const standing = await this.#standing;
+    this.#snapshot ??= readRolloutSnapshot(this.#engine);
+    const standing = await this.#snapshot;
     if (!this.#isWatching) this.#watch(standing.revision);
     const running = await this.#runningOf(standing.state);
     this.#history ??= readHistory(this.#engine);
@@ -88,11 +88,11 @@ export class RolloutWatcher {
       })) {
         if (item.kind !== "events") continue;
         if (item.events.some(({ kv }) => String(kv.key).startsWith(keys.changes))) this.#history = undefined;
-        this.#standing = undefined;
+        this.#snapshot = undefined;
         this.#onChange();
       }
       // A watch ends without an error only if its revision was compacted.
-      [this.#isWatching, this.#standing, this.#history] = [false, undefined, undefined];
+      [this.#isWatching, this.#snapshot, this.#history] = [false, undefined, undefined];
     };
     this.#isWatching = true;
     void follow()

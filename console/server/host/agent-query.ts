@@ -46,7 +46,7 @@ export class AgentQueryClient implements AsyncDisposable {
     const { client, clock, random, prefix } = context;
     this.#context = context;
     this.#folder = hostKeys(prefix, id).queries;
-    const onTrouble = (reason: string) => this.#leaseError.abort(new ApiError("failed", reason));
+    const onError = (reason: string) => this.#leaseError.abort(new ApiError("failed", reason));
     const onState = () => {
       this.#leaseError = new AbortController();
     };
@@ -55,7 +55,7 @@ export class AgentQueryClient implements AsyncDisposable {
       clock,
       random,
       ttlSeconds: LEASE_SECONDS,
-      onError: onTrouble,
+      onError,
       onState,
     });
   }

@@ -230,7 +230,7 @@ function conflictRefusal(
   if (parsed.kind === "invalid" || isFileEntry(parsed.value)) return undefined;
   const filled = interpolateSource(parsed.value, variables);
   const name = `${shownValue(placed.path)} of ${placed.group === undefined ? "the own list" : `group ${placed.group}`}`;
-  return "entry" in filled ? taken.take(filled.entry, name) : undefined;
+  return "entry" in filled ? taken.claim(filled.entry, name) : undefined;
 }
 
 function unknownField(written: unknown, status: FleetHost["status"]): string | undefined {

@@ -86,7 +86,7 @@ export async function describeTopics(
     const {
       errorCode = CODES.UNKNOWN_TOPIC_OR_PARTITION,
       partitions = [],
-      authorizedOperations: rights,
+      authorizedOperations: operations,
     } = byName.get(need.name) ?? {};
     return {
       ...need,
@@ -95,8 +95,8 @@ export async function describeTopics(
         const leader = leaderId < 0 ? "none" : reached.has(leaderId) ? "reachable" : "unreachable";
         return { index, leader, replicas, inSync } as const;
       }),
-      mayWrite: rights === undefined ? undefined : (rights & MAY_WRITE) !== 0,
-      mayRead: rights === undefined ? undefined : (rights & MAY_READ) !== 0,
+      mayWrite: operations === undefined ? undefined : (operations & MAY_WRITE) !== 0,
+      mayRead: operations === undefined ? undefined : (operations & MAY_READ) !== 0,
       settings: Object.fromEntries(settings?.get(need.name) ?? []),
     };
   });
