@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { withoutBrackets } from "../../base/net/address.ts";
+import type { TlsSettings } from "../../base/net/tls-settings.ts";
 import { UsageError } from "./command-line.ts";
 import { listOf } from "./flag-types.ts";
 import { storeFlagsSchema } from "./flags.ts";

@@ -90,7 +90,7 @@ export function addRollout(program: Command, session: Session): void {
 async function status({ session, context }: Run, { owner }: Flags): Promise<void> {
   const found = await readRolloutStatus(context);
   if (owner !== undefined && (await rolloutOf(context, owner)) === undefined) {
-    const { moments: items } = await readTimeline(context, owner);
+    const { items } = await readTimeline(context, owner);
     const last = items.findLast((item) => item.outcome !== "by hand");
     const own = { state: undefined, driver: undefined, observed: undefined, last };
     return session.io.out(
@@ -136,7 +136,7 @@ async function undo(run: Run, flags: Flags): Promise<void> {
     const next = `logctl rollout undo, without ${"group" in owner ? "a group" : "--host"}, rolls it back`;
     throw new CommandFailed(printable(`nothing is changed: ${runningText(running, owner)}. ${next}`));
   }
-  const { fleet, moments: items } = await readTimeline(context, owner);
+  const { fleet, items } = await readTimeline(context, owner);
   const { goal, changes } = planUndo(items, { owner, to }, fleet);
   if (changes.length === 0)
     return context.report(
@@ -163,7 +163,7 @@ async function undoRunning(run: Run, flags: Flags): Promise<void> {
 async function history(run: Run, { owner, to }: Flags): Promise<void> {
   const { session, context } = run;
   await noteActiveRollout(run, owner);
-  const all = (await readTimeline(context, owner)).moments;
+  const all = (await readTimeline(context, owner)).items;
   const items =
     to === undefined ? all : all.slice(0, all.findLastIndex(({ revision = Infinity }) => revision <= to) + 1);
   if (session.formatName === "json") session.io.out(historyJson(context.prefix, items));
@@ -184,7 +184,7 @@ async function diff(run: Run, { owner, to }: Flags): Promise<void> {
     session.io.out(differenceText(context.prefix, differences));
   };
   await noteActiveRollout(run, owner);
-  const { fleet, moments: items } = await readTimeline(context, owner);
+  const { fleet, items } = await readTimeline(context, owner);
   const tried = items.find(({ outcome, revision }) => outcome === ROLLED_BACK && revision === to);
   if (tried !== undefined) return show(`Revision ${to} was rolled back. It would have changed:`, tried.edits);
   const { goal, changes } = planUndo(items, { owner, to }, fleet);
@@ -213,10 +213,10 @@ async function readTimeline(context: RolloutContext, owner: Owner | undefined) {
     { changes: changes.filter(({ revision }) => revision <= fleet.revision), isTrimmed },
     fleet,
   );
-  if (owner === undefined) return { fleet, moments: timeline };
+  if (owner === undefined) return { fleet, items: timeline };
   const items = timelineFor(context.prefix, timeline, owner);
   if (items.length === 0) expectKnown(owner, fleet);
-  return { fleet, moments: items };
+  return { fleet, items };
 }
 
 function ownerOf({ group, host }: Record<"group" | "host", string | undefined>): Owner | undefined {

@@ -1,5 +1,5 @@
 import { DowngradeRequest_DowngradeAction } from "../proto/gen/rpc.ts";
-import { type CallContext, type CallPlan, callUnary, once } from "./call.ts";
+import { type CallContext, callUnary, once } from "./call.ts";
 import { headerOf, memberOf } from "./decode-results.ts";
 import { METHODS } from "./method.ts";
 import type {

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { errorMessage } from "../../../base/errors.ts";
 import { checkConfig } from "../../../ctl/fleet/lists/check-config.ts";

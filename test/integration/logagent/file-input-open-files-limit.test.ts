@@ -272,7 +272,7 @@ suite("TailSource with fewer descriptors than files", () => {
   });
 
   test("continues with fewer open files after EMFILE", () => {
-    const script = join(import.meta.dirname, "ship-with-few-descriptors.ts");
+    const script = path.join(import.meta.dirname, "ship-with-few-descriptors.ts");
     assert.ok(existsSync(script));
     const { stdout, stderr, status } = spawnSync(
       "sh",

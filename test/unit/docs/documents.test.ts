@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { createMetrics } from "../../../logagent/control/status/metrics.ts";
+import { inputStatsOf } from "../../../logagent/inputs/journal/journal-task.ts";
 import { PROBLEM_REFERENCE, problemReference } from "../../../scripts/generate/problem-reference.ts";
 import { agentView, taskStatus } from "../logagent/control/status/task-status.ts";
 
@@ -31,7 +32,10 @@ function documentedMetrics(prefix: RegExp): string[] {
 
 suite("docs/operations/", () => {
   test("lists exactly the agent's metrics", async () => {
-    const ofJournal = { ...taskStatus(), journal: { entriesBehind: 0, entriesLost: 0, losses: [] } };
+    const ofJournal = {
+      ...taskStatus(),
+      inputStats: inputStatsOf({ entriesBehind: 0, entriesLost: 0, losses: [] }),
+    };
     const metrics = createMetrics(agentView({ tasks: () => [ofJournal] }));
     const served = [...(await metrics.text()).matchAll(/^# TYPE (logagent_\w+)/gm)].map(
       ([, name = ""]) => name,
