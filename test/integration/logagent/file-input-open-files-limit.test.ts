@@ -11,6 +11,7 @@ import {
   unlinkSync,
   writeFileSync,
 } from "node:fs";
+import { join } from "node:path";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import { SEARCH_MS } from "../../../logagent/inputs/file/context/scan-timing.ts";
@@ -272,7 +273,7 @@ suite("TailSource with fewer descriptors than files", () => {
   });
 
   test("continues with fewer open files after EMFILE", () => {
-    const script = path.join(import.meta.dirname, "ship-with-few-descriptors.ts");
+    const script = join(import.meta.dirname, "ship-with-few-descriptors.ts");
     assert.ok(existsSync(script));
     const { stdout, stderr, status } = spawnSync(
       "sh",
