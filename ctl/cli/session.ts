@@ -157,10 +157,7 @@ export async function endpointsOf(session: Session, command: Command): Promise<r
 }
 
 /** Resolves the SRV records of `--discovery-srv`. Falls back to `--endpoints` if they yield no usable endpoint. */
-export async function findEndpoints(
-  options: GlobalOptions,
-  io: Pick<Io, "err" | "signal">,
-): Promise<string[]> {
+async function findEndpoints(options: GlobalOptions, io: Pick<Io, "err" | "signal">): Promise<string[]> {
   const found = options.discoverySrv === "" ? [] : await discover(options, io);
   return found.length > 0 ? found : endpointList(options.endpoints);
 }

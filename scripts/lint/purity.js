@@ -4,11 +4,13 @@ import { existsSync, readFileSync } from "node:fs";
 
 const biome = JSON.parse(readFileSync("biome.jsonc", "utf8").replace(/^\s*\/\/.*$/gm, ""));
 /** @type {string[]} */
-const paths = biome.overrides[0].includes.map((/** @type {string} */ glob) => glob.replace("**", ""));
-const missing = paths.filter((name) => !existsSync(name));
+export const PURE_PATHS = biome.overrides[0].includes.map((/** @type {string} */ glob) =>
+  glob.replace("**", ""),
+);
+const missing = PURE_PATHS.filter((name) => !existsSync(name));
 if (missing.length > 0)
   throw new Error(`biome.jsonc lists pure modules that do not exist: ${missing.join(", ")}`);
-export const PURE = paths.map((name) => `^${name}`);
+export const PURE = PURE_PATHS.map((name) => `^${name}`);
 
 export const OPTIONS = {
   doNotFollow: { path: "node_modules" },

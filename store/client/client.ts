@@ -300,11 +300,7 @@ export function callContextOf(options: StoreClientOptions): CallContext {
 }
 
 /** Reads a range with RangeStream and joins the chunks. A broken stream is retried from the start. */
-export function streamRange(
-  context: CallContext,
-  request: RangeRequest,
-  plan: CallPlan,
-): Promise<RangeResponse> {
+function streamRange(context: CallContext, request: RangeRequest, plan: CallPlan): Promise<RangeResponse> {
   return callWithRetries(context, plan, (attempt) => read(attempt, request));
 }
 

@@ -34,7 +34,7 @@ interface ListsOfHost {
 }
 
 /** `hasSettings`: the host has its own list or `groups` key. */
-export type ListsCache = (host: FleetHost, hasSettings: boolean) => ListsOfHost;
+type ListsCache = (host: FleetHost, hasSettings: boolean) => ListsOfHost;
 
 /** One agent's state, derived from its own keys and those of its groups. */
 export interface AgentReport {
@@ -261,7 +261,7 @@ function problemsOf(status: AgentStatus): string[] {
  * Memoizes hosts' lists for one snapshot of the keys. Outside a rollout, hosts without their own settings differ only
  * by the groups in their agent.yaml, so the lists are computed once per combination of groups.
  */
-export function listsCache(fleet: KnownKeys): ListsCache {
+function listsCache(fleet: KnownKeys): ListsCache {
   const isInRollout = fleet.keys.has(switchKey(fleet.prefix));
   const byGroups = new Map<string, ListsOfHost>();
   return (host, hasSettings) => {

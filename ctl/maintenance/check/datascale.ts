@@ -7,7 +7,7 @@ import { type CheckFlags, CheckRun, showProgress } from "./check-run.ts";
 import type { Load } from "./loads.ts";
 import { datascaleVerdict, type PutStats } from "./results.ts";
 
-export const RESIDENT_METRIC = "process_resident_memory_bytes";
+const RESIDENT_METRIC = "process_resident_memory_bytes";
 const PAGE_BYTES_MAX = 16 * 2 ** 20;
 const FETCH_MS_MAX = 30_000;
 

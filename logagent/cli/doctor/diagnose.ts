@@ -46,7 +46,7 @@ export async function diagnose(
 }
 
 /** Calls adjtimex(2) with no modes set, which only reads. */
-export async function isClockSynchronized(): Promise<ClockFacts["isSynchronized"]> {
+async function isClockSynchronized(): Promise<ClockFacts["isSynchronized"]> {
   if (process.arch !== "x64" && process.arch !== "arm64") return `it cannot be read on ${process.arch}`;
   try {
     const { default: koffi } = await import("koffi");

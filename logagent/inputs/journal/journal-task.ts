@@ -28,7 +28,7 @@ export interface JournalStats {
 }
 
 /** `/tasks` shows the field `journal`. */
-export type JournalStatus = TaskStatus & { readonly journal: JournalStats };
+type JournalStatus = TaskStatus & { readonly journal: JournalStats };
 export type JournalTask = InputTask & { readonly status: JournalStatus };
 
 /** How often the file headers are read. */

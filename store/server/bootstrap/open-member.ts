@@ -220,7 +220,7 @@ async function lockDataFolder(folder: string): Promise<FolderLock> {
 }
 
 /** Creates the TCP transport between members. */
-export function memberTransport(
+function memberTransport(
   options: {
     /** etcd `--max-request-bytes`. An entry of this size must fit in a message, or replication would stall on it. */
     readonly requestBytesMax: number;

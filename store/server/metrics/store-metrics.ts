@@ -13,7 +13,7 @@ import { type MeasuredTransport, registerPeerMetrics } from "./peer-metrics.ts";
 import { sampleRoundTrips } from "./round-trips.ts";
 
 /** Results of the health probes. */
-export class HealthMetrics {
+class HealthMetrics {
   readonly #successes: Counter;
   readonly #failures: Counter;
   readonly #lastResults: Gauge<"type" | "name">;

@@ -71,7 +71,7 @@ export function createFrontend(options: FrontendOptions): Frontend {
 }
 
 /** JSON over HTTP, compatible with etcd's grpc-gateway. The implementation is loaded on the first request. */
-export function jsonGateway(options: JsonGatewayOptions): Routes {
+function jsonGateway(options: JsonGatewayOptions): Routes {
   let loading: Promise<HttpHandler> | undefined;
   const handle: HttpHandler = async (request) => {
     if (!options.isEnabled) return NOT_FOUND;
@@ -84,7 +84,7 @@ export function jsonGateway(options: JsonGatewayOptions): Routes {
 const prefix = "/v2/";
 
 /** The route for the v2 API. Without `--enable-v2` it returns 404, and the implementation isn't loaded. */
-export function v2Route(
+function v2Route(
   flags: {
     readonly "enable-v2": boolean;
     readonly "max-request-bytes": number;

@@ -28,7 +28,7 @@ interface Waiting<Result> {
 }
 
 /** Coalesces per-topic lookups. Those made in one event loop turn, or during a pending request, share one request. */
-export class CoalescedLookup<Result> {
+class CoalescedLookup<Result> {
   readonly #fetch: (topics: readonly string[]) => Promise<(topic: string) => Result>;
   #waiting: Waiting<Result>[] = [];
   #isFetching = false;

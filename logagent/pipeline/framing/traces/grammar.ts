@@ -4,7 +4,7 @@ import { re2 } from "../../../../base/patterns/re2.ts";
 import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "../joiner.ts";
 
 /** RE2 patterns that are matched in a single pass, at about the cost of one. */
-export class PatternSet {
+class PatternSet {
   readonly #patterns: readonly string[];
   #engine: RE2Set | undefined;
 

@@ -197,7 +197,7 @@ export class Call extends Cancellation implements StreamListener, CallContext {
 }
 
 /** Decompresses a message on the thread pool, up to `bytesMax`. Throws CallError. */
-export async function decompress(
+async function decompress(
   message: Buffer,
   { encoding, bytesMax }: { readonly encoding: string; readonly bytesMax: number },
 ): Promise<Buffer> {

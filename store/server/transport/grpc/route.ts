@@ -67,7 +67,7 @@ const NOT_ONE_MESSAGE = {
 };
 
 /** Runs a unary handler once its request is complete. */
-export class UnaryExchange implements Exchange {
+class UnaryExchange implements Exchange {
   readonly #call: Call;
   readonly #handle: UnaryHandler;
 
