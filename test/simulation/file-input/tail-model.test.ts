@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { seedCount } from "../shared/seed-count.ts";
 import { planOf } from "./plan.ts";
 import { report } from "./report.ts";
 import { runPlan } from "./run-plan.ts";
 import { shrink } from "./shrink.ts";
 
 /** mutations.test.ts also lives, without its fault, each later sequence that a fault needs to show. */
-const SEQUENCES = 600;
+const SEQUENCES = seedCount({ quick: 200, all: 600 });
 /** A test has its time, on a machine that has much else to do. */
 const SEQUENCES_A_TEST = 200;
 /** `MODEL_SEED=s` begins there. Without it every run is the same; `npm run soak -- file-input` goes where no run has been. */

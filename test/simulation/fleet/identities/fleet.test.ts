@@ -3,13 +3,14 @@ import { suite, test } from "node:test";
 import { KeyFollower } from "../../../../logagent/control/config/key-follower.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
+import { seedCount } from "../../shared/seed-count.ts";
 import { configKey } from "./events.ts";
 import { Fleet } from "./fleet.ts";
 import { runningOf } from "./invariants.ts";
 import { runFleet } from "./run-fleet.ts";
 import { Server } from "./server.ts";
 
-const SEEDS = 300;
+const SEEDS = seedCount({ quick: 75, all: 300 });
 
 suite("a simulated fleet", () => {
   test(`keeps its invariants for ${SEEDS} seeds`, async () => {

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { seedCount } from "../../shared/seed-count.ts";
 import { goodAndBadRollout } from "./large-fleet.ts";
 import { runWorld, type WorldOutcome } from "./run-world.ts";
 
-const SEEDS = 80;
+const SEEDS = seedCount({ quick: 30, all: 80 });
 
 function assertInvariantsHold(seed: number, { failure, scenario }: WorldOutcome): void {
   assert.ok(failure === undefined, [`seed ${seed}: ${failure}`, ...scenario].join("\n"));
