@@ -8,7 +8,7 @@ import { stripVTControlCharacters } from "node:util";
 import { Browser } from "../e2e/console/harness/browser.ts";
 import { onTerminal } from "../support/ctl/on-terminal.ts";
 import { startProcess } from "../support/process.ts";
-import { TOUR_LIMIT_MS, tourCommand } from "../system/tour/tour-command.ts";
+import { TOUR_LIMIT_MS, tourCommand } from "../system/demo/tour-command.ts";
 
 const LAST_LINE = /The console is at (http:\S+)\s*$/;
 
