@@ -31,15 +31,18 @@ export async function guardList(guarded: Guarded, put: Put): Promise<void> {
   const place = placeOf(put.key);
   // Look for a status even next to a group's list: it may belong to an agent whose prefix ends in /groups.
   const isGroup = place?.setting.kind === "group list";
-  const reading = readStatusBeside(guarded, put.key);
-  const { exists, status } = (await (isGroup ? unlessDenied(reading) : reading)) ?? {};
+  const { exists, status } = (await unlessDenied(readStatusBeside(guarded, put.key))) ?? {};
   if (isGroup && !exists) {
     await guardGroupList(guarded, { ...put, ...place, listWarnings });
     return;
   }
   warn(guarded, checkConfig(put.value, status?.accepts));
   if (status !== undefined) checkKnownFields(put.value, status);
-  if (!exists) await warnIfOffline(guarded, put.key);
+  if (exists === undefined)
+    warn(guarded, [
+      printable(`not checked against the agent, because this login may not read ${statusKeyOf(put.key)}`),
+    ]);
+  else if (!exists) await warnIfOffline(guarded, put.key);
   if (place !== undefined && !isGroup && status?.groups !== undefined)
     await checkAgainstHosts(guarded, { ...put, ...place });
 }
