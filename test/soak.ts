@@ -18,6 +18,7 @@ const [name = ""] = process.argv.splice(2, 1);
 const [program] = Object.hasOwn(RUNS, name) ? (RUNS[name] ?? []) : [];
 if (program === undefined) {
   const examples = Object.entries(RUNS).map(([run, [, example]]) => `  npm run soak -- ${run} ${example}`);
+  if (name !== "") console.error(`Unknown run "${name}".`);
   console.error(["Usage: npm run soak -- NAME [OPTIONS]", "", ...examples].join("\n"));
   process.exitCode = 2;
 } else {

@@ -25,7 +25,7 @@ export interface ShipperOptions<Mark, Input extends Message<Mark>> {
   /** The input's name in log messages, as in "problem with the journal". */
   readonly source: string;
   /** All messages up to this mark are acknowledged, permanently rejected or dropped. Marks may be skipped. */
-  readonly onAcked: (mark: Mark) => void;
+  readonly onAcked?: (mark: Mark) => void;
   /** For inputs whose timestamp and attributes are part of the text. Add it to inputs/parsers.ts too. */
   readonly parser?: MessageParser<Input>;
 }
@@ -79,7 +79,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     this.#ledger = new MessageLedger({
       sender: { ip, partitionBy, path, entry: path },
       totals: this.totals,
-      onAcked,
+      onAcked: onAcked ?? (() => undefined),
       onRejected: (id, refused) => this.#refused.add({ id, path }, refused),
     });
   }

@@ -31,7 +31,7 @@ const TOOLS = {
   mvn: program("mvn", "maven"),
   python3: {
     isPresent: () => succeeds("python3", "-m", "pip", "--version"),
-    fix: "sudo apt-get install python3 python3-pip",
+    fix: "sudo apt-get install python3 python3-pip  # pip is needed too",
   },
   pgrep: program("pgrep", "procps"),
   cc: program("cc", "gcc libc6-dev"),
