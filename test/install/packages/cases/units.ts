@@ -75,7 +75,7 @@ export function units(kafka: KafkaServer): void {
       system.write("/etc/logagent/logstore.env", "ETCD_LISTEN_CONSOLE_URLS=http://127.0.0.1:2382\n");
       await system.sh("systemctl restart logstore");
       const follow = `exec 3<>/dev/tcp/127.0.0.1/2382
-        printf 'GET /api/stream/store HTTP/1.0\\r\\nHost: localhost\\r\\n\\r\\n' >&3
+        printf 'GET /api/stream/store HTTP/1.1\\r\\nHost: localhost\\r\\n\\r\\n' >&3
         timeout 60 grep -m1 '"kind":"message","topic":"store"' <&3`;
       await system.sh(follow);
       const store = await system.show("logstore", "MainPID");
