@@ -211,7 +211,8 @@ suite("StoreClient", () => {
   test("a failed call lists every endpoint that it tried, with the reason", async () => {
     using client = StoreClient.create({
       endpoints: ["127.0.0.1:1", "no-such-host.invalid:2379"],
-      limits: { callTimeoutMs: 1_500, dialTimeoutMs: 500, backoffBaseMs: 20, backoffMaxMs: 50 },
+      // The retries end the call. Its deadline could cut the last attempt short, which gives DeadlineExceeded.
+      limits: { retriesMax: 5, dialTimeoutMs: 500, backoffBaseMs: 20, backoffMaxMs: 50 },
     });
     await assert.rejects(client.put("a", "1", { signal }), (error) => {
       assert.ok(error instanceof ClientError);
