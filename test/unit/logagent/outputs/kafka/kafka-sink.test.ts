@@ -3,6 +3,7 @@ import { readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { describe, it } from "node:test";
 import { systemClock } from "../../../../../base/async/clock.ts";
+import { systemRandom } from "../../../../../base/random.ts";
 import { partitionFor } from "../../../../../logagent/outputs/batching/partitioner.ts";
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
@@ -179,7 +180,9 @@ describe("Kafka sink, idempotent producer", () => {
   });
 
   it("accepts a non-retriable error from the first broker that responds", async () => {
-    await using fixture = await SinkFixture.start({}, { nodes: 2 });
+    // The retry goes to the other broker, and full jitter can make it immediate. This draw gives the longest backoff.
+    const random = { ...systemRandom, next: () => 0.999 };
+    await using fixture = await SinkFixture.start({}, { nodes: 2, deps: { random } });
     fixture.cluster.initProducerCode = CLUSTER_AUTHORIZATION_FAILED;
     await fixture.deliver(4);
     await fixture.reason(/^Cannot get a producer id/);
