@@ -9,7 +9,7 @@ import { cleanUpOnSignals } from "./runner/clean-up.ts";
 import { tableOf } from "./runner/table.ts";
 
 const EXIT_USAGE = 2;
-const PAGE = join(import.meta.dirname, "../docs/performance.md");
+const PAGE = join(import.meta.dirname, "../docs/reference/performance.md");
 const ENDING = ".bench.ts";
 
 let built: Promise<string> | undefined;
@@ -39,7 +39,7 @@ async function builtCommand(program: BinName): Promise<readonly [string, ...stri
   return [join(await built, "usr", "bin", program)];
 }
 
-/** Replaces the text between the benchmark's markers in docs/performance.md. */
+/** Replaces the text between the benchmark's markers in docs/reference/performance.md. */
 function updatePage(name: string, table: string): void {
   const machine = `${availableParallelism()} cores of ${cpus()[0]?.model}, Node ${process.versions.node}`;
   const block = `<!-- ${name} -->\n${table}\n\`npm run bench -- ${name} --rounds ${context.rounds}\` on ${machine}.\n<!-- end -->`;
@@ -54,7 +54,7 @@ function parseOptions(
 ): Pick<BenchContext, "rounds" | "isQuick"> & { readonly names: readonly string[] } {
   const command = new Command("npm run bench --")
     .description(
-      "measures the product beside its peers, and writes the tables into docs/performance.md; see bench/README.md",
+      "measures the product beside its peers, and writes the tables into docs/reference/performance.md; see bench/README.md",
     )
     .argument("[names...]", `all, or those that begin like this: ${all.join(", ")}`)
     .option("--rounds <n>", "turns of each contestant", wholeNumber, 3)

@@ -3,7 +3,7 @@
  *
  * Codes and parameter names are a released interface. Messages and advice are for people and may be reworded, with one exception: the
  * logctl of the first releases recognizes an `isInputDown` problem by the first words of its message (rollout-gates.test.ts).
- * docs/operations/problems.md is generated from this table by `npm run generate`.
+ * docs/reference/problems.md is generated from this table by `npm run generate`.
  */
 
 /** Worst first. */
@@ -124,7 +124,8 @@ const AGENT = {
   },
   "address-changed": {
     severity: "warning",
-    summary: "The machine has a [new address](identity.md) and still runs the config of the old one.",
+    summary:
+      "The machine has a [new address](../concepts/identity.md) and still runs the config of the old one.",
     message: ({ address, ip, reason }: AtAddress & Reason & { ip: string }) =>
       `The machine's address is now ${address}. It goes on as ${ip}, because ${reason}`,
     advice: "put a valid config under the new address; delete the old key if it is then shown as absent",
@@ -152,20 +153,21 @@ const AGENT = {
   },
   "another-machine": {
     severity: "note",
-    summary: "The data folder comes from [another machine](identity.md#clones).",
+    summary: "The data folder comes from [another machine](../concepts/identity.md#clones).",
     message: ({ ip }: { ip: string | undefined }) =>
       `Its data folder comes from another machine${ip === undefined ? "" : `, ${ip}`}. Its files have got new ids`,
     advice: "nothing if it is a clone; if it replaces that machine, move the config to it",
   },
   "groups-not-readable": {
     severity: "warning",
-    summary: "The agent's [login](users.md#agents) may not read the groups, so it runs only its own list.",
+    summary:
+      "The agent's [login](../guides/store/authentication.md#agents) may not read the groups, so it runs only its own list.",
     message: () => "Its login may not read the keys of groups",
     advice: "run logctl fleet enroll for it again; it then picks up its groups within five minutes",
   },
   "positions-vanished": {
     severity: "warning",
-    summary: "The [exactly-once](../exactly-once.md) positions topic has lost positions.",
+    summary: "The [exactly-once](../guides/exactly-once.md) positions topic has lost positions.",
     message: ({ files }: { files: number }) =>
       `Its positions topic had lost the positions of ${files} of its files. It went on from its checkpoints`,
     advice:
@@ -174,7 +176,7 @@ const AGENT = {
   "silent-since-change": {
     severity: "warning",
     summary:
-      "The agent has shipped [nothing since its config changed](../rollouts.md#a-host-that-falls-silent). The next line clears this, or else an hour does.",
+      "The agent has shipped [nothing since its config changed](../guides/rollouts.md#a-host-that-falls-silent). The next line clears this, or else an hour does.",
     message: () => "It shipped lines steadily until its config changed, and none since",
     advice: "see logctl explain for it; logctl rollout undo rolls a change back",
     consoleAdvice: "look at its last change in the history, under Change, and undo it there",
@@ -182,7 +184,7 @@ const AGENT = {
   "kafka-throttled": {
     severity: "warning",
     summary:
-      "Kafka [throttles the agent](kafka.md#quotas) because a quota is exceeded. Lines are delayed, not lost. This clears 30 s after the throttling ends.",
+      "Kafka [throttles the agent](../troubleshooting/kafka.md#quotas) because a quota is exceeded. Lines are delayed, not lost. This clears 30 s after the throttling ends.",
     message: ({ clientId }: { clientId: string }) =>
       `Kafka throttles client id ${clientId}: a quota is exceeded`,
     advice: `raise the quota, or set sink.clientId to logagent-\${ip} in its config, because agents with the same client id share one quota`,
@@ -227,7 +229,8 @@ const AGENT = {
   },
   "memory-above-limit": {
     severity: "error",
-    summary: "The agent is above its [memory limit](disk-and-memory.md#memory) even without reading.",
+    summary:
+      "The agent is above its [memory limit](../troubleshooting/disk-and-memory.md#memory) even without reading.",
     advice: "raise memory.max: more files are held than fit into it",
   },
   "memory-stops-reading": {
@@ -739,7 +742,7 @@ const SINK = {
     summary: "Transactions time out or are fenced, or the cluster does not support them.",
     message: sinkError,
     advice:
-      "run logagent doctor on its server if this persists; docs/exactly-once.md lists what the cluster needs",
+      "run logagent doctor on its server if this persists; docs/guides/exactly-once.md lists what the cluster needs",
   },
   "positions-topic-unusable": {
     severity: "error",
@@ -872,7 +875,7 @@ const FLEET = {
   },
   "data-lost": {
     severity: "error",
-    summary: "The agent has recorded a [loss](losses.md). After 24 hours this is a note.",
+    summary: "The agent has recorded a [loss](../concepts/delivery.md). After 24 hours this is a note.",
     message: loss,
     advice: "run logagent audit on its server: it lists every lost byte with the reason",
   },

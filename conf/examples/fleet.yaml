@@ -1,4 +1,4 @@
-# A fleet as a file. `logctl plan -f fleet.yaml` shows what it would change; docs/fleet-file.md has all the rules.
+# A fleet as a file. `logctl plan -f fleet.yaml` shows what it would change; docs/guides/plan-and-apply.md has all the rules.
 groups:
   # Every agent is a member of `all`.
   all:

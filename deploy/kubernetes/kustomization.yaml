@@ -1,4 +1,4 @@
-# An agent on each node, and a store of three members. docs/kubernetes.md has the steps.
+# An agent on each node, and a store of three members. docs/guides/kubernetes.md has the steps.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: logagent

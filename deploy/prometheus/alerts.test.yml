@@ -166,7 +166,7 @@ tests:
               description: >-
                 Run "logctl agents". If it shows them alive, Prometheus cannot reach them, and their lines are shipped.
                 Otherwise read the log of one of them, and roll back the last change.
-              runbook: docs/operations/does-not-start.md#the-agent
+              runbook: docs/troubleshooting/does-not-start.md#the-agent
 
   - name: one agent in ten that cannot deliver wakes nobody, and two do, an older one among them
     interval: 1m

@@ -26,7 +26,7 @@ groups:
           description: >-
             Bytes of a log were gone before the agent could ship them. Run "logagent audit" on the server: it names each
             file, the bytes and the reason. If rotation was faster than the agent, keep more rotated files.
-          runbook: docs/operations/losses.md#lost-with-a-loss-record
+          runbook: docs/concepts/delivery.md#lost-with-a-loss-record
 
       - alert: LogagentFleetNotDelivering
         expr: |
@@ -41,7 +41,7 @@ groups:
           description: >-
             The destination has not acknowledged their lines for ten minutes. The lines wait in their files until rotation
             removes them. Run "logctl agents" for the reason, and check the brokers and the topics.
-          runbook: docs/operations/kafka.md#the-agent-waits-for-you
+          runbook: docs/troubleshooting/kafka.md#the-agent-waits-for-you
 
       - alert: LogagentFleetDown
         expr: count by (job) (up{job=~".*logagent.*"} == 0) / count by (job) (up{job=~".*logagent.*"}) > 0.1
@@ -52,7 +52,7 @@ groups:
           description: >-
             Run "logctl agents". If it shows them alive, Prometheus cannot reach them, and their lines are shipped.
             Otherwise read the log of one of them, and roll back the last change.
-          runbook: docs/operations/does-not-start.md#the-agent
+          runbook: docs/troubleshooting/does-not-start.md#the-agent
 
   - name: logagent-warning
     rules:
@@ -79,7 +79,7 @@ groups:
           description: >-
             A log was deleted or replaced before the agent saw its end, for example while the agent was down. Anything
             from nothing to whole files is lost. Run "logagent audit" on the server: it names each file and the reason.
-          runbook: docs/operations/losses.md#lost-with-a-loss-record
+          runbook: docs/concepts/delivery.md#lost-with-a-loss-record
 
       - alert: LogagentNotScraped
         expr: absent(up{job=~".*logagent.*"})
@@ -90,7 +90,7 @@ groups:
           description: >-
             No other alert on the agents can be trusted. Check the discovery of targets, and that the name of the job
             has "logagent" in it.
-          runbook: docs/operations/metrics.md#what-to-alert-on
+          runbook: docs/reference/metrics.md#what-to-alert-on
 
       - alert: LogagentDown
         expr: up{job=~".*logagent.*"} == 0
@@ -101,7 +101,7 @@ groups:
           description: >-
             Run "systemctl status logagent" on the server, and start the agent. It goes on where it stopped, as long as
             rotation has kept the files.
-          runbook: docs/operations/does-not-start.md#the-agent
+          runbook: docs/troubleshooting/does-not-start.md#the-agent
 
       - alert: LogagentRestarting
         expr: changes(process_start_time_seconds{job=~".*logagent.*"}[30m]) > 3
@@ -111,7 +111,7 @@ groups:
           description: >-
             Each crash repeats the lines since the last checkpoint. Run "journalctl -u logagent" on the server. If the
             kernel kills the agent, set memory.max below the limit of its unit.
-          runbook: docs/operations/disk-and-memory.md#memory
+          runbook: docs/troubleshooting/disk-and-memory.md#memory
 
       - alert: LogagentNotDelivering
         expr: |
@@ -123,7 +123,7 @@ groups:
           description: >-
             The lines wait in their files until rotation removes them. Run "logctl agents" with the agent's identity:
             it names the topic and the reason.
-          runbook: docs/operations/kafka.md#the-agent-waits-for-you
+          runbook: docs/troubleshooting/kafka.md#the-agent-waits-for-you
 
       - alert: LogagentFallingBehind
         # Minima, because the backlog of a log that is written in bursts goes up and down.
@@ -137,7 +137,7 @@ groups:
           description: >-
             Its logs grow faster than it ships them. Find the entry on the agent's dashboard. Then check the entry's
             rate limit, the agent's processor and memory, and the brokers.
-          runbook: docs/operations/lines-do-not-arrive.md
+          runbook: docs/troubleshooting/lines-do-not-arrive.md
 
       - alert: LogagentNotReading
         expr: logagent_reading_share == 0
@@ -146,7 +146,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reads nothing, because it is above its limit of memory."
           description: The lines wait in their files. Raise memory.max, or give the agent fewer files.
-          runbook: docs/operations/disk-and-memory.md#memory
+          runbook: docs/troubleshooting/disk-and-memory.md#memory
 
       - alert: LogagentDeadLetters
         expr: |
@@ -164,7 +164,7 @@ groups:
           description: >-
             They are in dead-letters/ of the agent's data folder. Raise max.message.bytes of the topic, or lower
             maxLineBytes of the entry.
-          runbook: docs/operations/kafka.md#a-line-is-set-aside
+          runbook: docs/troubleshooting/kafka.md#a-line-is-set-aside
 
       - alert: LogagentTaskProblems
         # The second line is for agents that predate problem codes.
@@ -178,7 +178,7 @@ groups:
           description: >-
             A file that the agent may not read is one such problem, and shows in no backlog. Run "logctl agents" with the
             agent's identity: it says what to do about each.
-          runbook: docs/operations/problems.md
+          runbook: docs/reference/problems.md
 
       # The next rules count agents, because one cause mostly hits many of them.
       - alert: LogagentSinkErrors
@@ -188,7 +188,7 @@ groups:
         annotations:
           summary: "Deliveries to {{ $labels.topic }} keep failing with {{ $labels.code }}. Agents: {{ $value }}."
           description: The agents try again, and nothing is lost so far. Look the code up in the runbook, and check the brokers.
-          runbook: docs/operations/kafka.md
+          runbook: docs/troubleshooting/kafka.md
 
       - alert: LogagentConfigRefused
         # The applied revision says nothing here: it goes down when a rollout is rolled back, or a list is deleted.
@@ -200,7 +200,7 @@ groups:
           description: >-
             They run their last good config, and take no other change until this one is fixed. Run "logctl agents" for the
             entry and the field. Then correct the list, or take the change back.
-          runbook: docs/operations/config.md
+          runbook: docs/troubleshooting/config.md
 
       - alert: LogagentStoreUnreachable
         expr: count by (job) (logagent_store_unreachable_seconds > 300)
@@ -211,7 +211,7 @@ groups:
           description: >-
             They ship by their last good config, and no change arrives. Run "logctl endpoint health". If the store is well,
             ask /readyz of one agent for the reason.
-          runbook: docs/operations/store.md#how-is-it
+          runbook: docs/troubleshooting/store.md#how-is-it
 
       - alert: LogagentFlagged
         expr: |
@@ -223,7 +223,7 @@ groups:
         annotations:
           summary: "Agents of {{ $labels.job }} have the flag {{ $labels.flag }}: {{ $value }}."
           description: Run "logctl agents". It names the agents, and says what to do about the flag.
-          runbook: docs/operations/problems.md#the-agent-as-a-whole-flags
+          runbook: docs/reference/problems.md#the-agent-as-a-whole-flags
 
   - name: logagent-info
     rules:
@@ -236,7 +236,7 @@ groups:
           description: >-
             The first group counts. Run "logctl agents" for the path and both groups. Then make the entries the same, or
             remove one.
-          runbook: docs/operations/agents.md
+          runbook: docs/guides/check-agents.md
 
       - alert: LogagentRolloutUnfinished
         expr: count by (job) (logagent_config_staged_lists > 0)
@@ -247,4 +247,4 @@ groups:
           description: >-
             Perhaps it is paused, or its terminal has died. Run "logctl rollout status", and then "logctl rollout resume"
             or "logctl rollout undo".
-          runbook: docs/operations/metrics.md#during-a-rollout
+          runbook: docs/reference/metrics.md#during-a-rollout

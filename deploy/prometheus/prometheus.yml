@@ -1,4 +1,4 @@
-# An example of a Prometheus that watches the agents and the store. docs/operations/metrics.md explains it.
+# An example of a Prometheus that watches the agents and the store. docs/reference/metrics.md explains it.
 global:
   scrape_interval: 30s
   evaluation_interval: 1m

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-/** Everything the agent writes to its data folder. See docs/file-formats.md. */
+/** Everything the agent writes to its data folder. See docs/internals/file-formats.md. */
 export const DATA_FILES = {
   owner: "owner.json",
   identity: "identity.json",

@@ -1,9 +1,9 @@
-/** Generates docs/operations/problems.md from the table of problem codes: `npm run generate`. */
+/** Generates docs/reference/problems.md from the table of problem codes: `npm run generate`. */
 
 import { writeFileSync } from "node:fs";
 import { PROBLEM_SECTIONS, type ProblemDefinition } from "../../conf/diagnostics/problems.ts";
 
-export const PROBLEM_REFERENCE = new URL("../../docs/operations/problems.md", import.meta.url);
+export const PROBLEM_REFERENCE = new URL("../../docs/reference/problems.md", import.meta.url);
 
 const INTRODUCTION = `<!-- Generated from conf/diagnostics/problems.ts by \`npm run generate\`. -->
 
@@ -29,7 +29,7 @@ Agents that predate the codes send only messages, from which \`logctl\` and the 
 | \`warning\` | Somebody should check. |
 | \`note\` | No action is needed. |
 
-A problem marked † means that the entry ships nothing from its input. It fails the \`sink\` gate of a [rollout](../rollouts.md).
+A problem marked † means that the entry ships nothing from its input. It fails the \`sink\` gate of a [rollout](../guides/rollouts.md).
 `;
 
 export function problemReference(): string {

@@ -1,4 +1,4 @@
-/** Parses and validates `fleet.yaml`. See docs/fleet-file.md. */
+/** Parses and validates `fleet.yaml`. See docs/guides/plan-and-apply.md. */
 import { z } from "zod";
 import { printable } from "../../../base/text/printable.ts";
 import { isSection } from "../../../conf/collect/entry.ts";

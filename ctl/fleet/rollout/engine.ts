@@ -1,5 +1,5 @@
 /**
- * The rollout engine: changes a fleet's keys atomically, at once or in steps. docs/rollouts.md is the operator's guide.
+ * The rollout engine: changes a fleet's keys atomically, at once or in steps. docs/guides/rollouts.md is the operator's guide.
  *
  * - {@link finishAbandonedRollout}: call it before reading the keys for a new change.
  * - {@link applyChanges}: starts a change and drives it to its end.

@@ -286,7 +286,7 @@ const contentSchema = z.object({ beginnings: z.array(beginningSchema) });
 type FileSnapshot = z.output<typeof snapshotSchema>;
 export type StoredBeginning = z.output<typeof beginningSchema>;
 
-/** See docs/file-formats.md. */
+/** See docs/internals/file-formats.md. */
 function beginningsFile(disk: Disk, path: string): VersionedFile<z.output<typeof contentSchema>> {
   return versionedFile({
     disk,

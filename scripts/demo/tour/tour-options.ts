@@ -36,7 +36,9 @@ export function readTourOptions(
     if (values.folder === "") return { problem: "--folder is empty, expected a path" };
     const missing = Object.keys(SOURCES).find((name) => values.installed && !onPath(name));
     if (missing !== undefined)
-      return { problem: `${missing} is not on the PATH. Install the packages: see docs/install.md.` };
+      return {
+        problem: `${missing} is not on the PATH. Install the packages: see docs/getting-started/install.md.`,
+      };
     return {
       useKafka: values.kafka,
       isInstalled: values.installed,

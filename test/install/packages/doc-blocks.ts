@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { read } from "../../packaging/deploy/deployed-files.ts";
 
-export const INSTALL = "docs/install.md";
-export const SYSTEMD = "docs/operations/systemd.md";
+export const INSTALL = "docs/getting-started/install.md";
+export const SYSTEMD = "docs/guides/systemd.md";
 
 /** The `sh` code blocks under a heading of a document. */
 function blocksOf(file: string, heading: string): readonly string[] {

@@ -21,7 +21,7 @@ export const RPM_MANUAL = namedBlocks(INSTALL, "RHEL, Fedora and SUSE", [
 
 export interface PackageManager {
   readonly format: "deb" | "rpm";
-  /** The commands from docs/install.md. */
+  /** The commands from docs/getting-started/install.md. */
   readonly manual: Readonly<Record<"install" | "update" | "back" | "remove" | "purge", string>>;
   /** The command that removes one package as completely as the manager can. */
   readonly drop: string;

@@ -3,14 +3,14 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { uniqueTopic } from "../../support/kafka/broker.ts";
 
-const PAGE = path.resolve(import.meta.dirname, "../../../docs/read-the-topics.md");
+const PAGE = path.resolve(import.meta.dirname, "../../../docs/guides/consume.md");
 
 export interface TopicRef {
   readonly brokers: readonly string[];
   readonly topic: string;
 }
 
-/** The code block under a heading of docs/read-the-topics.md. */
+/** The code block under a heading of docs/guides/consume.md. */
 export function snippet(heading: string): string {
   const sections = readFileSync(PAGE, "utf8").split(/^## /m);
   const section = sections.find((text) => text.startsWith(`${heading}\n`));

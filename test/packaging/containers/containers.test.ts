@@ -43,8 +43,8 @@ inNamespace(
     after(() => harness.kafka.kill());
     suite("the image", () => testImage(() => harness));
     suite("the pods of deploy/kubernetes", () => testPods(() => harness));
-    suite('docs/install.md, "A container"', () => testContainerSection(() => harness));
-    suite('docs/install.md, "Kubernetes"', () => testKubernetesSection(() => harness));
+    suite('docs/getting-started/install.md, "A container"', () => testContainerSection(() => harness));
+    suite('docs/getting-started/install.md, "Kubernetes"', () => testKubernetesSection(() => harness));
   },
   { hasUsers: true },
 );

@@ -18,7 +18,7 @@ import { BRIDGE_ADDRESS } from "./network.ts";
 import { PodLog } from "./pod-log.ts";
 import { type FakeCommand, typeInto } from "./shell.ts";
 
-const KUBERNETES_MANUAL = "docs/kubernetes.md";
+const KUBERNETES_MANUAL = "docs/guides/kubernetes.md";
 const PUSHED = { name: "localhost:5000/ops/logagent", tag: "first" };
 
 export function testContainerSection(harness: () => Harness): void {

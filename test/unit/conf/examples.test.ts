@@ -32,7 +32,7 @@ suite("conf/examples", () => {
     });
   }
 
-  for (const document of ["README.md", "docs/collect-config.md"]) {
+  for (const document of ["README.md", "docs/guides/collect-files.md"]) {
     test(`${document} names every field of an entry`, () => {
       const text = readFileSync(path.resolve(folder, "../..", document), "utf8");
       for (const field of ENTRY_FIELDS) assert.match(text, new RegExp(`^\\| .*\`${field}\`.* \\|`, "m"));

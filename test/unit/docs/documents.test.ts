@@ -22,15 +22,15 @@ function sortedSet(names: Iterable<string>): string[] {
   return [...new Set(names)].sort();
 }
 
-/** The metrics in the first columns of docs/operations/metrics.md. */
+/** The metrics in the first columns of docs/reference/metrics.md. */
 function documentedMetrics(prefix: RegExp): string[] {
-  const names = [...read("docs/operations/metrics.md").matchAll(/^\| `([a-z_]+)` \|/gm)].map(
+  const names = [...read("docs/reference/metrics.md").matchAll(/^\| `([a-z_]+)` \|/gm)].map(
     ([, name = ""]) => name,
   );
   return sortedSet(names.filter((name) => prefix.test(name)));
 }
 
-suite("docs/operations/", () => {
+suite("docs/reference/", () => {
   test("lists exactly the agent's metrics", async () => {
     const ofJournal = {
       ...taskStatus(),
@@ -58,11 +58,11 @@ suite("docs/operations/", () => {
   });
 });
 
-suite("docs/file-formats.md", () => {
+suite("docs/internals/file-formats.md", () => {
   test("has every file of an agent's data folder", () => {
     const names = [...sourcesOf("logagent").matchAll(/"([a-z-]+\.json|checkpoints(?:\.previous)?)"/g)];
     assert.ok(names.length >= 5, `${names.length} files`);
-    const text = read("docs/file-formats.md");
+    const text = read("docs/internals/file-formats.md");
     for (const [, name = ""] of names) assert.match(text, new RegExp(`[\`/]${name.replace(".", "\\.")}\``));
   });
 });

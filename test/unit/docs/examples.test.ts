@@ -6,9 +6,9 @@ import { parseAgentConfig } from "../../../conf/agent/load.ts";
 import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 import { entryChecks } from "../../../logagent/control/config/entry-checks.ts";
 
-const document = path.resolve(import.meta.dirname, "../../../docs/collect-config.md");
+const document = path.resolve(import.meta.dirname, "../../../docs/guides/collect-files.md");
 
-/** The examples of docs/collect-config.md in one language, as they are written. */
+/** The examples of docs/guides/collect-files.md in one language, as they are written. */
 function examples(language: string): readonly string[] {
   const blocks = readFileSync(document, "utf8").matchAll(/^```(\w+)\n(.*?)^```/gms);
   return [...blocks].flatMap(([, name, text = ""]) => (name === language ? [text] : []));
@@ -20,7 +20,7 @@ function agentConfig() {
   return parseAgentConfig({ path: "/etc/logagent/agent.yaml", text }, {}).config;
 }
 
-suite("docs/collect-config.md", () => {
+suite("docs/guides/collect-files.md", () => {
   const lists = examples("json");
 
   test("has examples", () => {

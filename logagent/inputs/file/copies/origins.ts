@@ -79,7 +79,7 @@ interface Packed extends Question {
 /**
  * Finds the record whose content a compressed file or a copy has. Equal bytes are no proof, because a job may print the same each night:
  * each record has one copy at most, and the times have to agree. In doubt a file is new, and its lines may come twice.
- * docs/operations/losses.md lists the histories that look alike all the same.
+ * docs/concepts/delivery.md lists the histories that look alike all the same.
  */
 export class Origins {
   readonly #context: SourceContext;

@@ -1,6 +1,6 @@
 import { crc32c } from "@node-rs/crc32";
 
-/** "SLB" and the format version. See docs/file-formats.md for the layout. */
+/** "SLB" and the format version. See docs/internals/file-formats.md for the layout. */
 const MAGIC = Buffer.from("SLB\x01", "latin1");
 const CHECKED_FROM = 8;
 const HEADER_BYTES = 29;

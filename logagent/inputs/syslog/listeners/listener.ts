@@ -69,7 +69,7 @@ function reasonOf({ protocol, host, port }: SyslogAddress, error: unknown): stri
       return `the port is in use. Stop what "ss -lnp${protocol === "udp" ? "u" : "t"} sport = :${port}" shows, or choose another port`;
     case "EACCES":
     case "EPERM":
-      return `the agent has no right to. Choose a port from 1024 on, or give the agent CAP_NET_BIND_SERVICE (docs/syslog.md)`;
+      return `the agent has no right to. Choose a port from 1024 on, or give the agent CAP_NET_BIND_SERVICE (docs/guides/syslog.md)`;
     case "EADDRNOTAVAIL":
     case "EAFNOSUPPORT":
       return `this machine does not have the address ${host}. Choose one that it has, or 0.0.0.0`;

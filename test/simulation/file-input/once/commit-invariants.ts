@@ -146,7 +146,7 @@ export class CommitInvariants implements LogJudge {
     this.#commits.push(commit);
   }
 
-  /** By id. It reads the format by itself, as docs/file-formats.md describes it. */
+  /** By id. It reads the format by itself, as docs/internals/file-formats.md describes it. */
   #offsets(positions: Positions): ReadonlyMap<string, number> {
     const offsets = new Map<string, number>();
     const cutSoFar = new Set(this.#cutIds);

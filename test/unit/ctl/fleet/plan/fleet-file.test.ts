@@ -18,8 +18,11 @@ suite("parseFleetFile()", () => {
     assert.equal(plan.changes.length, 7);
   });
 
-  test("reads the files in docs/fleet-file.md", () => {
-    const page = readFileSync(new URL("../../../../../docs/fleet-file.md", import.meta.url), "utf8");
+  test("reads the files in docs/guides/plan-and-apply.md", () => {
+    const page = readFileSync(
+      new URL("../../../../../docs/guides/plan-and-apply.md", import.meta.url),
+      "utf8",
+    );
     const plans = [...page.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = ""]) => planOf(text));
     assert.deepEqual(
       plans.map(({ refusals }) => refusals),
