@@ -46,7 +46,7 @@ export async function main(argv: readonly string[]): Promise<number> {
 /** Builds the program with only the command named `word`, or with all commands if there is no such command. */
 export async function createProgram(word: string): Promise<Command> {
   const program = new Command("logagent")
-    .description("ships log files to Kafka, as its config in the store says")
+    .description("Ship log files, the systemd journal and syslog messages to Kafka")
     .version(packageVersion());
   for (const [name, load] of Object.entries(COMMANDS))
     if (name === word || !Object.hasOwn(COMMANDS, word)) program.addCommand(await load());

@@ -29,10 +29,10 @@ const PROBLEMS_SHOWN_MAX = 100;
 export function auditCommand(): Command {
   return withConfig(new Command("audit"))
     .description(
-      "print what became of the bytes of each file, and fail when that does not add up; only reads",
+      "Report the acknowledged, lost and pending bytes of each file, and fail if they are inconsistent (read-only)",
     )
     .addOption(
-      new Option("-o, --output <format>", "how it is printed").choices(["table", "json"]).default("table"),
+      new Option("-o, --output <format>", "output format").choices(["table", "json"]).default("table"),
     )
     .action(run);
 }

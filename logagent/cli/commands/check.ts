@@ -24,8 +24,11 @@ interface CheckOptions {
 /** `logagent check`: validates the agent config, and optionally a collect config against it. */
 export function checkCommand(): Command {
   return withConfig(new Command("check"))
-    .description("validate the agent's file, and a collect config with it; runs nothing")
-    .option("--collect <file>", "a collect config (JSON), as it would be put into the store; - is stdin")
+    .description("Validate the agent config, and optionally a collect config, without starting the agent")
+    .option(
+      "--collect <file>",
+      "collect config (JSON) to validate against the agent config; - reads from stdin",
+    )
     .action(check);
 }
 

@@ -6,7 +6,9 @@ import { allowIssues } from "../../control/config/allow-issues.ts";
 export function withConfig(command: Command): Command {
   // Not requiredOption(): Commander checks those first, and wouldn't report a misspelled option.
   return command
-    .addOption(new Option("--config <file>", "the agent's YAML file").env("LOGAGENT_CONFIG"))
+    .addOption(
+      new Option("--config <file>", "path to the agent config (YAML); required").env("LOGAGENT_CONFIG"),
+    )
     .hook("preAction", (called) => {
       if (called.opts().config !== undefined) return;
       called.error("error: required option '--config <file>' not specified");

@@ -21,23 +21,23 @@ export function doctorCommand(): Command {
   const totalSeconds = totalTimeoutMs(TIMEOUT_SECONDS.default * 1000) / 1000;
   return new Command("doctor")
     .description(
-      "check all that the agent needs, with its rights, and say how to fix what is wrong; changes nothing",
+      "Diagnose the agent's setup with the agent's permissions, and suggest a fix for each problem (read-only)",
     )
     .addOption(
       new Option(
         "--config <file>",
-        `the agent's YAML file (default: its unit's, or ${PACKAGED.configFile})`,
+        `path to the agent config (default: the file that the agent or its systemd unit uses, otherwise ${PACKAGED.configFile})`,
       ).env("LOGAGENT_CONFIG"),
     )
-    .option("--unit <name>", "the agent's systemd unit", PACKAGED.unit)
-    .option("--user <name>", "the agent's user, if it does not run and has no unit")
+    .option("--unit <name>", "name of the agent's systemd unit", PACKAGED.unit)
+    .option("--user <name>", "user to run the checks as, if the agent is not running and has no systemd unit")
     .option(
       "--timeout <seconds>",
-      `the wait for each step; by default all ends within ${totalSeconds} s`,
+      `timeout for each step, in seconds; with the default, the whole run takes at most ${totalSeconds} seconds`,
       seconds,
       TIMEOUT_SECONDS.default,
     )
-    .option("--json", "print one JSON object")
+    .option("--json", "print the report as JSON")
     .addOption(new Option(EXAMINER_OPTION).hideHelp())
     .action((options: DoctorOptions) => (options.examiner ? examinerMain() : doctor(options)));
 }
@@ -57,5 +57,7 @@ async function doctor(options: DoctorOptions): Promise<void> {
 function seconds(text: string): number {
   const value = Number(text.replace(/s$/, ""));
   if (value > 0 && value <= TIMEOUT_SECONDS.max) return value;
-  throw new InvalidArgumentError(`Expected seconds above 0, ${TIMEOUT_SECONDS.max} at most.`);
+  throw new InvalidArgumentError(
+    `Expected a number of seconds greater than 0 and at most ${TIMEOUT_SECONDS.max}.`,
+  );
 }

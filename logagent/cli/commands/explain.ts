@@ -3,6 +3,7 @@ import { Command } from "commander";
 import { CodedError } from "../../../base/errors.ts";
 import { parseRotatedName, uncompressedPath } from "../../../base/patterns/rotated-names.ts";
 import { type FileEntry, isFileEntry } from "../../../conf/collect/entry.ts";
+import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
@@ -24,8 +25,11 @@ type Paragraph = string | readonly string[];
 /** `logagent explain PATH`: shows the plan that a freshly started agent would make for the files of one log. */
 export function explainCommand(): Command {
   return withConfig(new Command("explain"))
-    .description("say why a file is or is not shipped, and list the rotated files of its log; only reads")
-    .argument("<path>", "a log, or one of its rotated files; journal or syslog for the entries of that kind")
+    .description("Explain why a file is or is not shipped, and list its rotated files (read-only)")
+    .argument(
+      "<path>",
+      `log file or rotated file, or an input type (${MESSAGE_SOURCES.join(", ")}) to describe the entries of that type`,
+    )
     .action(explain);
 }
 

@@ -34,23 +34,29 @@ interface PreviewFlags {
 export function previewCommand(): Command {
   return new Command("preview")
     .description(
-      "print what a task would ship of a file, a glob or the journal; sends nothing, writes no checkpoint",
+      "Print the records that would be shipped from a file, a glob or the journal, without sending them or writing checkpoints",
     )
-    .argument(
-      "<path>",
-      "a file or a glob (in quotes, so that the shell leaves it alone), or the word journal",
-    )
+    .argument("<path>", 'file, glob (quote it so that the shell does not expand it), or "journal"')
     .addOption(
-      new Option("--from <where>", "where to start").choices(["beginning", "end"]).default("beginning"),
+      new Option("--from <where>", "where to start reading")
+        .choices(["beginning", "end"])
+        .default("beginning"),
     )
-    .option("--lines <count>", "stop after so many lines (default: all)", count)
-    .option("--max-line-bytes <bytes>", "cut longer lines, as the entry's maxLineBytes would", count)
-    .option("--entry <json>", "further fields of the entry, as in a collect config: its rules are applied")
-    .option("--offsets", "print path and offset before each line")
-    .option("--follow", "go on when the files grow")
+    .option("--lines <count>", "stop after this many records (default: no limit)", count)
+    .option(
+      "--max-line-bytes <bytes>",
+      "split lines that are longer than this many bytes, like the entry field maxLineBytes",
+      count,
+    )
+    .option(
+      "--entry <json>",
+      "additional entry fields to apply, such as multiline or exclude, as a JSON object",
+    )
+    .option("--offsets", "prefix each record with its path and byte offset")
+    .option("--follow", "keep running and print new records as they are written")
     .option(
       "--config <file>",
-      "the agent's YAML file, for its allow list and variables; without it every path may be read",
+      "agent config whose allow list and variables apply (default: none, so every path is allowed)",
     )
     .action(preview);
 }
@@ -157,5 +163,5 @@ function extraFields(path: string, text = "{}"): { readonly off?: unknown } {
 function count(value: string): number {
   const number = Number(value);
   if (Number.isSafeInteger(number) && number > 0) return number;
-  throw new InvalidArgumentError("expected a whole number above 0.");
+  throw new InvalidArgumentError("Expected a positive integer.");
 }

@@ -10,7 +10,7 @@ const FORCE_EXIT_MS = 2_000;
 /** `logagent run`: runs the agent until SIGTERM or SIGINT. */
 export function runCommand(): Command {
   return withConfig(new Command("run"))
-    .description("run the agent until SIGTERM; a second signal stops it at once")
+    .description("Run the agent until it receives SIGTERM or SIGINT (a second signal forces it to exit)")
     .action(({ config }: { readonly config: string }) => run(config));
 }
 
