@@ -1,8 +1,11 @@
 /**
  * Every problem that an agent reports or that logctl derives from its status.
  *
- * Codes and parameter names are a released interface. Messages and advice are for people and may be reworded, with one exception: the
- * logctl of the first releases recognizes an `isInputDown` problem by the first words of its message (rollout-gates.test.ts).
+ * Codes and parameter names are a released interface. Messages and advice are for people and may be reworded, with one exception:
+ * logctl 0.2.0 classifies a task's problems by phrases in their messages, and its rollout gates depend on that. Those phrases must
+ * stay (legacy-problems.test.ts, rollout-gates.test.ts). ctl/fleet/agents/readable-findings.ts replaces the awkward ones for display.
+ *
+ * A message states the problem, and `advice` says what to do. A message has advice of its own only if that needs a value.
  * docs/reference/problems.md is generated from this table by `npm run generate`.
  */
 
@@ -15,7 +18,7 @@ export type ProblemParams = Readonly<Record<string, string | number | boolean | 
 
 export interface ProblemDefinition {
   readonly severity: Severity;
-  /** What the code means. Also the default `message`. */
+  /** What the code means, in Markdown. Also the default `message`. */
   readonly summary: string;
   readonly message?: (params: never) => string;
   readonly advice: string;
@@ -64,34 +67,38 @@ interface Loss extends AtPath, Reason {
   readonly at: string;
 }
 
-const DATA_DIR = "free space on the disk of its dataDir, or let the agent write there";
+const DATA_DIR = "check the free space and the permissions of the agent's data directory";
 const SEE_TASKS = "get the full list from the agent's HTTP endpoint /tasks";
-const SEE_LOG = "the message names the cause, and the agent's log has the details";
+const SEE_LOG = "see the agent's log for details";
+const SEE_LOG_FOR_REST = "fix the listed problems first; the agent's log has the rest";
 const RUN_DOCTOR_FOR_JOURNAL =
-  "run logagent doctor on its server: it checks the journal's folder, the permissions and journalctl";
-const PORT_RETRIES = "the agent keeps trying, and senders are refused until the port opens";
-const SYSLOG_TLS = "fix the certificate under syslog.tls in the agent's config";
+  "run logagent doctor on the host to check the journal directory, its permissions and journalctl";
+const SYSLOG_TLS = "fix the files under syslog.tls in the agent config";
 const DUPLICATE_IDENTITY =
-  "if one of them has a new address, put a config under that; otherwise set ip: on one of them, and restart it";
-const NARROW_PATTERN = "narrow the pattern, or split it into several entries";
-const FIX_PATH = "correct the path, or leave it out of the pattern by excludePaths";
-const FILE_PERMISSIONS = "let the agent's user read it, by a group or an ACL";
-const CHECK_DISK = "check the disk and its mount; the agent keeps trying";
+  "set a different ip: on one of the agents and restart it; if one host has a new address, put a collect config under that address instead";
+const NARROW_PATTERN = "narrow the glob, or split it into several entries";
+const FIX_PATH = "correct the path, or exclude it with excludePaths";
+const FILE_PERMISSIONS = "give the agent's user read permission, through a group or an ACL";
+const CHECK_DISK = "check the disk and its mount";
+const RAISE_OPEN_FILES = "raise openFilesMax in the agent config and the process limit (LimitNOFILE=)";
+const MORE_REPLICAS =
+  "to survive the loss of a broker, use a replication factor of 3 or more together with min.insync.replicas=2";
 
 const reasonOnly = ({ reason }: Reason) => reason;
 const sinkError: (params: SinkError) => string = reasonOnly;
 const fileError = ({ action, path, target, reason }: FileError) =>
-  `Cannot ${action} ${path}${target === undefined ? "" : ` (it leads to ${target})`}: ${reason}`;
-// Keep this wording: older versions of logctl match it.
+  `Cannot ${action} ${path}${target === undefined ? "" : ` (resolves to ${target})`}: ${reason}`;
+// Keep this wording: logctl 0.2.0 matches it.
 const rejection = ({ topic, reason }: Rejection) => `Topic ${topic} refuses lines for good: ${reason}`;
 const unfollowed = (groups: string) =>
-  `it does not follow ${groups.includes(",") ? "groups" : "group"} ${groups}`;
-const effectOnSenders = (protocol: string) => (protocol === "udp" ? "Datagrams are dropped" : "Senders wait");
+  `the agent ignores ${groups.includes(",") ? "groups" : "group"} ${groups}`;
+const effectOnSenders = (protocol: string) =>
+  protocol === "udp" ? "Datagrams are dropped" : "Senders are blocked";
 
 function loss({ path, from, bytes, isFile, reason, at }: Loss): string {
-  const unknown = isFile ? `what ${path} had behind byte ${from}, if anything` : `from ${path}`;
-  const what = bytes === undefined ? unknown : `${bytes} bytes of ${path}`;
-  return `lost ${what}: ${reason}, noticed ${at} (logagent audit tells all)`;
+  const unknown = isFile ? `possibly lost data after byte ${from} of ${path}` : `lost messages from ${path}`;
+  const what = bytes === undefined ? unknown : `lost ${bytes} bytes of ${path}`;
+  return `${what}: ${reason}, detected ${at}`;
 }
 
 /** Problems of the whole agent. A status lists their codes under `flags`. */
@@ -99,174 +106,182 @@ const AGENT = {
   "identity-awaited": {
     severity: "warning",
     summary:
-      "Another lease holds the agent's status key and has not been renewed yet. After a kill and a lost data folder, that is its own previous run.",
+      "Another lease holds the agent's status key and has not been renewed yet. It may belong to a previous run that was killed and lost its data directory.",
     message: ({ ip }: { ip: string }) =>
-      `The status key of ${ip} is still held, perhaps by a run that was killed`,
+      `The status key of ${ip} is held by another lease, possibly of a previous run that was killed`,
     advice:
-      "wait until that lease ends, and keep its identity: the agent reports a conflict if the holder is alive",
+      "wait for that lease to expire, and keep the agent ID; if the other agent is still running, a conflict is reported",
   },
   "identity-conflict": {
     severity: "error",
-    summary: "Another agent has the same identity and holds the status key.",
+    summary: "Another agent has the same agent ID and holds the status key.",
     advice: DUPLICATE_IDENTITY,
   },
   "identity-contested": {
     severity: "error",
-    summary: "This agent holds the status key, and another agent has the same identity.",
-    message: ({ ip }: { ip: string }) => `Another agent also goes by ${ip}`,
+    summary: "This agent holds the status key, but another agent has the same agent ID.",
+    message: ({ ip }: { ip: string }) => `Another agent also uses the agent ID ${ip}`,
     advice: DUPLICATE_IDENTITY,
   },
   "identity-not-written": {
     severity: "error",
-    summary: "`identity.json` in the data folder is out of date.",
+    summary: "The agent cannot write `identity.json` in its data directory.",
     message: reasonOnly,
     advice: DATA_DIR,
   },
   "address-changed": {
     severity: "warning",
     summary:
-      "The machine has a [new address](../concepts/identity.md) and still runs the config of the old one.",
+      "The host has a [new address](../concepts/identity.md), but still runs the collect config of the old one.",
     message: ({ address, ip, reason }: AtAddress & Reason & { ip: string }) =>
-      `The machine's address is now ${address}. It goes on as ${ip}, because ${reason}`,
-    advice: "put a valid config under the new address; delete the old key if it is then shown as absent",
+      `The host's address is now ${address}. The agent keeps the ID ${ip}, because ${reason}`,
+    advice:
+      "put a valid collect config under the new address; when the old agent ID shows as offline, delete its key",
   },
   "address-missing": {
     severity: "warning",
-    summary: "The machine has no address of its own.",
+    summary: "The host has no unique IP address.",
     message: ({ ip, reason }: Reason & { ip: string | undefined }) =>
-      `Cannot find this machine's address (${reason}): it ${ip === undefined ? "waits for one" : `goes on as ${ip}`}`,
-    advice: "check its network, or set ip: in its config",
+      `Cannot determine the host's address (${reason}): the agent ${ip === undefined ? "is waiting for one" : `keeps the ID ${ip}`}`,
+    advice: "check the host's network, or set ip: in the agent config",
   },
   "address-shared": {
     severity: "note",
-    summary: "The agent runs the config of an address that every machine has, such as 127.0.0.1.",
+    summary: "The agent runs the collect config of an address that every host has, such as 127.0.0.1.",
     message: ({ ip }: { ip: string }) =>
-      `It goes by ${ip}, which every machine has, because a config lies there`,
-    advice: "nothing on a single machine; in a fleet, give each machine a config and delete this one",
+      `The agent uses the ID ${ip}, an address that every host has, because a collect config exists for it`,
+    advice:
+      "no action is needed on a single host; in a fleet, give each host its own collect config and delete this one",
   },
   "own-config-unused": {
     severity: "warning",
-    summary: "The agent runs the config of a shared address, although its own address has one too.",
+    summary:
+      "The agent runs the collect config of a shared address, although one exists for the host's own address.",
     message: ({ address, ip }: AtAddress & { ip: string }) =>
-      `The machine's address is ${address}. It runs the config of ${ip}, and not its own`,
-    advice: "delete one of the two configs",
+      `The host's address is ${address}, but the agent runs the collect config of ${ip} instead of its own`,
+    advice: "delete one of the two collect configs",
   },
   "another-machine": {
     severity: "note",
-    summary: "The data folder comes from [another machine](../concepts/identity.md#clones).",
+    summary: "The data directory comes from [another host](../concepts/identity.md#clones).",
     message: ({ ip }: { ip: string | undefined }) =>
-      `Its data folder comes from another machine${ip === undefined ? "" : `, ${ip}`}. Its files have got new ids`,
-    advice: "nothing if it is a clone; if it replaces that machine, move the config to it",
+      `The data directory comes from another host${ip === undefined ? "" : ` (${ip})`}, so the files were given new IDs`,
+    advice:
+      "no action is needed for a clone; if this host replaces the other one, move the collect config to it",
   },
   "groups-not-readable": {
     severity: "warning",
     summary:
-      "The agent's [login](../guides/store/authentication.md#agents) may not read the groups, so it runs only its own list.",
-    message: () => "Its login may not read the keys of groups",
-    advice: "run logctl fleet enroll for it again; it then picks up its groups within five minutes",
+      "The agent's [store user](../guides/store/authentication.md#agents) has no permission to read groups, so the agent runs only the host's own collect config.",
+    message: () => "The agent's store user has no permission to read the group keys",
+    advice: "run logctl fleet enroll for this host again; the agent loads its groups within five minutes",
   },
   "positions-vanished": {
     severity: "warning",
     summary: "The [exactly-once](../guides/exactly-once.md) positions topic has lost positions.",
     message: ({ files }: { files: number }) =>
-      `Its positions topic had lost the positions of ${files} of its files. It went on from its checkpoints`,
+      `The positions topic has lost the positions of ${files} ${files === 1 ? "file" : "files"}. The agent resumed from its checkpoints`,
     advice:
-      "expect a few lines twice, and find out who deleted its positions topic; a restart clears the flag",
+      "expect a few duplicate lines, and find out who deleted the positions topic; a restart clears this warning",
   },
   "silent-since-change": {
     severity: "warning",
     summary:
-      "The agent has shipped [nothing since its config changed](../guides/rollouts.md#a-host-that-falls-silent). The next line clears this, or else an hour does.",
-    message: () => "It shipped lines steadily until its config changed, and none since",
-    advice: "see logctl explain for it; logctl rollout undo rolls a change back",
-    consoleAdvice: "look at its last change in the history, under Change, and undo it there",
+      "The agent has shipped [no lines since its collect config changed](../guides/rollouts.md#a-host-that-falls-silent). This clears with the next line, or after an hour.",
+    message: () => "The agent shipped lines steadily until its collect config changed, and none since",
+    advice: "check the change with logctl explain, and roll it back with logctl rollout undo if it is wrong",
+    consoleAdvice:
+      "check the host's last change in the history on the Change page, and roll it back there if it is wrong",
   },
   "kafka-throttled": {
     severity: "warning",
     summary:
       "Kafka [throttles the agent](../troubleshooting/kafka.md#quotas) because a quota is exceeded. Lines are delayed, not lost. This clears 30 s after the throttling ends.",
     message: ({ clientId }: { clientId: string }) =>
-      `Kafka throttles client id ${clientId}: a quota is exceeded`,
-    advice: `raise the quota, or set sink.clientId to logagent-\${ip} in its config, because agents with the same client id share one quota`,
+      `Kafka is throttling client ID ${clientId}: a quota is exceeded`,
+    advice: `raise the quota, or set sink.clientId to logagent-\${ip} in the agent config, because agents with the same client ID share one quota`,
   },
   "folder-lock-weak": {
     severity: "warning",
-    summary: "The lock on the data folder would not keep a second container out.",
+    summary: "The lock on the data directory does not protect it from an agent in another container.",
     message: ({ folder, reason }: InFolder & Reason) =>
-      `A second container could use ${folder} too: ${reason}`,
+      `The lock on ${folder} does not exclude other containers: ${reason}`,
     advice: "install flock (util-linux or BusyBox), and keep dataDir on a local disk with free space",
   },
   "http-not-served": {
     severity: "warning",
     summary: "The agent cannot listen on its `http:` address.",
     message: reasonOnly,
-    advice: "free that address, or change http: in its config; lines are shipped meanwhile",
+    advice: "free the address, or change http: in the agent config; shipping is not affected",
   },
   "store-older-than-config": {
     severity: "error",
-    summary: "The store has lost its history, or is a different store.",
-    advice: "put its config again, or put [] to stop its tasks: the store has lost it, or is another one",
+    summary: "The store is older than the agent's collect config: it has lost data, or is a different store.",
+    advice: "put the host's collect config again, or put [] to stop its tasks",
   },
   "config-from-disk": {
     severity: "warning",
-    summary: "The store has not responded since the start, or its config was refused.",
-    advice: "its last good config runs: check that it reaches the store, or put a config that it accepts",
+    summary:
+      "The agent runs the last good collect config from its disk. Either the store has not responded since startup, or the config in the store was rejected.",
+    advice: "check that the agent can reach the store, or put a valid collect config",
   },
   "config-not-written": {
     severity: "error",
-    summary: "The last good config on disk is out of date.",
+    summary: "The agent cannot save its last good collect config to disk.",
     advice: DATA_DIR,
   },
   "checkpoints-not-written": {
     severity: "error",
-    summary: "Checkpoints cannot be written. After a crash, the lines since the last one arrive twice.",
+    summary:
+      "The agent cannot write checkpoints. After a crash, lines since the last checkpoint are duplicated.",
     advice: DATA_DIR,
   },
   "checkpoints-lost": {
     severity: "warning",
-    summary: "The checkpoints were damaged when the agent started.",
-    advice: "expect lines twice, because every file is read again; check the disk",
+    summary: "The checkpoints were corrupt when the agent started, so every file is read again.",
+    advice: "expect duplicate lines, and check the disk",
   },
   "memory-above-limit": {
     severity: "error",
     summary:
       "The agent is above its [memory limit](../troubleshooting/disk-and-memory.md#memory) even without reading.",
-    advice: "raise memory.max: more files are held than fit into it",
+    advice: "raise memory.max, which is too low for this number of files",
   },
   "memory-stops-reading": {
     severity: "warning",
-    summary: "Reading is paused by the memory limit.",
+    summary: "Reading is paused because the agent has reached its memory limit.",
     advice: "raise memory.max if this persists",
   },
   "memory-limits-reading": {
     severity: "note",
-    summary: "Reading is slowed down by the memory limit.",
-    advice: "nothing: it reads less and loses nothing; memory.max is the limit",
+    summary: "Reading is throttled to stay below the memory limit. No lines are lost.",
+    advice: "no action is needed; to read faster, raise memory.max",
   },
   "topic-waiting": {
     severity: "error",
-    summary: "A topic accepts no records. The flag is `topic-waiting:TOPIC`.",
-    advice: "see the problems of its tasks: the topic accepts no records",
+    summary: "Delivery to a topic is blocked. The flag is `topic-waiting:TOPIC`.",
+    advice: "find the cause in the agent's log, or at its HTTP endpoint /tasks",
   },
   "topic-one-replica": {
     severity: "note",
-    summary: "A topic has one replica. The flag is `topic-one-replica:TOPIC`.",
-    advice: "give the topic more replicas if its lines must survive the loss of a broker",
+    summary: "A topic has only one replica. The flag is `topic-one-replica:TOPIC`.",
+    advice: MORE_REPLICAS,
   },
   "topic-min-insync-1": {
     severity: "note",
-    summary: "One replica is enough for an acknowledgement. The flag is `topic-min-insync-1:TOPIC`.",
-    advice: "set min.insync.replicas=2 if its lines must survive the loss of a broker",
+    summary:
+      "A topic has `min.insync.replicas=1`, so a single replica can acknowledge a write. The flag is `topic-min-insync-1:TOPIC`.",
+    advice: MORE_REPLICAS,
   },
   "more-topic-flags": {
     severity: "note",
     summary:
-      "Further flags of topics are left out; waiting topics come first. The flag is `more-topic-flags:N`.",
+      "Some topic flags do not fit into the status. Blocked topics are listed first. The flag is `more-topic-flags:N`.",
     advice: SEE_TASKS,
   },
   "worst-truncated": {
     severity: "note",
-    summary: "Not all tasks with problems fit into the status.",
+    summary: "Some tasks with problems do not fit into the status.",
     advice: SEE_TASKS,
   },
 } as const satisfies Record<string, ProblemDefinition>;
@@ -285,24 +300,24 @@ const TASK = {
     summary: "An unexpected error blocks a journal or syslog entry.",
     message: ({ reason }: Reason) =>
       `Cannot ship any more messages for now: ${reason}; it is tried again, and nothing is skipped`,
-    advice: "report it with the stack trace from the agent's log",
+    advice: "report this as a bug, with the stack trace from the agent's log",
     isInputDown: true,
   },
   "internal-error": {
     severity: "error",
-    summary: "A bug in the agent blocks one file.",
+    summary: "A bug in the agent blocks one file. The agent retries, and other files are not affected.",
     message: ({ path, reason }: AtPath & Reason) =>
-      `Cannot follow ${path} because of a bug in the agent: ${reason}; report it with the stack from the agent's log`,
-    advice: "report it; the agent keeps trying, and other files are not affected",
+      `Cannot read ${path} because of an internal error: ${reason}`,
+    advice: "report this as a bug, with the stack trace from the agent's log",
   },
   "cpu-limited": {
     severity: "warning",
     summary:
-      "An entry has spent nearly all its time in its rules for 15 seconds or more. Its lines are late, and other entries go on.",
+      "An entry has spent nearly all its time on its rules for 15 seconds or more. Its lines are delayed, and other entries continue. This clears when the backlog is shipped.",
     message: () =>
-      "Limited by CPU: the entry's rules take nearly all its time, so its lines are shipped late",
+      "Limited by CPU: the entry spends nearly all its time on its rules, so its lines are delayed",
     advice:
-      "use fewer or simpler patterns, exclude lines that you don't need, lower maxLineBytes, or give the agent more CPU; it clears by itself once a backlog is shipped",
+      "use fewer or simpler regular expressions, exclude lines that you don't need, lower maxLineBytes, or give the agent more CPU",
     isFixedInConfig: true,
   },
   "rule-worker-failed": {
@@ -310,76 +325,76 @@ const TASK = {
     summary: "The worker thread for an entry's rules cannot start, or has crashed. Nothing is skipped.",
     message: ({ path, reason }: AtPath & Reason) =>
       `Cannot apply the rules to ${path}: ${reason}; it is tried again, and nothing is skipped`,
-    advice: "check the agent's limits on memory and threads (MemoryMax=, TasksMax=), or lower maxLineBytes",
+    advice: "check the agent's memory and thread limits (MemoryMax=, TasksMax=), or lower maxLineBytes",
   },
   "more-problems": {
     severity: "note",
-    summary: "A task has more problems than it lists.",
+    summary: "A task has more problems than the status lists.",
     message: ({ count }: { count: number }) => `And ${count} problems more`,
-    advice: "fix the listed problems first; the agent's log has all of them",
+    advice: SEE_LOG_FOR_REST,
   },
   "more-topics-waiting": {
     severity: "note",
-    summary: "More topics of a task wait than it lists.",
-    message: ({ count }: { count: number }) => `And ${count} topics more wait`,
-    advice: "fix the listed problems first; the agent's log has all of them",
+    summary: "A task has more blocked topics than the status lists.",
+    message: ({ count }: { count: number }) => `And ${count} topics more are blocked`,
+    advice: SEE_LOG_FOR_REST,
   },
 } as const satisfies Record<string, ProblemDefinition>;
 
 const FILES = {
   "file-permission-denied": {
     severity: "error",
-    summary: "The agent's user may not read a file.",
+    summary: "The agent's user has no permission to read a file.",
     message: fileError,
     advice: FILE_PERMISSIONS,
   },
   "folder-permission-denied": {
     severity: "error",
-    summary: "The agent's user may not list a folder.",
+    summary: "The agent's user has no permission to list a directory.",
     message: fileError,
     advice: FILE_PERMISSIONS,
   },
   "file-unreadable": {
     severity: "error",
-    summary: "A system call on a file failed.",
+    summary: "A system call on a file failed. The agent retries.",
     message: fileError,
     advice: CHECK_DISK,
   },
   "folder-unreadable": {
     severity: "error",
-    summary: "A folder cannot be listed.",
+    summary: "A directory cannot be listed. The agent retries.",
     message: fileError,
     advice: CHECK_DISK,
   },
   "file-read-failed": {
     severity: "error",
-    summary: "Reading an open file failed. Nothing is skipped.",
+    summary: "Reading an open file failed. The agent retries, and skips nothing.",
     message: ({ path, offset, reason }: AtPath & Reason & { offset: number }) =>
-      `Cannot ship ${path} from byte ${offset} on: ${reason}; it is tried again, and nothing is skipped`,
+      `Cannot ship ${path} from byte ${offset}: ${reason}; it is tried again, and nothing is skipped`,
     advice: CHECK_DISK,
   },
   "scan-failed": {
     severity: "error",
     summary: "The scan for an entry's files failed.",
-    message: ({ reason }: Reason) => `Cannot look for files: ${reason}`,
+    message: ({ reason }: Reason) => `Cannot scan for files: ${reason}`,
     advice: SEE_LOG,
   },
   "out-of-descriptors": {
     severity: "warning",
     summary: "The process or the system has no file descriptors left.",
     message: fileError,
-    advice: "raise openFilesMax and LimitNOFILE=",
+    advice: RAISE_OPEN_FILES,
   },
   "open-files-limit": {
     severity: "warning",
-    summary: "More files have data than may be open at once, so they take turns.",
+    summary: "More files have unread data than can be open at once, so they are read in turns.",
     message: (p: { waiting: number; limit: number; isSystemLimit: boolean }) =>
-      `Cannot hold every file open: ${p.waiting} wait for their turn, ${p.limit} may be open at one time${p.isSystemLimit ? ", because the system has no descriptors left" : " (openFilesMax)"}`,
-    advice: "raise openFilesMax and LimitNOFILE=",
+      `Cannot hold every file open: ${p.waiting} waiting, and the limit is ${p.limit}${p.isSystemLimit ? " because the system has no file descriptors left" : " (openFilesMax)"}`,
+    advice: RAISE_OPEN_FILES,
   },
   "not-a-regular-file": {
     severity: "warning",
-    summary: "A path is a folder, FIFO, socket or device.",
+    summary: "A path is a directory, FIFO, socket or device.",
     message: fileError,
     advice: FIX_PATH,
     isFixedInConfig: true,
@@ -393,31 +408,31 @@ const FILES = {
   },
   "symlink-loop": {
     severity: "error",
-    summary: "The symbolic links of a path form a loop.",
+    summary: "The symlinks in a path form a loop.",
     message: fileError,
     advice: FIX_PATH,
     isFixedInConfig: true,
   },
   "path-not-allowed": {
     severity: "error",
-    summary: "A file, or the target of a link, is outside `allow`.",
+    summary: "A file, or the target of a symlink, is outside `allow`.",
     message: fileError,
-    advice: "add the path to allow: in the agent's config, or remove the entry",
+    advice: "add the path to allow: in the agent config, or remove the entry",
     isFixedInConfig: true,
   },
   "network-mount": {
     severity: "error",
     summary: "A path is on a network mount.",
     message: fileError,
-    advice: "set networkMounts: true in the agent's config, or remove the entry",
+    advice: "set networkMounts: true in the agent config, or remove the entry",
     isFixedInConfig: true,
   },
   "own-output": {
     severity: "warning",
-    summary: "The pattern matches a file that the agent writes itself.",
+    summary: "The glob matches a file that the agent itself writes.",
     message: ({ path, reason }: AtPath & Reason) =>
       `Not shipped: ${path} is ${reason}, so its lines would go round in a loop`,
-    advice: "narrow the pattern, or leave the file out by excludePaths",
+    advice: "narrow the glob, or exclude the file with excludePaths",
     isFixedInConfig: true,
   },
   "entries-overlap": {
@@ -425,42 +440,42 @@ const FILES = {
     summary: "An earlier entry already ships a matching file.",
     message: ({ path, more, reason }: AtPath & Reason & { more: number }) =>
       `Cannot ship ${more === 0 ? path : `${path} and ${more} more`}: ${reason}`,
-    advice: "narrow one of the two patterns",
+    advice: "narrow one of the two globs",
     isFixedInConfig: true,
   },
   "too-many-files": {
     severity: "error",
-    summary: "The pattern matches more files than an entry may have.",
+    summary: "The glob matches more files than the limit for one entry.",
     message: ({ limit }: { limit: number }) => `Cannot ship every file: more than ${limit} paths match`,
     advice: NARROW_PATTERN,
     isFixedInConfig: true,
   },
   "too-many-folders": {
     severity: "error",
-    summary: "The pattern leads to more folders than a scan reads.",
+    summary: "The glob covers more directories than the limit for one scan.",
     message: ({ limit }: { limit: number }) =>
-      `Cannot look into every folder: the pattern leads to more than ${limit}`,
+      `Cannot scan every directory: the glob leads to more than ${limit} directories`,
     advice: NARROW_PATTERN,
     isFixedInConfig: true,
   },
   "folder-too-deep": {
     severity: "error",
-    summary: "A folder is nested deeper than a scan goes.",
+    summary: "A directory is nested deeper than the limit for a scan.",
     message: ({ path, limit }: AtPath & { limit: number }) =>
-      `Cannot look into ${path}: it is more than ${limit} folders deep`,
-    advice: "move the logs up, or leave the folder out by excludePaths",
+      `Cannot scan ${path}: it is more than ${limit} directories deep`,
+    advice: "move the logs to a higher directory, or exclude this one with excludePaths",
     isFixedInConfig: true,
   },
   "name-not-utf8": {
     severity: "error",
-    summary: "The name of a file or folder is not valid UTF-8.",
+    summary: "The name of a file or directory is not valid UTF-8.",
     message: ({ path, isFolder }: AtPath & { isFolder: boolean }) =>
-      `Cannot ${isFolder ? "look into" : "ship"} ${path}: its name is not valid UTF-8, expected a name of characters`,
-    advice: "rename it",
+      `Cannot ${isFolder ? "scan" : "ship"} ${path}: its name is not valid UTF-8`,
+    advice: "rename the file or directory",
   },
   "unescaped-wildcard": {
     severity: "error",
-    summary: "A file's name contains wildcard characters, and the path does not escape them.",
+    summary: "A file name contains wildcard characters, and the entry's path does not escape them.",
     message: ({ reason }: Reason) => `Cannot find a file: ${reason}`,
     advice: "escape the wildcard characters in the entry's path",
     isFixedInConfig: true,
@@ -470,29 +485,29 @@ const FILES = {
     summary: "A file is clearly not in the entry's encoding.",
     message: ({ path, encoding, found, reason }: AtPath & Reason & { encoding: string; found: string }) =>
       `Cannot read ${path} as ${encoding}: its text is in ${found}, ${reason}`,
-    advice: "set encoding: of the entry to the encoding of the file",
+    advice: "set the entry's encoding to that of the file",
     isFixedInConfig: true,
   },
   "no-topic-for-file": {
     severity: "error",
-    summary: "The topic of a file cannot be built from its path, or the entry has too many topics.",
+    summary: "A file's topic cannot be derived from its path, or the entry has too many topics.",
     message: ({ path, reason }: AtPath & Reason) => `Cannot ship ${path}, its lines wait: ${reason}`,
-    advice: "change the entry's pathPattern or topic, or leave the file out by excludePaths",
+    advice: "change the entry's pathPattern or topic, or exclude the file with excludePaths",
     isFixedInConfig: true,
   },
   "decompression-failed": {
     severity: "error",
-    summary: "A compressed rotated file cannot be decompressed into the data folder.",
+    summary: "A compressed rotated file cannot be decompressed into the data directory.",
     message: ({ path, folder, reason }: AtPath & InFolder & Reason) =>
       `Cannot unpack ${path} into ${folder}: ${reason}`,
     advice: DATA_DIR,
   },
   "possibly-rotated-file": {
     severity: "warning",
-    summary: "A file may be a rotated log that the agent never saw. It is not shipped.",
+    summary: "A file may be a rotated log that the agent has never seen. It is not shipped.",
     message: ({ path, log, reason }: AtPath & Reason & { log: string }) =>
-      `Not shipped: ${path} may be a rotated ${log} that nobody saw, or another program's log; ${reason}`,
-    advice: "add the entry that the message names if these lines should be shipped",
+      `Not shipped: ${path} may be a rotated ${log} that the agent has never seen, or another program's log; ${reason}`,
+    advice: "add an entry for the file if you want to ship it",
     isFixedInConfig: true,
   },
 } as const satisfies Record<string, ProblemDefinition>;
@@ -507,13 +522,13 @@ const JOURNAL = {
   },
   "journal-partly-unreadable": {
     severity: "error",
-    summary: "Some files of the journal cannot be read.",
+    summary: "Some journal files cannot be read.",
     message: ({ reason }: Reason) => `Cannot read all of the journal: ${reason}`,
     advice: RUN_DOCTOR_FOR_JOURNAL,
   },
   "journal-cursor-not-written": {
     severity: "error",
-    summary: "The journal cursor cannot be written. After a crash, messages arrive twice.",
+    summary: "The journal cursor cannot be written. After a crash, messages are duplicated.",
     message: ({ path, reason }: AtPath & Reason) => `Cannot write the cursor to ${path}: ${reason}`,
     advice: DATA_DIR,
   },
@@ -522,18 +537,19 @@ const JOURNAL = {
 const SYSLOG = {
   "syslog-listen-failed": {
     severity: "error",
-    summary: "The port is in use or privileged, or the machine does not have the address.",
+    summary:
+      "The port is in use or privileged, or the host does not have the address. The agent retries, and senders cannot connect until the port opens.",
     message: ({ address, reason }: AtAddress & Reason & { errno: string | undefined }) =>
       `Cannot listen on ${address}: ${reason}`,
-    advice: `do as the message says; ${PORT_RETRIES}`,
+    advice:
+      "free the port, grant CAP_NET_BIND_SERVICE for a port below 1024, or change the entry's listen address",
     isInputDown: true,
   },
   "syslog-tls-missing": {
     severity: "error",
     summary: "A `tls://` port has no certificate.",
-    message: () =>
-      "Cannot speak TLS without a certificate: set syslog.tls.cert and syslog.tls.key in the agent's file, and restart it",
-    advice: SYSLOG_TLS,
+    message: () => "Cannot speak TLS without a certificate: syslog.tls.cert or syslog.tls.key is not set",
+    advice: "set syslog.tls.cert and syslog.tls.key in the agent config, and restart the agent",
     isInputDown: true,
   },
   "syslog-tls-invalid": {
@@ -546,7 +562,8 @@ const SYSLOG = {
   },
   "syslog-tls-reload-failed": {
     severity: "error",
-    summary: "Changed files under `syslog.tls` cannot be used. The port stays open with the earlier ones.",
+    summary:
+      "The files under `syslog.tls` have changed and cannot be used. The port stays open with the previous certificate.",
     message: ({ reason }: Reason) => `${reason}. The earlier files stay in use`,
     advice: SYSLOG_TLS,
   },
@@ -559,58 +576,59 @@ const SYSLOG = {
   },
   "syslog-buffer-read-failed": {
     severity: "error",
-    summary: "The disk buffer cannot be read.",
+    summary: "The disk buffer cannot be read. The agent retries.",
     message: ({ folder, reason }: InFolder & Reason) => `Cannot read the buffer ${folder}: ${reason}`,
-    advice: "check the disk of its dataDir; the agent keeps trying",
+    advice: "check the disk of the agent's data directory",
   },
   "syslog-buffer-write-failed": {
     severity: "error",
     summary: "The disk buffer cannot be written.",
     message: ({ folder, protocol, reason }: InFolder & Reason & { protocol: string }) =>
-      `Cannot write to ${folder}: ${reason}. ${effectOnSenders(protocol)} until the disk takes more`,
+      `Cannot write to ${folder}: ${reason}. ${effectOnSenders(protocol)} until writes succeed`,
     advice: DATA_DIR,
   },
   "syslog-offset-not-written": {
     severity: "error",
-    summary: "The buffer's acknowledged offset cannot be written. After a crash, messages arrive twice.",
+    summary: "The buffer's acknowledged offset cannot be written. After a crash, messages are duplicated.",
     message: ({ folder, reason }: InFolder & Reason) =>
-      `Cannot note in ${folder} what is acknowledged: ${reason}`,
+      `Cannot save the acknowledged offset in ${folder}: ${reason}`,
     advice: DATA_DIR,
   },
   "syslog-buffer-full": {
     severity: "error",
     summary: "The disk buffer is full.",
     message: ({ protocol }: { protocol: string }) =>
-      `Cannot take more messages: the buffer is full (bufferBytes). ${effectOnSenders(protocol)} until the topic takes more`,
-    advice: "find out why the topic is slow, or raise bufferBytes of the entry",
+      `Cannot accept more messages: the buffer is full (bufferBytes). ${effectOnSenders(protocol)} until it drains`,
+    advice: "find out why delivery to the topic is slow, or raise the entry's bufferBytes",
     isFixedInConfig: true,
   },
   "syslog-buffer-not-drained": {
     severity: "error",
-    summary: "The buffer of a removed entry cannot be shipped to its end.",
-    message: ({ folder }: InFolder) =>
-      `Cannot finish the buffer of an entry that is removed. To give it up, stop the agent and remove ${folder}`,
-    advice: "fix the task's other problems, or remove the folder to discard its messages",
+    summary: "The buffer of a removed entry cannot be drained.",
+    message: ({ folder }: InFolder) => `Cannot drain the buffer ${folder} of a removed entry`,
+    advice:
+      "fix the task's other problems; to discard the messages instead, stop the agent and delete the buffer directory",
   },
   "syslog-buffer-orphaned": {
     severity: "error",
-    summary: "A buffer has messages, and its entry is unknown.",
+    summary: "A buffer contains messages, but its entry is unknown.",
     message: ({ folder, address, reason }: InFolder & AtAddress & Reason) =>
-      `Cannot ship what is left in ${folder}: ${reason}. Add an entry that listens on ${address} to ship it, or stop the agent and remove the folder`,
-    advice: "add the entry again, or remove the folder to discard its messages",
+      `Cannot ship the messages for ${address} that remain in ${folder}: ${reason}`,
+    advice:
+      "add an entry that listens on the buffer's address; to discard the messages instead, stop the agent and delete the buffer directory",
   },
   "syslog-socket-error": {
     severity: "error",
     summary: "Accepting a connection or receiving a datagram failed.",
     message: ({ action, reason }: Reason & { action: "accept a connection" | "receive a datagram" }) =>
       `Cannot ${action}: ${reason}`,
-    advice: "check the limits of the process (LimitNOFILE=) and the server's network",
+    advice: "check the process limits (LimitNOFILE=) and the host's network",
   },
   "syslog-too-many-connections": {
     severity: "error",
-    summary: "The port is near its limit of connections.",
+    summary: "The port is near its connection limit.",
     message: ({ limit }: { limit: number }) =>
-      `Cannot hold more than ${limit} connections: silent ones are closed, and new ones may be refused. Spread the senders over more ports`,
+      `Cannot keep more than ${limit} connections open: idle ones are closed, and new ones may be refused`,
     advice: "spread the senders over more ports or more agents",
   },
   "syslog-wrong-count": {
@@ -618,171 +636,174 @@ const SYSLOG = {
     summary: "A sender's octet count did not match its message in the last ten minutes.",
     message: ({ peer }: { peer: string }) =>
       `${peer} sends wrong octet counts, so some of its messages may be split or joined`,
-    advice: "make the sender count bytes instead of characters, or end its messages with a newline instead",
+    advice: "configure the sender to count bytes rather than characters, or to use newline framing",
   },
   "syslog-dropped-by-agent": {
     severity: "error",
     summary: "Datagrams were dropped because the disk buffer was full.",
-    message: () =>
-      "Cannot keep all datagrams: some found no room in the buffer. Raise bufferBytes, or send over TCP",
-    advice: "raise bufferBytes of the entry, or send over TCP",
+    message: () => "Cannot keep all datagrams: some were dropped because the disk buffer was full",
+    advice: "raise the entry's bufferBytes, or send over TCP",
     isFixedInConfig: true,
   },
   "syslog-dropped-by-kernel": {
     severity: "error",
     summary: "Datagrams were dropped because the socket's receive buffer was full.",
     message: ({ bufferBytes }: { bufferBytes: number }) =>
-      `Cannot keep all datagrams: the kernel has dropped some. Send over TCP, or run "sysctl -w net.core.rmem_max=${bufferBytes}" and restart the agent`,
+      `Cannot keep all datagrams: the kernel dropped some. Send over TCP, or run "sysctl -w net.core.rmem_max=${bufferBytes}" and restart the agent`,
     advice: "raise net.core.rmem_max, or send over TCP",
   },
 } as const satisfies Record<string, ProblemDefinition>;
 
-/** Why a topic or an exactly-once entry waits. The lines stay in their files. */
+/** Why delivery to a topic or of an exactly-once entry is blocked. The lines stay in their files. */
 const SINK = {
   "kafka-unreachable": {
     severity: "error",
     summary: "A broker refuses or drops the connection, or does not respond.",
     message: sinkError,
-    advice: "check that the brokers run, and that this server reaches them",
+    advice: "check that the brokers are running and reachable from this host",
   },
   "kafka-name-not-resolved": {
     severity: "error",
-    summary: "The name of a broker cannot be resolved.",
+    summary: "A broker's host name cannot be resolved.",
     message: sinkError,
-    advice: "check sink.brokers, the brokers' advertised.listeners, and this server's DNS",
+    advice: "check sink.brokers, the brokers' advertised.listeners, and this host's DNS",
   },
   "kafka-tls-failed": {
     severity: "error",
     summary: "The TLS handshake fails, or a file under `sink.tls` cannot be used.",
     message: sinkError,
-    advice: "fix the certificates under sink.tls, or the broker's",
+    advice: "check the files under sink.tls and the broker's certificate",
   },
   "kafka-login-failed": {
     severity: "error",
-    summary: "The SASL login fails.",
+    summary: "SASL authentication fails.",
     message: sinkError,
-    advice: "correct the login under sink.sasl",
+    advice: "correct the credentials or the mechanism under sink.sasl",
   },
   "kafka-token-unavailable": {
     severity: "error",
-    summary: "No OAuth token can be obtained.",
+    summary: "The agent cannot get an OAuth token. It retries.",
     message: sinkError,
-    advice: "fix the token file or the endpoint under sink.sasl; the agent keeps trying",
+    advice: "check the token file or the token endpoint under sink.sasl",
   },
   "kafka-not-authorized": {
     severity: "error",
-    summary: "The brokers' ACLs do not let the agent write.",
+    summary: "Kafka's ACLs do not allow the agent to write.",
     message: sinkError,
-    advice: "grant it the topic: the message names the ACL that is missing",
+    advice: "grant the missing ACL to the agent's Kafka user",
   },
   "kafka-cluster-mismatch": {
     severity: "error",
     summary: "The brokers belong to a different cluster than before.",
     message: sinkError,
-    advice: "check where sink.brokers lead; accept that cluster only if it is yours",
+    advice: "check which cluster sink.brokers points to, and accept it only if it is yours",
   },
   "kafka-request-too-large": {
     severity: "warning",
     summary: "A broker or proxy closes the connection on large requests.",
     message: sinkError,
-    advice: "nothing while smaller requests pass; or raise socket.request.max.bytes",
+    advice:
+      "no action is needed while smaller requests succeed; otherwise raise socket.request.max.bytes on the brokers",
   },
   "topic-not-found": {
     severity: "error",
     summary: "The topic does not exist, or its name is invalid.",
     message: sinkError,
-    advice: "create the topic, or correct its name in the config",
+    advice: "create the topic, or correct its name in the collect config",
     isFixedInConfig: true,
   },
   "partition-unavailable": {
     severity: "error",
-    summary: "A partition has no leader, or too few replicas in sync.",
+    summary: "A partition has no leader, or too few in-sync replicas.",
     message: sinkError,
-    advice: "check that all brokers run: the topic has no leader, or too few replicas in sync",
+    advice:
+      "check that all brokers are running, and that the partition has a leader and enough in-sync replicas",
   },
   "dead-letters-full": {
     severity: "error",
-    summary: "The file of rejected lines has reached `sink.maxDeadLetterBytes`.",
+    summary: "The dead letter file has reached `sink.maxDeadLetterBytes`.",
     message: sinkError,
-    advice: "move the file of dead letters away; the topic then continues",
+    advice: "move or delete the dead letter file; delivery resumes automatically",
   },
   "sink-disk-full": {
     severity: "error",
-    summary: "The disk of the file sink or of the dead letters is full.",
+    summary: "The disk that holds the file sink's output or the dead letters is full.",
     message: sinkError,
-    advice: "free space on that disk; the agent keeps trying",
+    advice: "free space on that disk; delivery resumes automatically",
   },
   "sink-file-locked": {
     severity: "error",
-    summary: "Another agent writes the same file of the file sink.",
+    summary: "Another agent is writing to the same output file of the file sink.",
     message: sinkError,
-    advice: "give each agent its own sink.path, or its own topics: the lines wait",
+    advice: "give each agent its own sink.path or its own topics",
   },
   "sink-failed": {
     severity: "error",
-    summary: "Any other error of the sink.",
+    summary: "The sink failed for another reason.",
     message: sinkError,
     advice: SEE_LOG,
   },
   "transactional-id-not-authorized": {
     severity: "error",
-    summary: "The brokers' ACLs do not let the agent use its transactional id.",
+    summary: "Kafka's ACLs do not allow the agent to use its transactional ID.",
     message: sinkError,
-    advice: "grant it Write and Describe on its transactional id",
+    advice: "grant the agent's Kafka user Write and Describe on the transactional ID",
   },
   "transaction-coordinator-unavailable": {
     severity: "error",
     summary: "The transaction coordinator is unavailable, or has not finished the previous transaction.",
     message: sinkError,
     advice:
-      "check that all brokers run, and that they are enough for transaction.state.log.replication.factor",
+      "check that all brokers are running, and that there are at least transaction.state.log.replication.factor of them",
   },
   "transaction-failed": {
     severity: "error",
     summary: "Transactions time out or are fenced, or the cluster does not support them.",
     message: sinkError,
     advice:
-      "run logagent doctor on its server if this persists; docs/guides/exactly-once.md lists what the cluster needs",
+      "if this persists, run logagent doctor on the host; docs/guides/exactly-once.md lists the cluster requirements",
   },
   "positions-topic-unusable": {
     severity: "error",
     summary: "The positions topic is missing, misconfigured or not readable.",
     message: sinkError,
-    advice: "do as the message says; its exactly-once entries then continue",
+    advice:
+      "check that the positions topic exists, has cleanup.policy=compact, and allows the agent Read, Write and DescribeConfigs",
   },
   "positions-too-new": {
     severity: "error",
-    summary: "A newer agent has written the positions.",
+    summary: "The positions were written by a newer version of the agent.",
     message: sinkError,
-    advice: "upgrade the agent: a newer one has written its positions",
+    advice: "upgrade the agent",
   },
 } as const satisfies Record<string, ProblemDefinition>;
 
 const DELIVERY = {
   "exactly-once-superseded": {
     severity: "error",
-    summary: "Another agent with the same identity has taken over the exactly-once entries.",
+    summary: "Another agent with the same agent ID has taken over the exactly-once entries.",
     message: ({ ip }: { ip: string }) =>
-      `Cannot ship exactly once: another agent has taken over as ${ip}. This one goes on when the other is gone`,
-    advice: "stop one of the two agents, or set ip: on one of them and restart it",
+      `Cannot ship exactly once: another agent has taken over as ${ip}. This agent resumes when the other one stops`,
+    advice: "stop one of the two agents, or set a different ip: on one of them and restart it",
   },
   "lines-too-large": {
     severity: "error",
-    summary: "The topic rejects lines for their size.",
+    summary: "The topic rejects lines because they are too large.",
     message: rejection,
-    advice: "raise max.message.bytes of the topic, or lower maxLineBytes of the entry",
+    advice: "raise the topic's max.message.bytes, or lower the entry's maxLineBytes",
     isFixedInConfig: true,
   },
   "lines-exceed-request-limit": {
     severity: "error",
-    summary: "Lines do not fit into any request that the broker accepts.",
+    summary: "Lines are larger than the broker's request size limit.",
     message: rejection,
     advice:
-      "raise socket.request.max.bytes, or lower maxLineBytes; the rejected lines are in dataDir/dead-letters",
+      "raise socket.request.max.bytes on the brokers, or lower the entry's maxLineBytes; the rejected lines are in dataDir/dead-letters",
   },
   "lines-rejected": {
     severity: "error",
-    summary: "The topic rejects lines as invalid, as a compacted topic does without a key.",
+    summary:
+      "The topic rejects lines as invalid. For example, a compacted topic rejects records without a key.",
     message: rejection,
     advice: "give each line a key, or exclude it; the rejected lines are in dataDir/dead-letters",
   },
@@ -792,133 +813,137 @@ const DELIVERY = {
 const FLEET = {
   "agent-offline": {
     severity: "critical",
-    summary: "A host has a config or groups, and no status.",
+    summary:
+      "A host has a collect config or groups, but no status. Its agent has stopped, has never run, or cannot reach the store.",
     message: ({ hasGroups }: { hasGroups: boolean }) =>
-      `no living agent: there ${hasGroups ? "are groups" : "is a config"} for it, and no status`,
+      `agent is offline: the host has ${hasGroups ? "groups" : "a collect config"} but no status`,
     advice:
-      "start it and read its log; if its server is permanently gone, delete its keys groups and collect_config",
+      "start the agent and check its log; if the host is decommissioned, delete its collect_config and groups keys",
   },
   "status-stale": {
     severity: "critical",
     summary: "The agent renews its lease, but its status is older than eleven minutes.",
     message: ({ age, limit }: { age: string; limit: string }) =>
-      `its figures are ${age} old, expected ${limit} at most`,
-    advice: "read its log: it hangs or cannot write its status; or set the clock of its server",
+      `status is ${age} old, expected at most ${limit}`,
+    advice:
+      "check the host's clock and the agent's log; the agent may be hung or unable to write to the store",
   },
   "status-unreadable": {
     severity: "critical",
     summary: "The status is not valid.",
-    message: ({ reason }: Reason) => `Cannot read its status: ${reason}`,
-    advice: "use a logctl as new as the agent",
+    message: ({ reason }: Reason) => `Cannot read the agent's status: ${reason}`,
+    advice: "use a logctl that is at least as new as the agent",
   },
   "identity-duplicate": {
     severity: "error",
-    summary: "A second agent has written a status under the same identity.",
+    summary: "A second agent has written a status under the same agent ID.",
     message: ({ host, pid }: { host: string | undefined; pid: number | undefined }) =>
-      `another agent${host === undefined ? "" : ` (host ${host}, pid ${pid})`} has the same identity, set ip: on one of them`,
+      `another agent${host === undefined ? "" : ` (hostname ${host}, pid ${pid})`} has the same agent ID`,
     advice: DUPLICATE_IDENTITY,
   },
   "config-refused": {
     severity: "critical",
-    summary: "The agent refuses its newest config, and keeps running the previous one.",
+    summary: "The agent rejected its newest collect config, and keeps running the previous one.",
     message: ({ revision, reason }: Reason & { revision: number }) =>
-      `revision ${revision} refused: ${reason}`,
-    advice: "correct the config and put it again: logctl put checks it first",
-    consoleAdvice: "correct the list: the editor checks it first",
+      `revision ${revision} rejected: ${reason}`,
+    advice: "fix the collect config and put it again; logctl put validates it first",
+    consoleAdvice: "fix the collect config in the editor, which validates it first",
     isFixedInConfig: true,
   },
   "config-warning": {
     severity: "warning",
     summary: "An entry is valid, but probably does not do what was intended.",
     message: ({ revision, reason }: Reason & { revision: number }) => `revision ${revision}: ${reason}`,
-    advice: "correct the entry and put the config again, or leave it if it is intended",
-    consoleAdvice: "correct the entry, or leave it if it is intended",
+    advice: "fix the entry and put the collect config again, or ignore this if it is intended",
+    consoleAdvice: "fix the entry, or ignore this if it is intended",
     isFixedInConfig: true,
   },
   "group-conflict": {
     severity: "warning",
     summary:
-      "Two groups have different entries for one path. A status names five; `logctl explain` shows all.",
+      "Two groups have different entries for the same path. A status lists up to five conflicts, and `logctl explain` shows all.",
     message: ({ path, first, second }: AtPath & { first: string; second: string }) =>
-      `groups ${first} and ${second} disagree on ${path}: the entry of ${first} counts`,
+      `groups ${first} and ${second} have different entries for ${path}: the one in ${first} is used`,
     advice:
-      "make the two entries the same, or keep the path in one group; an entry in the host's own list overrides both",
+      "make the two entries identical, or keep the path in only one group; an entry in the host's own collect config overrides both",
     isFixedInConfig: true,
   },
   "group-without-list": {
     severity: "warning",
-    summary: "A host is in a group that has no list.",
+    summary: "A host is in a group that has no collect config.",
     message: ({ group, nearest }: { group: string; nearest: string | undefined }) =>
-      `group ${group} has no list${nearest === undefined ? "" : `, did you mean ${nearest}?`}`,
-    advice: "correct the name, or put a list for the group; [] is one",
+      `group ${group} has no collect config${nearest === undefined ? "" : `, did you mean ${nearest}?`}`,
+    advice: "correct the group name, or put a collect config for the group ([] is enough)",
   },
   "groups-unsupported": {
     severity: "warning",
-    summary: "The agent is too old for groups.",
+    summary: "The agent's version does not support groups.",
     message: ({ groups, version }: { groups: string; version: string }) =>
-      `${unfollowed(groups)}: version ${version} is too old for groups`,
-    advice: "upgrade it; until then it runs only its own list",
+      `${unfollowed(groups)}: version ${version} does not support groups`,
+    advice: "upgrade the agent; until then it runs only the host's own collect config",
   },
   "groups-key-layout": {
     severity: "warning",
-    summary: "The agent's `store.key` has no place for groups.",
+    summary: "The form of the agent's `store.key` does not support groups.",
     message: ({ groups }: { groups: string }) =>
-      `${unfollowed(groups)}: its store.key has no place for groups`,
-    advice: "give store.key the form /PREFIX/%s/collect_config; until then it runs only its own list",
+      `${unfollowed(groups)}: its store.key does not support groups`,
+    advice:
+      "set store.key to the form /PREFIX/%s/collect_config; until then the agent runs only the host's own collect config",
   },
   "no-matching-file": {
     severity: "warning",
     summary: "No file matches an entry's path.",
     message: () => "waiting for file",
-    advice: "check that the path is right; if nothing has logged there yet, wait",
+    advice: "check the path; no action is needed if the file has not been created yet",
     isFixedInConfig: true,
   },
   "data-lost": {
     severity: "error",
     summary: "The agent has recorded a [loss](../concepts/delivery.md). After 24 hours this is a note.",
     message: loss,
-    advice: "run logagent audit on its server: it lists every lost byte with the reason",
+    advice: "run logagent audit on the host to list each lost byte range and its reason",
   },
   "file-truncated": {
     severity: "note",
     summary: "A file was truncated or rewritten. Lines written just before that may be lost.",
     message: loss,
-    advice: "nothing if copytruncate rotates it; rotation by rename loses nothing",
+    advice: "this is expected with logrotate's copytruncate; to rule out loss, rotate by renaming",
   },
   "sink-slow": {
     severity: "warning",
-    summary: "Console only: a line has waited more than ten seconds for its acknowledgement.",
+    summary: "Console only: a line has been unacknowledged for more than ten seconds.",
     message: ({ topic, waited }: { topic: string | undefined; waited: string }) =>
-      `${topic === undefined ? "the destination" : `topic ${topic}`} is slow: a line has waited ${waited} for it`,
-    advice: "check the brokers, and the network from this server to them",
+      `${topic === undefined ? "the sink" : `topic ${topic}`} is slow: a line has been unacknowledged for ${waited}`,
+    advice: "check the brokers, and the network between them and this host",
   },
   "rate-limited": {
     severity: "warning",
     summary: "Console only: an entry is behind because of its `rateLimit`.",
     message: (p: AtPath & { limit: string | undefined; backlog: string; isCertain: boolean }) =>
-      `its rateLimit${p.limit === undefined ? "" : ` of ${p.limit}`} ${p.isCertain ? "holds" : "may hold"} back ${p.backlog} of ${p.path}`,
-    advice: "raise the rateLimit of that entry, or remove it",
+      `the rateLimit${p.limit === undefined ? "" : ` of ${p.limit}`} ${p.isCertain ? "is" : "may be"} delaying ${p.backlog} of ${p.path}`,
+    advice: "raise or remove the entry's rateLimit",
     isFixedInConfig: true,
   },
   "read-backlog": {
     severity: "warning",
     summary: "Console only: the agent is behind although the sink keeps up.",
     message: ({ path, backlog }: { path: string | undefined; backlog: string }) =>
-      `${backlog} of ${path ?? "its files"} are not read yet, and the destination keeps up`,
-    advice: "wait if that shrinks; otherwise check whether the agent lacks CPU or its disk is slow",
+      `${backlog} of ${path ?? "the agent's files"} not read yet, although the sink keeps up`,
+    advice: "wait if the backlog is shrinking; otherwise check the agent's CPU usage and the disk's speed",
   },
   "unclean-stop": {
     severity: "note",
     summary: "Console only: the agent's previous run did not stop cleanly.",
-    message: () => "the agent's last run ended without a clean stop, as after a kill, a crash or a power cut",
+    message: () => "the agent's previous run did not stop cleanly (a kill, a crash or a power failure)",
     advice:
-      "it resumed from its checkpoints, so some lines may have arrived twice; if nobody killed it, read its log and the kernel's",
+      "expect some duplicate lines; if the stop was unexpected, check the agent's log and the kernel log",
   },
   unclassified: {
     severity: "warning",
-    summary: "This version does not know the problem. It is an error if the agent says so.",
+    summary:
+      "This version of `logctl` does not know the problem. The agent may report it as an error or a note instead.",
     message: reasonOnly,
-    advice: "read the agent's log; a logctl of the agent's version may have specific advice",
+    advice: "check the agent's log; a logctl of the same version as the agent may have specific advice",
   },
 } as const satisfies Record<string, ProblemDefinition>;
 

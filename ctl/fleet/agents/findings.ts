@@ -28,7 +28,7 @@ export interface Finding {
   readonly code: string;
   readonly params: ProblemDetail["params"];
   readonly severity: Severity;
-  /** The message. For a flag without one, the flag itself. */
+  /** The message. For a flag without one, the flag itself: people get the result of `readableFindings`. */
   readonly problem: string;
   /** The advice. */
   readonly next: string;
@@ -82,7 +82,7 @@ export function livenessFindings(agent: {
   readonly hasGroupsKey: boolean;
 }): Finding[] {
   if (agent.state === "absent") {
-    const consoleText = "no living agent: it has stopped, has never run, or cannot reach the store";
+    const consoleText = "agent is offline: it has stopped, has never run, or cannot reach the store";
     return [{ ...finding(problem("agent-offline", { hasGroups: agent.hasGroupsKey })), consoleText }];
   }
   const { ageMs } = agent;
@@ -195,9 +195,9 @@ function isRedundant({ code, params }: Finding, { flags, worst }: AgentStatus): 
 function lossFinding(loss: StatusLoss, { asOf }: AgentStatus): Finding {
   const lost = lossProblem(loss);
   const { bytes, path, reason, at } = lost.params;
-  const what =
-    bytes === undefined ? `an unknown amount of ${path}, if anything` : `${formatBytes(bytes)} of ${path}`;
-  const consoleText = `lost ${what}: ${reason}, noticed ${at.slice(0, 16).replace("T", " ")} UTC`;
+  const unknown = `${lost.params.isFile ? "possibly lost data" : "lost messages"} from ${path}`;
+  const what = bytes === undefined ? unknown : `lost ${formatBytes(bytes)} of ${path}`;
+  const consoleText = `${what}: ${reason}, detected ${at.slice(0, 16).replace("T", " ")} UTC`;
   const isOld = asOf !== undefined && Date.parse(asOf) - Date.parse(at) > LOSS_RECENT_MS;
   return { ...finding(lost), consoleText, ...(isOld && { severity: "note" }) };
 }

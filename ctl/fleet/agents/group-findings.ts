@@ -7,7 +7,7 @@ import { nearestName } from "../../../conf/schema/suggestions.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
 import { unfollowedProblem } from "../hosts.ts";
 
-/** Returns a problem if the group has no list, either stored or staged. */
+/** Returns a problem if the group has no collect config, either stored or staged. */
 export type MissingListCheck = (group: string) => Problem | undefined;
 
 /** The problems with a host's groups. `assigned` comes from {@link assignedLists}. */

@@ -1,0 +1,108 @@
+/**
+ * Rewrites findings for people: the text output of logctl, and the console. Machine-readable output has the findings as
+ * they are, one for each flag.
+ */
+
+import { isProblemCode } from "../../../conf/diagnostics/problems.ts";
+import { definitionFor, type Finding } from "./findings.ts";
+
+/**
+ * Keeps the order. In the result, `problem` is a sentence and never a flag, it contains no advice, and the flags of one
+ * kind are merged into one finding that names their topics. Pass all findings of a host at once.
+ */
+export function readableFindings(findings: readonly Finding[]): Finding[] {
+  const topics = topicsByCode(findings);
+  return findings.flatMap((found) => {
+    if (!isBareFlag(found)) return withAdviceOnce(found);
+    const sentence = TOPIC_SENTENCES.get(found.code);
+    if (sentence === undefined) return { ...found, problem: flagSentence(found) };
+    const names = topics.get(found.code) ?? [];
+    // The first flag of a kind stands for all of them.
+    topics.delete(found.code);
+    if (names.length === 0) return [];
+    const [subject, has] = names.length === 1 ? ["Topic", "has"] : ["Topics", "have"];
+    return {
+      ...found,
+      params: names.length === 1 ? { topic: names.join() } : {},
+      problem: `${subject} ${names.join(", ")} ${sentence(has)}`,
+    };
+  });
+}
+
+/** By code. Each completes "Topic a …" or "Topics a, b …". */
+const TOPIC_SENTENCES = new Map<string, (has: string) => string>([
+  ["topic-waiting", () => "cannot be written to"],
+  ["topic-one-replica", (has) => `${has} only one replica`],
+  ["topic-min-insync-1", (has) => `${has} min.insync.replicas=1, so one replica can acknowledge a write`],
+]);
+
+/** Phrases that agents 0.1.0 and 0.2.0 send, or that current agents keep because logctl 0.2.0 matches them. */
+const RELEASED_PHRASES: readonly (readonly [RegExp, string])[] = [
+  // These only repeat the advice of their code.
+  [/; the agent's user must be able to read it$/, ""],
+  [/: create it, or correct the name in the collect config$/, ""],
+  [/: take the file away, and it goes on$/, ""],
+  [/\. To give it up, stop the agent and remove (.+)$/, ": $1"],
+
+  [/; it is tried again, and nothing is skipped$/, "; the agent retries and skips nothing"],
+  [/ refuses lines for good: /, " permanently rejects lines: "],
+  [/, so its lines would go round in a loop$/, ", so shipping it would create a loop"],
+  [/, its lines wait: /, " yet: "],
+  [/\. The earlier files stay in use$/, ". The previous files remain in use"],
+  [/\bCannot speak TLS /, "Cannot use TLS "],
+  [/\bCannot unpack /, "Cannot decompress "],
+  [/\bAnd (\d+) (problems|topics) more\b/, "And $1 more $2"],
+];
+
+/**
+ * An instruction at the end of a message, as a clause or in parentheses. Agents add one because their log and /readyz
+ * have no separate advice. A match only moves text to the advice: the code and the severity never depend on it.
+ */
+const VERBS =
+  "add|change|check|choose|correct|create|delete|enable|escape|free|give|grant|install|lower|move|name another|raise|remove|rename|report|run|send|set|spread|start|stop|turn|upgrade|use";
+const INSTRUCTION = `(?:(?:if|to) [^,;:]+, )?(?:${VERBS}) `;
+const OWN_ADVICE = new RegExp(
+  String.raw`(?:[.;:]|,(?= set ")) (${INSTRUCTION}.+)$| \((${INSTRUCTION}[^()]+)\)$`,
+  "i",
+);
+
+/** Their messages quote the collect config, whose text may look like an instruction. */
+const CONFIG_CODES = ["config-refused", "config-warning", "address-changed"];
+
+/** Advice in the message has the actual names and values, so it replaces the general advice of the code. */
+function withAdviceOnce(found: Finding): Finding {
+  if (CONFIG_CODES.includes(found.code)) return found;
+  const problem = RELEASED_PHRASES.reduce((text, [phrase, to]) => text.replace(phrase, to), found.problem);
+  const match = OWN_ADVICE.exec(problem);
+  const advice = match?.[1] ?? match?.[2];
+  // The advice may be cut off, or be part of a file name.
+  const isUsable = !problem.endsWith("…") && !found.paths?.some((path) => OWN_ADVICE.test(path));
+  if (match === null || advice === undefined || !isUsable) return { ...found, problem };
+  const next = advice.charAt(0).toLowerCase() + advice.slice(1).replace(/\.$/, "");
+  return { ...found, problem: problem.slice(0, match.index), next };
+}
+
+/** The agent sent no message with this flag. */
+function isBareFlag({ code, problem, paths }: Finding): boolean {
+  return paths === undefined && (problem === code || problem.startsWith(`${code}:`));
+}
+
+function topicsByCode(findings: readonly Finding[]): Map<string, string[]> {
+  const topicsOf = (code: string) =>
+    findings.flatMap((found) => (found.code === code && isBareFlag(found) ? `${found.params.topic}` : []));
+  const topics = new Map([...TOPIC_SENTENCES.keys()].map((code) => [code, topicsOf(code)]));
+  // With one replica, min.insync.replicas can only be 1. That is the same cause.
+  const unreplicated = new Set(topics.get("topic-one-replica"));
+  const replicated = topicsOf("topic-min-insync-1").filter((topic) => !unreplicated.has(topic));
+  return topics.set("topic-min-insync-1", replicated);
+}
+
+function flagSentence(found: Finding): string {
+  const { code, params, problem } = found;
+  if (!isProblemCode(code)) return `The agent reports a problem that this version does not know: ${problem}`;
+  if (code === "more-topic-flags")
+    return `The status omits ${params.count} more ${params.count === 1 ? "finding" : "findings"} about topics`;
+  return definitionFor(found)
+    .summary.replace(/\[([^\]]+)\]\([^)]+\)/g, "$1")
+    .replace(/`|\.$/g, "");
+}
