@@ -16,7 +16,7 @@ export async function freePort(taken: ReadonlySet<number> = new Set()): Promise<
     const port = first + Math.floor(Math.random() * (last - first));
     if (!taken.has(port) && (await reserve(port)) && (await isFree(port))) return port;
   }
-  throw new Error(`Cannot find a free port: 100 tries between ${first} and ${last} were all in use`);
+  throw new Error(`Cannot find a free port between ${first} and ${last} after 100 attempts`);
 }
 
 /** Whether this TCP port can be bound on 127.0.0.1. */

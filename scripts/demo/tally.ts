@@ -29,7 +29,7 @@ export class Tally {
     const match = LINE.exec(line);
     const [, name, digits] = match ?? [];
     if (name === undefined || digits === undefined)
-      throw new Error(`A line arrived that nobody wrote: ${line}`);
+      throw new Error(`Received a line that was never written: ${line}`);
     const entry = this.#entry(name);
     const number = Number(digits);
     this.#lines += 1;

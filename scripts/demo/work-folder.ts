@@ -17,7 +17,7 @@ export async function lockWorkFolder({
   }
   await mkdir(folder, { recursive: true });
   if ((await readdir(folder)).length > 0)
-    throw new Error(`${folder} has files, expected a new or empty folder`);
+    throw new Error(`${folder} is not empty, expected a new or empty directory`);
   return lockFolder(folder);
 }
 

@@ -42,7 +42,7 @@ async function addressesIn(folder: string, size: number, keep: boolean): Promise
     if (present.length === size) return present;
     throw new CodedError(
       "EFOLDER",
-      `Cannot go on with the cluster in ${folder}: it has ${present.length} members, and --members is ${size}`,
+      `Cannot resume the cluster in ${folder}: it has ${present.length} members, but --members is ${size}`,
     );
   }
   const addresses = await localAddresses({ size, preferDefaults: true });
@@ -52,7 +52,7 @@ async function addressesIn(folder: string, size: number, keep: boolean): Promise
     else if (existsSync(memberFolder)) {
       throw new CodedError(
         "EFOLDER",
-        `Cannot begin a cluster in ${folder}: ${memberFolder} exists, and no ${FILE}`,
+        `Cannot create a cluster in ${folder}: ${memberFolder} exists, but ${FILE} is missing`,
       );
     }
   }
@@ -71,7 +71,7 @@ async function readAddresses(path: string): Promise<readonly MemberAddress[] | u
   try {
     return fileSchema.parse(JSON.parse(text)).members;
   } catch (error) {
-    throw new CodedError("EFOLDER", `Cannot read ${path}: expected the addresses of a cluster's members`, {
+    throw new CodedError("EFOLDER", `Cannot read ${path}: expected a list of member addresses`, {
       cause: error,
     });
   }

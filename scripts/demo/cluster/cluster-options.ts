@@ -10,9 +10,10 @@ export interface ClusterOptions {
 }
 
 export const USAGE = `Usage: npm run cluster [-- [--members 3|5] [--folder DIR] [-- FLAG…]]
-  --members 3|5   how many members (3)
-  --folder DIR    keeps the cluster's data there, and goes on with a cluster that is there; without it: .cluster, emptied at each start
-  -- FLAG…        flags of logstore, for each member: -- --snapshot-count=1000
+  --members 3|5   number of members (default: 3)
+  --folder DIR    store the data in DIR, and resume the cluster in it if there is one
+                  (default: .cluster, emptied on every start)
+  -- FLAG…        logstore flags for every member, for example: -- --snapshot-count=1000
 `;
 
 export function readClusterOptions(

@@ -23,54 +23,54 @@ const ELECTION_WAIT_MS = 5_000;
 const COMMANDS: Readonly<Record<string, Command>> = {
   status: {
     takes: "nothing",
-    help: "every member, as it answers for itself",
+    help: "Show the status of each member",
     run: (cluster) => statusTable(cluster),
   },
-  leader: { takes: "nothing", help: "who leads", run: describeLeader },
+  leader: { takes: "nothing", help: "Show the current leader", run: describeLeader },
   kill: {
     takes: "member",
-    help: "SIGKILL: as a crash, or the loss of its machine",
+    help: "Simulate a crash (SIGKILL)",
     run: async (_, member) => {
       mustRun(member);
       await member.kill();
-      return `${member.name} is killed; restart ${member.name} starts it on its data`;
+      return `Killed ${member.name}. To start it again: restart ${member.name}`;
     },
   },
   stop: {
     takes: "member",
-    help: "SIGTERM: it ends cleanly",
+    help: "Stop a member gracefully (SIGTERM)",
     run: async (_, member) => {
       mustRun(member);
       const exit = await member.stop();
-      return `${member.name} has stopped (${exit?.signal ?? `exit code ${exit?.code}`}); restart ${member.name} starts it on its data`;
+      return `Stopped ${member.name} (${exit?.signal ?? `exit code ${exit?.code}`}). To start it again: restart ${member.name}`;
     },
   },
   pause: {
     takes: "member",
-    help: "SIGSTOP: as a machine that hangs; it keeps its connections and answers nobody",
+    help: "Simulate a hang: connections stay open, but the member does not respond (SIGSTOP)",
     run: async (_, member) => {
       mustBe(member, "running");
       member.pause();
-      return `${member.name} is paused; resume ${member.name} lets it go on`;
+      return `Paused ${member.name}. To continue: resume ${member.name}`;
     },
   },
   resume: {
     takes: "member",
-    help: "SIGCONT: a paused member goes on",
+    help: "Resume a paused member (SIGCONT)",
     run: async (_, member) => {
       mustBe(member, "paused");
       member.resume();
-      return `${member.name} goes on`;
+      return `Resumed ${member.name}`;
     },
   },
   restart: {
     takes: "member",
-    help: "stops it, if it runs, and starts it on its data",
+    help: "Start or restart a member with its existing data",
     run: restart,
   },
   "move-leader": {
     takes: "member",
-    help: "makes a member the leader",
+    help: "Transfer leadership to a member",
     run: moveLeader,
   },
 };
@@ -89,7 +89,7 @@ export async function runCommand(line: string, cluster: LocalCluster): Promise<s
   const command = Object.hasOwn(COMMANDS, verb) ? COMMANDS[verb] : undefined;
   if (command === undefined) throw new CommandProblem(`Unknown command "${verb}"${nearestHint(verb, VERBS)}`);
   const surplus = command.takes === "nothing" && name !== undefined ? name : rest[0];
-  if (surplus !== undefined) throw new CommandProblem(`${verb} does not take "${surplus}"`);
+  if (surplus !== undefined) throw new CommandProblem(`Unexpected argument "${surplus}" for ${verb}`);
   return command.run(cluster, await memberOf(cluster, command, verb, name));
 }
 
@@ -102,19 +102,20 @@ async function memberOf(
   const names = cluster.members.map((member) => member.name);
   const [first] = cluster.members;
   if (takes === "nothing" && first !== undefined) return first;
-  if (name === undefined) throw new CommandProblem(`${verb} needs a member: ${names.join(", ")}, or leader`);
+  if (name === undefined)
+    throw new CommandProblem(`${verb} requires a member: ${names.join(", ")}, or leader`);
   const member =
     name === "leader" ? await awaitLeader(cluster) : cluster.members.find((one) => one.name === name);
   if (member !== undefined) return member;
   throw new CommandProblem(
     name === "leader"
       ? "There is no leader"
-      : `There is no member "${name}"; the members are ${names.join(", ")}`,
+      : `Unknown member "${name}"; the members are ${names.join(", ")}`,
   );
 }
 
 function mustRun({ name, state }: LocalMember): void {
-  if (state === "stopped") throw new CommandProblem(`${name} does not run; restart ${name} starts it`);
+  if (state === "stopped") throw new CommandProblem(`${name} is not running. To start it: restart ${name}`);
 }
 
 function mustBe({ name, state }: LocalMember, wanted: "running" | "paused"): void {
@@ -124,8 +125,9 @@ function mustBe({ name, state }: LocalMember, wanted: "running" | "paused"): voi
 async function restart(cluster: LocalCluster, member: LocalMember): Promise<string> {
   await member.stop();
   member.spawn();
-  const started = `${member.name} runs again, as process ${member.pid}`;
-  if (!hasQuorum(cluster)) return `${started}; nobody can lead before more than half of the members run`;
+  const started = `Restarted ${member.name} (PID ${member.pid})`;
+  if (!hasQuorum(cluster))
+    return `${started}. No leader can be elected until a majority of the members is running`;
   await member.ready();
   return started;
 }
@@ -142,19 +144,19 @@ async function awaitLeader(cluster: LocalCluster): Promise<LocalMember | undefin
 
 async function describeLeader(cluster: LocalCluster): Promise<string> {
   const leader = await awaitLeader(cluster);
-  if (leader !== undefined) return `${leader.name} leads (${leader.clientUrl})`;
+  if (leader !== undefined) return `The leader is ${leader.name} (${leader.clientUrl})`;
   const running = cluster.members.filter(({ state }) => state === "running").length;
-  return `There is no leader: ${running} of ${cluster.members.length} members run, and more than half are needed`;
+  return `No leader: ${running} of ${cluster.members.length} members are running, and an election requires a majority`;
 }
 
 async function moveLeader(cluster: LocalCluster, member: LocalMember): Promise<string> {
   const [leader, target] = [await awaitLeader(cluster), await member.status()];
-  if (leader === undefined) throw new CommandProblem("There is no leader that could be moved");
-  if (target === undefined) throw new CommandProblem(`${member.name} does not answer`);
-  if (leader === member) return `${member.name} leads already`;
+  if (leader === undefined) throw new CommandProblem("Cannot transfer leadership: there is no leader");
+  if (target === undefined) throw new CommandProblem(`${member.name} is not responding`);
+  if (leader === member) return `${member.name} is already the leader`;
   using client = StoreClient.create({ endpoints: [leader.clientUrl] });
   await client.cluster.moveLeader(target.header.memberId, { signal: AbortSignal.timeout(MOVE_TIMEOUT_MS) });
-  return `${member.name} leads; before it, ${leader.name}`;
+  return `Transferred leadership from ${leader.name} to ${member.name}`;
 }
 
 async function statusTable(cluster: LocalCluster): Promise<string> {
@@ -184,9 +186,9 @@ async function statusTable(cluster: LocalCluster): Promise<string> {
 }
 
 function statusCells({ state }: LocalMember, status: StatusResult | undefined): string[] {
-  if (status === undefined) return ["", state === "running" ? "does not answer" : "", "", "", "", "", ""];
+  if (status === undefined) return ["", state === "running" ? "not responding" : "", "", "", "", "", ""];
   const { header, leader, isLearner } = status;
-  const follower = isLearner ? "learner" : leader === 0n ? "knows no leader" : "follower";
+  const follower = isLearner ? "learner" : leader === 0n ? "no leader" : "follower";
   return [
     header.memberId.toString(16),
     leader === header.memberId ? "leader" : follower,
@@ -205,7 +207,7 @@ function helpText({ members }: LocalCluster): string {
   });
   return [
     ...lines,
-    `  ${"quit".padEnd(20)} stops all members and ends, as does Ctrl-C`,
+    `  ${"quit".padEnd(20)} Stop all members and exit (or press Ctrl-C)`,
     `MEMBER: ${names}, or leader`,
   ].join("\n");
 }

@@ -69,7 +69,7 @@ export class LocalCluster implements AsyncDisposable {
   member(name: string): LocalMember {
     const member = this.#members.get(name);
     if (member !== undefined) return member;
-    throw new Error(`There is no member ${name}; the members are ${[...this.#members.keys()].join(", ")}`);
+    throw new Error(`Unknown member ${name}; the members are ${[...this.#members.keys()].join(", ")}`);
   }
 
   /** Adds a member, to be started after `member add`. `initialCluster` is the value which that command printed. */
@@ -102,7 +102,7 @@ export class LocalCluster implements AsyncDisposable {
       intervalMs: LEADER_POLL_MS,
       signal: options.signal,
       otherwise: () =>
-        `There is no leader after ${timeoutMs} ms: ${this.members.map(({ name, state }) => `${name} is ${state}`).join(", ")}`,
+        `No leader was elected within ${timeoutMs} ms: ${this.members.map(({ name, state }) => `${name} is ${state}`).join(", ")}`,
     });
   }
 

@@ -49,7 +49,7 @@ async function run(options: ClusterOptions, { lock, addresses }: ClusterFolder):
     printMembers(cluster, lock.folder, screen);
     if (!(await startUnlessStopped(cluster, stopping.signal, screen))) return stopping.signal.aborted ? 0 : 1;
     screen.plain(`export ETCDCTL_ENDPOINTS=${cluster.endpoints.join(",")}`);
-    screen.info("Commands: help lists them, quit stops everything.");
+    screen.info('Type "help" to list the commands, or "quit" to stop the cluster.');
     screen.prompt = process.stdout.isTTY && process.stdin.isTTY ? input : undefined;
     await runCommands(lines, cluster, screen, stopping.signal);
     screen.prompt = undefined;
@@ -71,7 +71,7 @@ async function startUnlessStopped(
 ): Promise<boolean> {
   try {
     const leader = await untilAborted(cluster.start(), { signal });
-    screen.info(`All ${cluster.members.length} members serve; ${leader.name} leads.`);
+    screen.info(`All ${cluster.members.length} members are ready. The leader is ${leader.name}.`);
     return true;
   } catch (error) {
     if (!signal.aborted) screen.problem(`The cluster did not start: ${errorMessage(error)}`);
@@ -95,14 +95,16 @@ async function runCommands(
       if (output !== "") screen.plain(output);
     } catch (error) {
       if (signal.aborted) return;
-      screen.problem(error instanceof CommandProblem ? error.message : `It failed: ${errorMessage(error)}`);
+      screen.problem(
+        error instanceof CommandProblem ? error.message : `Command failed: ${errorMessage(error)}`,
+      );
     }
   }
 }
 
 function printMembers(cluster: LocalCluster, folder: string, screen: Screen): void {
   const shown = relative(process.cwd(), folder);
-  screen.info(`${cluster.members.length} members, in ${shown.startsWith("..") ? folder : shown}/:`);
+  screen.info(`Starting ${cluster.members.length} members in ${shown.startsWith("..") ? folder : shown}/:`);
   for (const { name, clientUrl, peerUrl } of cluster.members) {
     screen.plain(`  ${name}  clients ${clientUrl}  peers ${peerUrl}`);
   }
@@ -114,9 +116,9 @@ function follow(cluster: LocalCluster, screen: Screen): LogFollower {
     member.onUnexpectedEnd = ({ exit, lastLines }: UnexpectedEnd) => {
       follower.catchUp();
       const how = exit.signal ?? `exit code ${exit.code}`;
-      screen.problem(`${member.name} ended by itself (${how}). The end of its log:`);
+      screen.problem(`${member.name} exited unexpectedly (${how}). Last log lines:`);
       for (const line of lastLines) screen.log(member.name, readableLine(line));
-      screen.info(`restart ${member.name} starts it again.`);
+      screen.info(`To start it again: restart ${member.name}`);
     };
   }
   return follower;

@@ -107,9 +107,9 @@ export class MemberProcess {
       const late = performance.now() >= deadline;
       if (this.output().includes(READY_TEXT)) return;
       if (ended || late) {
-        const why = ended ? "it ended" : `${timeoutMs} ms passed`;
+        const why = ended ? "the member exited" : `timed out after ${timeoutMs} ms`;
         throw new Error(
-          `${this.#logFile}: ${why} without "${READY_TEXT}". Its last lines:\n${this.lastLines().join("\n")}`,
+          `${this.#logFile}: ${why} before logging "${READY_TEXT}". Last log lines:\n${this.lastLines().join("\n")}`,
         );
       }
       await sleep(POLL_MS);

@@ -12,9 +12,9 @@ export interface FleetOptions {
 const AGENTS = { min: 4, max: 2_000 } as const;
 
 export const USAGE = `Usage: npm run fleet [-- [--agents N] [--keep] [--folder DIR]]
-  --agents N     how many agents, ${AGENTS.min} to ${AGENTS.max} (200)
-  --keep         leaves all of it running after the scenario, with the console, until Ctrl-C
-  --folder DIR   a new or empty folder for all files; without it: .fleet, emptied at each start
+  --agents N     number of agents, ${AGENTS.min} to ${AGENTS.max} (default: 200)
+  --keep         keep the fleet and the console running after the demo, until Ctrl-C
+  --folder DIR   new or empty directory for all files (default: .fleet, emptied on every start)
 `;
 
 export function readFleetOptions(

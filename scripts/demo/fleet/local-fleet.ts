@@ -100,7 +100,9 @@ export class LocalFleet implements AsyncDisposable {
 
   async #start(spec: SpawnSpec): Promise<DemoProcess> {
     const child = await startProcess(spec);
-    void child.ended.then(() => this.#failed.abort(new Error(`${spec.script} has ended; see ${spec.log}`)));
+    void child.ended.then(() =>
+      this.#failed.abort(new Error(`${spec.script} exited unexpectedly; see ${spec.log}`)),
+    );
     return child;
   }
 }

@@ -26,7 +26,7 @@ async function main(argv: readonly string[]): Promise<number> {
     await run(options, { folder: lock.folder, stop });
     return 0;
   } catch (error) {
-    if (!stop.aborted) process.stderr.write(`\nThe fleet stopped: ${errorMessage(error)}\n`);
+    if (!stop.aborted) process.stderr.write(`\nThe demo failed: ${errorMessage(error)}\n`);
     return 1;
   }
 }
@@ -44,7 +44,7 @@ async function run(
     await runScenario(demo);
   } catch (error) {
     signal.throwIfAborted();
-    throw new Error(`${errorMessage(error)}\nThe logs of the store and the agents are in ${folder}.`, {
+    throw new Error(`${errorMessage(error)}\nThe store and agent logs are in ${folder}.`, {
       cause: error,
     });
   }

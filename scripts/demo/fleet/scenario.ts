@@ -31,36 +31,36 @@ const POLL_MS = 250;
 /** Throws if a step does not have the expected result. */
 export async function runScenario(demo: Demo): Promise<void> {
   const { fleet, hosts, signal } = demo;
-  heading(`1. A store and ${hosts.length} agents start`);
+  heading(`1. Start a store and ${hosts.length} agents`);
   await fleet.startStore();
   await fleet.startConsole();
-  showConsole("Watch the scenario in the console:", fleet.url);
+  showConsole("Follow the demo in the console:", fleet.url);
   using client = StoreClient.create({ endpoints: [fleet.endpoint] });
   await using live = await LiveKeys.open({ client, prefix: "/logagent", signal });
   demo.writer.start();
   const processes = await fleet.startAgents(hosts.length);
   say(
-    `The store is at ${fleet.endpoint}. The agents share ${processes === 1 ? "one process" : `${processes} processes`}.`,
+    `The store listens on ${fleet.endpoint}. The agents run in ${processes === 1 ? "one process" : `${processes} processes`}, each agent with its own connection.`,
   );
   say(
-    `Each has its own connection, and a folder in ${displayPath(fleet.folder)}/hosts with two logs that grow. Its sink writes files there.`,
+    `Each simulated host has a directory in ${displayPath(fleet.folder)}/hosts, with two growing log files and the agent's output.`,
   );
-  await until(demo, "All agents show themselves", () => fleetHosts(live.current).length === hosts.length);
+  await until(demo, "all agents to come online", () => fleetHosts(live.current).length === hosts.length);
 
   await makeGroup(demo);
   await changeInSteps(demo);
   const good = await digestOfAll(demo, live);
   await rollBack(demo);
   if ((await digestOfAll(demo, live)) !== good)
-    throw new Error("The hosts do not run the list from before the typo.");
-  say("All hosts run the list from before the typo.");
+    throw new Error("The hosts did not return to the previous config.");
+  say("All hosts are running the previous config again.");
   await logctl(demo, ["rollout", "history", "web"]);
   await account(demo);
 }
 
 /** Prints commands to try while the fleet keeps running. */
 export function printNextSteps({ fleet, hosts }: Demo): void {
-  heading("All of it stays up until Ctrl-C. In another terminal:");
+  heading("The fleet keeps running until you press Ctrl-C. Try these commands in another terminal:");
   const file = join(displayPath(fleet.folder), FILE);
   showCommand(["export", `ETCDCTL_ENDPOINTS=${fleet.endpoint}`]);
   for (const words of [
@@ -75,39 +75,39 @@ export function printNextSteps({ fleet, hosts }: Demo): void {
 }
 
 export function printEnd(): void {
-  say("All of it ends now, the console too. To keep it up: npm run fleet -- --keep");
+  say("Stopping the fleet and the console. To keep them running, use: npm run fleet -- --keep");
 }
 
 async function makeGroup(demo: Demo): Promise<void> {
-  heading("2. One file makes a group of them, and gives it a list");
+  heading("2. Configure all hosts as one group");
   await writeFleetFile(demo, { access: GOOD.access });
-  say(`${FILE} has the group web, with all hosts and one entry.`);
+  say(`${FILE} defines the group "web", which contains all hosts and collects access.log.`);
   await logctl(demo, ["apply", "-f", FILE, "--wait", "--message", "ship the access logs"]);
   await logctl(demo, ["explain", demo.hosts[0]?.ip ?? ""]);
 }
 
 async function changeInSteps(demo: Demo): Promise<void> {
-  heading("3. A change goes out in steps");
+  heading("3. Roll out a change in steps");
   await writeFleetFile(demo, GOOD);
-  say(`${FILE} gets a second entry. The plan asks some agents what it matches.`);
+  say(`${FILE} now also collects error.log. The plan queries a sample of agents for matching files.`);
   await logctl(demo, ["plan", "-f", FILE]);
   await logctl(demo, inSteps({ bake: BAKE.good, message: "ship the error logs too" }));
 }
 
 async function rollBack(demo: Demo): Promise<void> {
-  heading("4. A bad change is rolled back automatically");
+  heading("4. Roll out a bad change, which is rolled back automatically");
   for (const { delivered } of demo.hosts) await mkdir(join(delivered, `${TYPO}.log`), { recursive: true });
   await writeFleetFile(demo, { ...GOOD, access: TYPO });
   say(
-    `A topic is now "${TYPO}". The list is valid, so no plan can see the typo. Kafka would not have that topic.`,
+    `The topic is now misspelled as "${TYPO}". The config is still valid, so a plan cannot detect the typo.`,
   );
-  say("Here a folder stands where the sink would write its file.");
+  say("In Kafka, that topic would not exist. The demo simulates this by blocking the topic's output file.");
   await logctl(demo, inSteps({ bake: BAKE.bad, message: "tidy up the topics" }), { code: 1 });
   await writeFleetFile(demo, GOOD);
 }
 
 async function account({ writer, signal }: Demo): Promise<void> {
-  heading("5. The logs stop growing, and every line is looked for");
+  heading("5. Stop writing logs and verify that every line was delivered");
   writer.stop();
   const endMs = performance.now() + DELIVERY_LIMIT_MS;
   for (;;) {
@@ -116,8 +116,10 @@ async function account({ writer, signal }: Demo): Promise<void> {
     const lost = accounts.reduce((sum, one) => sum + one.lost, 0);
     if (lost > 0 && performance.now() < endMs) continue;
     showAccounts(accounts);
-    if (lost > 0) throw new Error(`${lost} lines did not arrive.`);
-    return say("Nothing was lost. The lines that met the bad topic waited in their files.");
+    if (lost > 0) throw new Error(`${lost} lines were not delivered.`);
+    return say(
+      "No lines were lost. Lines for the misspelled topic stayed in their log files until the rollback.",
+    );
   }
 }
 
@@ -142,14 +144,13 @@ async function logctl({ fleet, signal }: Demo, args: readonly string[], { code =
   showCommand(["logctl", ...args]);
   const limited = AbortSignal.any([signal, AbortSignal.timeout(WAIT_LIMIT_MS)]);
   const ended = await fleet.logctl(args, { onLine: showOutput, signal: limited });
-  if (ended !== code)
-    throw new Error(`logctl ${args[0]} has ended with exit code ${ended}, expected ${code}.`);
+  if (ended !== code) throw new Error(`logctl ${args[0]} exited with code ${ended}, expected ${code}.`);
 }
 
 /** Waits until every host has applied the current lists, and returns their digests. */
 async function digestOfAll(demo: Demo, live: LiveKeys): Promise<string> {
   const hosts = () => fleetHosts(live.current);
-  await until(demo, "All hosts run what the keys say", () =>
+  await until(demo, "all hosts to apply the current config", () =>
     hosts().every((host) => outcomeOf(host, listsOf(host, live.current)) === "applied"),
   );
   return [...new Set(hosts().map(({ status }) => status?.config.digest))].join();
@@ -159,7 +160,7 @@ async function until({ signal }: Demo, what: string, holds: () => boolean): Prom
   const endMs = performance.now() + WAIT_LIMIT_MS;
   while (!holds()) {
     if (performance.now() > endMs)
-      throw new Error(`This did not come true in ${WAIT_LIMIT_MS / 1000} s: ${what}.`);
+      throw new Error(`Timed out after ${WAIT_LIMIT_MS / 1000} s waiting for ${what}.`);
     await sleep(POLL_MS, undefined, { signal });
   }
 }

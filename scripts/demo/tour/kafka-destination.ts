@@ -15,7 +15,7 @@ export async function kafkaDestination(options: {
   readonly say: (text: string) => void;
 }): Promise<Destination> {
   const { topics, folder, say } = options;
-  say("A Kafka broker starts (the first time, it is fetched).");
+  say("Starting a Kafka broker (the first run downloads it).");
   const server = await startKafka({ dataDir: join(folder, "kafka") });
   const kafka = new kafkajs.Kafka({
     brokers: [...server.brokers],

@@ -138,7 +138,7 @@ export class LocalHost implements AsyncDisposable {
       log,
     });
     const code = await logctl.ended;
-    if (code !== 0) throw new Error(`logctl ${args[0]} has ended with exit code ${code}; see ${log}`);
+    if (code !== 0) throw new Error(`logctl ${args[0]} exited with code ${code}; see ${log}`);
     return logctl.stdout();
   }
 

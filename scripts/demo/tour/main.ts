@@ -26,7 +26,7 @@ async function main(argv: readonly string[]): Promise<number> {
     await using lock = await lockWorkFolder({ given: options.folder, defaultFolder: DEFAULT_FOLDER });
     return await run(options, { folder: lock.folder, signal });
   } catch (error) {
-    if (!signal.aborted) process.stderr.write(`\nThe tour stopped: ${errorMessage(error)}\n`);
+    if (!signal.aborted) process.stderr.write(`\nThe demo failed: ${errorMessage(error)}\n`);
     return 1;
   }
 }
@@ -47,15 +47,15 @@ async function run(
     if ((await runScenario(demo)) > 0) return 1;
     if (demo.keepRunning) await runUntilStopped(demo);
     else {
-      heading("All of it ends now");
-      say("No console runs now. To see one, run npm start at a terminal, or: npm start -- --keep");
+      heading("Demo finished");
+      say("To explore the web console, run npm start in a terminal, or: npm start -- --keep");
       say(
-        `Then the console is at http://127.0.0.1:${DEFAULT_CONSOLE_PORT} (on another port, if that one is taken).`,
+        `The console will be at http://127.0.0.1:${DEFAULT_CONSOLE_PORT} (or on another port, if that one is in use).`,
       );
     }
     return 0;
   } catch (error) {
-    throw new Error(`${errorMessage(error)}\nThe logs of store and agent are in ${folder}.`, {
+    throw new Error(`${errorMessage(error)}\nThe store and agent logs are in ${folder}.`, {
       cause: error,
     });
   }

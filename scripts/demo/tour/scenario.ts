@@ -29,32 +29,32 @@ export async function runScenario(demo: Demo): Promise<number> {
   const { host, destination, signal } = demo;
   const agent = await begin(demo);
 
-  heading("2. A put starts a tail task");
+  heading("2. Collect a log file by writing the config to the store");
   const writers = new Map<string, DemoProcess>();
   for (const name of PROGRAMS) writers.set(name, await host.startWriter(name, LINES_PER_SECOND));
-  say(`Two programs write ${LINES_PER_SECOND} lines a second each, to logs/app.log and logs/api.log.`);
+  say(`Two programs each write ${LINES_PER_SECOND} lines per second, to logs/app.log and logs/api.log.`);
   const [app, api] = [entryOf(host, "app"), entryOf(host, "api")];
   using _appArrivals = showArrivals(destination, app.topic);
   await host.put([app]);
   await arrived(demo, "app", 400);
 
-  heading("3. A second file joins, by a change that the history keeps; nothing restarts");
+  heading("3. Add a second file with logctl apply, without restarting the agent");
   using _apiArrivals = showArrivals(destination, api.topic);
-  await host.apply([app, api], "api.log joins");
+  await host.apply([app, api], "add api.log");
   await arrived(demo, "api", 400);
 
-  heading("4. The log is rotated, as logrotate does it: renamed, and a new file in its place");
+  heading("4. Rotate app.log as logrotate does: rename it and create a new file");
   await rotate(host, "app", writers);
   await arrived(demo, "app", (await delivered(destination, "app")) + 400);
 
-  heading("5. The first file leaves the list; its task ends, the other one goes on");
-  await host.apply([api], "app.log leaves");
+  heading("5. Remove app.log from the config: api.log keeps shipping");
+  await host.apply([api], "remove app.log");
   await arrived(demo, "api", (await delivered(destination, "api")) + 300);
 
-  heading("6. The first file comes back: its task resumes where it stopped");
-  await host.apply([app, api], "app.log comes back");
+  heading("6. Add app.log again: the agent resumes from its checkpoint");
+  await host.apply([app, api], "add app.log again");
 
-  heading("7. The agent is killed while both programs write, and starts again");
+  heading("7. Kill the agent, rotate api.log, and restart the agent");
   await sleep(500, undefined, { signal });
   showLine(`kill -9 ${agent.pid}`);
   await agent.end("SIGKILL");
@@ -62,7 +62,7 @@ export async function runScenario(demo: Demo): Promise<number> {
   await sleep(1500, undefined, { signal });
   await host.startAgent();
 
-  heading("8. The programs end, and every line is looked for");
+  heading("8. Stop the programs and verify that every line was delivered");
   const lost = printAccount(await settle(demo, writers));
   await printRotated(host);
   return lost;
@@ -75,7 +75,7 @@ export async function runUntilStopped({ host, destination, signal }: Demo): Prom
   await host.startWriter("try", LINES_PER_SECOND);
   using _arrivals = showArrivals(destination, "try_log");
   await stay((keys) => {
-    heading(`All of it stays up until ${keys}, and the programs write again. In another terminal:`);
+    heading(`The demo keeps running until you press ${keys}. Try these commands in another terminal:`);
     const logctl = `npx logctl --endpoints ${endpoint}`;
     showLine(`${logctl} agents`);
     showLine(`${logctl} get --prefix /logagent/`);
@@ -84,27 +84,27 @@ export async function runUntilStopped({ host, destination, signal }: Demo): Prom
     showLine(`${logctl} endpoint status -w table`);
     showLine(`npx logagent preview ${host.log("try")}`);
     showLine(`curl http://${http}/metrics`);
-    heading("See it in a browser");
-    say("The host has its files, the rotated ones with their sizes, a note on the kill, and a live tail.");
-    say("Change has the history of its list, with the put.");
+    heading("Open the web console");
+    say("The host's page shows its current and rotated files, a note about the kill -9, and a live tail.");
+    say("The Config tab shows the history of the config changes, including the put.");
     showConsole("The console is at", url);
   }, signal);
 }
 
 /** Returns the agent. */
 async function begin({ host, destination, keepRunning }: Demo): Promise<DemoProcess> {
-  heading("1. A store and an agent start");
+  heading("1. Start a store and an agent");
   await host.startStore();
-  say(`The store speaks etcd's v3 API on ${host.addresses.endpoint}; etcdctl works on it too.`);
+  say(`The store serves the etcd v3 API at ${host.addresses.endpoint}, so etcdctl works with it too.`);
   if (keepRunning) {
     await host.startConsole();
-    showConsole("Watch the scenario in the console:", host.addresses.url);
+    showConsole("Follow the demo in the console:", host.addresses.url);
   }
   // The history does not show puts that precede its first change.
-  await host.apply([], "the host begins with an empty list");
+  await host.apply([], "start with an empty config");
   const agent = await host.startAgent();
   say(
-    `The agent asked for ${CONFIG_KEY} and watches it. The list is empty: it tails nothing. Its lines will go to ${destination.title}.`,
+    `The agent watches ${CONFIG_KEY}, which has no entries yet. It will ship lines to ${destination.title}.`,
   );
   return agent;
 }
@@ -152,7 +152,7 @@ async function arrived({ destination, signal }: Demo, name: string, lines: numbe
   const deadline = performance.now() + DELIVERY_LIMIT_MS;
   while ((await delivered(destination, name)) < lines) {
     if (performance.now() > deadline)
-      throw new Error(`${lines} lines of ${name} did not arrive in ${DELIVERY_LIMIT_MS} ms`);
+      throw new Error(`Timed out after ${DELIVERY_LIMIT_MS} ms waiting for ${lines} lines of ${name}`);
     await sleep(200, undefined, { signal });
   }
 }
@@ -165,10 +165,7 @@ function showArrivals(destination: Destination, topic: string): Disposable {
     if (isShown && count % SAMPLE_EVERY === 0) {
       const ageMs = Date.now() - Date.parse(line.slice(0, line.indexOf(" ")));
       say(
-        styleText(
-          "dim",
-          `${topic} ◂ ${line}   (written ${ageMs} ms ago; one line in ${SAMPLE_EVERY} is shown)`,
-        ),
+        styleText("dim", `${topic} ◂ ${line}   (written ${ageMs} ms ago; showing 1 line in ${SAMPLE_EVERY})`),
       );
     }
     count += 1;
@@ -181,11 +178,11 @@ function showArrivals(destination: Destination, topic: string): Disposable {
 }
 
 function printAccount(accounts: readonly Account[]): number {
-  heading("The account");
+  heading("Results");
   showAccounts(accounts);
   const lost = accounts.reduce((sum, account) => sum + account.lost, 0);
   if (lost > 0) say(styleText("red", `${lost} lines were lost.`));
-  else say("Nothing was lost. A line that came twice was not checkpointed yet when the agent was killed.");
+  else say("No lines were lost. Any duplicates were delivered after the last checkpoint before the kill -9.");
   return lost;
 }
 
@@ -193,6 +190,6 @@ function printAccount(accounts: readonly Account[]): number {
 async function printRotated(host: LocalHost): Promise<void> {
   for (const name of PROGRAMS) {
     const { size } = await stat(`${host.log(name)}.1`);
-    say(`The rotated ${name}.log holds ${bytesText(size)}.`);
+    say(`Size of the rotated ${name}.log: ${bytesText(size)}`);
   }
 }

@@ -12,10 +12,11 @@ export interface TourOptions {
 }
 
 export const USAGE = `Usage: npm start [-- [--kafka] [--installed] [--keep] [--folder DIR]]
-  --kafka        lines go to a real broker (KAFKA_BROKERS, or one that it fetches and starts), and not to files
-  --installed    with the logagent, logstore and logctl of the PATH: those of the packages
-  --keep         leaves all of it running after the scenario, with the console; at a terminal it does so anyway
-  --folder DIR   a new or empty folder for all files, and any free ports; without it: .tour, emptied at each start
+  --kafka        ship to Kafka instead of files; uses KAFKA_BROKERS, or downloads and starts a broker
+  --installed    use the installed logagent, logstore and logctl from the PATH
+  --keep         keep everything running after the demo, with the console (default in a terminal)
+  --folder DIR   new or empty directory for all files; also selects random free ports
+                 (default: .tour, emptied on every start)
 `;
 
 export function readTourOptions(

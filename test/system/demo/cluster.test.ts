@@ -33,7 +33,7 @@ suite("LocalCluster", () => {
 
     second.pause();
     assert.deepEqual(await second.stop(), { code: 0, signal: null }, "a paused member stops cleanly");
-    assert.throws(() => cluster.member("m9"), /There is no member m9; the members are m1, m2, m3/);
+    assert.throws(() => cluster.member("m9"), /Unknown member m9; the members are m1, m2, m3/);
     await cluster.close();
     assert.deepEqual(processesOf(folder), []);
     await assert.rejects(first.start(), /its cluster is closed/);
@@ -49,7 +49,10 @@ suite("LocalCluster", () => {
     const ended = Promise.withResolvers<unknown>();
     const member = cluster.member("m1");
     member.onUnexpectedEnd = ended.resolve;
-    await assert.rejects(member.start(), /it ended without "ready to serve.*\n.*unknown flag --no-such-flag/);
+    await assert.rejects(
+      member.start(),
+      /the member exited before logging "ready to serve.*\n.*unknown flag --no-such-flag/,
+    );
     const lastLines = ["logstore: Cannot read command line: unknown flag --no-such-flag"];
     const reported = (await ended.promise) as { exit: unknown; lastLines: string[] };
     assert.deepEqual(reported.exit, { code: 2, signal: null });
@@ -68,22 +71,22 @@ suite("npm run cluster", () => {
     tool.type("status");
     await tool.line(/│ +m1 │ running │ +\d+ │ +http:\S+ │ +[0-9a-f]+ │ +(?:leader|follower) │/);
     tool.type("kill leader");
-    const [, killed = ""] = await tool.line(/^(m\d) is killed/m);
+    const [, killed = ""] = await tool.line(/^Killed (m\d)\./m);
     tool.type(`kill ${killed}`);
-    await tool.line(/^m\d does not run; restart m\d starts it$/m);
+    await tool.line(/^m\d is not running\. To start it: restart m\d$/m);
     tool.type(`restart ${killed}`);
-    await tool.line(/^m\d runs again, as process \d+$/m);
+    await tool.line(/^Restarted m\d \(PID \d+\)$/m);
     tool.type(`move-leader ${killed}`);
-    await tool.line(/^m\d leads(?: already|; before it, m\d)$/m);
+    await tool.line(/^(?:m\d is already the leader|Transferred leadership from m\d to m\d)$/m);
     tool.type("pause m2");
-    await tool.line(/^m2 is paused/m);
+    await tool.line(/^Paused m2/m);
     tool.type("stop m2");
-    await tool.line(/^m2 has stopped \(exit code 0\)/m);
+    await tool.line(/^Stopped m2 \(exit code 0\)/m);
     for (const [typed, expected] of [
       ["kil m1", /^Unknown command "kil", did you mean "kill"\?$/m],
-      ["kill", /^kill needs a member: m1, m2, m3, or leader$/m],
-      ["kill m9", /^There is no member "m9"; the members are m1, m2, m3$/m],
-      ["kill m1 m2", /^kill does not take "m2"$/m],
+      ["kill", /^kill requires a member: m1, m2, m3, or leader$/m],
+      ["kill m9", /^Unknown member "m9"; the members are m1, m2, m3$/m],
+      ["kill m1 m2", /^Unexpected argument "m2" for kill$/m],
       ["resume m1", /^m1 is running, not paused$/m],
     ] as const) {
       tool.type(typed);
@@ -94,7 +97,7 @@ suite("npm run cluster", () => {
     tool.type("status");
     const [, pid = ""] = await tool.line(/│ +m3 │ running │ +(\d+) │/);
     process.kill(Number(pid), "SIGKILL");
-    await tool.line(/^m3 ended by itself \(SIGKILL\)\. The end of its log:\nm3 │ /m);
+    await tool.line(/^m3 exited unexpectedly \(SIGKILL\)\. Last log lines:\nm3 │ /m);
 
     await using second = new ClusterTool(["--folder", folder]);
     assert.deepEqual(await second.exited, { code: 1, signal: null });
@@ -112,7 +115,7 @@ suite("npm run cluster", () => {
 
     await using five = new ClusterTool(["--folder", folder, "--members", "5"]);
     assert.deepEqual(await five.exited, { code: 1, signal: null });
-    assert.match(five.output, /it has 3 members, and --members is 5/);
+    assert.match(five.output, /it has 3 members, but --members is 5/);
   });
 
   for (const name of ["SIGTERM", "SIGKILL"] as const) {
@@ -121,7 +124,7 @@ suite("npm run cluster", () => {
       await using tool = new ClusterTool(["--folder", folder]);
       await tool.line(/^export /m);
       tool.type("pause m1");
-      await tool.line(/^m1 is paused/m);
+      await tool.line(/^Paused m1/m);
       assert.equal(processesOf(`${folder}/m`).length, 3);
       tool.signal(name);
       const exit = await tool.exited;
@@ -137,7 +140,10 @@ suite("npm run cluster", () => {
     const folder = path.join(temporaryFolder("cluster-tool"), "new");
     await using failing = new ClusterTool(["--folder", folder, "--", "--no-such-flag"]);
     assert.deepEqual(await failing.exited, { code: 1, signal: null });
-    assert.match(failing.output, /The cluster did not start: .*it ended without "ready to serve/);
+    assert.match(
+      failing.output,
+      /The cluster did not start: .*the member exited before logging "ready to serve/,
+    );
     assert.match(failing.output, /unknown flag --no-such-flag/);
     assert.deepEqual(processesOf(folder), []);
   });

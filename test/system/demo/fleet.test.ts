@@ -28,13 +28,13 @@ suite("npm run fleet", () => {
     const folder = temporaryFolder("fleet");
     const args = [MAIN, "--agents", "4", "--keep", "--folder", folder];
     await using tool = await startProcess(process.execPath, args, { stopTimeoutMs: 60_000 });
-    await tool.waitForLine("stays up until Ctrl-C", { timeoutMs: 240_000 });
+    await tool.waitForLine("keeps running until you press Ctrl-C", { timeoutMs: 240_000 });
     assert.match(tool.output(), /cannot deliver.*acess/);
     assert.match(tool.output(), /^ +access +([1-9]\d*) +\1 +0 /m);
     assert.match(tool.output(), /^ +error +([1-9]\d*) +\1 +0 /m);
     assert.equal(processesIn(folder).length, 3);
     const url =
-      /^ +Watch the scenario in the console: (\S+)$/m.exec(tool.output())?.[1] ?? assert.fail(tool.output());
+      /^ +Follow the demo in the console: (\S+)$/m.exec(tool.output())?.[1] ?? assert.fail(tool.output());
     assert.match(await (await fetch(url)).text(), /<html/);
     process.kill(tool.pid, "SIGINT");
     assert.equal((await tool.stop()).code, 0);
@@ -46,7 +46,7 @@ suite("npm run fleet", () => {
     const folder = temporaryFolder("fleet");
     writeFileSync(path.join(folder, "mine"), "");
     const { code, stderr } = await run(process.execPath, [MAIN, "--folder", folder]);
-    assert.match(stderr, /has files, expected a new or empty folder/);
+    assert.match(stderr, /is not empty, expected a new or empty directory/);
     assert.deepEqual([code, readdirSync(folder)], [1, ["mine"]]);
   });
 

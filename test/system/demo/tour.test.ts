@@ -23,9 +23,9 @@ suite("npm start", () => {
     const { args, env } = tourCommand();
     const { code, stdout, stderr } = await run(process.execPath, args, { env, timeoutMs: TOUR_LIMIT_MS });
     assert.equal(code, 0, stderr);
-    assert.match(stdout, /Nothing was lost.*No console runs now.*npm start -- --keep\n[^\n]*\n$/s);
+    assert.match(stdout, /No lines were lost.*To explore the web console.*npm start -- --keep\n[^\n]*\n$/s);
     assert.deepEqual(stdout.match(/.*console.*http:\S*/g), [
-      "  Then the console is at http://127.0.0.1:2382",
+      "  The console will be at http://127.0.0.1:2382",
     ]);
   });
 
