@@ -46,7 +46,7 @@ export async function runConsole(session: Session, flags: ConsoleFlags): Promise
   if (flags.ofStore !== undefined)
     io.out(`${JSON.stringify({ event: "ready", url: running.url } satisfies ConsoleReady)}\n`);
   if (running.url.includes("#"))
-    io.err("Keep that address to yourself: whoever has it acts with the permissions of this console.\n");
+    io.err("Keep this URL secret: anyone who has it can use the console's credentials.\n");
   // The kernel closes the store's end of the pipe however the store exits.
   if (flags.ofStore !== undefined) await readAll(inputOf(io));
   else if (!signal.aborted) await once(signal, "abort");
@@ -81,10 +81,12 @@ async function consoleOptions(session: Session, flags: ConsoleFlags): Promise<Co
   } = flags;
   const listen = consoleAddresses(listOf(flags.listen), "listen");
   if ((cert === undefined) !== (key === undefined))
-    throw new UsageError("--listen-cert and --listen-key go together");
+    throw new UsageError("--listen-cert and --listen-key must be used together");
   const store = await session.clientOptions();
   if (loginsOnly && store.credentials !== undefined)
-    throw new UsageError("--logins-only lets each person log in, expected no --user and no --auth-jwt-token");
+    throw new UsageError(
+      "--logins-only cannot be used with --user or --auth-jwt-token: users log in with their own credentials",
+    );
   const shown = typeof store.tls === "function" ? undefined : store.tls?.cert;
   return {
     ...{ listen, loginsOnly, requireSecret, prefix },

@@ -30,7 +30,7 @@ test("npm start -- --keep ends with the URL of a console that matches the tour's
 
     await row.getByRole("link").click();
     for (const name of ["app", "api"]) {
-      const printed = new RegExp(`The rotated ${name}\\.log holds ([1-9].*B)\\.`).exec(tour.output());
+      const printed = new RegExp(`Size of the rotated ${name}\\.log: ([1-9].*B)`).exec(tour.output());
       const files = page.getByRole("list", { name: new RegExp(`^Files of .*/${name}\\.log$`) });
       const rotated = files.getByRole("listitem").filter({ has: page.getByText("rotated", { exact: true }) });
       await rotated
@@ -48,10 +48,10 @@ test("npm start -- --keep ends with the URL of a console that matches the tour's
       .waitFor();
     await tab.screenshot("tour-3-tail");
 
-    await page.getByRole("link", { name: "Change", exact: true }).click();
-    for (const text of ["api.log joins", "app.log leaves", "app.log comes back"])
+    await page.getByRole("link", { name: "Config", exact: true }).click();
+    for (const text of ["add api.log", "remove app.log", "add app.log again"])
       await page.locator("summary").filter({ hasText: text }).waitFor();
-    const put = page.locator("details").filter({ has: page.getByText("by hand", { exact: true }) });
+    const put = page.locator("details").filter({ has: page.getByText("manual edit", { exact: true }) });
     await put.locator("summary").click();
     await put
       .getByText(/app\.log/)

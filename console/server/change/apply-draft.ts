@@ -55,7 +55,7 @@ async function requestOf(
   if (digestOrNull(fleet.keys.get(key)?.value) !== apply.seen)
     throw new ApiError(
       "conflict",
-      "Somebody has changed this while you were editing. Look at their change first.",
+      "This config was changed while you were editing. Review that change, then apply your draft again.",
     );
   const change = await throttle.run(context, () => validatedChange(apply, fleet));
   // The user has seen the current value, so overwrite it even if it was put by hand.
@@ -66,14 +66,14 @@ function validatedChange(apply: ApplyRequest, fleet: FleetKeys): Change {
   const { checked, valid } = checkDraft(apply, fleet);
   const [error] = (valid === undefined ? checked : reviewDraft(valid, fleet)).mistakes;
   if (error !== undefined) throw new ApiError("invalid", error.text);
-  if (valid === undefined) throw new ApiError("invalid", "The store says the same already.");
+  if (valid === undefined) throw new ApiError("invalid", "The draft is identical to the stored config.");
   return valid.change;
 }
 
 function paceOf(written: NonNullable<ApplyRequest["pace"]>): Pace {
   const steps = readSteps(written.steps);
-  if (steps === undefined) throw new ApiError("invalid", `Steps: ${EXPECTED_STEPS}.`);
+  if (steps === undefined) throw new ApiError("invalid", `Invalid steps: ${EXPECTED_STEPS}.`);
   const bakeMs = readDuration(written.bake.trim());
-  if (bakeMs === undefined) throw new ApiError("invalid", `Watch each step for: ${EXPECTED_DURATION}.`);
+  if (bakeMs === undefined) throw new ApiError("invalid", `Invalid bake time: ${EXPECTED_DURATION}.`);
   return { steps: [...steps], bakeMs, gates: DEFAULT_GATES };
 }

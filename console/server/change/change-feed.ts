@@ -22,7 +22,7 @@ import { settingOf, summarizeHosts, targetSchema } from "./target.ts";
 import type { WorkThrottle } from "./work-throttle.ts";
 
 const TYPE_LABELS: Readonly<Record<TreeField["kind"], string>> = {
-  string: "text",
+  string: "string",
   number: "number",
   boolean: "true | false",
   list: "[list]",
@@ -33,7 +33,7 @@ const TYPE_LABELS: Readonly<Record<TreeField["kind"], string>> = {
 const OFF: Field = {
   name: "off",
   takes: TYPE_LABELS.boolean,
-  description: "Turns off the entry with just this path in the lists that count after this one.",
+  description: "Disables the entry with exactly this path in configs of lower precedence.",
   usual: "false",
   isRequired: false,
   fields: [],
@@ -98,7 +98,7 @@ function targetIn([kind, name]: readonly string[]): Target | undefined {
   const issue = error.issues.find(({ code }) => code === "invalid_format");
   throw new ApiError(
     "missing",
-    issue ? `That is no name here: expected ${issue.message}.` : "There is no such list.",
+    issue ? `Invalid name: expected ${issue.message}.` : "This URL does not identify a group or a host.",
   );
 }
 

@@ -60,7 +60,7 @@ export function changeModule(): ConsoleModule {
           if (outcome === "applied")
             throw new ApiError(
               "conflict",
-              "It was too late: the change is applied. Undo it from the history.",
+              "The rollout has already finished. To revert the change, select it under History.",
             );
         },
       ),
@@ -72,7 +72,8 @@ async function review(context: RequestContext, draft: Draft, throttle: WorkThrot
   const live = await context.fleet();
   return throttle.run(context, () => {
     const { valid } = checkDraft(draft, live.current);
-    if (valid === undefined) throw new ApiError("conflict", "The draft has a mistake, or changes nothing.");
+    if (valid === undefined)
+      throw new ApiError("conflict", "The draft has errors, or is identical to the stored config.");
     const { questions, ...found } = reviewDraft(valid, live.current);
     return { ...found, questions: questions.slice(0, QUERY_ENTRIES_MAX) };
   });

@@ -13,7 +13,7 @@ import { settingOf } from "./target.ts";
 
 /** Validation blocks the event loop for longer as the draft grows. This allows about a thousand entries. */
 export const DRAFT_BYTES_MAX = 128 * 1024;
-const TOO_LONG = `the text has more than ${DRAFT_BYTES_MAX / 1024} KiB: split the list into groups, or change it with logctl apply`;
+const TOO_LONG = `the config is larger than ${DRAFT_BYTES_MAX / 1024} KiB: split it into groups, or use logctl apply`;
 /** Counted after expanding YAML aliases. */
 const VALUES_MAX = 200_000;
 const PLACE = /^line (\d+), column \d+: /;
@@ -44,8 +44,8 @@ export function readDraft({ target, text }: Draft): SettingRequest | { readonly 
   if ("problem" in yaml) return error(yaml.problem);
   const placeOf = (path: readonly PropertyKey[]) => yaml.placeOf(path) ?? "line 1, column 1";
   if (Array.isArray(yaml.value)) return { setting, items: yaml.value, placeOf };
-  if (yaml.value === null) return error("the text is empty: add an entry, or write [] to ship nothing");
-  return error(`${placeOf([])}: this is no list: begin each entry with a dash, as in "- path: …"`);
+  if (yaml.value === null) return error("the config is empty: add an entry, or enter [] to collect nothing");
+  return error(`${placeOf([])}: expected a list of entries: start each entry with a dash, as in "- path: …"`);
 }
 
 /** Adds the line number to a plan message. It also strips the list's name, since the editor shows only one list. */

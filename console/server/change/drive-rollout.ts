@@ -26,7 +26,7 @@ export function engineContext({
   log,
   signal,
 }: RequestContext): RolloutContext {
-  const report = (line: string) => log.info({ line }, "a rollout has moved");
+  const report = (line: string) => log.info({ line }, "rollout progress");
   return { client, prefix, user: user ?? `console@${hostname()}`, clock, random, report, signal };
 }
 
@@ -55,7 +55,7 @@ export async function checkApplyPermission(context: RequestContext): Promise<App
 }
 
 function permissionMessage({ prefix }: RequestContext): string {
-  return `This needs a login that may read and write ${prefix}/ and ${rolloutKeys(prefix).root}.`;
+  return `Changing configs requires read and write permission on ${prefix}/ and ${rolloutKeys(prefix).root}.`;
 }
 
 /** Like `runEngine()`, but resolves after the first write. From then on, pages follow the rollout through the store. */
@@ -68,7 +68,7 @@ export async function startEngine(
     call({ ...engine, client: notifyOnWrite(engine.client, written.resolve) }),
   );
   await Promise.race([written.promise, ended]);
-  ended.catch((error) => context.log.warn({ err: error }, "the console no longer drives a rollout"));
+  ended.catch((error) => context.log.warn({ err: error }, "stopped driving the rollout"));
 }
 
 function notifyOnWrite(client: RolloutClient, onWrite: () => void): RolloutClient {

@@ -1,4 +1,4 @@
-/** Formats diffs and rollout messages for the page. Stored messages use the CLI's wording: "baking", "2m0s". */
+/** Formats diffs and rollout messages for the page. Stored messages have the CLI's durations, such as "2m0s". */
 
 import { counted } from "../../../base/text/format.ts";
 import { PHASES } from "../../../ctl/fleet/rollout/cli/status.ts";
@@ -19,7 +19,7 @@ export function noteOf(
   if (why !== undefined) return reformatDurations(why);
   if (phase !== "stepping") return PHASES[phase].now;
   if (waitsFor === "" && reaches.length === 0) return PHASES.stepping.now;
-  return reformatDurations(waitsFor).replace("baking for", "watching the reached hosts for");
+  return reformatDurations(waitsFor);
 }
 
 /** Rewrites "2m0s" as "2 min" and "1m30s" as "1 min 30 s". */

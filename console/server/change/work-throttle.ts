@@ -20,7 +20,7 @@ export class WorkThrottle {
   /** Skips the work and rejects if the signal aborts first. Throws ApiError if the queue is full. */
   async run<Result>(waiter: Waiter, work: () => Result): Promise<Result> {
     if (this.#queue.size >= WAITING_MAX)
-      throw new ApiError("busy", "Too many pages wait for the console. Try again in a moment.");
+      throw new ApiError("busy", "Too many requests are queued. Retry in a moment.");
     return this.#queue.add(() => this.#runAfterPause(waiter, work), { signal: waiter.signal });
   }
 

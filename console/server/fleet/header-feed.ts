@@ -40,7 +40,7 @@ export async function* headerFeed(context: RequestContext, cache: FleetCache): A
       sent = header;
     }
   } finally {
-    ended.abort(new Error("the header has ended"));
+    ended.abort(new Error("the header feed was closed"));
   }
 }
 
@@ -80,5 +80,5 @@ function warnOnce({ clock, log }: RequestContext, cache: FleetCache, error: unkn
   const [last, message, atMs] = [warnings.get(cache), errorMessage(error), clock.monotonicMs()];
   if (last?.message === message && atMs - last.atMs < WARN_AGAIN_MS) return;
   warnings.set(cache, { message, atMs });
-  log.warn({ err: error }, "the header lacks the fleet");
+  log.warn({ err: error }, "cannot read the fleet summary");
 }

@@ -12,8 +12,8 @@ const WHY_CHARACTERS_MAX = 240;
 export const GONE_HOSTS_MAX = 10_000;
 
 const GONE = {
-  why: "no living agent: it has stopped, or cannot reach the store",
-  next: "start it, and read its log; if its server is permanently gone, open this row to forget it",
+  why: "the agent is offline: it has stopped or cannot reach the store",
+  next: "start the agent and check its log; if the host was decommissioned, click this row to remove it",
 } as const;
 
 /**
@@ -111,13 +111,11 @@ export function hostRow(agent: AgentReport): HostRow {
 
 /** An informational remark that needs no action. */
 function remarkOn({ configState, status }: AgentReport): string | undefined {
-  if (configState === "none") return "has no list yet, so it ships nothing";
-  if (configState === "waiting") return "takes up a new config";
+  if (configState === "none") return "no collect config";
+  if (configState === "waiting") return "applying a new config";
   // A status reports a path that matches no file only after a minute.
   const { tasks = 0, files, linesAcked } = status?.totals ?? {};
-  return tasks > 0 && files === 0 && linesAcked === 0
-    ? "has found no file, and has shipped no line yet"
-    : undefined;
+  return tasks > 0 && files === 0 && linesAcked === 0 ? "no matching files yet" : undefined;
 }
 
 function clipped(text: string): string {

@@ -81,7 +81,7 @@ export class AgentQueryClient implements AsyncDisposable {
         for (let next = await first; !next.done; next = await responses.next()) yield next.value;
         return;
       } finally {
-        done.abort(new Error("the query is over"));
+        done.abort(new Error("the query was closed"));
         await responses.return();
       }
     }
@@ -156,9 +156,7 @@ async function pollWithLease(
       }
       const response = readTasksResponse(value);
       report(
-        response
-          ? { kind: "responded", response, before }
-          : { kind: "failed", reason: "its answer cannot be read" },
+        response ? { kind: "responded", response, before } : { kind: "failed", reason: "invalid response" },
       );
       [before, bytes] = [response, value.length];
       break;

@@ -60,7 +60,7 @@ export async function* hostFeed(
       await sleepUnlessAborted(clock, PAUSE_MS.least, { signal });
     }
   } finally {
-    done.abort(new Error("nobody looks at the host"));
+    done.abort(new Error("the host feed was closed"));
     await polling;
   }
 }
@@ -78,7 +78,7 @@ async function fleetIfAny(context: RequestContext): Promise<LiveKeys | undefined
 /** Throws ApiError if the path could address anything but one host's keys. */
 export function hostIdOf({ path: [id = "", ...rest] }: ViewParams): string {
   if (id === "" || id.includes("/") || rest.length > 0)
-    throw new ApiError("invalid", "This address names no host.");
+    throw new ApiError("invalid", "The URL does not contain a valid agent ID.");
   return id;
 }
 

@@ -99,7 +99,7 @@ function unnamedFiles({ files = [], fileCount = 0, rotated }: ReportedTask): num
 
 /** Whether the task's `cause` explains the host's backlog. */
 export function explainsLag({ shown: { state } }: KnownTask): boolean {
-  return state === "rate limited" || state === "behind";
+  return state === "rate limited" || state === "lagging";
 }
 
 function writtenOf(entry: unknown): Written {
@@ -114,7 +114,7 @@ function classifyTask(
 ): readonly [state: string, cause?: Finding | undefined] {
   const { path, state, bytesBehind = 0, oldestUnackedAgeMs = 0, isHeldByRate } = task;
   if (state === "waiting") return ["cannot deliver"];
-  if (problems.some(({ severity }) => severity === "error")) return ["in trouble"];
+  if (problems.some(({ severity }) => severity === "error")) return ["error"];
   // The status reports this only after a minute, but a user who just mistyped a path should see it now.
   const hasNoFile =
     state === NO_FILE || (state === "running" && task.fileCount === 0 && !isDerivedPath(path));
@@ -122,11 +122,11 @@ function classifyTask(
   const isBehind = bytesBehind > 0 || (task.entriesBehind ?? 0) > 0;
   if (isBehind && (isHeldByRate ?? limit !== undefined))
     return [
-      isHeldByRate ? "rate limited" : "behind",
+      isHeldByRate ? "rate limited" : "lagging",
       heldByRate({ path, bytesBehind, isHeldByRate }, limitText(limit)),
     ];
   if (oldestUnackedAgeMs > LAG_MS_MAX && problems.length === 0)
-    return ["behind", slowDestination(task.topic, oldestUnackedAgeMs)];
+    return ["lagging", slowDestination(task.topic, oldestUnackedAgeMs)];
   return [state === "well" ? "running" : state];
 }
 
@@ -138,7 +138,7 @@ function limitText({
     ...(lines === undefined ? [] : [`${lines} ${lines === 1 ? "line" : "lines"}`]),
     ...(bytes === undefined ? [] : [formatBytes(bytes)]),
   ];
-  return parts.length === 0 ? undefined : `${parts.join(" and ")} a second`;
+  return parts.length === 0 ? undefined : `${parts.join(" and ")} per second`;
 }
 
 /** By path. There is no rate right after a task or the agent restarts. */

@@ -51,7 +51,9 @@ export function hostView(report: AgentReport, explanation: Explanation, lastPoll
     figures: poll.kind === "responded" ? "live" : "status",
     notes: [
       ...notesOn(poll),
-      ...(list !== undefined && "problem" in list ? [`its entries are not known: ${list.problem}`] : []),
+      ...(list !== undefined && "problem" in list
+        ? [`cannot determine the host's entries: ${list.problem}`]
+        : []),
       ...explanation.notes,
     ],
   };
@@ -136,7 +138,7 @@ function changedLists({ running, next }: Explanation): ListName[] {
 }
 
 function notesOn(poll: TaskPoll): string[] {
-  const instead = "The figures are those of its status, which names no files.";
+  const instead = "Showing stats from the last status report, without per-file details.";
   switch (poll.kind) {
     case "asking":
       return [];
@@ -144,14 +146,14 @@ function notesOn(poll: TaskPoll): string[] {
       return poll.response.leftOut === 0
         ? []
         : [
-            `The agent's answer has no room for ${poll.response.leftOut} tasks. Its own HTTP has all, under /tasks.`,
+            `The agent's response omits ${poll.response.leftOut} tasks because of its size limit. The agent's /tasks HTTP endpoint lists all tasks.`,
           ];
     case "denied":
-      return [`This login may not write the host's keys, so it cannot ask the agent. ${instead}`];
+      return [`Live stats require write permission on this host's keys. ${instead}`];
     case "silent":
-      return [`The agent does not answer. Most likely it is older than this console. ${instead}`];
+      return [`The agent is not responding to queries. It may be older than the console. ${instead}`];
     case "failed":
-      return [`Cannot ask the agent: ${poll.reason}. ${instead}`];
+      return [`Cannot query the agent: ${poll.reason}. ${instead}`];
     default:
       return poll satisfies never;
   }

@@ -40,7 +40,7 @@ export async function* tailFeed(
   const id = hostIdOf(params);
   const path = params.query.get("path") ?? "";
   if (path === "" || path.length > PATH_CHARACTERS_MAX)
-    throw new ApiError("invalid", "This address names no task.");
+    throw new ApiError("invalid", "The URL does not contain a valid task path.");
   await checkPermission(context, id);
   const done = new AbortController();
   const guarded = { ...context, signal: AbortSignal.any([context.signal, done.signal]) };
@@ -56,7 +56,7 @@ export async function* tailFeed(
     guarded.signal.throwIfAborted();
     throw isDenied(error) ? queryDenied(hostKeys(context.prefix, id).queries) : error;
   } finally {
-    done.abort(new Error("nobody looks at the lines"));
+    done.abort(new Error("the tail feed was closed"));
     await guard;
   }
 }
@@ -105,7 +105,7 @@ async function* tailOnce(
       if (row.value.length > 0) yield { state: { kind: "live" }, items: row.value };
     }
   } finally {
-    done.abort(new Error("the tail is over"));
+    done.abort(new Error("the tail was closed"));
     await responses.return(undefined);
   }
 }
@@ -132,7 +132,7 @@ async function uploadTimeout(
   return refusedState(
     {
       why: "unreachable",
-      reason: `The agent has agreed, and has not called ${advertisedUrl}`,
+      reason: `The agent accepted the request but did not connect to ${advertisedUrl}`,
     },
     { advertisedUrl },
   );
@@ -144,20 +144,20 @@ async function isAlive({ client, prefix, signal }: RequestContext, id: string): 
   return read === undefined || read.kv !== undefined;
 }
 
-const ADVERTISE = "--advertise-url of logctl console, or --advertise-console-url of logstore";
+const ADVERTISE = "--advertise-url (logctl console) or --advertise-console-url (logstore)";
 
 const ADVICE: ReadonlyMap<string, string> = new Map([
-  ["off", "Set liveTail.enabled: true there, and restart the agent."],
+  ["off", "Set liveTail.enabled: true in the agent config and restart the agent."],
   [
     "address",
-    `Name an address of the console on one of those hosts with ${ADVERTISE}. Or add the console's host to liveTail.hosts in the agent's own file.`,
+    `Add the console's host to liveTail.hosts in the agent config, or set ${ADVERTISE} to a URL on an allowed host.`,
   ],
-  ["plain", "Serve the console over https, with a certificate that the store's authority has signed."],
-  ["task", "The page of the host shows the tasks that run."],
-  ["busy", "Close another live tail of this host. This one then starts by itself."],
+  ["plain", "Serve the console over HTTPS, with a certificate signed by the store's CA."],
+  ["task", "See the host's page for its running tasks."],
+  ["busy", "Close another live tail of this host. This one then starts automatically."],
   [
     "unreachable",
-    `Let the console listen on an address that agents reach, and name it with ${ADVERTISE}. Look at firewalls and proxies between them too.`,
+    `Make the console listen on an address that agents can reach, and set ${ADVERTISE} to that address. Also check firewalls and proxies.`,
   ],
 ]);
 
@@ -168,26 +168,26 @@ function refusedState(
   // No `liveTail.hosts` setting lets an agent reach another machine's loopback address.
   const isLocal = /^https?:\/\/(?:localhost\b|127\.|0\.0\.0\.0|\[::1?\])/.test(advertisedUrl);
   const next = ADVICE.get(why === "address" && isLocal ? "unreachable" : why);
-  return { kind: "stuck", problem: `${reason}.`, next: next ?? "The agent's log has more about it." };
+  return { kind: "stuck", problem: `${reason}.`, next: next ?? "See the agent's log for details." };
 }
 
 const UNREADABLE: TailState = {
   kind: "stuck",
-  problem: "The agent's answer cannot be read.",
-  next: "Use a console that is as new as the agent.",
+  problem: "Cannot parse the agent's response.",
+  next: "Upgrade the console to the agent's version or later.",
 };
 
 function silentState({ isAlive }: { readonly isAlive: boolean }): TailState {
   return isAlive
     ? {
         kind: "stuck",
-        problem: "The agent does not answer.",
-        next: "Most likely it is too old for live tail: upgrade it. If it has a login, run logctl fleet enroll for it again.",
+        problem: "The agent is not responding.",
+        next: "The agent may be too old for live tail: upgrade it. If it authenticates to the store, run logctl fleet enroll for it again.",
       }
     : {
         kind: "stuck",
-        problem: "No agent runs on this host.",
-        next: "Start it. Its lines then appear here.",
+        problem: "The agent is offline.",
+        next: "Start the agent. The live tail resumes automatically.",
       };
 }
 
@@ -195,7 +195,7 @@ function linesDenied({ prefix, id }: { readonly prefix: string; readonly id: str
   const grant = `logctl role grant-permission ROLE read ${tailPermissionKey(prefix, id)}`;
   return new ApiError(
     "denied",
-    `This login may not see the lines of ${id}. An administrator allows it with: ${grant}`,
+    `You do not have permission to view the log lines of ${id}. An administrator can grant it with: ${grant}`,
   );
 }
 
@@ -203,6 +203,6 @@ function queryDenied(folder: string): ApiError {
   const grant = `logctl role grant-permission ROLE --prefix readwrite ${folder}`;
   return new ApiError(
     "denied",
-    `This login may not ask the agent. An administrator allows it with: ${grant}`,
+    `You do not have permission to query the agent. An administrator can grant it with: ${grant}`,
   );
 }

@@ -48,6 +48,6 @@ export function isStoreUnavailable(error: unknown): boolean {
 
 function storeProblem(error: ClientError): Problem {
   if (isDenied(error))
-    return { code: "denied", message: `This login has no right to that. ${error.message}` };
+    return { code: "denied", message: `Your user does not have the required permission. ${error.message}` };
   return { code: isStoreUnavailable(error) ? "store-away" : "failed", message: error.message };
 }

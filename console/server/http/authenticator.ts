@@ -36,21 +36,21 @@ const loginSchema = z.union([
 const ANONYMOUS: Identity = { name: undefined, credentials: undefined };
 
 const MESSAGES = {
-  login: "Log in with a user of the store.",
-  wrong: "The name or the password is wrong.",
+  login: "Log in with your store credentials.",
+  wrong: "Incorrect user name or password.",
   secret:
-    "This console opens only with its secret link. logctl console prints the link, and logstore writes it to the file " +
-    "console-link in its data directory. Each start makes a new one.",
-  ownRefused: "The store refuses the credentials that logctl console was started with.",
+    "Open the console with its secret link. logctl console prints the link, and logstore writes it to the file " +
+    "console-link in its data directory. The link changes on every restart.",
+  ownRefused: "The store rejected the credentials that logctl console was started with.",
   plain:
-    "A login needs TLS, and this connection has none. Open the console by https://, or on its own machine by 127.0.0.1.",
+    "Logging in requires TLS. Open the console over HTTPS, or at 127.0.0.1 on the machine where it runs.",
   notLocal:
-    "The store has no users, so the console serves only its own machine, by 127.0.0.1 or localhost and without a proxy. " +
+    "Authentication is disabled in the store, so the console accepts only direct connections to 127.0.0.1 or localhost. " +
     "Use an SSH tunnel, or add users and run logctl auth enable.",
   noUsers:
-    "The store lets in only clients with a certificate, and has no users. So the console cannot tell who you are. " +
+    "The store requires client certificates but has authentication disabled, so the console cannot identify you. " +
     "Add users and run logctl auth enable, or run logctl console with your own certificate.",
-  nobodyToLogIn: "The store has no users, so nobody can log in.",
+  nobodyToLogIn: "Cannot log in: authentication is disabled in the store.",
 };
 
 /** Authenticates requests, and handles login and logout. */
@@ -99,14 +99,14 @@ export class Authenticator {
     const { address, hasTls, isPrivate } = requesterOf(request);
     if (!isPrivate) throw new ApiError("refused", MESSAGES.plain);
     const login = loginSchema.safeParse(body).data;
-    if (login === undefined) throw new ApiError("invalid", "Give a name and a password.");
+    if (login === undefined) throw new ApiError("invalid", "Enter a user name and a password.");
     const attempt = { address, name: "user" in login ? login.user : "", signal };
     const identity = await this.#throttle.try(attempt, async () =>
       "user" in login ? this.#byPassword(login, { signal }) : this.#bySecret(login.secret),
     );
     if (identity === undefined) {
       // Don't log the name: it may be a password typed into the wrong field.
-      this.#options.log.warn({ address }, "a login was refused");
+      this.#options.log.warn({ address }, "login failed");
       throw "user" in login ? new ApiError("login", MESSAGES.wrong) : new ApiError("secret", MESSAGES.secret);
     }
     const user = this.#users.of(identity);

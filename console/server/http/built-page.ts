@@ -15,12 +15,13 @@ export interface BuiltPage {
 
 /** Loads the page in a checkout. The bundler replaces this module with the inlined page. Throws CommandFailed. */
 export function builtPage(): BuiltPage {
-  const refuse = (what: string) => new CommandFailed(`the console's page ${what}. Run: npm run setup`);
+  const refuse = (what: string) =>
+    new CommandFailed(`the console's web application ${what}. Run: npm run setup`);
   try {
     const page: BuiltPage = JSON.parse(readFileSync(builtPageFile(), "utf8"));
-    if (!isCurrent(page)) throw refuse("is older than its source");
+    if (!isCurrent(page)) throw refuse("is out of date");
     return page;
   } catch (error) {
-    throw errorCode(error) === "ENOENT" ? refuse("is not built yet") : error;
+    throw errorCode(error) === "ENOENT" ? refuse("has not been built") : error;
   }
 }

@@ -58,8 +58,7 @@ export async function listen(options: ListenOptions, serve: RequestListener): Pr
   }
   if (files !== undefined) void renewCertificate(servers, { ...options, files, signal: closed.signal });
   const [first] = addresses;
-  if (first === undefined)
-    throw new UsageError("--listen names no URL, expected one such as http://127.0.0.1:2382");
+  if (first === undefined) throw new UsageError("--listen requires a URL, such as http://127.0.0.1:2382");
   const external = addresses.find(({ host }) => !isLoopback(host)) ?? first;
   const local = addresses.find(({ host }) => isLoopback(host)) ?? first;
   return Object.assign(open.move(), {
@@ -74,7 +73,8 @@ function urlOf({ isSecure, host, port }: ListenAddress, instead = host): string 
 }
 
 async function readCertificate({ tls }: ListenOptions): Promise<TlsFiles> {
-  if (tls === undefined) throw new UsageError("--listen with https:// needs --listen-cert and --listen-key");
+  if (tls === undefined)
+    throw new UsageError("an https:// URL in --listen requires --listen-cert and --listen-key");
   return readNamedTlsFiles(
     tls,
     ({ path, cause }) => new UsageError(`cannot use ${path}: ${errorMessage(cause)}`),
@@ -96,10 +96,13 @@ async function renewCertificate(
       if (String(files.cert) === inUse) continue;
       for (const server of servers) if (server instanceof SecureServer) server.setSecureContext(files);
       [inUse, lastError] = [String(files.cert), ""];
-      log.info("the console has a new certificate");
+      log.info("reloaded the TLS certificate");
     } catch (error) {
       if (errorMessage(error) !== lastError)
-        log.error({ reason: errorMessage(error) }, "the console keeps its earlier certificate");
+        log.error(
+          { reason: errorMessage(error) },
+          "cannot reload the TLS certificate; keeping the previous one",
+        );
       lastError = errorMessage(error);
     }
   }

@@ -83,10 +83,9 @@ export class LoginThrottle {
       return { key, attempts, dueMs: attempts < free ? 0 : lastMs + doubledMs(attempts - free, wait) };
     });
     const seconds = Math.ceil((Math.max(...counted.map(({ dueMs }) => dueMs)) - nowMs) / 1_000);
-    if (seconds > 0)
-      throw new ApiError("busy", `There were too many wrong tries. Try again in ${seconds} s.`);
+    if (seconds > 0) throw new ApiError("busy", `Too many failed login attempts. Retry in ${seconds} s.`);
     if (this.#concurrent >= CONCURRENT_MAX)
-      throw new ApiError("busy", "Too many people log in at once. Try again.");
+      throw new ApiError("busy", "Too many concurrent logins. Retry in a moment.");
     for (const { key, attempts } of counted)
       remember(this.#counts, key, { attempts: attempts + 1, lastMs: nowMs });
   }

@@ -37,20 +37,20 @@ export async function readJson(
   share?: BodyShare,
 ): Promise<unknown> {
   if (!/^application\/json\s*(?:;|$)/i.test(request.headers["content-type"] ?? ""))
-    throw new ApiError("invalid", "The request must have the type application/json.");
+    throw new ApiError("invalid", "The request's Content-Type must be application/json.");
   using _deadline = setTimeout(() => request.destroy(), BODY_MS_MAX);
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     bytes += chunk.length;
-    if (bytes > bytesMax) throw new ApiError("invalid", `The request has more than ${bytesMax} bytes.`);
+    if (bytes > bytesMax) throw new ApiError("invalid", `The request body is larger than ${bytesMax} bytes.`);
     share?.take(chunk.length);
     chunks.push(chunk);
   }
   try {
     return JSON.parse(Buffer.concat(chunks).toString("utf8"));
   } catch {
-    throw new ApiError("invalid", "The request is not JSON.");
+    throw new ApiError("invalid", "The request body is not valid JSON.");
   }
 }
 
@@ -78,7 +78,7 @@ export class BodyBudget {
     return {
       take: (bytes) => {
         if (ownBytes + bytes > SMALL_BYTES_MAX && this.#heldBytes + bytes > BODIES_BYTES_MAX)
-          throw new ApiError("busy", "The console works on too many large requests. Try again.");
+          throw new ApiError("busy", "Too many large requests are in progress. Retry in a moment.");
         ownBytes += bytes;
         this.#heldBytes += bytes;
       },

@@ -50,7 +50,7 @@ export class Routes {
   /** Never rejects. */
   async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const gone = new AbortController();
-    response.once("close", () => gone.abort(new ApiError("failed", "The page has gone.")));
+    response.once("close", () => gone.abort(new ApiError("failed", "The client disconnected.")));
     for (const [name, value] of SECURITY_HEADERS) response.setHeader(name, value);
     try {
       await this.#route(request, response, gone.signal);
@@ -75,7 +75,7 @@ export class Routes {
     const file = this.#files.get(path);
     if (file !== undefined && ["GET", "HEAD"].includes(request.method ?? "")) return file(request, response);
     if (requesterOf(request).isCrossOrigin)
-      throw new ApiError("refused", "Another site has made this request.");
+      throw new ApiError("refused", "Cross-origin requests are not allowed.");
     const endpoint = this.#agentEndpoints.get(below(AGENT_ENDPOINTS_PATH).split("/")[0] ?? "");
     if (endpoint !== undefined && isPost) return endpoint(request, response);
 
@@ -99,7 +99,7 @@ export class Routes {
     if (url === null || request.method !== "GET" || below(STREAM_PATH) === "")
       throw new ApiError(
         "missing",
-        "The console has no such address. A proxy must take its own path off the front.",
+        "Unknown URL path. If the console is behind a reverse proxy, the proxy must strip its path prefix.",
       );
     const [view = "", ...rest] = below(STREAM_PATH).split("/").map(decoded);
     const subscription = {
@@ -123,7 +123,7 @@ export class Routes {
     using principal = await this.#options.authenticator.authenticate(request);
     const own = [...this.#inFlight.values()].filter((user) => user === principal.user);
     if (own.length >= REQUESTS_MAX.ofUser || this.#inFlight.size >= REQUESTS_MAX.ofAll)
-      throw new ApiError("busy", "Too many pages of this console are open. Close some, and try again.");
+      throw new ApiError("busy", "Too many console tabs are open. Close some and retry.");
     this.#inFlight.set(response, principal.user);
     try {
       await serve(this.#options.contextOf(principal, gone));
@@ -140,13 +140,13 @@ export class Routes {
 }
 
 function noSuchView(): never {
-  throw new ApiError("missing", "The console has no such view.");
+  throw new ApiError("missing", "Unknown view.");
 }
 
 function decoded(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {
-    throw new ApiError("invalid", "The address has a % that stands for no character.");
+    throw new ApiError("invalid", "The URL contains invalid percent-encoding.");
   }
 }

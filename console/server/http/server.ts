@@ -69,7 +69,7 @@ export async function startServer(options: ServerOptions): Promise<RunningConsol
   return {
     url: `${listeners.localUrl}/${authenticator.secret === undefined ? "" : `#secret=${authenticator.secret}`}`,
     [Symbol.asyncDispose]: async () => {
-      stopping.abort(new ApiError("failed", "The console stops."));
+      stopping.abort(new ApiError("failed", "The console is shutting down."));
       listeners[Symbol.dispose]();
       for (let ms = 0; users.isAnyHeld && ms < SHUTDOWN_MS_MAX; ms += SHUTDOWN_POLL_MS)
         await clock.sleep(SHUTDOWN_POLL_MS);

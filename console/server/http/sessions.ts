@@ -70,7 +70,7 @@ export class Sessions<User extends { readonly signal: AbortSignal }> {
 }
 
 export function endSession({ ended }: Session<unknown>): void {
-  ended.abort(new ApiError("login", "The login has ended."));
+  ended.abort(new ApiError("login", "Your session has ended."));
 }
 
 /** Sets no Path, so the browser scopes the cookie to the login URL's directory, wherever a proxy mounts it. */

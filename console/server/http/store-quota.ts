@@ -41,7 +41,7 @@ export function checkQuota(context: Context, purpose: keyof typeof SHARE_IN_USE_
   }
   if (gauge.share < SHARE_IN_USE_MAX[purpose]) return undefined;
   return (
-    `The store uses ${Math.floor(gauge.share * 100)}% of its quota, so the console adds nothing to it. ` +
+    `The store is at ${Math.floor(gauge.share * 100)}% of its quota, so the console has stopped sending queries through it. ` +
     "Run logctl compaction REVISION, and start the store with --auto-compaction-retention 1h"
   );
 }
@@ -54,6 +54,6 @@ async function shareInUse({ client, endpoints, signal: gone }: Context): Promise
     const status = await Promise.any(endpoints.map((endpoint) => client.status(endpoint, { signal })));
     return status.dbSizeInUse / (status.dbSizeQuota > 0 ? status.dbSizeQuota : DEFAULT_QUOTA_BYTES);
   } finally {
-    done.abort(new Error("another member has answered"));
+    done.abort(new Error("another member responded first"));
   }
 }

@@ -121,7 +121,7 @@ export class StoreUser implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#ended.abort(new ApiError("login", "The login has ended."));
+    this.#ended.abort(new ApiError("login", "Your session has ended."));
     this.#forgetFleet();
     this.client.close();
   }
@@ -150,7 +150,7 @@ export class StoreUser implements Disposable {
     if (this.#permissions !== undefined && text !== this.#permissions.text) {
       if (!(await this.#mayRead(`${this.#options.prefix}/`, { prefix: true }))) this.#forgetFleet();
       this.#permissionsChanged.abort(
-        new ApiError("denied", "The rights of this login have changed. Try again."),
+        new ApiError("denied", "Your permissions have changed. Retry the request."),
       );
       this.#permissionsChanged = new AbortController();
     }

@@ -48,7 +48,7 @@ export class Users implements Disposable {
     if (known !== undefined && !known.signal.aborted) return known;
     this.#sweep();
     if (this.#users.size >= USERS_MAX)
-      throw new ApiError("busy", `This console serves ${USERS_MAX} users, and has no room for another one.`);
+      throw new ApiError("busy", `The console has reached its limit of ${USERS_MAX} users.`);
     const {
       store: { credentials: _own, ...store },
       prefix,
@@ -75,7 +75,7 @@ export class Users implements Disposable {
     if (isFull())
       throw new ApiError(
         "busy",
-        `${FLEETS_MAX} users look at this console. Wait for one to leave, or start another console.`,
+        `The console has reached its limit of ${FLEETS_MAX} active users. Retry later, or start another console.`,
       );
     return user.fleet();
   }
@@ -84,7 +84,7 @@ export class Users implements Disposable {
   async monitor(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
     const report = (error: unknown) => {
-      if (isUnexpected(error)) log.error({ err: error }, "a login could not be checked");
+      if (isUnexpected(error)) log.error({ err: error }, "cannot verify a user's credentials");
     };
     while (!signal.aborted) {
       this.#sweep();

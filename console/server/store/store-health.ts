@@ -95,8 +95,8 @@ function certificateRow(certificate: CertificateFacts, nowMs: number): Certifica
 
 function outageProblems({ members, endpoints }: StoreFacts): StoreProblem[] {
   if (members.length > 0) return [];
-  const next = `See whether they run, and whether the console's machine reaches ${endpoints.join(", ")}.`;
-  return [{ isUrgent: true, problem: "No member of the store answers", next }];
+  const next = `Check that the members are running and that the console can reach ${endpoints.join(", ")}.`;
+  return [{ isUrgent: true, problem: "All members are unreachable", next }];
 }
 
 /** The leader may be unreachable from the console, so any member that reports a leader is believed. */
@@ -104,8 +104,8 @@ function leaderProblems(members: readonly MemberFacts[]): StoreProblem[] {
   const statuses = statusesOf(members);
   if (statuses.length === 0 || statuses.some(({ leader }) => leader !== 0n)) return [];
   const voters = members.filter(({ isLearner }) => !isLearner).length;
-  const next = `It needs ${Math.floor(voters / 2) + 1} of its ${counted(voters, "voting member")}. Start those that are down.`;
-  return [{ isUrgent: true, problem: "The store has no leader, so nothing can be changed", next }];
+  const next = `A quorum requires ${Math.floor(voters / 2) + 1} of ${counted(voters, "voting member")}. Start the members that are offline.`;
+  return [{ isUrgent: true, problem: "The store has no leader and cannot accept writes", next }];
 }
 
 function alarmProblems(alarms: readonly Alarm[], members: readonly MemberRow[]): StoreProblem[] {
@@ -114,10 +114,10 @@ function alarmProblems(alarms: readonly Alarm[], members: readonly MemberRow[]):
     const names = ids.map((id) => members.find((member) => member.id === id)?.name ?? id).join(", ");
     const [what, next] =
       type === "NOSPACE"
-        ? ["the store is full, and takes no writes", FREE_SPACE_ADVICE]
+        ? ["the store has exceeded its quota and rejects writes", FREE_SPACE_ADVICE]
         : [
-            "members hold different data",
-            "Keep the data folder of the member that differs, and replace that member.",
+            "the members' data is inconsistent",
+            "Keep a copy of the inconsistent member's data directory, and replace that member.",
           ];
     return {
       isUrgent: true,
@@ -129,23 +129,27 @@ function alarmProblems(alarms: readonly Alarm[], members: readonly MemberRow[]):
 
 function memberProblems({ id, name, url, role, figures }: MemberRow): StoreProblem[] {
   if (role === "silent") {
-    const next = `See whether it runs, and whether the console's machine reaches ${url}.`;
-    return [{ isUrgent: true, problem: `Member ${name} does not answer`, next }];
+    const next = `Check that the member is running and that the console can reach ${url}.`;
+    return [{ isUrgent: true, problem: `Member ${name} is unreachable`, next }];
   }
   if (role === "unstarted") {
-    const next = `Start it, or run logctl member remove ${id}.`;
-    return [{ isUrgent: false, problem: `Member ${name} was added, and has never started`, next }];
+    const next = `Start the member, or remove it with logctl member remove ${id}.`;
+    return [{ isUrgent: false, problem: `Member ${name} was added but has not started`, next }];
   }
   const { lag = 0, sizeBytes = 0, quotaBytes = Number.POSITIVE_INFINITY } = figures ?? {};
   const share = sizeBytes / quotaBytes;
   const problems: StoreProblem[] = [];
   if (share >= QUOTA_SHARE_MAX) {
-    const problem = `The file of member ${name} has grown to ${Math.floor(share * 100)}% of its quota`;
+    const problem = `The database of member ${name} is at ${Math.floor(share * 100)}% of its quota`;
     problems.push({ isUrgent: false, problem, next: FREE_SPACE_ADVICE });
   }
   if (lag > LAG_MAX) {
-    const next = "If that does not shrink, look at its disk, and at its network to the leader.";
-    problems.push({ isUrgent: false, problem: `Member ${name} is ${lag} changes behind the leader`, next });
+    const next = "If the lag persists, check the member's disk and its network connection to the leader.";
+    problems.push({
+      isUrgent: false,
+      problem: `Member ${name} is ${lag} Raft entries behind the leader`,
+      next,
+    });
   }
   return problems;
 }
@@ -153,6 +157,6 @@ function memberProblems({ id, name, url, role, figures }: MemberRow): StoreProbl
 function certificateProblems({ name, urls, state }: CertificateRow): StoreProblem[] {
   if (state === "valid") return [];
   const problem = `Certificate ${name} ${state === "due" ? "expires soon" : "has expired"}`;
-  const next = `Have its authority sign a new one for ${urls.join(", ")}.`;
+  const next = `Renew the certificate for ${urls.join(", ")}.`;
   return [{ isUrgent: state === "expired", problem, next }];
 }

@@ -54,23 +54,24 @@ export function ApplyForm({ draft, against, liveHosts, obstacle, onReason }: Pro
   return (
     <form class="apply stack" onSubmit={submit}>
       <label class="field">
-        Reason, for the history
+        Reason (saved in the history)
         <input
           value={draft.reason}
           maxLength={500}
           onInput={(event) => onReason(event.currentTarget.value)}
         />
       </label>
-      <div class="ways" role="radiogroup" aria-label="How it reaches the hosts">
+      <div class="ways" role="radiogroup" aria-label="Rollout strategy">
         {way("All at once", false)}
         {way("In steps", true)}
       </div>
       {isInSteps && (
         <div class="pace">
           {paceField("steps", "Steps")}
-          {paceField("bake", "Watch each for")}
+          {paceField("bake", "Bake time per step")}
           <p class="muted small">
-            It is rolled back if the reached hosts refuse it, fail, lose lines, fall behind or die.
+            The change is rolled back automatically if updated hosts reject it, fail, lose lines, lag or go
+            offline.
           </p>
         </div>
       )}
@@ -79,7 +80,7 @@ export function ApplyForm({ draft, against, liveHosts, obstacle, onReason }: Pro
       <div class="row">
         <button type="submit" class="primary" disabled={isBlocked}>
           {isInSteps
-            ? "Start the rollout"
+            ? "Start rollout"
             : `Apply${liveHosts > 0 ? ` to ${countedText(liveHosts, "host")}` : ""}`}
         </button>
         <span class="muted">{apply.isBusy ? "Applying…" : obstacle}</span>

@@ -21,8 +21,8 @@ export function ChangeView({ route }: ViewProps) {
   if (state === undefined || (header === undefined && target !== undefined))
     return (
       <>
-        <Title text={target === undefined ? "Change" : printable(titleOf(target))} />
-        <Pending what="the lists" problem={problem} />
+        <Title text={target === undefined ? "Config" : printable(titleOf(target))} />
+        <Pending what="configs" problem={problem} />
       </>
     );
   const user = header?.user ?? "";

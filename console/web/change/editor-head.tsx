@@ -17,10 +17,10 @@ export function EditorHead({
   const actions = kind !== "group" && (
     <>
       <a class="button" href={editorHref(other)}>
-        {kind === "host" ? "Edit its groups" : "Edit its own list"}
+        {kind === "host" ? "Edit groups" : "Edit host config"}
       </a>
       <a class="button" href={hrefOf(["host", name])}>
-        Show the host
+        View host
       </a>
     </>
   );
@@ -34,7 +34,7 @@ export function EditorHead({
       </Title>
       {kind !== "group" && (
         <p class="row muted">
-          Its own list counts first, then those of its groups:
+          The host config takes precedence, followed by these groups in order:
           {hostGroups.map((group) => (
             <a key={group} href={editorHref({ kind: "group", name: group })}>
               {printable(group)}
@@ -45,7 +45,7 @@ export function EditorHead({
       {shown?.reason && (
         <Notice
           tone="bad"
-          title={`${countedText(shown.refused.count, "host refuses its", "hosts refuse their")} lists, and the old ones go on`}
+          title={`${countedText(shown.refused.count, "host rejected its new config and keeps", "hosts rejected their new config and keep")} the previous one`}
         >
           <p>{printable(sentence(shown.reason))}</p>
           <HostLinks hosts={shown.refused} />
@@ -57,12 +57,12 @@ export function EditorHead({
 
 function Badges({ applied, waiting, refused, away }: Uptake) {
   if (applied.count + waiting.count + refused.count + away.count === 0)
-    return <Badge tone="plain">no host</Badge>;
+    return <Badge tone="plain">no hosts</Badge>;
   return (
     <>
       {applied.count > 0 && <Badge tone="good">{countedText(applied.count, "host")} up to date</Badge>}
-      {waiting.count > 0 && <Badge tone="busy">{countText(waiting.count)} catching up</Badge>}
-      {away.count > 0 && <Badge tone="plain">{countText(away.count)} away</Badge>}
+      {waiting.count > 0 && <Badge tone="busy">{countText(waiting.count)} pending</Badge>}
+      {away.count > 0 && <Badge tone="plain">{countText(away.count)} offline</Badge>}
     </>
   );
 }

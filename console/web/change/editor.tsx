@@ -17,13 +17,13 @@ const LIST = {
   title: "Entries",
   placeholder: "- path: /var/log/nginx/*.log\n  topic: web",
   rowsMin: 10,
-  hint: "YAML or JSON. The store keeps no comments.",
+  hint: "YAML or JSON. Comments are not saved.",
 };
 const GROUPS = {
   title: "Groups",
   placeholder: "web\neu",
   rowsMin: 5,
-  hint: "One name in each line. An earlier group counts first.",
+  hint: "One group per line, highest precedence first.",
 };
 
 export function Editor(props: EditorProps) {
@@ -40,7 +40,7 @@ export function Editor(props: EditorProps) {
       )}
       {labels === LIST && (
         <button type="button" onClick={() => edit(addEntry)}>
-          Add an entry
+          Add entry
         </button>
       )}
     </>
@@ -64,11 +64,11 @@ export function Editor(props: EditorProps) {
             onText={(text) => change({ text })}
           />
           <p class="hint muted small">
-            {labels.hint} {isKept && isSaved && "This browser keeps your draft."}
-            {!isSaved && <Badge tone="warn">This browser cannot keep your draft</Badge>}
+            {labels.hint} {isKept && isSaved && "Your draft is saved in this browser."}
+            {!isSaved && <Badge tone="warn">Cannot save your draft in this browser</Badge>}
           </p>
         </Card>
-        <Card title="What would change" actions={<Verdict {...validation} />}>
+        <Card title="Preview" actions={<Verdict {...validation} />}>
           <div class="stack">
             {!isLocked && <Preview {...validation} />}
             <ApplyForm
@@ -88,8 +88,8 @@ export function Editor(props: EditorProps) {
 }
 
 function Verdict({ verdict, mistakes }: Validation) {
-  if (verdict === "refused") return <Badge tone="bad">{countedText(mistakes.length, "mistake")}</Badge>;
-  return verdict === "valid" ? <Badge tone="good">checked</Badge> : null;
+  if (verdict === "refused") return <Badge tone="bad">{countedText(mistakes.length, "error")}</Badge>;
+  return verdict === "valid" ? <Badge tone="good">valid</Badge> : null;
 }
 
 function ConflictNotice({
@@ -100,20 +100,20 @@ function ConflictNotice({
 }: EditorProps & Readonly<Record<"onKeep" | "onDrop", () => void>>) {
   const last = history?.moments.find(({ outcome }) => outcome !== "taken back");
   return (
-    <Notice tone="warn" title="Somebody has changed this while you were editing" isAlert>
+    <Notice tone="warn" title="This config was changed while you were editing" isAlert>
       <div class="passage">
         <p>
-          {last?.user &&
-            printable(`The last change is by ${last.user}${last.reason ? `: ${last.reason}` : ""}. `)}
-          Your draft would replace what the store says now. Copy into it what should stay.
+          {last?.user && printable(`Last changed by ${last.user}${last.reason ? `: ${last.reason}` : ""}. `)}
+          Applying your draft overwrites the current version, shown below. Copy anything you want to keep into
+          your draft.
         </p>
-        <pre class="difference">{stored.text.split("\n").map(printable).join("\n") || "(nothing)"}</pre>
+        <pre class="difference">{stored.text.split("\n").map(printable).join("\n") || "(empty)"}</pre>
         <div class="row">
           <button type="button" onClick={onKeep}>
-            Go on with my draft
+            Keep my draft
           </button>
           <button type="button" onClick={onDrop}>
-            Drop my draft
+            Discard my draft
           </button>
         </div>
       </div>

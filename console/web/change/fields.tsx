@@ -14,15 +14,15 @@ export function Fields({
   const finder = (
     <input
       type="search"
-      aria-label="Find a field"
-      placeholder="Find a field"
+      aria-label="Search fields"
+      placeholder="Search fields"
       value={search}
       onInput={(event) => setSearch(event.currentTarget.value)}
     />
   );
   return (
-    <Card title="What an entry can say" actions={finder} isFlush>
-      {found.length === 0 && <p class="empty">No field has that in its name or its description.</p>}
+    <Card title="Field reference" actions={finder} isFlush>
+      {found.length === 0 && <p class="empty">No matching fields.</p>}
       <ul class="entry-fields">
         {found.map((field) => (
           <li key={field.name}>

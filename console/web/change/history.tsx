@@ -5,7 +5,11 @@ import { countedText, dateText, sentence } from "../components/format.ts";
 import { Diff } from "./diff.tsx";
 import { editorHref } from "./links.tsx";
 
-const TONES = { applied: "good", "taken back": "warn", "by hand": "plain" } as const;
+const OUTCOMES = {
+  applied: { label: "applied", tone: "good" },
+  "taken back": { label: "rolled back", tone: "warn" },
+  "by hand": { label: "manual edit", tone: "plain" },
+} as const;
 
 interface Props {
   readonly history: ChangeMessage["history"];
@@ -17,19 +21,19 @@ export function History({ history, onDraft }: Props) {
   return (
     <Card title="History" isFlush>
       {!history && (
-        <Empty title="This login may not read the history">
-          It sees no rollout either, and can apply nothing.
+        <Empty title="You do not have permission to view the history">
+          Without it, you also cannot view rollouts or apply changes.
         </Empty>
       )}
       {history?.moments.length === 0 && (
-        <Empty title="No change yet">Each change shows here, with who made it, when and why.</Empty>
+        <Empty title="No changes yet">Changes are listed here with their author, time and reason.</Empty>
       )}
       {history?.moments.map((entry) => (
         <HistoryRow key={`${entry.revision} ${entry.what}`} entry={entry} onDraft={onDraft} />
       ))}
       {history && history.older > 0 && (
         <p class="older muted">
-          <code>logctl rollout history</code> has {countedText(history.older, "older change")}.
+          Run <code>logctl rollout history</code> to see {countedText(history.older, "older change")}.
         </p>
       )}
     </Card>
@@ -41,14 +45,14 @@ function HistoryRow({ entry, onDraft }: Pick<Props, "onDraft"> & { readonly entr
   return (
     <details class="past">
       <summary>
-        <Badge tone={TONES[outcome]}>{outcome === "taken back" ? "rolled back" : outcome}</Badge>
+        <Badge tone={OUTCOMES[outcome].tone}>{OUTCOMES[outcome].label}</Badge>
         <span>
           <strong>{printable(what)}</strong> {printable(reason ?? "")}
           {why && <span class="why muted">{printable(sentence(why))}</span>}
         </span>
         <span class="muted">
           {time === null
-            ? "The store keeps no name or time of a put"
+            ? "Author and time unknown"
             : `${printable(user ?? "")}, ${dateText(Date.parse(time))}`}
         </span>
       </summary>
@@ -57,12 +61,12 @@ function HistoryRow({ entry, onDraft }: Pick<Props, "onDraft"> & { readonly entr
         <div class="row">
           {onDraft && draft !== null && (
             <button type="button" onClick={() => onDraft(entry)}>
-              {outcome === "taken back" ? "Edit what was tried" : "Go back to before this"}
+              {outcome === "taken back" ? "Load into editor" : "Load previous version"}
             </button>
           )}
           {!onDraft && target && (
             <a class="button" href={editorHref(target)}>
-              Open in the editor
+              Open in editor
             </a>
           )}
           {revision !== null && <span class="muted">Revision {revision}</span>}

@@ -5,7 +5,7 @@ import { countText } from "../components/format.ts";
 import { hrefOf } from "../shell/route.ts";
 
 export function titleOf({ kind, name }: Target): string {
-  return `${{ group: "List of group", host: "Own list of", groups: "Groups of" }[kind]} ${name}`;
+  return `${{ group: "Config of group", host: "Config of host", groups: "Groups of host" }[kind]} ${name}`;
 }
 
 export function editorHref({ kind, name }: Target): string {

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { printable } from "../../../base/text/printable.ts";
 import type { ChangeMessage, Group, Target } from "../../protocol/change.ts";
 import { Badge, Card, Title } from "../components/basic.tsx";
-import { countText } from "../components/format.ts";
+import { countedText, countText } from "../components/format.ts";
 import { go } from "../shell/route.ts";
 import { History } from "./history.tsx";
 import { editorHref, HostLinks } from "./links.tsx";
@@ -12,18 +12,20 @@ export function Overview(state: ChangeMessage) {
   const { groups = [], ownLists, history } = state;
   return (
     <>
-      <Title text="Change">
-        <p class="muted">A list says which logs a host ships. Open one to edit it.</p>
+      <Title text="Config">
+        <p class="muted">
+          A collect config defines which logs a host ships. Select a group or host to edit it.
+        </p>
       </Title>
       <Progress {...state} />
       <div class="lists">
-        <Card title="Lists of groups" isFlush>
+        <Card title="Groups" isFlush>
           <table>
             <thead>
               <tr>
                 <th>Group</th>
                 <th class="number">Hosts</th>
-                <th>Ships</th>
+                <th>Paths</th>
               </tr>
             </thead>
             <tbody>
@@ -33,15 +35,15 @@ export function Overview(state: ChangeMessage) {
             </tbody>
           </table>
         </Card>
-        <Card title="Other lists">
+        <Card title="Hosts and new groups">
           <div class="stack">
-            <Opener kind="host" label="One host's own list and groups" placeholder="Its address" />
+            <Opener kind="host" label="Edit a host's config or groups" placeholder="Agent ID" />
             {ownLists && ownLists.count > 0 && (
               <p class="muted">
-                With an own list: <HostLinks hosts={ownLists} below={["change", "host"]} />
+                Hosts with their own config: <HostLinks hosts={ownLists} below={["change", "host"]} />
               </p>
             )}
-            <Opener kind="group" label="A new group" placeholder="Its name" />
+            <Opener kind="group" label="Create a group" placeholder="Group name" />
           </div>
         </Card>
       </div>
@@ -60,14 +62,14 @@ function GroupRow({ name, hosts, refusing, paths, entries, problem }: Group) {
       <td>
         {problem !== null && (
           <>
-            <Badge tone="bad">has a mistake</Badge> {printable(problem)}
+            <Badge tone="bad">invalid</Badge> {printable(problem)}
           </>
         )}
-        {problem === null && entries === 0 && <span class="muted">Nothing yet</span>}
+        {problem === null && entries === 0 && <span class="muted">No entries</span>}
         <code>{printable(paths.join(", "))}</code>
         {entries > paths.length && <span class="muted"> and {countText(entries - paths.length)} more</span>}{" "}
         {problem === null && refusing > 0 && (
-          <Badge tone="warn">refusing their lists: {countText(refusing)}</Badge>
+          <Badge tone="warn">config rejected on {countedText(refusing, "host")}</Badge>
         )}
       </td>
     </tr>

@@ -13,8 +13,8 @@ export function Preview({ verdict, difference, review, matches }: Validation) {
     return (
       <p class="muted">
         {isUnread
-          ? "The difference shows when the text can be read."
-          : "Nothing yet. As you type, this shows the difference and the hosts that it reaches. No host gets it before you apply it."}
+          ? "Fix the errors to see the diff."
+          : "No changes yet. The diff and the affected hosts appear here as you type. Nothing changes until you apply the draft."}
       </p>
     );
   }
@@ -30,14 +30,16 @@ export function Preview({ verdict, difference, review, matches }: Validation) {
 function Reach({ alive, away, tooOld }: Review) {
   const count = alive.count + away.count + tooOld.count;
   const kinds = [
-    ["alive", alive],
-    ["away, and not checked", away],
-    ["too old for groups", tooOld],
+    ["online", alive],
+    ["offline (not validated)", away],
+    ["too old to support groups", tooOld],
   ] as const;
   return (
     <div class="passage">
-      <h3>Reaches {count === 0 ? "no host" : countedText(count, "host")}</h3>
-      {count === 0 && <p class="muted">No host is in this group yet. Add it to the groups of a host.</p>}
+      <h3>Affects {count === 0 ? "no hosts" : countedText(count, "host")}</h3>
+      {count === 0 && (
+        <p class="muted">This group has no hosts yet. To add a host, edit that host's groups.</p>
+      )}
       {kinds.map(
         ([words, hosts]) =>
           hosts.count > 0 && (
@@ -54,9 +56,9 @@ function Files({ matches }: { readonly matches: FileMatches | undefined }) {
   const { entries = [], silent = [], failure } = matches ?? {};
   return (
     <div class="passage">
-      <h3>Files that match today</h3>
-      {matches === undefined && <p class="muted">Asking a few hosts…</p>}
-      {failure && <p class="muted">The hosts cannot be asked: {printable(failure)}.</p>}
+      <h3>Matching files</h3>
+      {matches === undefined && <p class="muted">Querying a sample of hosts…</p>}
+      {failure && <p class="muted">Cannot query the hosts: {printable(failure)}.</p>}
       {entries
         .filter(({ answers }) => answers.length > 0)
         .map(({ path, answers }) => (
@@ -66,7 +68,7 @@ function Files({ matches }: { readonly matches: FileMatches | undefined }) {
               <p key={ip}>
                 {printable(ip)}:{" "}
                 {files === 0 ? (
-                  <Badge tone="warn">no file</Badge>
+                  <Badge tone="warn">no files</Badge>
                 ) : (
                   `${countedText(files, "file")}, ${bytesText(bytes)}`
                 )}{" "}
@@ -81,7 +83,7 @@ function Files({ matches }: { readonly matches: FileMatches | undefined }) {
             ))}
           </div>
         ))}
-      {silent.length > 0 && <p class="muted">No answer in time from {printable(silent.join(", "))}.</p>}
+      {silent.length > 0 && <p class="muted">No response from {printable(silent.join(", "))}.</p>}
     </div>
   );
 }

@@ -2,7 +2,7 @@ import { useRef, useState } from "preact/hooks";
 import { printable } from "../../../base/text/printable.ts";
 import type { ChangeMessage, Rollout } from "../../protocol/change.ts";
 import { Badge, Card, Notice } from "../components/basic.tsx";
-import { countText, dateText, durationText, sentence } from "../components/format.ts";
+import { countedText, dateText, durationText, sentence } from "../components/format.ts";
 import { Icon, type Tone } from "../components/icon.tsx";
 import { ProblemNotice } from "../components/problem.tsx";
 import { useAction, useNow } from "../shell/hooks.ts";
@@ -13,17 +13,16 @@ import { HostLinks } from "./links.tsx";
 interface Share {
   readonly state: keyof NonNullable<Rollout["hosts"]>;
   readonly words: string;
-  readonly ofOne?: string;
   readonly tone: Tone;
 }
 
 const STATES: readonly Share[] = [
-  { state: "failing", words: "fail a gate", ofOne: "fails a gate", tone: "bad" },
-  { state: "applied", words: "run it", ofOne: "runs it", tone: "good" },
-  { state: "refused", words: "refuse it", ofOne: "refuses it", tone: "bad" },
-  { state: "waiting", words: "reached, not yet running it", tone: "busy" },
-  { state: "notReached", words: "not reached", tone: "plain" },
-  { state: "atTheEnd", words: "too old for steps", tone: "plain" },
+  { state: "failing", words: "failing a gate", tone: "bad" },
+  { state: "applied", words: "updated", tone: "good" },
+  { state: "refused", words: "rejected the config", tone: "bad" },
+  { state: "waiting", words: "updating", tone: "busy" },
+  { state: "notReached", words: "waiting for a later step", tone: "plain" },
+  { state: "atTheEnd", words: "updated at the end (agent too old for steps)", tone: "plain" },
 ];
 
 /** The running rollout, or the outcome of a change that ended while the page was open. */
@@ -34,14 +33,14 @@ export function Progress({ rollout, history }: ChangeMessage) {
   if (!newest?.id || newest.id === known.current) return null;
   const isApplied = newest.outcome === "applied";
   const title = isApplied
-    ? `The change of ${newest.what} is applied`
-    : `The change of ${newest.what} was rolled back`;
+    ? `Applied the change to ${newest.what}`
+    : `Rolled back the change to ${newest.what}`;
   return (
     <Notice key={newest.id} tone={isApplied ? "good" : "bad"} title={printable(title)} isAlert>
       {newest.why && <p>{printable(sentence(newest.why))}</p>}
       <p class="muted">
         Revision {newest.revision}, by {printable(newest.user ?? "")}.{" "}
-        {!isApplied && "The hosts go back to the lists from before."}
+        {!isApplied && "Hosts revert to their previous config."}
       </p>
     </Notice>
   );
@@ -50,7 +49,7 @@ export function Progress({ rollout, history }: ChangeMessage) {
 function RolloutCard(rollout: Rollout) {
   const { what, user, at, reason, steps, begun, hosts, failures, isOpen } = rollout;
   return (
-    <Card title={printable(`Rollout of ${what}`)}>
+    <Card title={printable(`Rollout: ${what}`)}>
       <div class="rollout">
         <div class="stack">
           <RolloutStatus {...rollout} />
@@ -70,7 +69,7 @@ function RolloutCard(rollout: Rollout) {
           )}
           {hosts && <HostStates hosts={hosts} />}
           {failures.length > 0 && (
-            <Notice tone="bad" title="The change fails a gate">
+            <Notice tone="bad" title="A rollout gate is failing">
               {failures.map((why) => (
                 <p key={why}>{printable(sentence(why))}</p>
               ))}
@@ -93,13 +92,13 @@ function RolloutCard(rollout: Rollout) {
 
 function RolloutStatus({ pausedBy, steerer: driver, note, stepAt }: Rollout) {
   const nowMs = useNow();
-  const paused = `${pausedBy} has paused it. The hosts that it has reached keep the new list.`;
+  const paused = `Paused by ${pausedBy}. Hosts that are already updated keep the new config.`;
   const [tone, word, text] =
     driver === null
       ? ([
           "bad",
-          "No process is driving it",
-          "It stays where it is, even if a gate fails. Resume it, or roll it back.",
+          "Interrupted",
+          "The process that was running this rollout has stopped. The rollout will not advance or roll back automatically. Resume it or roll it back.",
         ] as const)
       : pausedBy === null
         ? (["busy", "Running", note && sentence(note)] as const)
@@ -110,7 +109,7 @@ function RolloutStatus({ pausedBy, steerer: driver, note, stepAt }: Rollout) {
         <Badge tone={tone}>{word}</Badge> {printable(text)}
       </p>
       {stepAt !== null && (
-        <span class="muted">This step began {durationText(nowMs - Date.parse(stepAt))} ago.</span>
+        <span class="muted">Step started {durationText(nowMs - Date.parse(stepAt))} ago.</span>
       )}
     </div>
   );
@@ -125,11 +124,11 @@ function HostStates({ hosts }: { readonly hosts: NonNullable<Rollout["hosts"]> }
           <div key={state} class={tone} style={{ flexGrow: hosts[state].count }} />
         ))}
       </div>
-      {shown.map(({ state, words, ofOne = words, tone }) => (
+      {shown.map(({ state, words, tone }) => (
         <p key={state} class={`share ${tone}`}>
           <Icon name={tone} />
           <span>
-            <strong>{countText(hosts[state].count)}</strong> {hosts[state].count === 1 ? ofOne : words}
+            <strong>{countedText(hosts[state].count, "host")}</strong> {words}
             {state !== "notReached" && (
               <span class="muted">
                 : <HostLinks hosts={hosts[state]} />
@@ -165,8 +164,8 @@ function Controls({ id, pausedBy, steerer: driver, steps }: Rollout) {
           </button>
         )}
         <input
-          aria-label="Why it is rolled back"
-          placeholder="Why roll it back?"
+          aria-label="Rollback reason"
+          placeholder="Rollback reason"
           maxLength={500}
           value={reason}
           onInput={(event) => setReason(event.currentTarget.value)}

@@ -71,7 +71,7 @@ export function TextBox({
         {findings.map(({ line, text, tone }) => (
           <li key={`${line} ${text}`} class={tone}>
             <Icon name={tone} />
-            <span class="unseen">{tone === "bad" ? "Mistake: " : "Warning: "}</span>
+            <span class="unseen">{tone === "bad" ? "Error: " : "Warning: "}</span>
             <span>
               {line !== null && (
                 <button type="button" onClick={() => area.current && goToLine(area.current, line)}>

@@ -12,10 +12,10 @@ import { useQuery } from "./use-query.ts";
 import { useValidation, type Validation } from "./use-validation.ts";
 
 const OBSTACLES: Readonly<Record<Validation["verdict"], string | undefined>> = {
-  untouched: "Nothing is changed yet.",
-  same: "Nothing is changed yet.",
-  checking: "Checking…",
-  refused: "Fix the mistakes first.",
+  untouched: "No changes to apply.",
+  same: "No changes to apply.",
+  checking: "Validating…",
+  refused: "Fix the errors first.",
   valid: undefined,
 };
 
@@ -46,7 +46,7 @@ export function useEditing(props: EditorProps) {
   };
   const loadOld = ({ draft: text, outcome, revision, reason }: HistoryEntry) => {
     edit((box) => replaceAll(box, text ?? ""));
-    const back = `back to before ${revision === null ? "the deletion by hand" : `revision ${revision}`}`;
+    const back = `revert ${revision === null ? "the manual deletion" : `revision ${revision}`}`;
     change({ text: text ?? "", reason: outcome === "taken back" ? (reason ?? "") : back });
   };
   const drop = () => {
@@ -69,9 +69,9 @@ function obstacleOf(
     showsConflict,
   }: Readonly<Record<"isLocked" | "hasConflict" | "showsConflict", boolean>>,
 ): string | undefined {
-  if (isLocked) return "A rollout is changing this. Wait for its end, or roll it back.";
-  if (verdict === "checking" && problem !== undefined) return `It cannot be checked now. ${problem.message}`;
-  if (showsConflict) return "Look at the other change first.";
+  if (isLocked) return "A rollout of this config is in progress. Wait for it to finish, or roll it back.";
+  if (verdict === "checking" && problem !== undefined) return `Cannot validate the draft. ${problem.message}`;
+  if (showsConflict) return "Resolve the conflict first.";
   // Until the check returns, the concurrent change may be this user's own.
   return OBSTACLES[hasConflict ? "checking" : verdict];
 }

@@ -90,7 +90,7 @@ export function Empty({ title, children }: Parent & { readonly title: string }) 
 export function Loading({ what }: { readonly what: string }) {
   return (
     <p class="empty loading" role="status">
-      Reading {what}…
+      Loading {what}…
     </p>
   );
 }

@@ -3,16 +3,16 @@ import type { Problem, ProblemCode } from "../../protocol/api.ts";
 import { Loading, Notice } from "./basic.tsx";
 
 const TITLES: Readonly<Record<ProblemCode, string>> = {
-  login: "You are logged out",
-  secret: "This console needs its secret",
-  refused: "The console refuses this",
-  denied: "You have no right to this",
-  invalid: "That is not valid",
+  login: "Login required",
+  secret: "Secret link required",
+  refused: "Request rejected",
+  denied: "Permission denied",
+  invalid: "Invalid request",
   missing: "Not found",
-  conflict: "Somebody else was faster",
+  conflict: "Conflict",
   busy: "The console is busy",
-  "store-away": "The store does not answer",
-  failed: "That has failed",
+  "store-away": "The store is unavailable",
+  failed: "Request failed",
 };
 
 /** Shows why a feed or an action failed. Renders nothing without a problem. */
@@ -29,6 +29,7 @@ export function ProblemNotice({ problem }: { readonly problem: Problem | undefin
 /** A view's placeholder until its feed has state. `what` is a noun phrase, such as "the fleet". */
 export function Pending({ what, problem }: { readonly what: string; readonly problem: Problem | undefined }) {
   // The banner at the top of the page already reports the outage.
-  if (problem?.code === "store-away") return <p class="empty">This shows {what} when the store answers.</p>;
+  if (problem?.code === "store-away")
+    return <p class="empty">Cannot load {what} while the store is unavailable.</p>;
   return problem === undefined ? <Loading what={what} /> : <ProblemNotice problem={problem} />;
 }

@@ -19,7 +19,7 @@ export function FilterBar({ filters: { state, group, q }, counts, groups, onChan
   const offered = group === "" || groups.includes(group) ? groups : [group, ...groups];
   return (
     <search class="filters">
-      <fieldset class="states" aria-label="State">
+      <fieldset class="states" aria-label="Status">
         <button type="button" aria-pressed={!isHealth(state)} onClick={() => onChange({ state: "" })}>
           All <b>{countText(totalOf(counts))}</b>
         </button>
@@ -44,7 +44,7 @@ export function FilterBar({ filters: { state, group, q }, counts, groups, onChan
         type="search"
         aria-label="Search hosts"
         aria-keyshortcuts="/"
-        placeholder="Host or problem"
+        placeholder="Search hosts or problems"
         spellcheck={false}
         autocapitalize="none"
         value={q}

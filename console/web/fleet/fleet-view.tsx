@@ -26,7 +26,7 @@ export function FleetView({ route: { query } }: ViewProps) {
       <Title text="Fleet" actions={total ? <ReportInterval everyMs={fleet.everyMs} /> : undefined}>
         {total ? <p class="muted">{verdictOf(total, fleet.counts.healthy)}</p> : null}
       </Title>
-      {fleet === undefined && <Pending what="the fleet" problem={problem} />}
+      {fleet === undefined && <Pending what="hosts" problem={problem} />}
       {fleet && problem?.code !== "store-away" && <ProblemNotice problem={problem} />}
       {total === 0 && <NoHosts />}
       {total ? <Trends samples={fleet.samples} /> : null}
@@ -68,9 +68,9 @@ function Hosts({ fleet, filters }: { readonly fleet: FleetState; readonly filter
           onSort={(sort) => change({ sort })}
         />
       )}
-      {rows.length === 0 && hasMore && <Loading what="the other hosts" />}
+      {rows.length === 0 && hasMore && <Loading what="more hosts" />}
       {rows.length === 0 && !hasMore && (
-        <Empty title="No host matches">
+        <Empty title="No matching hosts">
           <a href={hrefOf(["fleet"])}>Show all hosts</a>
         </Empty>
       )}
@@ -84,11 +84,11 @@ function Forget({ gone }: { readonly gone: readonly HostRow[] }) {
   return (
     <div class="forget row">
       <p class="muted">
-        The store has no key of {countedText(gone.length, "host")} here. Only the console remembers such a
-        host, until it is back or you forget it.
+        {countedText(gone.length, "offline host has", "offline hosts have")} no keys left in the store. The
+        console lists such hosts until they reconnect or you remove them.
       </p>
       <button type="button" disabled={isBusy} onClick={() => run({ ids: gone.map(({ id }) => id) })}>
-        Forget {countedText(gone.length, "host")}
+        Remove {countedText(gone.length, "host")}
       </button>
       <ProblemNotice problem={problem} />
     </div>
@@ -99,8 +99,8 @@ function ReportInterval({ everyMs }: Pick<FleetState, "everyMs">) {
   return (
     <p class="pace muted small">
       {everyMs === undefined
-        ? "Calm hosts report every 10 min."
-        : `Hosts report every ${durationText(everyMs)} while you look.`}
+        ? "Hosts report on change, or every 10 min"
+        : `Hosts report every ${durationText(everyMs)}`}
     </p>
   );
 }
@@ -108,10 +108,10 @@ function ReportInterval({ everyMs }: Pick<FleetState, "everyMs">) {
 function NoHosts() {
   return (
     <div class="card">
-      <Empty title="No agent has reported yet">
-        Start <code>logagent</code> on a server, with this store in its <code>store.endpoints</code>. It shows
-        here at once. If agents run already, <code>logagent doctor</code> on one of them says what is in the
-        way.
+      <Empty title="No agents yet">
+        Start <code>logagent</code> on a host, with this store's URL in <code>store.endpoints</code>. The host
+        appears here automatically. If an agent is running but not listed, run <code>logagent doctor</code> on
+        its host.
       </Empty>
     </div>
   );
@@ -120,5 +120,5 @@ function NoHosts() {
 function verdictOf(total: number, healthy: number): string {
   const hosts = countedText(total, "host");
   if (healthy === total) return total === 1 ? `${hosts}, healthy` : `${hosts}, all healthy`;
-  return `${hosts}, ${countedText(total - healthy, "needs", "need")} a look`;
+  return `${hosts}, ${countedText(total - healthy, "needs", "need")} attention`;
 }

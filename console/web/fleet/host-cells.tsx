@@ -41,11 +41,11 @@ export function HostCells({ row, nowMs, bytesMax, isCurrent }: Props) {
       <td class="rate number" data-unit={linesPerSecond === undefined ? undefined : "lines/s"}>
         {linesPerSecond === undefined ? NONE : rateText(linesPerSecond)}
       </td>
-      <td class={`behind number ${lagClass}`} data-unit={bytesBehind ? "behind" : undefined}>
+      <td class={`behind number ${lagClass}`} data-unit={bytesBehind ? "backlog" : undefined}>
         {bytesBehind === undefined ? NONE : bytesText(bytesBehind)}
         {lags && <span class="bar" style={{ width: `${(100 * (bytesBehind ?? 0)) / bytesMax}%` }} />}
       </td>
-      <td class={`wait number ${lagClass}`} data-unit={waitMs < WAIT_MS_SHOWN_MIN ? undefined : "wait"}>
+      <td class={`wait number ${lagClass}`} data-unit={waitMs < WAIT_MS_SHOWN_MIN ? undefined : "lag"}>
         {waitMs < WAIT_MS_SHOWN_MIN ? NONE : durationText(waitMs)}
       </td>
       <td class="age number muted" data-unit={asOfMs === undefined ? undefined : ""}>

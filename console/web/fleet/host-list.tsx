@@ -28,13 +28,13 @@ const STEPS: Readonly<Record<string, number>> = {
 
 const COLUMNS = [
   { name: "host", label: "Host", sort: "host" },
-  { name: "state", label: "State", sort: "" },
-  { name: "why", label: "Why, and what to do" },
+  { name: "state", label: "Status", sort: "" },
+  { name: "why", label: "Details" },
   { name: "groups", label: "Groups" },
   { name: "rate number", label: "Lines/s", sort: "rate" },
-  { name: "behind number", label: "Behind", sort: "behind" },
-  { name: "wait number", label: "Wait", sort: "wait" },
-  { name: "age number", label: "Reported", sort: "age" },
+  { name: "behind number", label: "Backlog", sort: "behind" },
+  { name: "wait number", label: "Lag", sort: "wait" },
+  { name: "age number", label: "Last report", sort: "age" },
 ] as const;
 
 interface Props {
@@ -58,7 +58,7 @@ export function HostList({ rows, isComplete, nowMs, sort, onSort }: Props) {
   const { current, handlers } = useCurrentRow(body, rows, isComplete);
   return (
     <table class="hosts" aria-rowcount={rows.length + 1}>
-      <caption class="unseen">Hosts. The arrow keys, Home and End move among them.</caption>
+      <caption class="unseen">Hosts. Use the arrow keys, Home and End to move between rows.</caption>
       <Heads sort={sort} onSort={onSort} />
       <tbody ref={body} style={{ height: `${offsets.at(-1)}rem` }} {...handlers}>
         {renderedRows(offsets, { from, to, kept: current }).map((index) => {

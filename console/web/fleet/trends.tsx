@@ -8,14 +8,14 @@ import { bytesText, durationText, rateText, timeText } from "../components/forma
 const GAP_MS = 5 * SAMPLE_INTERVAL_MS;
 
 const TRENDS = [
-  { stat: "linesPerSecond", label: "Lines a second", text: rateText, scaleMin: 1 },
-  { stat: "bytesBehind", label: "Behind", text: bytesText, scaleMin: 1_000_000 },
-  { stat: "waitMs", label: "Longest wait", text: durationText, scaleMin: 10_000 },
+  { stat: "linesPerSecond", label: "Lines per second", text: rateText, scaleMin: 1 },
+  { stat: "bytesBehind", label: "Backlog", text: bytesText, scaleMin: 1_000_000 },
+  { stat: "waitMs", label: "Max lag", text: durationText, scaleMin: 10_000 },
 ] as const;
 
 export function Trends({ samples }: { readonly samples: readonly Sample[] }) {
   return (
-    <section class="trends card" aria-label="The whole fleet">
+    <section class="trends card" aria-label="Fleet totals">
       {TRENDS.map((trend) => (
         <Trend key={trend.stat} {...trend} samples={samples} />
       ))}
@@ -40,7 +40,7 @@ function Trend(props: (typeof TRENDS)[number] & { readonly samples: readonly Sam
       </div>
       <Chart
         series={series}
-        label={`${label} in the last minutes: ${peak}`}
+        label={`${label}, recent trend: ${peak}`}
         scaleMin={scaleMin}
         onPoint={setPointed}
       />

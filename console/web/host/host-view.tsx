@@ -36,7 +36,7 @@ export function Host({ route }: ViewProps) {
       <Heading host={host} />
       {problem?.code !== "store-away" && <ProblemNotice problem={problem} />}
       {toDo.length > 0 && (
-        <section class="stack findings" aria-label="What is the matter">
+        <section class="stack findings" aria-label="Problems">
           {/* Keyed by index: the text has changing numbers, and remounting would drop a link's focus. */}
           {toDo.map((finding, index) => (
             <Finding key={index} id={id} finding={finding} />
@@ -57,8 +57,8 @@ function Gone({ id }: { readonly id: string }) {
       <Title text={printable(id)}>
         <HealthBadge health="down" />
       </Title>
-      <Notice tone="bad" title="No living agent: it has stopped, or cannot reach the store." isAlert>
-        <p>Start it, and read its log. This page goes on when it is back.</p>
+      <Notice tone="bad" title="The agent is offline: it has stopped or cannot reach the store." isAlert>
+        <p>Start the agent and check its log. This page updates when the agent is back online.</p>
       </Notice>
     </>
   );
@@ -66,12 +66,12 @@ function Gone({ id }: { readonly id: string }) {
 
 function Unknown({ id, hint }: { readonly id: string; readonly hint: string }) {
   return (
-    <Empty title="No agent reports under this name">
+    <Empty title="Host not found">
       <p>
-        {printable(sentence(`The store has neither a list nor a status for it${hint}`))} An agent that starts
-        appears here by itself.
+        {printable(sentence(`The store has no config or status for this agent ID${hint}`))} The host appears
+        here when its agent starts.
       </p>
-      <a href={hrefOf(["fleet"], { q: id })}>Look for it in the fleet</a>
+      <a href={hrefOf(["fleet"], { q: id })}>Search the fleet</a>
     </Empty>
   );
 }
@@ -84,7 +84,7 @@ function Heading({ host }: { readonly host: HostView }) {
         Edit groups
       </a>
       <a class="button" href={editorHref(id, { group: undefined })}>
-        Edit own list
+        Edit host config
       </a>
     </>
   );
@@ -92,7 +92,7 @@ function Heading({ host }: { readonly host: HostView }) {
     <div class="host-heading">
       <Title text={printable(id)} actions={actions}>
         <HealthBadge health={host.health} />
-        {host.config === "waiting" && <Badge tone="busy">Taking a new config</Badge>}
+        {host.config === "waiting" && <Badge tone="busy">Applying config</Badge>}
       </Title>
       <p class="row muted host-facts">
         {agent && <span>{printable(agentText(agent))}</span>}
@@ -101,7 +101,7 @@ function Heading({ host }: { readonly host: HostView }) {
             key={group}
             class="tag"
             href={hrefOf(["fleet"], { group })}
-            aria-label={`Hosts of group ${printable(group)}`}
+            aria-label={`Hosts in group ${printable(group)}`}
           >
             {printable(group)}
           </a>
@@ -112,7 +112,7 @@ function Heading({ host }: { readonly host: HostView }) {
 }
 
 function agentText({ hostname, version, startedAt }: HostAgent): string {
-  return [hostname, `agent ${version}`, `since ${dateText(Date.parse(startedAt))}`]
+  return [hostname, `agent ${version}`, `started ${dateText(Date.parse(startedAt))}`]
     .filter(Boolean)
     .join(" · ");
 }
@@ -141,28 +141,28 @@ function Finding({ id, finding }: { readonly id: string; readonly finding: HostF
 function AgentStats({ agent }: { readonly agent: HostAgent }) {
   const { linesPerSecond, bytesBehind, oldestUnackedAgeMs, files, linesDelivered, bytesLost, ageMs } = agent;
   return (
-    <section class="card host-stats" aria-label="Figures">
+    <section class="card host-stats" aria-label="Stats">
       <Stats>
-        <Stat label="Behind" value={bytesText(bytesBehind)}>
+        <Stat label="Backlog" value={bytesText(bytesBehind)}>
           {ageMs === undefined ? "not yet delivered" : `as of ${durationText(ageMs)} ago`}
         </Stat>
         <Stat
-          label="Lines a second"
+          label="Lines per second"
           value={linesPerSecond === undefined ? NO_VALUE : rateText(linesPerSecond)}
         >
           delivered
         </Stat>
-        <Stat label="Longest wait" value={durationText(oldestUnackedAgeMs)}>
-          for the destination
+        <Stat label="Lag" value={durationText(oldestUnackedAgeMs)}>
+          oldest unacknowledged line
         </Stat>
         <Stat label="Files" value={countText(files)}>
-          followed
+          being tailed
         </Stat>
         <Stat label="Lines delivered" value={rateText(linesDelivered)}>
-          from its start to its last report
+          since start, as of the last report
         </Stat>
         <Stat label="Lost" value={bytesText(bytesLost)} tone={bytesLost > 0 ? "bad" : undefined}>
-          since the agent started
+          since start
         </Stat>
       </Stats>
     </section>
@@ -172,7 +172,7 @@ function AgentStats({ agent }: { readonly agent: HostAgent }) {
 /** Informational findings. They need no action, so they come last. */
 function Notes({ notes }: { readonly notes: readonly HostFinding[] }) {
   return (
-    <Card title="Good to know">
+    <Card title="Notes">
       <dl class="host-notes">
         {notes.map(({ problem, next }) => (
           <div key={problem}>
@@ -187,14 +187,14 @@ function Notes({ notes }: { readonly notes: readonly HostFinding[] }) {
 
 function Losses({ losses }: { readonly losses: readonly HostLoss[] }) {
   return (
-    <Card title="Last losses" isFlush>
+    <Card title="Recent data loss" isFlush>
       <table class="losses">
         <thead>
           <tr>
             <th>Source</th>
-            <th>Why</th>
+            <th>Reason</th>
             <th class="number">Size</th>
-            <th class="number">Noticed</th>
+            <th class="number">Detected</th>
           </tr>
         </thead>
         <tbody>
@@ -202,7 +202,7 @@ function Losses({ losses }: { readonly losses: readonly HostLoss[] }) {
             <tr key={`${at} ${path} ${bytes}`}>
               <td class="mono">{printable(path)}</td>
               <td>{printable(reason)}</td>
-              <td class="number">{bytes === undefined ? "not known" : bytesText(bytes)}</td>
+              <td class="number">{bytes === undefined ? "unknown" : bytesText(bytes)}</td>
               <td class="number">{dateText(Date.parse(at))}</td>
             </tr>
           ))}

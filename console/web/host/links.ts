@@ -17,5 +17,5 @@ export function tailHref(id: string, path: string, search?: string): string {
 
 /** "group web" or "own list". */
 export function listText({ group }: ListName): string {
-  return group === undefined ? "own list" : `group ${printable(group)}`;
+  return group === undefined ? "host config" : `group ${printable(group)}`;
 }

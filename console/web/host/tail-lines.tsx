@@ -63,9 +63,9 @@ function MemoizedRow({ row, pattern, path }: RowOptions & { readonly row: Row })
 
 function renderRow(row: Row, { pattern, path }: RowOptions) {
   if (row.kind === "gap")
-    return <p class="between">The tail was interrupted here. Shipping does not depend on it.</p>;
+    return <p class="between">Live tail was interrupted here. Delivery does not depend on it.</p>;
   if (row.kind === "skipped")
-    return <p class="between">{countedText(row.lines, "line")} shipped and not shown</p>;
+    return <p class="between">{countedText(row.lines, "line")} shipped but not shown</p>;
   const { atMs, source, text, moreBytes } = row;
   return (
     <p class="line">

@@ -52,8 +52,8 @@ function TailOfTask({ id, path, search }: Props) {
           <header>
             <input
               type="search"
-              aria-label="Search the lines"
-              placeholder="Search the lines"
+              aria-label="Filter lines"
+              placeholder="Filter lines"
               value={search}
               onInput={({ currentTarget }) => go(tailHref(id, path, currentTarget.value), { replaces: true })}
             />
@@ -104,21 +104,21 @@ function TailBadge({
   return state?.kind === "stuck" ? (
     <Badge tone="warn">Not connected</Badge>
   ) : (
-    <Badge tone="plain">Asking the agent</Badge>
+    <Badge tone="plain">Connecting</Badge>
   );
 }
 
 function NoLines({ isLive, isSearch }: { readonly isLive: boolean; readonly isSearch: boolean }) {
   if (isSearch)
     return (
-      <Empty title="No line has this text">
-        The search looks at the lines on this page, and at those that come.
+      <Empty title="No matching lines">
+        The filter applies to the lines on this page and to new lines as they arrive.
       </Empty>
     );
   return (
-    <Empty title={isLive ? "Waiting for the next line" : "No lines yet"}>
-      Lines appear here as the agent ships them, after redaction. Those that were shipped before are in their
-      topic. If the task cannot deliver, the page of the host says why.
+    <Empty title={isLive ? "Waiting for the next line" : "Waiting for new lines"}>
+      Lines appear here as the agent ships them, after redaction. Earlier lines are not shown. If nothing
+      appears, check the host's page for delivery problems.
     </Empty>
   );
 }
@@ -135,9 +135,9 @@ function countsText({
   return [
     found !== undefined && `${countText(found)} found`,
     paused
-      ? `${countedText(all.lines - paused.lines, "new line")} since the pause`
+      ? `${countedText(all.lines - paused.lines, "new line")} while paused`
       : countedText(all.lines, "line"),
-    all.skipped > 0 && `${countText(all.skipped)} more shipped, too fast to show`,
+    all.skipped > 0 && `${countText(all.skipped)} more shipped but not shown`,
   ]
     .filter(Boolean)
     .join(" · ");

@@ -22,19 +22,21 @@ export const TONES: Readonly<Record<Severity, Tone>> = {
 export function Tasks({ host }: { readonly host: HostView }) {
   const { id, tasks, moreTasks, unused, notes, figures } = host;
   const footnotes = [
-    ...(moreTasks > 0 ? [`${countedText(moreTasks, "task")} more: logctl agents -w json has all`] : []),
+    ...(moreTasks > 0
+      ? [`${countedText(moreTasks, "more task")} not shown. To list all tasks, run logctl agents -w json`]
+      : []),
     ...notes,
   ];
   return (
-    <Card title="Tasks" actions={figures === "live" && <span class="muted small">Live from the agent</span>}>
+    <Card title="Tasks" actions={figures === "live" && <span class="muted small">Live</span>}>
       {tasks.length + unused.length === 0 ? (
-        <Empty title="This host ships nothing">
+        <Empty title="No tasks">
           {host.config === "refused" ? (
-            "It refuses its lists, and has no earlier ones."
+            "The agent rejected its config and has no previous config to use."
           ) : (
             <>
-              Add an entry to <a href={editorHref(id, { group: undefined })}>its own list</a>, or to the list
-              of one of its groups.
+              Add an entry to <a href={editorHref(id, { group: undefined })}>the host config</a> or to the
+              config of one of the host's groups.
             </>
           )}
         </Empty>
@@ -71,18 +73,18 @@ function Task({ host: { id, health }, task }: { readonly host: HostView; readonl
           {list && (
             <>
               {" · from "}
-              <a href={editorHref(id, list)} aria-label={`Edit ${listText(list)}, which has ${path}`}>
+              <a href={editorHref(id, list)} aria-label={`Edit ${listText(list)}, which defines ${path}`}>
                 {listText(list)}
               </a>
             </>
           )}
-          {linesDropped > 0 && ` · its rules left out ${countedText(linesDropped, "line")}`}
+          {linesDropped > 0 && ` · ${countedText(linesDropped, "line")} dropped by rules`}
         </p>
       </div>
       <p class="amount">
         <Backlog task={task} />
         {linesPerSecond !== undefined && state !== "no file" && (
-          <span class="muted small">{rateText(linesPerSecond)} lines a second</span>
+          <span class="muted small">{rateText(linesPerSecond)} lines/s</span>
         )}
       </p>
       {health !== "down" && (
@@ -95,7 +97,7 @@ function Task({ host: { id, health }, task }: { readonly host: HostView; readonl
           {files.map((file, index) => (
             <File key={index} file={file} tone={tone === "good" ? "plain" : tone} />
           ))}
-          {moreFiles > 0 && <li class="muted">and {countedText(moreFiles, "file")} more</li>}
+          {moreFiles > 0 && <li class="muted">and {countedText(moreFiles, "more file")}</li>}
           {rotated?.newest.map((file, index) => (
             <Shipped key={`rotated ${index}`} file={file} />
           ))}
@@ -143,7 +145,7 @@ function Shipped({ file: { path, bytesShipped, writtenAtMs } }: { readonly file:
       <span class="name">
         {printable(path)} <span class="tag">rotated</span>
       </span>
-      <span>{writtenAtMs !== undefined && `written ${dateText(writtenAtMs)}`}</span>
+      <span>{writtenAtMs !== undefined && `modified ${dateText(writtenAtMs)}`}</span>
       <span class="number" title={countedText(bytesShipped, "byte")}>
         {bytesText(bytesShipped)} shipped
       </span>
@@ -154,15 +156,15 @@ function Shipped({ file: { path, bytesShipped, writtenAtMs } }: { readonly file:
 function Unused({ id, entry: { path, list, by } }: { readonly id: string; readonly entry: UnusedEntry }) {
   return (
     <li class="task">
-      <Badge tone="plain">{by ? "not used" : "turned off"}</Badge>
+      <Badge tone="plain">{by ? "overridden" : "disabled"}</Badge>
       <div class="what muted">
         <h3 class="mono">{printable(path)}</h3>
         <p class="small">
           in <a href={editorHref(id, list)}>{listText(list)}</a>
           {by && (
             <>
-              {" · the entry in "}
-              <a href={editorHref(id, by)}>{listText(by)}</a> comes first
+              {" · overridden by "}
+              <a href={editorHref(id, by)}>{listText(by)}</a>
             </>
           )}
         </p>

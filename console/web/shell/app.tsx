@@ -57,21 +57,21 @@ function Alerts({
   if (state.kind === "refused") return <ProblemNotice problem={state.problem} />;
   if (state.kind === "broken")
     return (
-      <Notice tone="bad" title="The console does not answer" isAlert>
-        This page is as it was at {timeText(state.sinceMs)}, and goes on by itself. Agents need no console to
-        ship their lines.
+      <Notice tone="bad" title="Connection to the console lost" isAlert>
+        Showing data from {timeText(state.sinceMs)}. Reconnecting automatically. Agents keep shipping logs
+        without the console.
       </Notice>
     );
   if (storeAway !== undefined)
     return (
-      <Notice tone="bad" title="The store does not answer" isAlert>
-        This page shows what the store told last, and goes on by itself. Agents keep shipping with the config
-        that they have. <p class="muted small">{printable(storeAway)}</p>
+      <Notice tone="bad" title="The store is unavailable" isAlert>
+        Showing the last known data. Reconnecting automatically. Agents keep shipping logs with their current
+        config. <p class="muted small">{printable(storeAway)}</p>
       </Notice>
     );
   return needsReload ? (
-    <Notice tone="busy" title="The console has another version now" isAlert>
-      Reload this page to use it.
+    <Notice tone="busy" title="The console was updated" isAlert>
+      Reload the page to use the new version.
     </Notice>
   ) : null;
 }
@@ -81,7 +81,7 @@ function ErrorBoundary({ component: Component, route }: Pick<View, "component"> 
   const [error] = useErrorBoundary(reportError);
   if (!error) return <Component route={route} />;
   return (
-    <Notice tone="bad" title="This view has failed" isAlert>
+    <Notice tone="bad" title="Cannot display this page" isAlert>
       Reload the page. <p class="muted small">{String(error)}</p>
     </Notice>
   );
@@ -91,8 +91,8 @@ function NoView() {
   return (
     <>
       <Title text="Not found" />
-      <Empty title="The console has no view at this address">
-        <a href={hrefOf(["fleet"])}>Show the fleet</a>
+      <Empty title="This page does not exist">
+        <a href={hrefOf(["fleet"])}>Go to Fleet</a>
       </Empty>
     </>
   );

@@ -27,7 +27,7 @@ export function LoginForm() {
     <form class="login card stack" onSubmit={submit}>
       <div>
         <h1>Log in</h1>
-        <p class="muted">Use your login for the store. You have the same rights here as with logctl.</p>
+        <p class="muted">Use your store credentials. You have the same permissions here as in logctl.</p>
       </div>
       <label class="field">
         User

@@ -7,7 +7,7 @@ export type PostResult<Value> =
 const RESPONSE_MS_MAX = 120_000;
 const NO_RESPONSE: Problem = {
   code: "failed",
-  message: "The console did not answer. Look whether it was done before you try again.",
+  message: "No response from the console. The request may still have succeeded, so check before you retry.",
 };
 
 /** Never rejects. A caller that aborts the signal must ignore the result. */

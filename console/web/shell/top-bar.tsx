@@ -2,12 +2,13 @@ import { printable } from "../../../base/text/printable.ts";
 import type { Header } from "../../protocol/api.ts";
 import { countText } from "../components/format.ts";
 import { Icon, type Tone } from "../components/icon.tsx";
+import { HEALTH_STYLES } from "../fleet/health-styles.ts";
 import { useCell } from "./cell.ts";
 import { logOut } from "./login.tsx";
 import { hrefOf } from "./route.ts";
 import { switchTheme, theme } from "./theme.ts";
 
-const TABS = { fleet: "Fleet", change: "Change", store: "Store" } as const;
+const TABS = { fleet: "Fleet", change: "Config", store: "Store" } as const;
 export type Tab = keyof typeof TABS;
 
 /** Shows no tabs without a header, which means that nobody is logged in. */
@@ -22,7 +23,7 @@ export function TopBar({
   return (
     <header class="top">
       <button type="button" class="skip" onClick={() => document.querySelector("main")?.focus()}>
-        Skip to the content
+        Skip to content
       </button>
       <a class="brand" href={hrefOf(["fleet"])}>
         <svg viewBox="0 0 22 22" aria-hidden="true">
@@ -49,7 +50,7 @@ export function TopBar({
             Log out
           </button>
         )}
-        <button type="button" class="quiet" aria-label={`Use the ${other} theme`} onClick={switchTheme}>
+        <button type="button" class="quiet" aria-label={`Switch to ${other} theme`} onClick={switchTheme}>
           <Icon name="theme" />
         </button>
       </div>
@@ -61,13 +62,15 @@ export function TopBar({
 function Signals({ hosts, rollout }: Header) {
   const ofHosts = (state: "down" | "failing") =>
     hosts?.[state] ? (
-      <Signal tone="bad" href={hrefOf(["fleet"], { state })} text={`${countText(hosts[state])} ${state}`} />
+      <Signal
+        tone="bad"
+        href={hrefOf(["fleet"], { state })}
+        text={`${countText(hosts[state])} ${HEALTH_STYLES[state].word.toLowerCase()}`}
+      />
     ) : null;
   return (
     <>
-      {rollout && (
-        <Signal tone="busy" href={hrefOf(["change"])} text={`Rollout: ${rollout.percent}% reached`} />
-      )}
+      {rollout && <Signal tone="busy" href={hrefOf(["change"])} text={`Rollout: ${rollout.percent}%`} />}
       {ofHosts("down")}
       {ofHosts("failing")}
     </>

@@ -18,8 +18,8 @@ const ROLES: Readonly<Record<MemberRow["role"], readonly [string, Tone]>> = {
   follower: ["Follower", "good"],
   learner: ["Learner", "busy"],
   unstarted: ["Not started", "warn"],
-  silent: ["No answer", "bad"],
-  hidden: ["No right to ask", "plain"],
+  silent: ["Unreachable", "bad"],
+  hidden: ["No permission", "plain"],
 };
 const CERTIFICATE_TONES = { valid: "good", due: "warn", expired: "bad" } as const;
 
@@ -29,7 +29,7 @@ export function StoreView() {
     return (
       <>
         <Title text="Store" />
-        <Pending what="the members" problem={problem} />
+        <Pending what="members" problem={problem} />
       </>
     );
   const { troubles: problems, members } = store;
@@ -69,7 +69,7 @@ function Summary({ members }: Pick<StoreMessage, "members">) {
       <div class="padded">
         <Stats>
           <Stat
-            label="Members that answer"
+            label="Members online"
             value={`${reported.length} of ${members.length}`}
             tone={reported.length < members.length ? "bad" : undefined}
           >
@@ -78,11 +78,11 @@ function Summary({ members }: Pick<StoreMessage, "members">) {
           <Stat label="Leader" value={leader ? printable(leader.name) : "–"}>
             {leader?.figures && `version ${printable(leader.figures.version)}`}
           </Stat>
-          <Stat label="Size" value={bytesText(largest.sizeBytes)}>
-            {largest.quotaBytes && `of a quota of ${bytesText(largest.quotaBytes)}`}
+          <Stat label="Database size" value={bytesText(largest.sizeBytes)}>
+            {largest.quotaBytes && `of ${bytesText(largest.quotaBytes)} quota`}
           </Stat>
           <Stat label="Revision" value={countText(Math.max(...reported.map(({ revision }) => revision)))}>
-            grows with each write
+            increases with each write
           </Stat>
         </Stats>
       </div>
@@ -121,9 +121,9 @@ function Size({ sizeBytes, usedBytes, quotaBytes }: MemberStats) {
         <span class="muted small">{bytesText(usedBytes)} in use</span>
       </p>
       {share === undefined ? (
-        <p class="muted small">It does not tell its quota.</p>
+        <p class="muted small">Quota not reported</p>
       ) : (
-        <Meter label="Share of the quota" share={share} tone={share >= QUOTA_SHARE_MAX ? "warn" : "busy"} />
+        <Meter label="Quota used" share={share} tone={share >= QUOTA_SHARE_MAX ? "warn" : "busy"} />
       )}
     </div>
   );
@@ -131,8 +131,8 @@ function Size({ sizeBytes, usedBytes, quotaBytes }: MemberStats) {
 
 function Certificates({ certificates, hasTls, nowMs }: StoreMessage) {
   const none = hasTls
-    ? "No member has shown its certificate."
-    : "The console knows no address of the store with TLS.";
+    ? "Cannot retrieve a certificate from any member."
+    : "None of the store's known URLs uses TLS.";
   return (
     <Card title="Certificates" isFlush={certificates.length > 0}>
       {certificates.length === 0 ? (
@@ -158,18 +158,20 @@ function Certificate({ name, urls, expiresAtMs, state, nowMs }: CertificateRow &
       </div>
       <p class="muted">{dateText(expiresAtMs)}</p>
       <Badge tone={CERTIFICATE_TONES[state]}>
-        {state === "expired" ? `Expired ${span} ago` : `${span} left`}
+        {state === "expired" ? `Expired ${span} ago` : `Expires in ${span}`}
       </Badge>
     </li>
   );
 }
 
 function spareText(spare: number): string {
-  if (spare < 0) return "too few for a majority";
-  return spare === 0 ? "none may fail" : `${countText(spare)} may fail without harm`;
+  if (spare < 0) return "no quorum";
+  return spare === 0
+    ? "cannot tolerate a member failure"
+    : `tolerates ${countedText(spare, "member failure")}`;
 }
 
 function lagText(lag: number | undefined): string {
   if (lag === undefined) return "";
-  return lag === 0 ? "Up to date" : `${countedText(lag, "change")} behind`;
+  return lag === 0 ? "Up to date" : `${countedText(lag, "entry", "entries")} behind`;
 }

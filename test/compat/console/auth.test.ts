@@ -107,7 +107,7 @@ for (const [name, start] of Object.entries(STORES))
           user,
           password: "no",
         });
-        assert.deepEqual([status, cookie, message], [401, undefined, "The name or the password is wrong."]);
+        assert.deepEqual([status, cookie, message], [401, undefined, "Incorrect user name or password."]);
       }
     });
 
@@ -155,7 +155,7 @@ for (const [name, start] of Object.entries(STORES))
       const caller = new Caller(served.url);
       const logIn = (origin: string) =>
         caller.post("login", { user: "root", password: "pw" }, { origin, "sec-fetch-site": "same-origin" });
-      assert.match((await logIn("http://ops.example")).message, /needs TLS/);
+      assert.match((await logIn("http://ops.example")).message, /requires TLS/);
       assert.match((await logIn("https://ops.example")).cookie, /; Secure$/);
       assert.equal(
         (await caller.refusal({ "x-forwarded-for": "192.0.2.1", "x-forwarded-proto": "https" })).code,

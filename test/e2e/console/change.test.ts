@@ -71,16 +71,16 @@ test("a rejected change shows line numbers, and can be fixed using only the page
   assert.deepEqual(await listOf("web"), LIST);
 
   await button(page, "Discard").click();
-  await button(page, "Add an entry").click();
+  await button(page, "Add entry").click();
   await page.keyboard.type("/var/log/audit.log");
   await page.keyboard.press("ArrowDown");
   await page.keyboard.type("audit");
-  await page.getByLabel("Find a field").fill("stack trace");
+  await page.getByLabel("Search fields").fill("stack trace");
   await button(page, "Add multiline").click();
   await page.keyboard.type("{preset: java}\nfrom: end");
   await page.getByLabel("Reason").fill("ship the audit log");
   await button(page, "Apply to 3 hosts").click();
-  await shows(page, "The change of group web is applied");
+  await shows(page, "Applied the change to group web");
   await button(page, "Discard").waitFor({ state: "detached" });
   const added = { path: "/var/log/audit.log", topic: "audit", multiline: { preset: "java" }, from: "end" };
   assert.deepEqual(await listOf("web"), [...LIST, added]);
@@ -88,7 +88,7 @@ test("a rejected change shows line numbers, and can be fixed using only the page
   const past = page.locator("summary", { hasText: "ship the audit log" });
   assert.match((await past.textContent()) ?? "", /console@.*, \d+ \w+ \d{4}, \d\d:\d\d/);
   await past.click();
-  await button(page, "Go back to before this").click();
+  await button(page, "Load previous version").click();
   await button(page, "Apply to 3 hosts").click();
   await eventually(async () => assert.deepEqual(await listOf("web"), LIST), LONG_TIMEOUT);
 });
@@ -100,7 +100,7 @@ test("a failed rollout rolls back, shows the reason, and keeps the draft", async
   const { page } = tab;
   const draft = TEXT.replace("web", "secret");
   await editor(page).fill(draft);
-  await button(page, "Start the rollout").click();
+  await button(page, "Start rollout").click();
   await page
     .getByRole("alert")
     .getByText(/At 1%.*the topic is not allowed here/)
@@ -115,30 +115,30 @@ test("a rollout survives its page and its console, and can be driven from both t
     await using first = await open("/group/api");
     await editor(first.page).fill(`${TEXT}  from: end\n`);
     await first.page.getByLabel("Steps", { exact: true }).fill("30%, 60%");
-    await first.page.getByLabel("Watch each for").fill("1h");
+    await first.page.getByLabel("Bake time per step").fill("1h");
     await first.page.getByLabel("Reason").fill("skip what is old");
-    await button(first.page, "Start the rollout").click();
-    await shows(first.page, "A rollout is changing this");
+    await button(first.page, "Start rollout").click();
+    await shows(first.page, "A rollout of this config is in progress");
   }
   await using tab = await open("");
   const { page } = tab;
-  await shows(page, "Step 1 of 3 (30%): watching");
-  await shows(page, /\d+ runs? it/);
-  await shows(page, /^Rollout: \d+% reached$/);
+  await shows(page, "Step 1 of 3 (30%): baking");
+  await shows(page, /\d+ hosts? updated/);
+  await shows(page, /^Rollout: \d+%$/);
   await tab.assertAccessible();
   await tab.screenshots("change-rollout");
   assert.equal((await post("undo", { id: "an-earlier-one", reason: "" })).code, "conflict");
 
   await button(page, "Pause").click();
-  await shows(page, "has paused it");
+  await shows(page, "Paused by");
   assert.match((await logctl("rollout", "resume")).stdout, /The pause is over/);
   await button(page, "Pause").waitFor();
 
   await harness.startConsole();
-  await shows(page, "No process is driving it");
+  await shows(page, "Interrupted");
   await button(page, "Resume").click();
-  await shows(page, "Step 1 of 3 (30%): watching");
-  await page.getByLabel("Why it is rolled back").fill("not tonight");
+  await shows(page, "Step 1 of 3 (30%): baking");
+  await page.getByLabel("Rollback reason").fill("not tonight");
   await button(page, "Roll back").click();
   await page
     .getByRole("alert")
@@ -183,7 +183,7 @@ test("after kill -9 of logctl, the page and rollout status show the failing cana
   await shows(tab.page, /50 sink errors/);
   assert.match(
     String(await tab.page.locator(".share.bad").textContent()),
-    new RegExp(`fails a gate.*${canary}`),
+    new RegExp(`failing a gate.*${canary}`),
   );
   assert.equal(await tab.page.locator(".share.good").count(), 0);
   await tab.assertAccessible();
@@ -211,7 +211,7 @@ test("two operators cannot overwrite each other unknowingly, and a draft survive
   const { page } = ann;
   await page.getByRole("alert").getByText("a topic of its own").waitFor();
   await page.reload();
-  await shows(page, "Somebody has changed this while you were editing");
+  await shows(page, "This config was changed while you were editing");
   assert.equal(await editor(page).inputValue(), draft);
   assert.ok(await button(page, /^Apply/).isDisabled());
   const stale = { target: { kind: "group", name: "db" }, text: draft, seen: digestOf(JSON.stringify(LIST)) };
@@ -219,7 +219,7 @@ test("two operators cannot overwrite each other unknowingly, and a draft survive
   await shows(page, '~ topic: "db" → "web"');
   await ann.assertAccessible();
 
-  await button(page, "Go on with my draft").click();
+  await button(page, "Keep my draft").click();
   await editor(page).fill(draft.replace("web", "db"));
   await button(page, "Apply to 2 hosts").click();
   await eventually(
@@ -235,17 +235,17 @@ test("a real agent reports matching files, and a draft typed offline is validate
   await using tab = await open("/host/10.9.0.1");
   const { page } = tab;
   await editor(page).fill(`- path: ${logs}/*.txt\n  topic: app\n`);
-  await shows(page, "no file");
+  await shows(page, "no files");
   await page.route("**/api/**", (route) => route.abort());
   await editor(page).fill(`- path: ${logs}/*.log\n  topic: app\n`);
-  await shows(page, "It cannot be checked now");
+  await shows(page, "Cannot validate the draft");
   await page.unrouteAll();
   await shows(page, /1 file, 9 B.*app\.log/);
   await page.evaluate(`new MutationObserver(() => {
-    if (document.body.textContent.includes("Look at the other change")) console.error("its own change is no other one");
+    if (document.body.textContent.includes("Resolve the conflict")) console.error("its own change is no other one");
   }).observe(document.body, { subtree: true, childList: true, characterData: true })`);
   await button(page, "Apply to 1 host").press("Enter");
-  await shows(page, "The change of host 10.9.0.1 is applied");
+  await shows(page, "Applied the change to host 10.9.0.1");
   await page.locator("main:focus").waitFor();
   await shows(page, "1 host up to date");
 });
@@ -276,14 +276,14 @@ test("a draft survives a session, belongs to its user, and is applied with that 
   await button(page, "Log out").click();
 
   await logIn("guest");
-  await shows(page, "This login may not read the history");
+  await shows(page, "You do not have permission to view the history");
   assert.equal(await editor(page).inputValue(), TEXT);
   await shows(
     page,
-    "This needs a login that may read and write /logagent/ and /.logagent/rollouts/logagent/",
+    "Changing configs requires read and write permission on /logagent/ and /.logagent/rollouts/logagent/",
   );
   await editor(page).fill("[]");
-  await page.getByText("checked", { exact: true }).waitFor();
+  await page.getByText("valid", { exact: true }).waitFor();
   assert.ok(await button(page, /^Apply/).isDisabled());
   await button(page, "Log out").click();
 

@@ -56,7 +56,7 @@ async function assertUsable(): Promise<void> {
 }
 
 test("Fleet lists the worst hosts first, each with a reason and advice", async () => {
-  await page.getByText("No agent has reported yet").waitFor();
+  await page.getByText("No agents yet").waitFor();
   for (const group of ["web", "db"]) await harness.put(`groups/${group}/collect_config`, []);
   await hosts.add(5, { status: (at) => ({ groups: [at < 3 ? "web" : "db"], linesPerSecond: 1_000 }) });
   await hosts.update("10.0.0.5", { worst: task({ problems: [`Cannot open ${MARKUP}: EACCES`] }) });
@@ -65,23 +65,23 @@ test("Fleet lists the worst hosts first, each with a reason and advice", async (
   await hosts.update("10.0.0.4", { worst: task({ state: "waiting for file" }) });
 
   await listed(["10.0.0.5", "10.0.0.3", "10.0.0.4", "10.0.0.1", "10.0.0.2"]);
-  assert.match(await seenIn(rowOf("10.0.0.3")), /Behind\s+Its rateLimit holds back 31 MB.*\s+Raise the/);
+  assert.match(await seenIn(rowOf("10.0.0.3")), /Lagging\s+Its rateLimit holds back 31 MB.*\s+Raise the/);
   assert.ok((await seenIn(rowOf("10.0.0.5"))).includes("<img src=x onerror=alert(1)>\\u202e"));
-  await page.getByRole("img", { name: "Lines a second in the last minutes: peak 5,000" }).waitFor();
+  await page.getByRole("img", { name: "Lines per second, recent trend: peak 5,000" }).waitFor();
 });
 
 test("a host whose only key was its status is shown as down when it dies, also after a reload", async () => {
   await hosts.kill("10.0.0.2");
-  await page.getByRole("link", { name: "1 down" }).waitFor();
+  await page.getByRole("link", { name: "1 offline" }).waitFor();
   await page.reload();
   await listed(["10.0.0.2", "10.0.0.5", "10.0.0.3", "10.0.0.4", "10.0.0.1"]);
-  assert.match(await seenIn(rowOf("10.0.0.2")), /web-2\s+Down\s+No living agent/);
+  assert.match(await seenIn(rowOf("10.0.0.2")), /web-2\s+Offline\s+The agent is offline/);
   await assertUsable();
 });
 
 test("filters are kept in the URL, and the counts reflect them", async () => {
   await page.getByLabel("Group", { exact: true }).selectOption("web");
-  await button("Behind 1").click();
+  await button("Lagging 1").click();
   await listed(["10.0.0.3"]);
   assert.equal(new URL(page.url()).hash, "#/fleet?state=behind&group=web");
   await button("All 3").waitFor();
@@ -89,14 +89,14 @@ test("filters are kept in the URL, and the counts reflect them", async () => {
   await listed(["10.0.0.2", "10.0.0.3", "10.0.0.1"]);
   await page.keyboard.press("/");
   await page.keyboard.type("eacces");
-  await page.getByText("No host matches").waitFor();
+  await page.getByText("No matching hosts").waitFor();
   await page.getByLabel("Group", { exact: true }).selectOption("");
   await listed(["10.0.0.5"]);
 });
 
 test("an operator can forget a decommissioned host", async () => {
-  await page.getByRole("link", { name: "1 down" }).click();
-  await button("Forget 1 host").click();
+  await page.getByRole("link", { name: "1 offline" }).click();
+  await button("Remove 1 host").click();
   await page.getByRole("link", { name: "Show all hosts" }).click();
   await listed(["10.0.0.5", "10.0.0.3", "10.0.0.4", "10.0.0.1"]);
 });
@@ -104,7 +104,7 @@ test("an operator can forget a decommissioned host", async () => {
 test("a real agent reports its rate while the page is open, even when idle", async () => {
   const agent = await harness.startAgent("10.9.9.9");
   const file = `${agent.logs}/app.log`;
-  await page.getByText("Hosts report every 10 s while you look.").waitFor();
+  await page.getByText("Hosts report every 10 s").waitFor();
   // The first status has no rate. Unless it is asked, an idle agent writes the next one after ten minutes.
   await rowOf("10.9.9.9").locator(".rate").getByText("0").waitFor();
   await harness.put("10.9.9.9/collect_config", [{ path: file, topic: "app" }]);
@@ -113,7 +113,7 @@ test("a real agent reports its rate while the page is open, even when idle", asy
     assert.match(await seenIn(rowOf("10.9.9.9").locator(".rate")), /[1-9]/);
   }, LONG_TIMEOUT);
   await agent[Symbol.asyncDispose]();
-  await rowOf("10.9.9.9").getByText("Down", { exact: true }).waitFor();
+  await rowOf("10.9.9.9").getByText("Offline", { exact: true }).waitFor();
 });
 
 test("Store shows the member, and the page reports when the store or the console is unavailable", async () => {
@@ -123,8 +123,8 @@ test("Store shows the member, and the page reports when the store or the console
 
   await harness.store.kill();
   const alert = page.getByRole("alert");
-  await alert.getByText("The store does not answer").waitFor();
-  await page.getByText("Member default does not answer").waitFor();
+  await alert.getByText("The store is unavailable").waitFor();
+  await page.getByText("Member default is unreachable").waitFor();
   await assertUsable();
   await page.getByRole("link", { name: "Fleet" }).click();
   await rowOf("10.0.0.1").waitFor();
@@ -135,7 +135,7 @@ test("Store shows the member, and the page reports when the store or the console
   await rowOf("10.0.0.5").getByText("Healthy").waitFor();
 
   await harness.stopConsole();
-  await alert.getByText("The console does not answer").waitFor();
+  await alert.getByText("Connection to the console lost").waitFor();
   await harness.startConsole();
   await alert.waitFor({ state: "detached" });
 });
@@ -154,7 +154,7 @@ test("with 10,000 hosts the worst come first, few rows are rendered, and the key
   await page.goto(harness.url);
   await page.locator('table[aria-rowcount="10001"]').waitFor();
   await button("Failing 0").waitFor();
-  await button("Reported").focus();
+  await button("Last report").focus();
   await page.keyboard.press("Tab");
   await page.keyboard.press("End");
   await focused(last);
@@ -190,7 +190,7 @@ test("with 10,000 hosts the worst come first, few rows are rendered, and the key
   assert.equal(await page.evaluate("scrollY"), place);
 
   await hosts.kill(last);
-  await rowOf(last).getByText("Down", { exact: true }).waitFor();
+  await rowOf(last).getByText("Offline", { exact: true }).waitFor();
   await focused(last);
   await page.keyboard.press("ArrowDown");
   await focused("10.9.9.9");
@@ -211,11 +211,11 @@ test("the page requires a login as soon as auth is enabled, and reports missing 
   };
 
   await logIn("guest", "wrong");
-  await page.getByText("The name or the password is wrong.").waitFor();
+  await page.getByText("Incorrect user name or password.").waitFor();
   assert.equal(await page.getByRole("table").count(), 0);
   await assertUsable();
   await logIn("guest", "guest-word");
-  await page.getByText("You have no right to this").waitFor();
+  await page.getByText("Permission denied", { exact: true }).waitFor();
   await button("Log out").click();
   await logIn("root", "root-word");
   await rowOf("10.9.9.9").waitFor();

@@ -33,23 +33,23 @@ test("an operator finds out why a host is behind, and tails lines that contain H
   await using tab = await browser.open(`${harness.url}/#/host/10.0.0.7`);
   const { page } = tab;
 
-  await page.getByText("Its rateLimit of 20 lines a second holds back").waitFor();
-  await page.locator(".host-heading").getByText("Behind", { exact: true }).waitFor();
+  await page.getByText("Its rateLimit of 20 lines per second holds back").waitFor();
+  await page.locator(".host-heading").getByText("Lagging", { exact: true }).waitFor();
   await page.getByText("<b>&?#%.log: waiting for file").waitFor();
   const editor = page.getByRole("link", { name: "Edit group web", exact: true });
   assert.equal(await editor.getAttribute("href"), "#/change/group/web");
-  await page.locator(".amount").getByText("lines a second").first().waitFor();
+  await page.locator(".amount").getByText("lines/s").first().waitFor();
   await tab.assertAccessible();
   await tab.screenshots("host");
 
   await page.getByRole("link", { name: `Live tail of ${odd}` }).press("Enter");
-  await page.getByText("Waiting for the next line").waitFor();
+  await page.getByText("Waiting for new lines").waitFor();
   const shows = (check: (texts: string[]) => void) =>
     eventually(async () => check(await page.locator("samp").allTextContents()), LONG_TIMEOUT);
   appendFileSync(odd, `${requests(150)}${MARKUP.join("\n")}\n\u001b[31mred\u202e\n`);
   await shows((texts) => assert.deepEqual(texts.slice(-4), [...MARKUP, "\\u001b[31mred\\u202e"]));
   assert.equal(await page.locator("samp *").count(), 0);
-  await page.getByText("54 lines shipped and not shown").waitFor({ state: "attached" });
+  await page.getByText("54 lines shipped but not shown").waitFor({ state: "attached" });
   await tab.screenshots("tail");
 
   await page.getByRole("region", { name: "Lines" }).press("PageUp");
@@ -58,7 +58,7 @@ test("an operator finds out why a host is behind, and tails lines that contain H
     appendFileSync(odd, "a later <SCRIPT>\n");
     assert.match(
       String(await page.locator(".tail header p").textContent()),
-      /^[1-9]\d* new lines? since the pause/,
+      /^[1-9]\d* new lines? while paused/,
     );
   }, LONG_TIMEOUT);
   await page.getByRole("searchbox").fill("<script");

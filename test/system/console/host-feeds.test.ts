@@ -128,7 +128,7 @@ suite("hostFeed()", { concurrency: true }, () => {
         findings.map(({ problem, lists }) => [problem.replace(/[\d.]+ MB/, "SOME"), lists]).sort(),
         [
           [`${typo}: waiting for file`, [{ group: undefined }]],
-          [`its rateLimit of 2 lines a second holds back SOME of ${slow}`, [{ group: "shop" }]],
+          [`its rateLimit of 2 lines per second holds back SOME of ${slow}`, [{ group: "shop" }]],
         ],
       );
       const { state, files: [file] = [], linesPerSecond = 0 } = tasks[0] ?? assert.fail();
@@ -148,7 +148,7 @@ suite("hostFeed()", { concurrency: true }, () => {
   test("falls back to the status for a read-only user, and says so", async () => {
     await using viewer = host("web", as(reader));
     await viewer.until(({ notes, figures, tasks }) => {
-      assert.match(notes.join(), /may not write the host's keys/);
+      assert.match(notes.join(), /require write permission on this host's keys/);
       assert.deepEqual([figures, tasks.some((task) => task.path === slow)], ["status", true]);
     });
     await using other = host("db", as(reader));
@@ -159,9 +159,9 @@ suite("hostFeed()", { concurrency: true }, () => {
     await using viewer = host("old");
     await using lines = tail("old", slow);
     await using offline = tail("away", slow);
-    await viewer.until(({ notes }) => assert.match(notes.join(), /older than this console/));
+    await viewer.until(({ notes }) => assert.match(notes.join(), /older than the console/));
     await lines.until(isStuck(/too old for live tail/));
-    await offline.until(isStuck(/No agent runs/));
+    await offline.until(isStuck(/The agent is offline/));
   });
 
   test("reports a host as gone when its only key is deleted while it is being viewed", async () => {
@@ -265,13 +265,13 @@ suite("tailFeed()", () => {
 
   test("needs permission to read lines and to send queries, and ends when one is revoked", async () => {
     await using mayNotQuery = tail("web", app, as(reader));
-    await mayNotQuery.fails(/may not ask.*readwrite \/logagent\/web\/questions\//);
+    await mayNotQuery.fails(/permission to query the agent.*readwrite \/logagent\/web\/questions\//);
     await using otherHost = tail("db", slow, as(operator));
-    await otherHost.fails(/may not see the lines of db.*read \/\.logagent\/lines\/logagent\/db/);
+    await otherHost.fails(/permission to view the log lines of db.*read \/\.logagent\/lines\/logagent\/db/);
     await using viewer = tail("web", app, as(operator));
     await viewer.until(isLive);
     await root.auth.roleRevokePermission("operator", LINES, call);
-    await viewer.fails(/may not see the lines of web/);
+    await viewer.fails(/permission to view the log lines of web/);
     assert.deepEqual(await storedQueries(), []);
   });
 

@@ -79,7 +79,10 @@ test("logstore with --client-cert-auth does not let console users act with its c
   );
   assert.doesNotMatch(store.output(), /secret/);
   const caller = new Caller(url, readFileSync(ca));
-  assert.match((await caller.refusal()).message, /only clients with a certificate, and has no users/);
+  assert.match(
+    (await caller.refusal()).message,
+    /requires client certificates but has authentication disabled/,
+  );
   assert.equal((await caller.post("login", { user: "root", password: "any" })).code, "refused");
 
   for (const line of ["user add root:pw", "user grant-role root root", "user add ann:pw", "auth enable"])
@@ -97,10 +100,10 @@ test("logctl console explains invalid flags", async () => {
   for (const [flags, message] of [
     ["--listen=2382", /expected a URL such as/],
     ["--listen=unix:///run/console", /expected http:\/\/ or https:\/\//],
-    ["--listen=https://127.0.0.1:0", /needs --listen-cert and --listen-key/],
-    ["--listen-cert=a.pem", /go together/],
+    ["--listen=https://127.0.0.1:0", /requires --listen-cert and --listen-key/],
+    ["--listen-cert=a.pem", /must be used together/],
     ["--advertise-url=http://0.0.0.0:2382", /expected a URL of this machine/],
-    ["--logins-only --user=a:b", /expected no --user/],
+    ["--logins-only --user=a:b", /cannot be used with --user/],
   ] as const) {
     const { code, stderr } = await logctl(["console", ...flags.split(" ")]);
     assert.deepEqual([flags, code], [flags, 2]);

@@ -48,10 +48,13 @@ suite("a console for a store without users", () => {
     await using served = await serve(store.endpoint);
     const caller = new Caller(served.url);
     assert.match((await caller.post("actions/put", { key: 1 })).message, /^key: /);
-    assert.match((await caller.post("actions/put", "{")).message, /not JSON/);
-    assert.match((await caller.post("actions/put", " ".repeat(ACTION_BYTES_MAX + 1))).message, /more than/);
+    assert.match((await caller.post("actions/put", "{")).message, /not valid JSON/);
+    assert.match((await caller.post("actions/put", " ".repeat(ACTION_BYTES_MAX + 1))).message, /larger than/);
     assert.equal((await caller.post("actions/constructor", {})).status, 404);
-    assert.match((await caller.post("login", { user: "a", password: "b" })).message, /has no users/);
+    assert.match(
+      (await caller.post("login", { user: "a", password: "b" })).message,
+      /authentication is disabled/,
+    );
     assert.equal((await caller.send("api/stream/keys/%")).statusCode, 400);
   });
 
@@ -63,8 +66,14 @@ suite("a console for a store without users", () => {
     assert.equal(await put({ "content-type": "text/plain" }), 400);
     assert.equal(await put({ origin: "http://127.0.0.1:1" }), 403);
     assert.equal((await caller.refusal({ "sec-fetch-site": "same-site" })).code, "refused");
-    assert.match((await caller.refusal({ host: "rebound.example" })).message, /has no users/);
-    assert.match((await caller.refusal({ "x-forwarded-for": "192.0.2.1" })).message, /has no users/);
+    assert.match(
+      (await caller.refusal({ host: "rebound.example" })).message,
+      /accepts only direct connections/,
+    );
+    assert.match(
+      (await caller.refusal({ "x-forwarded-for": "192.0.2.1" })).message,
+      /accepts only direct connections/,
+    );
     assert.equal((await caller.refusal({ host: "localhost:8000" })).code, "open");
   });
 

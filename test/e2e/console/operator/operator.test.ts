@@ -36,16 +36,16 @@ test("a new operator finds out why a host is behind, fixes its list, and sees it
   const picture = await tab.screenshot("operator-1-fleet");
 
   await worst.getByRole("link", { name: HOSTS.behind }).click();
-  const matter = page.getByRole("region", { name: "What is the matter" });
+  const matter = page.getByRole("region", { name: "Problems" });
   await matter.getByText(TYPO).waitFor();
   await page.getByText(/^[\d.]+ \w+ behind$/).waitFor();
   await tab.screenshot("operator-2-host");
 
   await matter.getByRole("link", { name: /^Edit/ }).click();
-  const list = page.getByRole("textbox", { name: `Own list of ${HOSTS.behind}` });
+  const list = page.getByRole("textbox", { name: `Config of host ${HOSTS.behind}` });
   await list.fill((await list.inputValue()).replace(TYPO, shop.topic));
   await page.getByLabel("Reason").fill("a typo in the topic");
-  await page.getByText("checked", { exact: true }).waitFor();
+  await page.getByText("valid", { exact: true }).waitFor();
   await tab.screenshot("operator-3-editor");
   await page.getByRole("button", { name: "Apply to 1 host" }).click();
   await page.getByRole("group").filter({ hasText: "a typo in the topic" }).waitFor();

@@ -15,7 +15,7 @@ test("readDraft() reads a list of a thousand entries", () => {
 });
 
 test("readDraft() rejects an oversized text without parsing it, and suggests a fix", () => {
-  const text = "the text has more than 128 KiB: split the list into groups, or change it with logctl apply";
+  const text = "the config is larger than 128 KiB: split it into groups, or use logctl apply";
   for (const tooLong of ["[".repeat(DRAFT_BYTES_MAX + 1), "é".repeat(DRAFT_BYTES_MAX / 2 + 1)])
     assert.deepEqual(readDraft({ target, text: tooLong }), { error: { line: null, text } });
 });

@@ -12,16 +12,13 @@ for (const [bakeMs, time] of [
   [3_600_000, "1 h"],
   [20_000, "20 s"],
 ] as const) {
-  test(`noteOf() rewords the engine's note for a bake time of ${time}`, () => {
+  test(`noteOf() reformats the engine's note for a bake time of ${time}`, () => {
     const now = { config: {}, tasks: [] };
     const hosts = [{ kind: "entries", outcome: "applied", now, waitedMs: 0 }] as unknown as RolloutHost[];
     const pace = { steps: [50, 100], bakeMs, gates: DEFAULT_GATES };
     const action = nextAction({ state: { reaches }, pace, hosts, timers: {}, nowMs: 0 });
     assert.equal(action.kind, "wait");
-    assert.equal(
-      noteOf({ phase: "stepping", reaches }, action.note),
-      `watching the reached hosts for ${time}`,
-    );
+    assert.equal(noteOf({ phase: "stepping", reaches }, action.note), `baking for ${time}`);
   });
 }
 

@@ -36,8 +36,8 @@ for (const [what, text, line, words] of [
   ["broken YAML", `${A}- path: /b\n topic: b\n`, 4, /not YAML/],
   ["a tab", "- path: /a\n\ttopic: a\n", 2, /^not YAML: a tab does not count/],
   ["pasted JSON", '[\n  {"path": "/var/log/a.log",\n   "topic": "a b"}\n]', 3, /"topic"/],
-  ["an entry without its dash", "path: /a\ntopic: a\n", 1, /begin each entry with a dash/],
-  ["a text of comments alone", "# nothing\n", null, /write \[\] to ship nothing/],
+  ["an entry without its dash", "path: /a\ntopic: a\n", 1, /start each entry with a dash/],
+  ["a text of comments alone", "# nothing\n", null, /enter \[\] to collect nothing/],
 ] as const) {
   test(`checkDraft() names the line of ${what}`, () => {
     const { checked, valid } = check(text);

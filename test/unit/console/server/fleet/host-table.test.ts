@@ -40,7 +40,10 @@ suite("hostRow()", () => {
   });
 
   test("immediately flags a host whose paths match no files", () => {
-    assert.match(rowOf({ tasks: 1, files: 0, linesAcked: 0, bytesBehind: 0 }).why ?? "", /found no file/);
+    assert.match(
+      rowOf({ tasks: 1, files: 0, linesAcked: 0, bytesBehind: 0 }).why ?? "",
+      /no matching files yet/,
+    );
     assert.equal(rowOf({ tasks: 1, files: 0, linesAcked: 1, bytesBehind: 0 }).why, undefined);
   });
 

@@ -33,10 +33,10 @@ const problems = (facts: Partial<StoreFacts>) => evaluated(facts).troubles.map((
 test("evaluateStore() sorts by urgency: an alarm and an unreachable member, then size and lag", () => {
   const members = [member(1n, { dbSize: 850 }), member(2n, { raftAppliedIndex: 10 }), member(3n, "silent")];
   assert.deepEqual(problems({ members, alarms: [{ memberId: 1n, type: "NOSPACE" }] }), [
-    "Alarm NOSPACE on m1: the store is full, and takes no writes",
-    "Member m3 does not answer",
-    "The file of member m1 has grown to 85% of its quota",
-    "Member m2 is 4990 changes behind the leader",
+    "Alarm NOSPACE on m1: the store has exceeded its quota and rejects writes",
+    "Member m3 is unreachable",
+    "The database of member m1 is at 85% of its quota",
+    "Member m2 is 4990 Raft entries behind the leader",
   ]);
 });
 

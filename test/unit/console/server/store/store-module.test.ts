@@ -27,7 +27,7 @@ test("the Store view opens during an outage, and shows the members once the stor
   let members: object[] | undefined;
   const next = open(async () => (members ? { members } : Promise.reject(UNREACHABLE)));
   const [first] = (await next()).troubles;
-  assert.equal(first?.problem, "No member of the store answers");
+  assert.equal(first?.problem, "All members are unreachable");
   assert.ok(first.next.includes(ENDPOINT));
   members = [{ id: 1n, name: "m1", clientUrls: [ENDPOINT], peerUrls: [], isLearner: false }];
   assert.equal((await next()).members[0]?.name, "m1");
