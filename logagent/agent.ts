@@ -179,7 +179,7 @@ export async function runAgent(
     sinkGone.signal.throwIfAborted();
   } finally {
     systemd?.stopping();
-    failed.abort(new Error("the agent stops"));
+    failed.abort(new Error("the agent is stopping"));
     const force = AbortSignal.any([signals.force, sinkGone.signal]);
     await drain([supervisor, exactlyOnce], { drainMs: config.shutdown.drainMs, force, log });
     await Promise.allSettled(loops);
@@ -268,7 +268,7 @@ function limitMemory(
   fitSlotsTo(limitBytes);
   const rssBytes = () => process.memoryUsage.rss();
   const fullBytes = fullBudgetBytes({ limitBytes, rssBytes: rssBytes(), maxInFlightBytes });
-  logger.info({ limitBytes, readingBytes: fullBytes }, "memory is limited");
+  logger.info({ limitBytes, readingBytes: fullBytes }, "memory limit set");
   const onBudget = (bytes: number) => {
     chunks.resize(Math.min(CHUNK_POOL_BYTES, bytes));
     // At least 1, so that chunks already read when the budget drops to 0 can be delivered one at a time.
@@ -286,7 +286,7 @@ async function drain(
   const timeout = AbortSignal.timeout(drainMs);
   for (const part of parts) await part.close({ signal: AbortSignal.any([timeout, force]) });
   if (timeout.aborted)
-    log.warn({ drainMs }, "not everything was acknowledged in time, the rest is sent again");
+    log.warn({ drainMs }, "timed out waiting for acknowledgments; unacknowledged lines will be resent");
 }
 
 /** Creates the supervisor and the resources that its tasks share. */

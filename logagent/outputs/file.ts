@@ -91,7 +91,7 @@ export class FileDestination implements Destination {
     try {
       if ((await open.file.isAtItsPath()) && (await open.file.size()) >= open.syncedBytes) return open;
     } catch (error) {
-      throw this.#failure("look at", topic, error);
+      throw this.#failure("stat", topic, error);
     }
     await this.#closeFile(topic, open);
     return await this.#file(topic);
@@ -146,7 +146,7 @@ export class FileDestination implements Destination {
     return join(this.#folder, outputFileName(topic));
   }
 
-  #failure(verb: "open" | "write" | "look at", topic: string, cause: unknown): DeliveryError {
+  #failure(verb: "open" | "write" | "stat", topic: string, cause: unknown): DeliveryError {
     return new DeliveryError(
       errorCode(cause) ?? "EIO",
       `Cannot ${verb} ${this.#path(topic)}: ${errorMessage(cause)}`,
@@ -158,6 +158,6 @@ export class FileDestination implements Destination {
 function changed(): CodedError<typeof CHANGED> {
   return new CodedError(
     CHANGED,
-    "the file was removed, replaced or truncated meanwhile, its last lines are written again",
+    "the file was removed, replaced or truncated during the write; its last lines will be written again",
   );
 }

@@ -78,8 +78,8 @@ export function refuseClosedStandardOutput(): void {
   if (!isClosed()) return;
   throw new CodedError(
     "ENOSTDOUT",
-    "Cannot use sink stdout: standard output is closed or leads to /dev/null, expected somebody who reads it " +
-      "(> /dev/null of a shell to throw the lines away)",
+    "Cannot use sink stdout: standard output is closed or discarded, so all records would be lost. Connect it to a pipe or a file " +
+      "(to discard records on purpose, use > /dev/null in a shell)",
   );
 }
 

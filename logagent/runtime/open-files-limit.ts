@@ -20,7 +20,7 @@ export function openFilesLimit(
   const wanted = configured ?? OPEN_FILES_DEFAULT_MAX;
   if (configured === undefined || configured <= most)
     return { limit: Math.min(wanted, most), warning: undefined };
-  const warning = `Cannot hold openFilesMax (${configured}) files open: the process may open ${descriptors} (ulimit -n, LimitNOFILE=), and holds ${most} files`;
+  const warning = `Cannot keep openFilesMax (${configured}) files open: the process is limited to ${descriptors} file descriptors (ulimit -n, LimitNOFILE=), so the agent keeps at most ${most} files open`;
   return { limit: most, warning };
 }
 

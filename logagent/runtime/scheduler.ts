@@ -11,7 +11,7 @@ const SLEEP_MAX_MS = 1_000;
 /** How often `onSlowTick()` is called while a tick is still running. */
 const SLOW_TICK_MS = 250;
 /** The abort reason for an early wakeup. Shared, because capturing a stack trace for each wakeup is expensive. */
-const WOKEN = new Error("the nap is over");
+const WOKEN = new Error("the sleep was interrupted");
 
 export interface ScheduledTask {
   /** Does the work that is due, and resolves with the monotonic time of the next tick in ms. Must not reject. */

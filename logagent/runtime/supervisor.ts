@@ -171,7 +171,10 @@ export class Supervisor {
       ? undefined
       : clock.sleep(drainMs, { signal: stopped.signal }).then(
           () => {
-            log.warn({ path: task.entry.path, drainMs }, "task not drained in time, the rest is sent again");
+            log.warn(
+              { path: task.entry.path, drainMs },
+              "timed out draining a task; unacknowledged lines will be resent",
+            );
             limit.abort(new Error(`task not drained within ${drainMs} ms`));
           },
           () => undefined,

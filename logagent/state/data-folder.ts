@@ -27,8 +27,8 @@ export class DataFolder implements AsyncDisposable {
       await folder.#lock().catch(ignoreDiskFull);
     } catch (error) {
       if (error instanceof CodedError) throw error;
-      const reason = `${errorMessage(error)}, expected a folder that this user may write`;
-      throw new CodedError("EDATADIR", `Cannot use data folder ${path}: ${reason}`, { cause: error });
+      const reason = `${errorMessage(error)}. Set dataDir to a directory that this user can write to`;
+      throw new CodedError("EDATADIR", `Cannot use data directory ${path}: ${reason}`, { cause: error });
     }
     return folder;
   }
@@ -39,7 +39,7 @@ export class DataFolder implements AsyncDisposable {
   }
 
   get conditions(): readonly Condition[] {
-    const reason = this.#held === undefined ? "it can't be made" : this.#held.lock.weakness;
+    const reason = this.#held === undefined ? "the lock file cannot be created" : this.#held.lock.weakness;
     return reason === undefined ? [] : [problem("folder-lock-weak", { folder: this.#path, reason })];
   }
 
@@ -81,5 +81,5 @@ export function rootInForeignFolder({
   owner,
 }: Readonly<Record<"user" | "owner", number | undefined>>): string | undefined {
   if (user !== 0 || owner === undefined || owner === 0) return undefined;
-  return `This agent runs as root, and its data folder belongs to user ${owner}. An agent of that user will not start on root's files. Before you start one, run logagent doctor`;
+  return `The agent is running as root, but its data directory belongs to user ${owner}. An agent that runs as that user cannot open the files that root creates. Run logagent doctor before you start one`;
 }

@@ -75,6 +75,6 @@ test("the journal reaches Kafka under kill -9, and a vacuum shows in status, met
   assert.equal(audit.code, 0, audit.stderr);
   assert.match(
     audit.stdout,
-    new RegExp(`^journal:web: acknowledged to 2023.*, 5 entries lost.*\n.*${loss}$`, "m"),
+    new RegExp(`^journal:web: acknowledged up to 2023.*, 5 journal entries lost.*\n.*${loss}$`, "m"),
   );
 });

@@ -1,3 +1,4 @@
+import { counted } from "../../../base/text/format.ts";
 import { printable } from "../../../base/text/printable.ts";
 import type { Audit, AuditRow } from "./audit.ts";
 
@@ -8,13 +9,23 @@ const COLUMNS = [
   "READ",
   "FRAMED",
   "ACKED",
-  "HELD",
+  "PENDING",
   "LOST",
   "UNKNOWN",
   "DROPPED",
   "TRUNCATED",
-  "REFUSED",
+  "REJECTED",
 ] as const;
+
+/** The JSON output has the keys, which are a released interface. */
+const STATE_LABELS: Readonly<Record<AuditRow["state"], string>> = {
+  "at its path": "present",
+  moved: "moved",
+  compressed: "compressed",
+  replaced: "replaced",
+  gone: "missing",
+  unknown: "unknown",
+};
 
 export function auditText(audit: Audit): string {
   return filesText(audit) + audit.sections.map(({ text }) => text).join("");
@@ -27,8 +38,14 @@ function filesText({ rows, removed, totals, unaccounted }: Audit): string {
     ...rows.map(cellsOf),
     ...(removed.files === 0
       ? []
-      : [statsCells(`${removed.files} long gone`, { ...removed, held: 0, id: "", size: undefined }, "")]),
-    statsCells(`total of ${totals.files}`, { ...totals, id: "", size: undefined }, ""),
+      : [
+          statsCells(
+            `pruned (${counted(removed.files, "file")})`,
+            { ...removed, held: 0, id: "", size: undefined },
+            "",
+          ),
+        ]),
+    statsCells(`total (${counted(totals.files, "file")})`, { ...totals, id: "", size: undefined }, ""),
   ];
   const widths = lines[0]?.map((_, column) =>
     Math.max(...lines.map((line) => [...(line[column] ?? "")].length)),
@@ -38,15 +55,15 @@ function filesText({ rows, removed, totals, unaccounted }: Audit): string {
   const { records, bytes, unknown } = unaccounted;
   if (records === 0) return text;
   return (
-    `${text}Not in these sums: ${bytes} bytes and ${unknown} losses of unknown extent, in ${records} loss records that were written ` +
-    "since the checkpoints, or right before the agent died\n"
+    `${text}Not included in the totals: ${counted(records, "loss record")} (${counted(bytes, "byte")}, and ${counted(unknown, "loss", "losses")} of unknown size) ` +
+    "written after the last checkpoint or just before the agent crashed\n"
   );
 }
 
 type RowStats = Omit<AuditRow, "path" | "entry" | "topic" | "state">;
 
 function cellsOf(row: AuditRow): string[] {
-  return statsCells(printable(row.path), row, row.state);
+  return statsCells(printable(row.path), row, STATE_LABELS[row.state]);
 }
 
 function statsCells(name: string, row: RowStats, state: string): string[] {

@@ -70,7 +70,7 @@ export function audit(written: StoredAccounts, { locations, hasAgent }: MachineS
     ...written.damaged,
     ...rows.flatMap((row, index) => rowProblems(row, records[index]?.offset ?? 0, hasLoss)),
     ...(hasAgent ? [] : rows.flatMap(abandonedBytes)),
-    ...sumProblems("files long gone", { ...removed, held: 0 }),
+    ...sumProblems("pruned files", { ...removed, held: 0 }),
     ...sumProblems("all files", totals),
     ...lossProblems(written, totals),
   ];
@@ -114,14 +114,18 @@ function rowProblems(row: AuditRow, offset: number, hasLoss: ReadonlySet<string>
   const name = `${row.path} (${row.id})`;
   const problems = [...sumProblems(name, row)];
   if (row.held < 0)
-    problems.push(`${name}: acknowledged to ${offset}, which is ${-row.held} bytes more than was seen`);
+    problems.push(
+      `${name}: acknowledged up to offset ${offset}, which is ${-row.held} bytes more than the agent has seen`,
+    );
   if (row.acked > row.framed || row.framed > row.read) {
     const { read, framed, acked } = row;
-    problems.push(`${name}: read ${read}, framed ${framed} and acked ${acked} are not in this order`);
+    problems.push(
+      `${name}: expected read >= framed >= acked, but found read ${read}, framed ${framed} and acked ${acked}`,
+    );
   }
   if (row.size !== undefined && row.size < offset && !hasLoss.has(row.id)) {
     problems.push(
-      `${name}: has ${row.size} bytes, but ${offset} are acknowledged, and no loss record says that it was truncated`,
+      `${name}: the file has ${row.size} bytes, but ${offset} were acknowledged, and there is no loss record for a truncation`,
     );
   }
   return problems;
@@ -132,11 +136,11 @@ function abandonedBytes({ path, id, held, state }: AuditRow): readonly string[] 
   if (held <= 0 || (state !== "gone" && state !== "replaced")) return [];
   const [what, unless] =
     state === "gone"
-      ? ["the file is gone", ", unless it finds the file compressed"]
+      ? ["the file is missing", ", unless it finds a compressed copy"]
       : ["its content was replaced", ""];
   return [
-    `${path} (${id}): ${held} bytes are held by nobody: no agent runs, and ${what}; ` +
-      `the next start of the agent enters them as lost${unless}`,
+    `${path} (${id}): ${held} pending bytes cannot be shipped: no agent is running, and ${what}; ` +
+      `the agent will record them as lost at its next start${unless}`,
   ];
 }
 
@@ -144,7 +148,7 @@ function sumProblems(name: string, account: FileAccount & { readonly held: numbe
   const { seen, acked, lost, held } = account;
   const sum = acked + lost + held;
   if (seen === sum) return [];
-  return [`${name}: seen ${seen}, but acked ${acked} + lost ${lost} + held ${held} = ${sum}`];
+  return [`${name}: seen ${seen}, but acked ${acked} + lost ${lost} + pending ${held} = ${sum}`];
 }
 
 function unaccounted(written: StoredAccounts): Audit["unaccounted"] {

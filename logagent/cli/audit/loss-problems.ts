@@ -34,13 +34,13 @@ function totalProblems(
 ): readonly string[] {
   if (checkpoints.losses > 0 && last === undefined) {
     return [
-      `loss record ${checkpoints.losses}, the last of which the checkpoints know, is not in the journal`,
+      `the checkpoints refer to loss record ${checkpoints.losses}, which is missing from the loss journal`,
     ];
   }
   const { bytes, unknown } = last?.totals ?? { bytes: 0, unknown: 0 };
   if (bytes === lost && unknown === lossesUnknown) return [];
   return [
-    `the journal's losses come to ${bytes} bytes and ${unknown} of unknown extent, those of all files to ${lost} and ${lossesUnknown}`,
+    `the loss journal totals ${bytes} bytes and ${unknown} losses of unknown size, but the checkpoints total ${lost} and ${lossesUnknown}`,
   ];
 }
 
@@ -60,7 +60,10 @@ function fileProblems(
     const bytes = journaled.get(id) ?? 0;
     journaled.delete(id);
     const fits = hasAll ? bytes === account.lost : bytes <= account.lost;
-    if (!fits) problems.push(`${path} (${id}): lost ${account.lost}, but its loss records come to ${bytes}`);
+    if (!fits)
+      problems.push(
+        `${path} (${id}): the checkpoint has ${account.lost} lost bytes, but its loss records total ${bytes}`,
+      );
   }
   const others = [...journaled.values()].reduce((sum, bytes) => sum + bytes, 0);
   const { lost } = checkpoints.removed;
@@ -69,8 +72,8 @@ function fileProblems(
   const files = [...journaled].filter(([, bytes]) => bytes > 0).map(([file]) => file);
   return [
     ...problems,
-    `loss records of ${others} bytes belong to no file that has an account (${files.slice(0, 5).join(", ")}), ` +
-      `but files long gone have lost ${lost}`,
+    `loss records for ${others} bytes belong to files without a checkpoint (${files.slice(0, 5).join(", ")}), ` +
+      `but pruned files have ${lost} lost bytes`,
   ];
 }
 
@@ -81,15 +84,15 @@ function rangeProblems(losses: readonly JournaledLoss[]): readonly string[] {
   for (const loss of losses) {
     const { file, path, from, to, number, acked, seen } = loss;
     if (to === "unknown") continue;
-    const name = `${path} (${file}): loss record ${number} of [${from}, ${to})`;
-    if (from > to) problems.push(`${name} is reversed`);
-    if (from < acked) problems.push(`${name} overlaps what is acknowledged, to ${acked}`);
+    const name = `${path} (${file}): loss record ${number} for [${from}, ${to})`;
+    if (from > to) problems.push(`${name} ends before it starts`);
+    if (from < acked) problems.push(`${name} overlaps the bytes acknowledged up to offset ${acked}`);
     const last = before.get(file);
     before.set(file, loss);
     if (last === undefined || last.to === "unknown") continue;
     const overlap = Math.min(to, last.to) - Math.max(from, last.from);
     if (overlap > seen - last.seen) {
-      problems.push(`${name} overlaps loss record ${last.number} of [${last.from}, ${last.to})`);
+      problems.push(`${name} overlaps loss record ${last.number} for [${last.from}, ${last.to})`);
     }
   }
   return problems;

@@ -52,7 +52,7 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
   if (problems.length === 0) return;
   const shown = problems.slice(0, PROBLEMS_SHOWN_MAX);
   if (problems.length > shown.length) shown.push(`and ${problems.length - shown.length} more`);
-  throw new MultilineError("EAUDIT", ["It does not add up:", ...shown]);
+  throw new MultilineError("EAUDIT", ["Audit failed:", ...shown]);
 }
 
 /** One message for each rotated file that no agent has shipped, and that therefore has no account. */
@@ -66,12 +66,12 @@ async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
       messages.push(...messagesOf(unclear.map(unclearProblem)));
       for (const { path, lane } of missed)
         messages.push(
-          `Not shipped: ${path} is a rotated ${lane} that the agent has missed; ${howToShip(path)}`,
+          `Not shipped: ${path} is a rotated file of ${lane} that the agent missed; ${howToShip(path)}`,
         );
     }
   } catch (error) {
     if (errorCode(error) === undefined) throw error;
-    printNote(`warning: the folders of the logs were not searched for missed files: ${errorMessage(error)}`);
+    printNote(`warning: cannot search the log directories for missed files: ${errorMessage(error)}`);
   }
   return messages;
 }
@@ -88,8 +88,8 @@ async function hasAgentIn(dataDir: string): Promise<boolean> {
 
 function asOf({ checkpoints, writtenAtMs }: StoredAccounts): string {
   const end = checkpoints.isClosed
-    ? "the agent has ended in peace"
-    : "the agent runs, or died; what it did since then shows in its next checkpoints";
+    ? "the agent shut down cleanly"
+    : "the agent is running or has crashed; activity after this checkpoint is not included";
   return `As of ${new Date(writtenAtMs).toISOString()}: ${end}`;
 }
 

@@ -69,7 +69,7 @@ async function readPemFiles({ store, sink, syslog }: AgentConfig, file: string):
     if ((cert === undefined) === (key === undefined)) continue;
     const [there, missing] = cert === undefined ? ["key", "cert"] : ["cert", "key"];
     printNote(
-      `${file}: warning: ${name}.${there} is set without ${name}.${missing}: no certificate is shown to the other side`,
+      `${file}: warning: ${name}.${there} is set without ${name}.${missing}, so the agent presents no certificate`,
     );
   }
 }
@@ -119,6 +119,6 @@ async function readInput(path: string): Promise<Buffer> {
 
 function summary({ entries, merged: { off } }: MergedConfig, config: AgentConfig): string {
   const topics = new Set(entries.map((entry) => entry.topic));
-  const rest = off.length === 0 ? "" : `; ${counted(off.length, "more is", "more are")} off`;
-  return `${counted(entries.length, "entry", "entries")}, ${counted(topics.size, "topic")} of sink ${config.sink.type}${rest}`;
+  const rest = off.length === 0 ? "" : `; ${counted(off.length, "entry", "entries")} disabled`;
+  return `${counted(entries.length, "entry", "entries")}, ${counted(topics.size, "topic")}, sink type ${config.sink.type}${rest}`;
 }

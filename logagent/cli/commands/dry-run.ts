@@ -96,6 +96,6 @@ export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | unde
 }
 
 const NO_SINK: TailDeps["sink"] = {
-  deliver: () => Promise.reject(new Error("an inspection ships nothing")),
+  deliver: () => Promise.reject(new Error("a dry run cannot deliver records")),
   topic: () => ({ kind: "ready", warnings: [] }),
 };

@@ -28,8 +28,9 @@ export async function messageBlocks(typed: string, agent: AgentOnDisk): Promise<
     }),
   ];
   if (blocks.length > 0) return blocks;
-  const others = all.length === 0 ? "" : ` It has ${all.map(({ path }) => path).join(" and ")}.`;
-  return [`${typed} is not shipped: the agent has no such entry.${others}`];
+  const others =
+    all.length === 0 ? "" : ` Its entries that do not read files: ${all.map(({ path }) => path).join(", ")}.`;
+  return [`${typed} is not shipped: the collect config has no such entry.${others}`];
 }
 
 /** Describes the message entries that read this file or folder. */
@@ -48,10 +49,7 @@ async function entryBlocks(entries: readonly MessageEntry[], agent: AgentOnDisk)
   const blocks: string[] = [];
   for (const entry of entries) {
     const what = (await commandsOf(kindOf(entry))).explain?.(entry) ?? "its messages";
-    blocks.push(
-      `The entry ${entry.path} ships to topic ${entry.topic}: ${what}.`,
-      ...originNotes(entry, agent),
-    );
+    blocks.push(`Entry ${entry.path} ships to topic ${entry.topic}: ${what}.`, ...originNotes(entry, agent));
   }
   return blocks;
 }

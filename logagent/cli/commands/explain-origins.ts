@@ -9,7 +9,9 @@ import type { AgentOnDisk } from "./dry-run.ts";
 export function originNotes(entry: Entry, { entries, merged }: AgentOnDisk): readonly string[] {
   const placed = merged.entries[entries.indexOf(entry)];
   if (placed?.group === undefined) return [];
-  return [`The entry ${entry.path} is number ${placed.number} in the list of group ${placed.group}.`];
+  return [
+    `Entry ${entry.path} comes from group ${placed.group} (entry ${placed.number} of its collect config).`,
+  ];
 }
 
 /** Returns undefined unless a disabled entry matches the file. */
@@ -21,8 +23,8 @@ export function whyOff(file: string, { merged, variables }: AgentOnDisk): string
 
 /** `subject` is a file or a derived path. */
 export function offText(subject: string, off: PlacedEntry): string {
-  const list = off.group === undefined ? "the agent's own list" : `group ${off.group}`;
-  return `${subject} is not shipped: entry ${off.number} of ${list} turns ${off.path} off.`;
+  const list = off.group === undefined ? "the host's collect config" : `group ${off.group}`;
+  return `${subject} is not shipped: entry ${off.number} of ${list} disables ${off.path}.`;
 }
 
 function matches({ pattern, file }: { readonly pattern: string; readonly file: string }): boolean {

@@ -11,6 +11,7 @@ import { mayGoOn } from "../../inputs/file/identity/record-of-file.ts";
 import type { Inspection } from "../../inputs/file/inspect.ts";
 import { compareAges } from "../../inputs/file/lanes/age.ts";
 import type { Action, Decision, Step } from "../../inputs/file/lanes/plan.ts";
+import type { Place } from "../../inputs/file/lanes/scan-result.ts";
 import { howToShip, type UnclearFile } from "../../inputs/file/scanning/unclear-files.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
@@ -20,12 +21,32 @@ export interface ExplainedFile {
   readonly lane: string;
   /** Undefined if the file is gone. */
   readonly path: string | undefined;
-  readonly kind: string;
+  readonly kind: Place["kind"] | "missed" | "unclear" | "other";
   /** "ACKED of SIZE", in bytes. */
   readonly shipped: string;
   readonly action: Action;
   readonly why: string;
 }
+
+const STATE_LABELS: Readonly<Record<ExplainedFile["kind"], string>> = {
+  live: "active",
+  moved: "rotated",
+  compressed: "compressed",
+  copying: "copying",
+  gone: "missing",
+  taken: "claimed",
+  unknown: "unknown",
+  missed: "missed",
+  unclear: "ambiguous",
+  other: "other",
+};
+
+const ACTION_LABELS: Readonly<Record<Action, string>> = {
+  open: "read",
+  rest: "none",
+  leave: "skip",
+  "write off": "record loss",
+};
 
 /** The generations of each lane, oldest first, followed by the files that only resemble generations. */
 export function rowsOf(
@@ -50,14 +71,13 @@ export function rowsOf(
     .sort(shippedByAge)
     .map((step) => rowOfStep(step, relatives, deps));
   const others = new Map<string | undefined, ExplainedFile>();
-  const add = ({ path, lane }: UnclearFile, kind: string, why: string) =>
+  const add = ({ path, lane }: UnclearFile, kind: ExplainedFile["kind"], why: string) =>
     others.set(path, { lane, path, kind, shipped: "-", action: "leave", why });
   for (const file of relatives)
     add(file, file.origin.kind === "copy" ? "compressed" : "other", whyLeft(file));
   for (const file of missed)
-    add(file, "missed", `it is a rotated file that no agent has shipped; ${howToShip(file.path)}`);
-  for (const file of unclear)
-    add(file, "unclear", `it may be another program's log; ${howToShip(file.path)}`);
+    add(file, "missed", `rotated file that was never shipped; ${howToShip(file.path)}`);
+  for (const file of unclear) add(file, "unclear", `may be another program's log; ${howToShip(file.path)}`);
   for (const { path } of generations) others.delete(path);
   return [...generations, ...others.values()];
 }
@@ -66,8 +86,14 @@ export function laneLines(entry: FileEntry, lane: string, rows: readonly Explain
   const nameOf = (path: string | undefined) => (path === undefined ? "-" : relative(dirname(lane), path));
   const cells = rows
     .filter((row) => row.lane === lane)
-    .map(({ path, kind, shipped, action, why }) => [printable(nameOf(path)), kind, shipped, action, why]);
-  const heading = ["FILE", "IS", "BYTES SHIPPED", "PLAN", "WHY"];
+    .map(({ path, kind, shipped, action, why }) => [
+      printable(nameOf(path)),
+      STATE_LABELS[kind],
+      shipped,
+      ACTION_LABELS[action],
+      why,
+    ]);
+  const heading = ["FILE", "STATE", "BYTES SHIPPED", "ACTION", "REASON"];
   const table = [heading, ...cells];
   const widths = heading.map((_, column) =>
     table.reduce((width, row) => Math.max(width, row[column]?.length ?? 0), 0),
@@ -79,7 +105,7 @@ export function laneLines(entry: FileEntry, lane: string, rows: readonly Explain
       .trimEnd(),
   );
   return [
-    `${lane} goes to topic ${topicOfFile(entry, lane)}, by the entry ${entry.path}. Its files, the oldest first:`,
+    `${lane} is shipped to topic ${topicOfFile(entry, lane)} by entry ${entry.path}. Its files, oldest first:`,
     ...lines,
   ];
 }
@@ -113,7 +139,7 @@ function rowOfStep(
   const hasLoss = record !== undefined && record.account.lost + record.account.lossesUnknown > 0;
   return {
     ...row,
-    why: [why, evidence?.why ?? [], hasLoss ? "it has a loss record: see logagent audit" : []]
+    why: [why, evidence?.why ?? [], hasLoss ? "has a loss record (see logagent audit)" : []]
       .flat()
       .join("; "),
   };
@@ -131,20 +157,19 @@ function onOpening(
   if (opened.kind === "open") closeSync(opened.fd);
   return peek(path, limits, ({ fd, stats }): Decision | undefined => {
     if (isCompressed(fd))
-      return { action: "leave", why: "it is compressed, and no rotated file that the agent has missed" };
+      return { action: "leave", why: "compressed, and not a rotated file that the agent missed" };
     if (record === undefined || mayGoOn(record, fd, Number(stats.size))) return undefined;
     return {
       action: "open",
-      why: "it was truncated or rewritten; the old content is read on in its copy, if there is one",
+      why: "truncated or rewritten; the old content is read from its copy, if one exists",
     };
   });
 }
 
 function whyLeft({ origin, verdict }: Relative): string {
-  if (origin.kind === "copy" || origin.kind === "being made")
-    return "it is a copy of another file of this log";
+  if (origin.kind === "copy" || origin.kind === "being made") return "copy of another file of this log";
   if (origin.kind === "unreadable") return origin.problem.message;
   if (origin.kind === "changing")
-    return "it, or the live file, has just changed; the agent's next search evaluates it";
-  return verdict?.why ?? "it was not created while the agent could have missed a file of this log";
+    return "this file or the active file has just changed; the agent's next scan evaluates it";
+  return verdict?.why ?? "not created during a period in which the agent could have missed a rotation";
 }

@@ -38,7 +38,7 @@ async function explain(typed: string, flags: { readonly config: string }): Promi
   const { config } = await loadConfig(flags.config);
   await using agent = await readAgent(config);
   if (agent === undefined) {
-    const why = `no agent has applied a collect config in ${config.dataDir} yet. Start the agent, and put its list`;
+    const why = `the data directory ${config.dataDir} has no applied collect config. Start the agent and put a collect config for it in the store`;
     throw new CodedError("ENOCONFIG", `Cannot explain ${path}: ${why}`);
   }
   const blocks = isAboutMessages(typed) ? await messageBlocks(typed, agent) : await fileBlocks(path, agent);
@@ -58,7 +58,7 @@ async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly Pa
     for (const lane of lanes) blocks.push(laneLines(entry, lane, rows));
     const isOwner = agent.deps.claims.ownerOf(path) === entry.path;
     if (isOwner && lanes.size === 0)
-      blocks.push(`${path} belongs to the entry ${entry.path}, which finds no file there.`);
+      blocks.push(`${path} matches entry ${entry.path}, but there is no readable file at that path.`);
     if (isOwner || lanes.size > 0)
       blocks.push(...originNotes(entry, agent), ...messagesOf(inspection.problems));
   }
@@ -84,10 +84,10 @@ function isSameFileAs(found: string | undefined, requested: string): boolean {
 
 function whyUnclaimed(path: string, { claims }: TailDeps): string {
   if (claims.ownerOf(path) === LEFT_OUT)
-    return `${path} is not shipped: the excludePaths of its entry leave it out.`;
+    return `${path} is not shipped: it matches the excludePaths of its entry.`;
   const stats = statOf(path);
   if (stats === undefined)
-    return `${path} is not there, and no entry matches it. Name one file, not a pattern.`;
-  if (!stats.isFile()) return `${path} is no regular file. Name one log file.`;
-  return `${path} is not shipped: no entry matches it, and it is no rotated file of a log that is shipped; ${howToShip(path)}`;
+    return `${path} does not exist, and no entry matches it. Specify a single file, not a glob.`;
+  if (!stats.isFile()) return `${path} is not a regular file. Specify a single log file.`;
+  return `${path} is not shipped: no entry matches it, and it is not a rotated file of a shipped log; ${howToShip(path)}`;
 }

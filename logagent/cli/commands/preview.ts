@@ -3,6 +3,7 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { createLogger } from "../../../base/log/logger.ts";
+import { counted } from "../../../base/text/format.ts";
 import { type Entry, kindOf, schemaOf } from "../../../conf/collect/entry.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { interpolateEntry } from "../../../conf/collect/interpolate.ts";
@@ -69,7 +70,7 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
   const allow = config?.allow ?? ["/**"];
   const logger = createLogger({ name: "preview", level: "error" });
   const ending = new AbortController();
-  const end = () => ending.abort(new Error("preview ends"));
+  const end = () => ending.abort(new Error("the preview has finished"));
   process.stdout.once("error", (error) => {
     // The reader has exited, as with `| head`.
     if (errorCode(error) === "EPIPE") end();
@@ -112,10 +113,11 @@ function reportRules(
   entry: Entry,
   sink: PreviewSink,
 ): void {
-  if (linesCut > 0) printNote(`${linesCut} cuts in lines longer than ${entry.maxLineBytes} bytes`);
-  if (linesTruncated > 0) printNote(`${linesTruncated} lines truncated`);
-  if (linesDropped > 0) printNote(`${linesDropped} records left out by include and exclude`);
-  printNote(`${sink.lines} lines`);
+  if (linesCut > 0)
+    printNote(`${counted(linesCut, "split")} in lines longer than ${entry.maxLineBytes} bytes`);
+  if (linesTruncated > 0) printNote(`${counted(linesTruncated, "line")} truncated`);
+  if (linesDropped > 0) printNote(`${counted(linesDropped, "record")} dropped by include or exclude`);
+  printNote(`${counted(sink.lines, "record")} printed`);
 }
 
 async function previewedEntry(path: string, flags: PreviewFlags, variables: Variables): Promise<Entry> {
@@ -126,14 +128,15 @@ async function previewedEntry(path: string, flags: PreviewFlags, variables: Vari
     (kind) => kind in extra || (isOfMessages && path.split(":")[0] === kind),
   );
   for (const kind of kinds) {
-    const { preview, noPreviewReason = `${schemaOf(kind).noun} has no preview` } = await commandsOf(kind);
+    const { preview, noPreviewReason = `${schemaOf(kind).noun} cannot be previewed` } =
+      await commandsOf(kind);
     if (preview === undefined) throw refused(noPreviewReason);
   }
   // A message entry is previewed under the bare name of its kind.
   const misnamed = kinds.find((kind) => !isOfMessages || path !== kind);
   if (misnamed !== undefined)
-    throw refused((await commandsOf(misnamed)).previewUsage ?? `write: logagent preview ${misnamed}`);
-  if (off === true) printNote("The entry is off. This is what it would ship if it were on.");
+    throw refused((await commandsOf(misnamed)).previewUsage ?? `use: logagent preview ${misnamed}`);
+  if (off === true) printNote("The entry is disabled. This is what it would ship if it were enabled.");
   const parsed = parseEntry({
     ...(isOfMessages ? { [path]: {}, ...extra } : { ...extra, path: resolve(path) }),
     topic: "preview",
@@ -149,7 +152,7 @@ async function previewedEntry(path: string, flags: PreviewFlags, variables: Vari
 function extraFields(path: string, text = "{}"): { readonly off?: unknown } {
   const error = findJsonError(text);
   if (error !== undefined) {
-    const problem = `--entry is not JSON at line ${error.line}, column ${error.column}: ${error.reason}`;
+    const problem = `--entry is not valid JSON at line ${error.line}, column ${error.column}: ${error.reason}`;
     throw new CodedError("EBADCONFIG", `Cannot preview ${path}: ${problem}`);
   }
   const fields: unknown = JSON.parse(text);

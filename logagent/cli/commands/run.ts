@@ -41,7 +41,7 @@ function stopOrForce(
     stop.abort(new Error(`stopped by ${signal}`));
     return;
   }
-  log.warn({ signal }, "stopping at once");
+  log.warn({ signal }, "second signal received, exiting immediately");
   force.abort(new Error(`stopped by a second ${signal}`));
   setTimeout(() => process.exit(1), FORCE_EXIT_MS).unref();
 }

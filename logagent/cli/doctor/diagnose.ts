@@ -27,12 +27,12 @@ export async function diagnose(
     const ofAgent = failed(
       errorMessage(error),
       errorCode(error) === "ENOUSER"
-        ? { advice: "Correct the name, or make it with useradd or groupadd." }
+        ? { advice: "Fix the name, or create the user or group with useradd or groupadd." }
         : {},
     );
     return CHECKS.map((check) => ({
       check,
-      findings: [check === "agent" ? ofAgent : skipped("the agent is not known")],
+      findings: [check === "agent" ? ofAgent : skipped("the agent could not be identified")],
     }));
   }
   const { target, facts } = found;
@@ -47,13 +47,13 @@ export async function diagnose(
 
 /** Calls adjtimex(2) with no modes set, which only reads. */
 async function isClockSynchronized(): Promise<ClockFacts["isSynchronized"]> {
-  if (process.arch !== "x64" && process.arch !== "arm64") return `it cannot be read on ${process.arch}`;
+  if (process.arch !== "x64" && process.arch !== "arm64") return `not supported on ${process.arch}`;
   try {
     const { default: koffi } = await import("koffi");
     const timex = Buffer.alloc(TIMEX.bytes);
     const state: number = koffi.load("libc.so.6").func("int adjtimex(void *)")(timex);
     return state < 0
-      ? "the kernel does not tell it"
+      ? "the kernel does not report it"
       : timex.readBigInt64LE(TIMEX.maxErrorAt) < UNSYNCHRONIZED_MICROSECONDS;
   } catch (error) {
     return errorMessage(error);

@@ -27,7 +27,7 @@ export interface Examination {
   readonly isSynchronized: ClockFacts["isSynchronized"];
 }
 
-export const WITHOUT_PERMISSIONS = "the doctor does not have the agent's rights";
+export const WITHOUT_PERMISSIONS = "logagent doctor is not running with the agent's permissions";
 
 /** The context for the checks that need a valid config. */
 export interface CheckContext extends Examination, Omit<ReadConfig, "facts" | "config"> {
@@ -46,6 +46,6 @@ export function totalTimeoutMs(timeoutMs: number): number {
 /** A signal that aborts with "ETIMEDOUT" after `ms`. */
 export function deadline(ms: number): Abortable {
   const limit = new AbortController();
-  setTimeout(() => limit.abort(new CodedError("ETIMEDOUT", `no answer within ${ms / 1000} s`)), ms).unref();
+  setTimeout(() => limit.abort(new CodedError("ETIMEDOUT", `no response within ${ms / 1000} s`)), ms).unref();
   return { signal: limit.signal };
 }

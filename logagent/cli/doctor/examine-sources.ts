@@ -29,7 +29,7 @@ export async function examineSources(
 ): Promise<Sources | undefined> {
   const { config, target, timeoutMs, report } = ctx;
   if (entries === undefined) {
-    report("sources", [skipped("there is no list")]);
+    report("sources", [skipped("no collect config is available")]);
     return undefined;
   }
   const limits = {
@@ -43,18 +43,20 @@ export async function examineSources(
     for (const entry of target.hasPermissions ? entries : []) {
       probe.signal.throwIfAborted();
       const diagnosis = await inputs.get(kindOf(entry))?.diagnose?.(entry, probe);
-      results.push(diagnosis ?? { findings: [skipped(`${entry.path}, whose input has no checks`)] });
+      results.push(
+        diagnosis ?? { findings: [skipped(`${entry.path}, because its input type has no checks`)] },
+      );
     }
   } catch (error) {
     if (!probe.signal.aborted) throw error;
   }
   const left = entries.length - results.length;
-  const late = failed(`time was up before ${counted(left, "entry", "entries")}`, {
-    advice: "Run the doctor with a longer --timeout.",
+  const late = failed(`timed out with ${counted(left, "entry", "entries")} left to check`, {
+    advice: "Run logagent doctor with a longer --timeout.",
   });
   const rest = left === 0 ? [] : [target.hasPermissions ? late : skipped(WITHOUT_PERMISSIONS)];
-  const empty = warning("the list has no entry that is on, so nothing is shipped", {
-    advice: "Put an entry into the list, or leave it if it is meant so.",
+  const empty = warning("the collect config has no enabled entries, so nothing is shipped", {
+    advice: "Add an entry to the collect config, or ignore this warning if it is intentional.",
   });
   report(
     "sources",

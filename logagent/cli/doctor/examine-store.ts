@@ -65,14 +65,15 @@ export async function examineStore(ctx: CheckContext): Promise<StoreOutcome> {
   const [refusal] = endpoints.flatMap(({ state }) => (state.kind === "login-refused" ? state.failure : []));
   using client = serving.length === 0 ? undefined : clientOf({ ...store, endpoints: serving }, ctx);
   const access =
-    client ?? (refusal === undefined ? "no member of the store serves" : "the store refuses the login");
+    client ??
+    (refusal === undefined ? "no store member is available" : "authentication with the store failed");
   const { ip, warnings } = await findIdentity({ ...deadline(timeoutMs), config, client });
   const isRefused = client === undefined && refusal !== undefined;
   if (isRefused) report("login", [checkRefusedLogin(refusal, ip, { store, target })]);
   if (ip === undefined) {
     report("identity", [checkNoIdentity(warnings, target)]);
     for (const check of isRefused ? (["list"] as const) : (["login", "list"] as const))
-      report(check, [skipped("the agent has no identity")]);
+      report(check, [skipped("the agent ID is unknown")]);
     await clock;
     return { entries: undefined, reached };
   }
@@ -92,7 +93,7 @@ async function examineClock(
 ): Promise<void> {
   const skew =
     endpoint === undefined
-      ? "no member answers"
+      ? "no store member is reachable"
       : await measureClockSkew(endpoint, config.store, deadline(timeoutMs));
   report("clock", checkClock({ isSynchronized, skew }, target));
 }
@@ -144,6 +145,6 @@ async function examineIdentity(
           ...deadline(timeoutMs),
           config,
           client: access,
-        }).catch((error: unknown) => `the status cannot be read: ${storeErrorInfo(error).message}`);
+        }).catch((error: unknown) => `cannot read the agent's status: ${storeErrorInfo(error).message}`);
   report("identity", checkIdentity({ ...identity, hostname: hostname(), claimants }, { store, target }));
 }

@@ -45,7 +45,7 @@ export async function examine(
     (facts.kind === "refused" ? [facts.problem] : facts.problems).some(({ obstacle }) => obstacle);
   report("config", isUnknown ? [skipped(WITHOUT_PERMISSIONS)] : checkConfig(facts, target));
   if (config === undefined) {
-    const why = "the config cannot be used";
+    const why = "the agent config cannot be loaded";
     report("clock", checkClock({ isSynchronized, skew: why }, target));
     for (const check of CHECKS)
       if (!["agent", "config", "clock"].includes(check)) report(check, [skipped(why)]);
@@ -76,8 +76,8 @@ async function examineSink({
     report("sink", checkBrokers(cluster, { sink, target }));
     return cluster;
   }
-  if (isKafka(config)) report("sink", [skipped("a file under sink: cannot be used")]);
-  else if (sink.type === "stdout") report("sink", [ok("lines go to standard output")]);
+  if (isKafka(config)) report("sink", [skipped("a file under sink.tls or sink.sasl cannot be used")]);
+  else if (sink.type === "stdout") report("sink", [ok("records are written to standard output")]);
   else if (!target.hasPermissions) report("sink", [skipped(WITHOUT_PERMISSIONS)]);
   else {
     const folder = await collectFolderFacts(sink.path, { ...deadline(timeoutMs), account: target.account });
@@ -94,10 +94,13 @@ async function examineTopics(
   ctx: CheckContext & { readonly transactor: string | undefined },
 ): Promise<readonly Finding[]> {
   const { sink } = ctx.config;
-  if (!isKafka(ctx.config)) return [ok(`sink ${sink.type} needs none`)];
-  if (cluster?.connection === undefined) return [skipped("no broker of the agent's cluster answers")];
-  if (sources === undefined) return [skipped("there is no list")];
-  const unknown = sources.unknownTopics.map((topic) => skipped(`${topic}, which no file gives a value yet`));
+  if (!isKafka(ctx.config)) return [ok(`not needed for sink type ${sink.type}`)];
+  if (cluster?.connection === undefined)
+    return [skipped("no broker of the agent's Kafka cluster is reachable")];
+  if (sources === undefined) return [skipped("no collect config is available")];
+  const unknown = sources.unknownTopics.map((topic) =>
+    skipped(`${topic}, because no matching file provides its variables yet`),
+  );
   try {
     const reached = { ...cluster, connection: cluster.connection };
     const topics = await describeTopics(sources.topics, reached, deadline(ctx.timeoutMs));
@@ -111,11 +114,11 @@ async function examineTopics(
         ...unknown,
         ...(transactions === undefined ? [] : checkTransactions(transactions, context)),
       ],
-      "the list names none",
+      "the collect config uses no topics",
     );
   } catch (error) {
-    const advice = "Run the doctor again. If this stays, read the broker's log.";
-    return [failed(`the broker does not tell of them: ${errorMessage(error)}`, { advice })];
+    const advice = "Run logagent doctor again. If the error persists, check the broker's log.";
+    return [failed(`cannot get topic metadata from the broker: ${errorMessage(error)}`, { advice })];
   }
 }
 
@@ -140,7 +143,9 @@ function examineLimits(
 ): void {
   if (sources?.needs === undefined) {
     const why = skipped(
-      sources === undefined ? "there is no list" : "the files of the list are not all known",
+      sources === undefined
+        ? "no collect config is available"
+        : "some files of the collect config could not be listed",
     );
     report("open-files", [why]);
     report("inotify", [why]);
@@ -155,7 +160,7 @@ function examineLimits(
   report(
     "inotify",
     inotify === undefined
-      ? [skipped("the kernel does not tell its limits")]
+      ? [skipped("cannot read the kernel's inotify limits")]
       : checkInotify(inotify, folders, target),
   );
 }
@@ -167,10 +172,10 @@ async function examineCertificates(
 ): Promise<readonly Finding[]> {
   const options = deadline(timeoutMs);
   const found: CertificateFacts[] = [...certificates];
-  const unseen = [...unusable].map((section) => `${section}, whose files cannot be used`);
+  const unseen = [...unusable].map((section) => `${section}, because its files cannot be used`);
   const collect = (server: string, request: Promise<readonly CertificateFacts[]> | false) =>
     request === false
-      ? unseen.push(`${server}, which has not answered`)
+      ? unseen.push(`${server}, because it did not respond`)
       : request.then(
           (chain) => found.push(...chain),
           (error: unknown) => unseen.push(`${server}: ${errorMessage(error)}`),
@@ -191,5 +196,8 @@ async function examineCertificates(
     ),
   ]);
   const findings = found.length === 0 ? [] : checkCertificates(found, systemClock.wallMs());
-  return orOk([...findings, ...unseen.map((what) => skipped(`those of ${what}`))], "none is used");
+  return orOk(
+    [...findings, ...unseen.map((what) => skipped(`certificates of ${what}`))],
+    "no certificates are in use",
+  );
 }

@@ -48,7 +48,7 @@ export async function runExaminer(
     );
     return withMissingChecks(
       results,
-      stderr.trim().split("\n").at(-1) || `it ended with ${killedBy ?? code}`,
+      stderr.trim().split("\n").at(-1) || `the process that runs them exited with ${killedBy ?? code}`,
     );
   } catch (error) {
     return withMissingChecks(results, errorMessage(error), errorCode(error) === "ETIMEDOUT");
@@ -120,11 +120,11 @@ function ownCommandLine(): readonly string[] {
 function withMissingChecks(results: readonly Result[], why: string, isTimeout = false): readonly Result[] {
   const missing = EXAMINED.filter((check) => !results.some((result) => result.check === check));
   if (missing.length === 0) return results;
-  const advice = "A disk or a mount may hang. On a slow machine, give a longer --timeout.";
-  const ended = failed(`the checks were not finished: ${why}`, isTimeout ? { advice } : {});
+  const advice = "A disk or a mount may be hanging. On a slow host, use a longer --timeout.";
+  const ended = failed(`the checks did not finish: ${why}`, isTimeout ? { advice } : {});
   return [
     { check: "agent", findings: [ended] },
     ...results,
-    ...missing.map((check) => ({ check, findings: [skipped("the checks were not finished")] })),
+    ...missing.map((check) => ({ check, findings: [skipped("the checks did not finish")] })),
   ];
 }

@@ -55,7 +55,7 @@ export class KeyFollower {
 
   /** Reopens the stream and reads again. A proxy may keep a stream open while the store behind it is replaced. */
   resync(): void {
-    this.#stream.abort(new Error("the keys are read again"));
+    this.#stream.abort(new Error("rereading the keys"));
   }
 
   async run(stop: AbortSignal): Promise<void> {

@@ -67,7 +67,7 @@ export async function lostKeys(
     else if ((await store.get(source.key, options)).kv !== undefined)
       throw new CodedError(
         "ECHANGED",
-        `Cannot use the keys that were read: ${source.key} has come back since`,
+        `Cannot use the keys that were read: ${source.key} was restored in the meantime`,
       );
   }
   return lost;

@@ -52,7 +52,7 @@ export async function readLastGood(
   try {
     const found = await file.read();
     if (found === undefined || found.key === key) return found;
-    log.warn({ savedKey: found.key, key }, "last good config is of another key, not used");
+    log.warn({ savedKey: found.key, key }, "ignoring the last good config, which belongs to another key");
   } catch (error) {
     log.error({ reason: errorMessage(error) }, "last good config not readable");
   }
@@ -189,13 +189,14 @@ export class LastGoodWriter {
     } catch (error) {
       const reason = errorMessage(error);
       if (!isRetry) {
-        const what = "last good config not written; a restart while the store is away would run an older one";
+        const what =
+          "cannot save the last good config; a restart while the store is unreachable would use an older config";
         logger.error({ revision, reason }, what);
       }
       this.#fail(reason);
       return false;
     }
-    if (isRetry) logger.info({ revision }, "last good config is written again");
+    if (isRetry) logger.info({ revision }, "last good config saved after an earlier failure");
     this.#fail(undefined);
     return true;
   }

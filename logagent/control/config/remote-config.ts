@@ -141,7 +141,7 @@ export class RemoteConfig {
     const { lists, stored, missed, isAllLost, keyState } = resolveLists(host, { read, saved, lost });
     if (!this.#follower.follows(lists.groups)) return;
     if (!this.#hasStoreResponded || this.#follower.isFailing)
-      log.info({ key: host.keys.list, revision: read.revision }, "store answered");
+      log.info({ key: host.keys.list, revision: read.revision }, "config read from the store");
     this.#hasStoreResponded = true;
     this.#availability.succeeded();
 
@@ -175,7 +175,7 @@ export class RemoteConfig {
       config = this.#deps.parse(lists, false);
     } catch (error) {
       const reason = errorMessage(error);
-      this.#deps.log.error({ revision, reason }, "config refused, the running one stays");
+      this.#deps.log.error({ revision, reason }, "config rejected, keeping the running config");
       this.#change({
         ...this.#state,
         failed: { revision, reason, digest: lists.digest, mistakesDigest: mistakesDigest(error) },
@@ -209,7 +209,7 @@ export class RemoteConfig {
       const facts = { storeRevision, keys: missed };
       this.#deps.log.error(
         facts,
-        "store has no config and is older than the applied one, the applied one stays",
+        "store has no config and is older than the running config, keeping the running config",
       );
     }
     this.#change({ ...this.#state, storeIsOlder });
@@ -261,7 +261,7 @@ export class RemoteConfig {
       log.warn({ revision }, "last good config used");
       this.#apply(config, { lists, revision, origin: "disk" });
     } catch (error) {
-      log.error({ reason: errorMessage(error) }, "last good config refused");
+      log.error({ reason: errorMessage(error) }, "last good config rejected");
     }
   }
 

@@ -53,7 +53,10 @@ export class StoreAvailability {
     outage?.over.abort();
     if (!outage?.isReported) return;
     const { sinceMs } = outage;
-    this.#log.info({ since: iso(sinceMs), awayMs: this.#clock.wallMs() - sinceMs }, "store reached again");
+    this.#log.info(
+      { since: iso(sinceMs), awayMs: this.#clock.wallMs() - sinceMs },
+      "store is reachable again",
+    );
     this.#onChange();
   }
 

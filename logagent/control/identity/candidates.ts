@@ -37,7 +37,7 @@ export class Candidates {
   async follow(ips: readonly string[]): Promise<void> {
     for (const [ip, { stop, running }] of this.#followed) {
       if (ips.includes(ip)) continue;
-      stop.abort(new Error("the identity is no longer a choice"));
+      stop.abort(new Error("the address is no longer a candidate for the agent ID"));
       await running;
       this.#followed.delete(ip);
       this.#known.delete(ip);

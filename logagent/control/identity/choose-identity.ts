@@ -58,13 +58,13 @@ export function identityConditions({
     return [problem("own-config-unused", { address, ip: current })];
   }
   if (address === undefined) {
-    const why = failures.join("; ") || "it only has one that every machine has";
+    const why = failures.join("; ") || "the host has only a loopback or other non-unique address";
     return [problem("address-missing", { ip: current, reason: why })];
   }
   if (current === undefined || current === address) return [];
   const why =
     candidate?.kind === "refused"
-      ? `the config of ${address} is refused: ${candidate.reason}`
-      : `it has found no config for ${address}`;
+      ? `the collect config for ${address} was rejected: ${candidate.reason}`
+      : `no collect config was found for ${address}`;
   return [problem("address-changed", { address, ip: current, reason: why })];
 }

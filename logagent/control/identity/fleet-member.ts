@@ -161,7 +161,7 @@ export class FleetMember {
     const { config, log } = this.#deps;
     const before = this.#stored.content.ip;
     const candidate = this.#candidates.known.get(ip ?? "");
-    if (config.ip === "auto" && ip !== before) log.info({ ip, before }, "identity changed");
+    if (config.ip === "auto" && ip !== before) log.info({ ip, before }, "agent ID changed");
     await this.#endSession(signal);
     if (ip === undefined) {
       this.#stored.content = { ...this.#stored.content, ip };
@@ -183,7 +183,7 @@ export class FleetMember {
     try {
       await lastGoodFile(disk, dataPath(config.dataDir, "lastGood")).write(lastGood);
     } catch (error) {
-      log.debug({ reason: errorMessage(error) }, "last good config not written, the session tries again");
+      log.debug({ reason: errorMessage(error) }, "cannot save the last good config, the session will retry");
     }
   }
 
@@ -204,7 +204,7 @@ export class FleetMember {
     const { conditions } = this;
     for (const condition of conditions)
       if (!this.#logged.includes(condition.message))
-        this.#deps.log.warn({ flag: condition.code, detail: condition.message }, "identity needs a look");
+        this.#deps.log.warn({ flag: condition.code, detail: condition.message }, "problem with the agent ID");
     this.#logged = conditions.map(({ message }) => message);
   }
 }

@@ -106,7 +106,7 @@ export class Session {
 
   /** Revokes the lease, which deletes the session's keys. Tasks keep running. Aborting `hurry` stops the wait. */
   async close(force: AbortSignal): Promise<void> {
-    this.#closing.abort(new Error("the session ends"));
+    this.#closing.abort(new Error("the session is closing"));
     const limit = new AbortController();
     const timer = sleepUnlessAborted(this.#deps.clock, REVOKE_MS, limit).then(() => limit.abort());
     await this.#lease.close({ signal: AbortSignal.any([limit.signal, force]) });
@@ -181,7 +181,7 @@ export class Session {
         // Read the keys from the store that granted the lease, so that losing the lease reveals a replaced store.
         if (kind === "held") this.#resync();
       },
-      onError: (reason) => log.debug({ reason }, "lease not renewed, trying again"),
+      onError: (reason) => log.debug({ reason }, "cannot renew the lease, retrying"),
       clock,
       random,
     });

@@ -53,7 +53,7 @@ export class StoredIdentity {
       return new StoredIdentity(file, (await file.read()) ?? {});
     } catch (error) {
       if (errorCode(error) !== "EDAMAGED") throw error;
-      log.warn({ reason: errorMessage(error) }, "kept identity not readable, resolved again");
+      log.warn({ reason: errorMessage(error) }, "cannot read the saved agent ID, determining it again");
       return new StoredIdentity(file, {});
     }
   }

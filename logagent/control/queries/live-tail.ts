@@ -44,8 +44,11 @@ interface Tail {
   readonly secret: string;
 }
 
-const NO_TASK: TailRefusal = { why: "task", reason: "The agent runs no task with this path" };
-const BUSY: TailRefusal = { why: "busy", reason: `The agent sends to ${TAILS_MAX} live tails already` };
+const NO_TASK: TailRefusal = { why: "task", reason: "The agent has no task with this path" };
+const BUSY: TailRefusal = {
+  why: "busy",
+  reason: `The agent is already serving the maximum of ${TAILS_MAX} live tails`,
+};
 
 /** Responds with a refusal, or with the hash of a secret. In that case it streams lines while the query key exists. */
 export function handleTailQuery(request: TailRequest, deps: LiveTailDeps): QueryResponse {
@@ -60,9 +63,9 @@ export function handleTailQuery(request: TailRequest, deps: LiveTailDeps): Query
     run: async (signal) => {
       // Log it, because lines leave the host by an unusual route.
       const fields = { path, console: target.origin };
-      deps.log.info(fields, "live tail begins");
+      deps.log.info(fields, "live tail started");
       const refusal = await send({ path, target, secret }, deps, signal);
-      deps.log.info({ ...fields, reason: refusal?.reason }, "live tail ends");
+      deps.log.info({ ...fields, reason: refusal?.reason }, "live tail stopped");
       return refusal && JSON.stringify(refusal);
     },
   };
@@ -83,8 +86,8 @@ async function send(tail: Tail, deps: LiveTailDeps, canceled: AbortSignal): Prom
     request.on("response", (response) => {
       // Redirects are not followed.
       isAccepted = response.statusCode === 200;
-      if (!isAccepted) broken.abort(new Error(`it answers with status ${response.statusCode}`));
-      response.on("close", () => broken.abort(new Error("it has closed the connection"))).resume();
+      if (!isAccepted) broken.abort(new Error(`it responded with HTTP status ${response.statusCode}`));
+      response.on("close", () => broken.abort(new Error("it closed the connection"))).resume();
     });
     const beganAtMs = clock.monotonicMs();
     for (let sentAtMs = beganAtMs; deps.hasTask(tail.path); ) {
@@ -92,7 +95,7 @@ async function send(tail: Tail, deps: LiveTailDeps, canceled: AbortSignal): Prom
       signal.throwIfAborted();
       const nowMs = clock.monotonicMs();
       if (!isAccepted && nowMs - beganAtMs > CONNECT_MS)
-        throw new Error(`no answer within ${CONNECT_MS / 1000} s`);
+        throw new Error(`no response within ${CONNECT_MS / 1000} s`);
       if (!isAccepted || request.writableNeedDrain) continue;
       const items = sampler.fetch();
       if (items.length === 0 && nowMs - sentAtMs < TAIL_HEARTBEAT_MS) continue;
@@ -140,17 +143,17 @@ export interface TailRules {
 
 /** The URL to post the lines to, or the reason why the agent's config forbids it. */
 export function tailTarget({ url, id }: TailRequest, { liveTail, store }: TailRules): URL | TailRefusal {
-  if (!liveTail.enabled) return { why: "off", reason: "Live tail is turned off in the agent's own file" };
+  if (!liveTail.enabled) return { why: "off", reason: "Live tail is disabled in the agent config" };
   const requested = URL.parse(url);
   if (requested === null || !["http:", "https:"].includes(requested.protocol))
-    return { why: "address", reason: "The console's address is no URL of http or https" };
+    return { why: "address", reason: "The console's address is not an http or https URL" };
   const allowed = new Set([...store.endpoints, ...liveTail.hosts].flatMap((one) => hostOf(one) ?? []));
   if (!allowed.has(hostOf(requested.origin) ?? "")) {
-    const reason = `The agent sends lines only to ${[...allowed].join(", ")}, and the console is at ${requested.hostname}`;
+    const reason = `The agent sends lines only to ${[...allowed].join(", ")}, but the console is at ${requested.hostname}`;
     return { why: "address", reason };
   }
   if (requested.protocol === "http:" && store.endpoints.some((one) => /^(?:https|unixs):/.test(one))) {
-    const reason = `The agent speaks TLS to the store, so it sends no lines in plain text to ${requested.origin}`;
+    const reason = `The agent connects to the store with TLS, so it does not send lines unencrypted to ${requested.origin}`;
     return { why: "plain", reason };
   }
   return new URL(`${requested.origin}${requested.pathname.replace(/\/$/, "")}/agents/${TAIL_ENDPOINT}/${id}`);

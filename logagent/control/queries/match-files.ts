@@ -32,13 +32,13 @@ const WALK = { filesMax: 10_000, foldersMax: 2_000 } as const;
 
 /** Fixed texts, because the walk's messages are unbounded and a refusal may contain a secret variable. */
 const NOTES = {
-  refused: "the agent would refuse this entry",
-  late: "the agent has stopped looking, because time was up",
-  partial: "there may be more: the agent has not looked at all",
-  folder: "a folder cannot be read",
-  mount: "network mounts and the kernel's files are not looked at",
-  outside: "a link leads out of allow",
-  own: "the agent's own files are left out",
+  refused: "the agent would reject this entry",
+  late: "the agent's search timed out",
+  partial: "the search was incomplete, so more files may match",
+  folder: "a directory cannot be read",
+  mount: "network mounts and virtual file systems are not searched",
+  outside: "a symlink points outside the allow list",
+  own: "the agent's own files are excluded",
   unreadable: "some files cannot be read",
 } as const;
 

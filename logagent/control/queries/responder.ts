@@ -118,6 +118,7 @@ export class QueryResponder {
 
   #failed({ key }: KeyValue, error: unknown): void {
     const { signal, log } = this.#deps;
-    if (!signal.aborted) log.warn({ key: key.toString(), reason: errorMessage(error) }, "query not answered");
+    if (!signal.aborted)
+      log.warn({ key: key.toString(), reason: errorMessage(error) }, "cannot respond to a query");
   }
 }

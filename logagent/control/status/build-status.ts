@@ -92,7 +92,7 @@ export function encodeStatus(status: AgentStatus): Buffer {
   const bytes = encoded(least);
   if (bytes.byteLength <= STATUS_BYTES_MAX) return bytes;
   const warnings = status.config.warnings && [
-    "The config has warnings that are too long to be shown: logagent check names them",
+    "The collect config has warnings that are too long to show: run logagent check to list them",
   ];
   return encoded({ ...least, config: { ...status.config, warnings, conflicts: undefined } });
 }

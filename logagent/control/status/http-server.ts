@@ -52,7 +52,9 @@ export async function startStatusServer(options: {
     Promise.reject(listenError(address, error)),
   );
   // Without a listener, a failed accept would crash the agent.
-  server.on("error", (error) => log.warn({ reason: errorMessage(error) }, "http connection not taken"));
+  server.on("error", (error) =>
+    log.warn({ reason: errorMessage(error) }, "cannot accept an http connection"),
+  );
   let closed: Promise<void> | undefined;
   const close = () => {
     closed ??= new Promise<void>((resolve) => {
@@ -67,7 +69,7 @@ export async function startStatusServer(options: {
 function listenError(address: string, error: unknown): CodedError<"ELISTEN"> {
   const reason =
     errorCode(error) === "EADDRINUSE"
-      ? "the port is in use, expected a free one (is another agent running?)"
+      ? "the port is already in use (is another agent running?)"
       : errorMessage(error);
   return new CodedError("ELISTEN", `Cannot listen on http: ${address}: ${reason}`, { cause: error });
 }
@@ -95,7 +97,11 @@ async function route(request: IncomingMessage, view: AgentView, metrics: AgentMe
     case "/tasks":
       return { code: 200, contentType: "application/json", body: `${JSON.stringify(tasksOf(view))}\n` };
     default:
-      return { code: 404, contentType: TEXT, body: "known are /healthz /readyz /metrics /tasks\n" };
+      return {
+        code: 404,
+        contentType: TEXT,
+        body: "not found; the endpoints are /healthz /readyz /metrics /tasks\n",
+      };
   }
 }
 
@@ -171,12 +177,12 @@ export class RetryingStatusServer {
     try {
       this.#server = await startStatusServer(this.#options);
       this.#failure = undefined;
-      log.info({ address: this.#server.address }, "http is served");
+      log.info({ address: this.#server.address }, "http server listening");
     } catch (error) {
       if (errorCode(error) !== "ELISTEN") throw error;
       const reason = errorMessage(error);
       if (reason !== this.#failure)
-        log.warn({ reason }, "http is not served, trying again; lines are shipped");
+        log.warn({ reason }, "cannot start the http server, retrying; shipping is not affected");
       this.#failure = reason;
     }
   }

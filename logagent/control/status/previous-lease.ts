@@ -56,7 +56,10 @@ export class PreviousLease {
     try {
       await this.#file.write({ lease: lease.toString(16), key, earlier });
     } catch (error) {
-      this.#log.warn({ file: this.#file.path, reason: errorMessage(error) }, "lease not kept on disk");
+      this.#log.warn(
+        { file: this.#file.path, reason: errorMessage(error) },
+        "cannot save the lease ID to disk",
+      );
     }
   }
 }

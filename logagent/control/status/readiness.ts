@@ -7,14 +7,14 @@ const WAITING_SHOWN_MAX = 5;
 
 /** Why the agent is not ready. Empty if it is. */
 export function unreadyReasons(view: AgentView): readonly string[] {
-  if (view.ip === "") return ["identity not known yet"];
+  if (view.ip === "") return ["agent ID not determined yet"];
   const reasons: string[] = [];
   const { applied, failed, saveFailure } = view.config();
   if (applied === undefined) {
     reasons.push(
       failed === undefined
-        ? "config not known: the store has not answered, and there is no last good config"
-        : `config not known: revision ${failed.revision} was refused: ${failed.reason}`,
+        ? "no collect config: the store has not responded, and there is no last good config"
+        : `no collect config: revision ${failed.revision} was rejected: ${failed.reason}`,
     );
   }
   if (saveFailure !== undefined) reasons.push(`last good config not writable: ${saveFailure}`);
@@ -25,7 +25,7 @@ export function unreadyReasons(view: AgentView): readonly string[] {
   }
   const checkpointFailure = view.checkpointFailure();
   if (checkpointFailure !== undefined) reasons.push(`checkpoints not writable: ${checkpointFailure}`);
-  if (view.hasIdentityConflict()) reasons.push(`identity ${view.ip} is in use by another agent`);
+  if (view.hasIdentityConflict()) reasons.push(`agent ID ${view.ip} is in use by another agent`);
   return reasons;
 }
 
@@ -39,16 +39,16 @@ export function readinessNotes(view: AgentView): readonly string[] {
   return [
     ...storeNotes(view),
     ...messagesOf(view.conditions()),
-    ...shown.map((reason) => `${reasons.length} of ${topics} topics wait: ${reason}`),
+    ...shown.map((reason) => `${reasons.length} of ${topics} topics blocked: ${reason}`),
   ];
 }
 
 function storeNotes(view: AgentView): readonly string[] {
   const { applied, storeAway } = view.config();
   if (storeAway === undefined) return [];
-  const runs = applied === undefined ? "" : `, revision ${applied.revision} runs on`;
+  const runs = applied === undefined ? "" : `, still running revision ${applied.revision}`;
   const since = new Date(storeAway.sinceMs).toISOString();
-  return [`store not reached since ${since}${runs}: ${storeAway.reason}`];
+  return [`store unreachable since ${since}${runs}: ${storeAway.reason}`];
 }
 
 /** Counts only topics whose state is known, which means that something was sent to them. */
@@ -72,7 +72,7 @@ export function statusLine(view: AgentView): string {
     applied &&
       `revision ${applied.revision}, entries ${applied.entries}, files ${files}, bytes behind ${behind}`,
     ...unreadyReasons(view),
-    applied && failed && `revision ${failed.revision} was refused: ${failed.reason}`,
+    applied && failed && `revision ${failed.revision} was rejected: ${failed.reason}`,
     tasks.find(({ problems }) => problems.length > 0)?.problems[0]?.message,
     ...readinessNotes(view),
   ];

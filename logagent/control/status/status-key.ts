@@ -73,7 +73,7 @@ export async function claimStatusKey(
       failure: [read],
     };
   }
-  const reason = `it changed under each of ${ROUNDS_MAX} tries`;
+  const reason = `it was modified concurrently in each of ${ROUNDS_MAX} attempts`;
   throw new CodedError("ECONTENDED", `Cannot write status key ${key}: ${reason}`);
 }
 
@@ -127,7 +127,7 @@ export class KeyHolder {
   ): Promise<void> {
     const { key, log } = this.#deps;
     if (result.kind === "written") {
-      if (this.kind !== "none") log.info({ key }, "the identity is this agent's alone again");
+      if (this.kind !== "none") log.info({ key }, "agent ID conflict resolved");
       this.#state = { kind: "none" };
       return;
     }
@@ -141,7 +141,10 @@ export class KeyHolder {
       this.#state = { kind: "alive" };
       log.error(fields, "another agent has the same identity, set ip: on one of them");
     } else if (isNew)
-      log.warn(fields, "the status key is still held, perhaps by a former run; waiting for its lease to end");
+      log.warn(
+        fields,
+        "status key is held by another lease, possibly from a previous run; waiting for it to expire",
+      );
   }
 
   async #showsLife({ lease, modRevision }: TakenKey, silent: Silent, signal: AbortSignal): Promise<boolean> {

@@ -31,7 +31,7 @@ export function grantRead(target: Target, obstacle: Obstacle, grants: readonly s
   const { group, mode } = obstacle;
   if (LOG_GROUPS.includes(group) && (mode & GROUP_MAY_READ) !== 0 && !target.groupNames.includes(group)) {
     return {
-      advice: `Give the agent the group ${group}. It has it from its next start on.`,
+      advice: `Add the agent's user to the group ${group}. This takes effect when the agent restarts.`,
       commands:
         target.unit === undefined
           ? [command("usermod", "-aG", group, target.user), ...restart(target)]
@@ -61,7 +61,7 @@ export function hiddenBy(
   const isIn = (folders: readonly string[]) => folders.some((folder) => isInside(path, folder));
   if (sandbox === undefined) return undefined;
   const by = (setting: string, ...instead: readonly string[]) => ({
-    setting: `${setting} of ${target.unit?.name}`,
+    setting: `${setting} in ${target.unit?.name}`,
     fix: { commands: changeUnit(target, instead) },
   });
   if (isIn(sandbox.inaccessible)) {

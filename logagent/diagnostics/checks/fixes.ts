@@ -25,7 +25,7 @@ export function editOption(
   if (!Object.hasOwn(target.variables, variable)) return editConfig(target, advice);
   const { variablesFrom: from } = target;
   const commands = from.startsWith("/") ? [edit(from), ...restart(target)] : [];
-  return { advice: `${advice} It is set by ${variable}, from ${from}.`, commands };
+  return { advice: `${advice} The value comes from ${variable} in ${from}.`, commands };
 }
 
 /** Empty unless the agent is running under systemd. */
@@ -80,7 +80,7 @@ export function withPassword(
   lines: readonly string[],
 ): readonly string[] {
   if (username === "") return lines;
-  const prompt = "read -rsp 'Password of root in the store: ' ETCDCTL_PASSWORD && export ETCDCTL_PASSWORD";
+  const prompt = "read -rsp 'Password of the store user root: ' ETCDCTL_PASSWORD && export ETCDCTL_PASSWORD";
   return [prompt, ...lines, "unset ETCDCTL_PASSWORD"];
 }
 

@@ -34,7 +34,7 @@ export async function accountOfUser(user: string, options: Abortable): Promise<A
 /** The credentials with which systemd would start the unit. Throws CodedError "ENOUSER". */
 export async function accountOfUnit(unit: Unit, options: Abortable): Promise<Account> {
   const missing = (what: string) =>
-    new CodedError("ENOUSER", `${unit.name} names ${what}, which does not exist`);
+    new CodedError("ENOUSER", `${unit.name} refers to ${what}, which does not exist`);
   const user = await accountOfUser(unit.user, options);
   if (user === undefined) throw missing(`the user ${unit.user}`);
   const gidOf = async (group: string) => {

@@ -163,7 +163,7 @@ export class TailSource {
 
   /** Aborts waiting deliveries, and stops reading. Files stay open. */
   async stop(): Promise<void> {
-    const reason = new Error("the task stops");
+    const reason = new Error("the task is stopping");
     this.#stopping.abort(reason);
     for (const file of this.#held.files.values()) file.shipment?.abort.abort(reason);
     await this.idle();

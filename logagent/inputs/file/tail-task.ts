@@ -90,7 +90,7 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
       if (options.drain) await this.#source.settled(options);
     } catch (error) {
       if (!options.signal.aborted) throw error;
-      logger.warn("task stopped before everything was acknowledged; the rest is sent again later");
+      logger.warn("task stopped before everything was acknowledged; unacknowledged lines will be resent");
     }
     this.#source.close();
     await deps.checkpoints.persisted();

@@ -17,7 +17,8 @@ const CURSOR =
 /** Cursors are officially opaque, but have had these fields since 2012 and must stay valid. Throws if malformed. */
 export function parseCursor(text: string): Cursor {
   const [, seqnumId, seqnum = "", bootId = "", time = ""] = CURSOR.exec(text) ?? [];
-  if (seqnumId === undefined) throw new Error(`${JSON.stringify(text.slice(0, 200))} is no cursor`);
+  if (seqnumId === undefined)
+    throw new Error(`${JSON.stringify(text.slice(0, 200))} is not a journal cursor`);
   return { text, seqnumId, seqnum: Number.parseInt(seqnum, 16), bootId, timeUs: Number.parseInt(time, 16) };
 }
 

@@ -58,7 +58,7 @@ export class ExportParser {
     }
     let end = from;
     while (end < bytes.length && bytes[end] !== EQUALS && bytes[end] !== NEWLINE) end += 1;
-    if (end - from > NAME_BYTES_MAX) throw new Error("its output is not in the export format");
+    if (end - from > NAME_BYTES_MAX) throw new Error("the output of journalctl is not in the export format");
     const isText = bytes[end] === EQUALS;
     if (!isText && end + SIZE_BYTES >= bytes.length) {
       this.#rest = bytes.subarray(from);

@@ -29,7 +29,7 @@ const GAP_TRIES_MAX = 2;
 /** After that, gaps are accepted without retries for this long. One deleted file can leave thousands of gaps. */
 const GAPS_ACCEPTED_MS = 1_000;
 /** The abort reason for a restart that is not a failure. */
-const RESTART = new Error("what is unread lies elsewhere");
+const RESTART = new Error("restarting journalctl at another position");
 const RAW_FIELDS = ["MESSAGE", ...FILTER_FIELDS];
 
 interface ReaderDeps {
@@ -152,7 +152,7 @@ export class JournalReader {
     this.#unreached = missed.map(tailKeyOf);
     this.#wasSilent = !run.hasOutput;
     this.fail(
-      hasSkipped ? RESTART : new Error("journalctl shows nothing, though the journal has more entries"),
+      hasSkipped ? RESTART : new Error("journalctl returned nothing, although the journal has more entries"),
     );
     if (!run.hasNewOutput) this.#stallMs = Math.min(STALL_MS_MAX, this.#stallMs * 2);
   }

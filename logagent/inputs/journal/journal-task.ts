@@ -115,7 +115,7 @@ class RunningJournalTask implements JournalTask {
         const { reader } = this.#reading ?? (await this.#begin());
         // Persist the first cursor before reading, so that `"from": "end"` doesn't skip entries after a crash.
         if (this.#isStarting && !(await this.#checkpointer.write()))
-          throw new Error("its first cursor is not on disk");
+          throw new Error("the initial cursor cannot be saved to disk");
         const scan = await this.#scan();
         this.#isStarting = false;
         await reader.follow(scan);
@@ -190,7 +190,9 @@ class RunningJournalTask implements JournalTask {
 
   #noFiles({ unreadable }: JournalScan): Error {
     return new Error(
-      unreadable === undefined ? `there is no journal file in ${this.#scanner.name}` : withAdvice(unreadable),
+      unreadable === undefined
+        ? `there are no journal files in ${this.#scanner.name}`
+        : withAdvice(unreadable),
     );
   }
 
@@ -251,13 +253,13 @@ export function inputStatsOf({ entriesBehind, entriesLost, losses }: JournalStat
     metrics: [
       {
         name: "logagent_journal_entries_behind",
-        help: "Entries of the journal that are not read yet, whether the filters take them or not",
+        help: "Estimated number of unread journal entries, before filtering. Updated every 5 seconds.",
         kind: "gauge",
         value: entriesBehind,
       },
       {
         name: "logagent_journal_entries_lost_total",
-        help: "Entries of the journal that were gone before they were read, whether the filters take them or not",
+        help: "Journal entries that disappeared before they were read, whether or not they match the filters.",
         kind: "counter",
         value: entriesLost,
       },

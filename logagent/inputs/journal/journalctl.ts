@@ -30,7 +30,7 @@ export async function* followJournal(following: FollowOptions, options: Abortabl
   let printed = "";
   for await (const chunk of outputOf(["--version"], options)) printed ||= chunk.toString();
   yield* outputOf(followArguments(following, Number(/^systemd (\d+)/.exec(printed)?.[1])), options);
-  if (!following.isOnce) throw new Error("journalctl has ended by itself");
+  if (!following.isOnce) throw new Error("journalctl exited unexpectedly");
 }
 
 /** Avoids `--after-cursor`: older releases skip the first entry found, even if the cursor's own entry is gone. */
@@ -59,12 +59,12 @@ async function* outputOf(args: readonly string[], { signal }: Abortable): AsyncG
     child.on("error", (error) =>
       resolve(
         errorCode(error) === "ENOENT"
-          ? `is not in ${env.PATH}. Install systemd, which has it`
-          : `cannot start: ${error.message}`,
+          ? `was not found in ${env.PATH}. Install systemd, which provides it`
+          : `cannot be started: ${error.message}`,
       ),
     );
     child.on("close", (code, killedBy) => {
-      const how = killedBy === null ? `ended with code ${code}` : `was ended by ${killedBy}`;
+      const how = killedBy === null ? `exited with code ${code}` : `was killed by ${killedBy}`;
       resolve(code === 0 ? undefined : [how, stderr.trim().split("\n").at(-1)].filter(Boolean).join(": "));
     });
   });

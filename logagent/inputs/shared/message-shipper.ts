@@ -148,12 +148,14 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   }
 
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
-    this.#stopping.abort(new Error("the task stops"));
+    this.#stopping.abort(new Error("the task is stopping"));
     try {
       if (options.drain) await untilAborted(this.#ledger.whenSettled(), options);
     } catch (error) {
       if (!options.signal.aborted) throw error;
-      this.logger.warn("task stopped before everything was acknowledged; the rest is sent again later");
+      this.logger.warn(
+        "task stopped before everything was acknowledged; unacknowledged lines will be resent",
+      );
     }
     this.#deps.sink.abandon?.({ topics: [this.#entry.topic], files: this.#ledger.close() });
   }

@@ -65,7 +65,7 @@ async function readLeftoverBuffer(
   location: BufferLocation,
   placeholder: SyslogEntry,
 ): Promise<LeftoverBuffer> {
-  let reason = `${STATE_FILE} names no entry that this agent can run`;
+  let reason = `${STATE_FILE} does not contain an entry that this agent can run`;
   try {
     const entry = asEntry((await stateFile(location).read())?.entry);
     if (entry?.path === placeholder.path) return { kind: "known", entry };

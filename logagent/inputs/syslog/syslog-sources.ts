@@ -216,8 +216,7 @@ class AddressSlot {
     this.#drainer = drainer;
     drainer.start(port);
     const { bytesBehind } = drainer.status;
-    if (bytesBehind > 0)
-      port.logger.info({ bytesBehind }, "the buffer of a removed entry is shipped to its end");
+    if (bytesBehind > 0) port.logger.info({ bytesBehind }, "draining the buffer of a removed entry");
     void drainer.whenEmpty().then((isEmpty) =>
       this.#enqueue(async () => {
         if (!isEmpty || this.#drainer !== drainer) return;
@@ -247,10 +246,7 @@ class AddressSlot {
     this.#queue = this.#queue
       .then(action)
       .catch((error: unknown) =>
-        this.#deps.logger.error(
-          { reason: errorMessage(error) },
-          "syslog port not started or stopped in order",
-        ),
+        this.#deps.logger.error({ reason: errorMessage(error) }, "syslog port did not start or stop cleanly"),
       )
       .finally(() => {
         this.#queued -= 1;

@@ -62,7 +62,7 @@ export class DeadLetters {
       return await this.#append(path, letters);
     } catch (error) {
       if (error instanceof DeliveryError) throw error;
-      const message = `Cannot keep a line that topic ${letter.topic} refuses in ${path}: ${errorMessage(error)}`;
+      const message = `Cannot write a dead letter for topic ${letter.topic} to ${path}: ${errorMessage(error)}`;
       throw new DeliveryError(errorCode(error) ?? "EIO", message, { remedy: "wait", cause: error });
     }
   }
@@ -105,8 +105,8 @@ export class DeadLetters {
   #full(path: string, size: number, wanted: number): DeliveryError {
     return new DeliveryError(
       DEAD_LETTERS_FULL,
-      `Cannot keep a refused line of ${wanted} bytes: ${path} holds ${size} of at most ${this.#bytesMax} ` +
-        "(sink.maxDeadLetterBytes): take the file away, and it goes on",
+      `Cannot write a dead letter of ${wanted} bytes: ${path} has ${size} bytes, and the limit is ${this.#bytesMax} ` +
+        "(sink.maxDeadLetterBytes). Move or delete the file, and delivery resumes automatically",
       { remedy: "wait" },
     );
   }

@@ -50,8 +50,9 @@ export class FailureLog {
     if (!blocked.codes.has(error.code) && this.#mayLog(nowMs)) {
       blocked.codes.add(error.code);
       const fields = { topic, code: error.code, reason: error.message };
-      if (error.remedy === "wait") this.#logger.error(fields, "A topic cannot be written to and waits");
-      else this.#logger.warn(fields, "Delivery to a topic is held up, trying again");
+      if (error.remedy === "wait")
+        this.#logger.error(fields, "cannot write to a topic; delivery is paused until the cause is fixed");
+      else this.#logger.warn(fields, "delivery to a topic failed, retrying");
     }
     if (nowMs - this.#remindedAtMs >= REMIND_MS) this.#remind(topic, error, nowMs);
   }
@@ -65,14 +66,14 @@ export class FailureLog {
     const { attempts, sinceMs } = blocked;
     this.#logger.info(
       { topic, failedAttempts: attempts, heldUpMs: Math.round(nowMs - sinceMs) },
-      "Delivery to a topic goes on",
+      "delivery to a topic resumed",
     );
   }
 
   /** Called when no entry uses the topic any more. */
   forget(topic: string): void {
     if (this.#topics.delete(topic) && this.#mayLog(this.#clock.monotonicMs()))
-      this.#logger.info({ topic }, "A topic is no longer waited for");
+      this.#logger.info({ topic }, "blocked topic is no longer in use");
   }
 
   /** Logs a rejection immediately. Further ones within REMIND_MS are only counted, and included in the next log line. */
@@ -108,7 +109,7 @@ export class FailureLog {
         heldUpMs: Math.round(nowMs - sinceMs),
         latest: { topic, code: error.code, reason: error.message },
       },
-      "Delivery is still held up, trying again",
+      "delivery is still failing, retrying",
     );
     this.#remindedAtMs = nowMs;
     this.#attempts = 0;

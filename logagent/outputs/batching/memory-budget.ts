@@ -106,7 +106,10 @@ export class MemoryBudget {
   release(account: ByteAccount, bytes: number): void {
     (account as Account).heldBytes -= bytes;
     this.#heldBytes -= bytes;
-    invariant(account.heldBytes >= 0 && this.#heldBytes >= 0, `gave back ${bytes} bytes more than were held`);
+    invariant(
+      account.heldBytes >= 0 && this.#heldBytes >= 0,
+      `no more bytes are released (${bytes}) than were reserved`,
+    );
     this.wake();
   }
 

@@ -190,7 +190,7 @@ export class PartitionQueue {
         return void this.#send(step);
       case "init-producer": {
         const identity = await this.#context.destination.initProducer?.(step);
-        invariant(identity !== undefined, "a destination that numbers batches has identities");
+        invariant(identity !== undefined, "an idempotent destination provides a producer identity");
         return this.#window.setProducer(identity);
       }
       case "fix":

@@ -147,7 +147,7 @@ export class RetryWindow<B> {
 
   /** Completes an "init-producer" step. */
   setProducer(identity: ProducerIdAndEpoch): void {
-    invariant(this.#identity === undefined, "an identity is taken when there is none");
+    invariant(this.#identity === undefined, "a producer identity is acquired only when there is none");
     this.#identity = identity;
     this.#needsFresh = false;
   }

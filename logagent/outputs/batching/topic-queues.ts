@@ -221,10 +221,7 @@ export class TopicQueues implements QueueHost {
     this.setFailure("topic", undefined);
     for (const warning of info.warnings.filter((one) => !this.#warned.has(one))) {
       this.#warned.add(warning);
-      logger.warn(
-        { topic: this.name, warning },
-        "An acknowledged line of this topic can be lost with one broker",
-      );
+      logger.warn({ topic: this.name, warning }, "topic can lose acknowledged records if one broker fails");
     }
   }
 

@@ -101,7 +101,7 @@ export class KafkaDestination implements Destination {
     const { topic, partition } = target;
     const what = `Cannot deliver to partition ${partition} of topic ${topic} on ${this.#options.brokers.join(",")}`;
     if (this.#cluster.producerIds.isForeign(producer))
-      throw new DeliveryError("CLUSTER_REPLACED", `${what}: the new cluster needs a new producer id`, {
+      throw new DeliveryError("CLUSTER_REPLACED", `${what}: the new cluster requires a new producer ID`, {
         remedy: "new-producer",
         isTopicStale: true,
         mayBeWritten: false,
@@ -128,7 +128,7 @@ export class KafkaDestination implements Destination {
       );
       this.#deps.logger.warn(
         { topic, code, compression },
-        "A topic refuses sink.compression, so another one is used",
+        "topic rejects the codec in sink.compression, falling back to another codec",
       );
     }
     return await batch.recompressed(compression);
@@ -151,7 +151,7 @@ export class KafkaDestination implements Destination {
     }
     if (!this.#options.createTopics) throw missingTopic(topic, this.#options.brokers);
     await this.#cluster.createTopic(topic);
-    this.#deps.logger.info({ topic }, "A topic was created");
+    this.#deps.logger.info({ topic }, "topic created");
     return await this.#cluster.metadata(topic);
   }
 

@@ -34,7 +34,7 @@ export function protocolError(
 }
 
 export function loginError(why: string, option?: string): DeliveryError {
-  return new DeliveryError("SASL_AUTHENTICATION_FAILED", `the SASL login failed (sink.sasl): ${why}`, {
+  return new DeliveryError("SASL_AUTHENTICATION_FAILED", `SASL authentication failed (sink.sasl): ${why}`, {
     remedy: "wait",
     option,
   });

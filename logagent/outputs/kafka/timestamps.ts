@@ -97,7 +97,7 @@ export class Timestamps {
         clock: timeText(clock.wallMs()),
         ...(range !== undefined && { takesFrom: timeText(range.fromMs), takesTo: timeText(range.toMs) }),
       },
-      "A topic refuses the time of lines, so they get another one. Check this machine's clock and the topic's limit",
+      "topic rejects the record timestamps, so they are replaced; check this host's clock and the topic's limit",
     );
   }
 }

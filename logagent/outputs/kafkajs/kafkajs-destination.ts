@@ -61,7 +61,7 @@ export class KafkajsDestination implements Destination {
       }
       if (!this.#options.createTopics) throw missingTopic(topic, this.#options.brokers);
       await admin.createTopics({ topics: [{ topic }], waitForLeaders: true });
-      this.#deps.logger.info({ topic }, "A topic was created");
+      this.#deps.logger.info({ topic }, "topic created");
       return await partitionsOf(admin, topic);
     });
     const config = await this.#config(topic);
@@ -135,7 +135,7 @@ export class KafkajsDestination implements Destination {
         };
       });
     } catch (error) {
-      this.#deps.logger.debug({ topic, reason: errorMessage(error) }, "The limits of a topic cannot be read");
+      this.#deps.logger.debug({ topic, reason: errorMessage(error) }, "cannot read the limits of a topic");
       return {};
     }
   }

@@ -14,11 +14,11 @@ import type { ProducerLost } from "./transactional-destination.ts";
 const TOO_LARGE: SessionLoss = {
   kind: "in-doubt",
   reason:
-    "Transactions take longer than sink.transactions.timeoutMs. Their lines are read again, for smaller ones.",
+    "Transactions take longer than sink.transactions.timeoutMs. Their lines will be read again and sent in smaller transactions.",
 };
 const LEFT_IN_DOUBT: SessionLoss = {
   kind: "in-doubt",
-  reason: "A task has ended while the commit of its lines was not answered. The positions are read again.",
+  reason: "A task stopped before the commit of its lines was acknowledged. The positions will be read again.",
 };
 
 /** The commit loop of one session: it turns the backlog into transactions until the session ends or is lost. */

@@ -51,7 +51,7 @@ export class FailureHistory {
     if (this.keepsTimingOut)
       return advice(
         "TRANSACTIONS_TOO_SLOW",
-        `Cannot commit: ${this.#timeouts} transactions in a row took longer than ${this.#timeoutMs} ms. The next ones are as small as they can be. If this lasts, check the line to the brokers, or raise sink.transactions.timeoutMs`,
+        `Cannot commit: ${this.#timeouts} consecutive transactions took longer than ${this.#timeoutMs} ms. Further transactions use the minimum size. If this persists, check the network to the brokers, or raise sink.transactions.timeoutMs`,
       );
     if (isTimeout || !FENCED_CODES.has(lost.code)) return lost;
     this.#fences = nowMs - this.#fencedAtMs <= FENCE_INTERVAL_MS_MAX ? this.#fences + 1 : 1;
@@ -59,7 +59,7 @@ export class FailureHistory {
     if (this.#fences < CONSECUTIVE_FAILURES_MAX) return lost;
     return advice(
       "TRANSACTIONAL_ID_SHARED",
-      `Cannot keep the transactional id: another producer has taken it ${this.#fences} times in a row. Give each agent a sink.transactions.id of its own, or leave that setting out`,
+      `Cannot keep the transactional id: another producer has fenced this one ${this.#fences} times in a row. Give each agent a unique sink.transactions.id, or remove that option`,
     );
   }
 }

@@ -23,13 +23,13 @@ export type Resolution = { readonly kind: "committed" | "aborted" } | SessionLos
 
 const POSITIONS_GONE: SessionLoss = {
   kind: "in-doubt",
-  reason: "The positions topic has lost what this agent committed last. It was deleted or cut back.",
+  reason: "The positions topic is missing this agent's last commit. The topic was deleted or truncated.",
 };
 
 export const SUPERSEDED: SessionLoss = {
   kind: "superseded",
   reason:
-    "Another agent with this identity has taken over the transactions. Give each agent an identity of its own.",
+    "Another agent with the same agent ID has taken over the transactions. Give each agent a unique ip.",
 };
 
 export function markKeyOf(identity: string): Buffer {

@@ -81,7 +81,7 @@ export class SessionProducers {
   committed(): void {
     const { clock, logger } = this.#context.deps;
     if (this.#failure !== undefined)
-      logger.info({ heldUpMs: clock.wallMs() - this.#failure.sinceMs }, "Transactions go on");
+      logger.info({ heldUpMs: clock.wallMs() - this.#failure.sinceMs }, "transactions resumed");
     this.#lastCommitted = this.#attempts;
     this.#failureCount = 0;
     this.#failure = undefined;
@@ -173,7 +173,7 @@ export class SessionProducers {
     if (this.#loggedCodes.has(code)) return;
     this.#loggedCodes.add(code);
     if (error instanceof DeliveryError && error.remedy === "wait")
-      logger.error({ code, reason }, "Transactions cannot be made and wait");
-    else logger.warn({ code, reason }, "Transactions are held up, trying again");
+      logger.error({ code, reason }, "cannot run transactions; they are paused until the cause is fixed");
+    else logger.warn({ code, reason }, "transaction failed, retrying");
   }
 }

@@ -217,7 +217,7 @@ export class TopicBacklog implements TxnBatchHost {
     for (const warning of info.warnings.filter((one) => previous?.warnings.includes(one) !== true))
       deps.logger.warn(
         { topic: this.name, warning },
-        "An acknowledged line of this topic can be lost with one broker",
+        "topic can lose acknowledged records if one broker fails",
       );
     if (info.partitions !== previous?.partitions) this.txnBatches.at(-1)?.close();
     if (this.#trialAtMs === undefined || this.txnBatches.length === 0) this.#recovered();

@@ -65,7 +65,7 @@ function find(entry: TemplatedEntry, pattern: GroupPattern, path: string): Expan
   if (!isPodPattern(entry.pathPattern ?? "")) return { problem: "pathPattern does not match its path" };
   // A stray file among pod logs is shipped if the topic has no variables. Those in its fields stay unexpanded.
   if (variablesIn(entry.topic).length === 0) return expand(entry, new Map());
-  return { problem: "its topic needs the names of a pod, and its path is not that of a pod's log" };
+  return { problem: "its topic uses pod metadata, but the path is not a pod log path" };
 }
 
 function expand(entry: TemplatedEntry, variables: Variables): Expansion {

@@ -118,19 +118,16 @@ export class MemoryLimit implements AsyncDisposable {
     const fields = { rssBytes: this.#rssBytes, limitBytes };
     switch (kind) {
       case "growing":
-        logger.info(fields, "memory is well below its limit again, reading has all of its budget");
+        logger.info(fields, "memory is well below its limit again, reading at full speed");
         return;
       case "reduced":
-        logger.info(fields, "memory is near its limit, less is read at a time");
+        logger.info(fields, "memory is near its limit, throttling reads");
         return;
       case "stopped":
-        logger.warn(fields, "memory is above its limit, nothing is read until it is below");
+        logger.warn(fields, "memory is above its limit, pausing reads");
         return;
       case "least":
-        logger.error(
-          fields,
-          "memory stays above its limit though nothing was read; reading goes on at its least",
-        );
+        logger.error(fields, "memory stays above its limit with reads paused, resuming at the minimum rate");
         return;
       default:
         kind satisfies never;
@@ -164,7 +161,7 @@ export function fullBudgetBytes(given: {
   if (limitBytes < neededBytes) {
     throw new CodedError(
       "EMEMORY",
-      `Cannot keep memory.max: it is ${limitBytes} bytes, expected at least ${neededBytes}: the agent takes ${rssBytes} bytes before it reads anything`,
+      `Cannot stay within memory.max: it is ${limitBytes} bytes, expected at least ${neededBytes}, because the agent uses ${rssBytes} bytes before it reads anything`,
     );
   }
   return Math.min(maxInFlightBytes, Math.floor((limitBytes - rssBytes) * BUDGET_SHARE));

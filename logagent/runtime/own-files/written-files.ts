@@ -81,7 +81,7 @@ export class WrittenFiles implements OwnFiles {
       (one.path !== undefined && path.startsWith(one.path) && withRotated(path).includes(one.path));
     const stream = this.#streams.find(isStream);
     if (stream !== undefined) return stream.what;
-    return this.#isData(path) ? "in this agent's data folder" : this.#describeOutput(path);
+    return this.#isData(path) ? "in this agent's data directory" : this.#describeOutput(path);
   }
 
   /** Call before the tasks of a config start. */
@@ -121,7 +121,7 @@ export class WrittenFiles implements OwnFiles {
   #describeOutput(path: string): string | undefined {
     const sinkFolder = this.#sinkFolder;
     if (sinkFolder === undefined) return undefined;
-    if (basename(dirname(path)) === MANIFESTS_FOLDER) return "the note of a file sink";
+    if (basename(dirname(path)) === MANIFESTS_FOLDER) return "a manifest of a file sink";
     const names = withRotated(path).map((one) => basename(one));
     if (names.some((name) => this.#outputs.has(name)) && isSameFolder(dirname(path), sinkFolder))
       return "this agent's own output";

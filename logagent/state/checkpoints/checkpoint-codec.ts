@@ -122,9 +122,9 @@ function parseHeader(line: Buffer, name: string): Header {
     const header = JSON.parse(line.toString("utf8")) as Header;
     if (header.format === FORMAT && Number.isInteger(header.version)) return header;
   } catch (error) {
-    throw damaged(name, `its first line is no header (${errorMessage(error)})`);
+    throw damaged(name, `the first line is not a valid header (${errorMessage(error)})`);
   }
-  throw damaged(name, `its first line is no header, expected format "${FORMAT}"`);
+  throw damaged(name, `the first line is not a valid header, expected format "${FORMAT}"`);
 }
 
 function parseTotals(line = "{}"): {

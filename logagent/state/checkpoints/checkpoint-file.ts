@@ -33,7 +33,7 @@ export async function readNewest(options: {
     try {
       const content = decodeCheckpoints(await readWholeFile(disk, path), path);
       if (damaged === 0) return { content, isLost: false };
-      logger.warn({ path }, "previous checkpoints are used; some lines are sent again");
+      logger.warn({ path }, "falling back to the previous checkpoints; some lines will be resent");
       // More may have been sent since the previous file was written.
       return { content: { ...content, isClosed: false }, isLost: false };
     } catch (error) {

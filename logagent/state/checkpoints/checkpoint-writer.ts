@@ -117,7 +117,7 @@ export class CheckpointWriter {
     try {
       this.#limiter.wrote(await write({ isLast: this.#closing.signal.aborted, isRetry }));
       this.#durableVersion = version;
-      if (isRetry) logger.info({ path }, "checkpoints are written again");
+      if (isRetry) logger.info({ path }, "checkpoints written after an earlier failure");
       this.#failure = undefined;
     } catch (error) {
       const failure = `Cannot write checkpoints ${path}: ${errorMessage(error)}`;

@@ -5,7 +5,7 @@ import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 /** Discards all writes, like /dev/null. For runs that must not persist checkpoints. */
 export const nullDisk: Disk = {
   open: async (path, { create }) => {
-    if (!create) throw new CodedError("ENOENT", `Cannot open ${path}: nothing is kept here`);
+    if (!create) throw new CodedError("ENOENT", `Cannot open ${path}: a dry run stores no files`);
     return fileWith(Buffer.alloc(0));
   },
   list: async () => [],

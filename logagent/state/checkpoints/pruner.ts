@@ -40,7 +40,7 @@ export class Pruner {
         this.#logger.error({ loss: store.recordLossWithoutTask(checkpoint, loss) }, "bytes are lost");
       this.#logger.info(
         { file: checkpoint.id, path: checkpoint.path },
-        "checkpoint of a file long gone is removed",
+        "pruned the checkpoint of a missing file",
       );
       store.remove(checkpoint);
     }

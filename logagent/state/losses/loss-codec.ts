@@ -81,7 +81,7 @@ function parseLoss(line: string, name: string): JournaledLoss {
   const numbers = [loss.number, loss.after, loss.from, loss.totals?.bytes, loss.totals?.unknown];
   const isWhole = numbers.every(Number.isSafeInteger) && typeof loss.file === "string";
   if (version !== LOSSES_VERSION || !isWhole || Number.isNaN(loss.noticedAtMs)) {
-    throw new Error("it is no loss record");
+    throw new Error("it is not a loss record");
   }
   return loss;
 }

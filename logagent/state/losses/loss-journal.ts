@@ -61,7 +61,7 @@ export class LossJournal {
     if (last > 0 && !losses.some(({ number }) => number === last)) {
       logger.warn(
         { folder, last },
-        "the last loss record is not in the journal; the sums in the checkpoints stand",
+        "the last loss record is missing from the loss journal; using the totals in the checkpoints",
       );
     }
     if (damaged.length > 0) logger.error({ folder, damaged }, "loss records are damaged");

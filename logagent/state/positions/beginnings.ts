@@ -68,7 +68,7 @@ export class Beginnings {
       if (errorCode(error) === "EVERSION") throw error;
       deps.logger.error(
         { reason: errorMessage(error) },
-        "new exactly-once entries begin anew; files that were rotated since their first start are not shipped",
+        "cannot read the start state of new exactly-once entries; files rotated since their first start are not shipped",
       );
       beginnings.#isChanged = true;
     }
@@ -135,13 +135,13 @@ export class Beginnings {
       try {
         await this.#write();
         if (this.#hasFailed)
-          logger.info({ path }, "the beginnings of exactly-once entries are written again");
+          logger.info({ path }, "start state of exactly-once entries written after an earlier failure");
         this.#hasFailed = false;
       } catch (error) {
         if (!this.#hasFailed)
           logger.error(
             { path, reason: errorMessage(error) },
-            "the beginnings of exactly-once entries cannot be written; a restart may skip rotated files",
+            "cannot write the start state of exactly-once entries; a restart may skip rotated files",
           );
         this.#hasFailed = true;
         this.#isChanged = true;

@@ -108,7 +108,7 @@ export class Sessions {
       // A failure is harmless: these changes carry no lines, and the checkpoints have them too.
       await sink.flush({ signal }).catch(() => undefined);
     }
-    this.#closing.abort(new Error("the sessions end"));
+    this.#closing.abort(new Error("the sessions are closing"));
     await this.#running;
     await this.#leaveAll();
   }
@@ -125,12 +125,12 @@ export class Sessions {
       try {
         const { kind, reason } = await this.#runSession(signal);
         if (kind === "superseded") await this.#yieldToSuccessor(reason, signal);
-        else logger.warn({ reason }, "exactly-once entries start anew from their committed positions");
+        else logger.warn({ reason }, "restarting exactly-once entries from their committed positions");
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof InvariantError) throw error;
         const reason = errorMessage(error);
-        if (reason !== this.#blocker?.message) logger.error({ reason }, "exactly-once entries wait");
+        if (reason !== this.#blocker?.message) logger.error({ reason }, "exactly-once entries are paused");
         this.#blocker = sinkProblem(error);
         // Each attempt fences the producer, and the newer agent that wrote these positions may still be running.
         if (errorCode(error) === "EPOSITION_VERSION") await this.#untilAlone(signal);
@@ -172,7 +172,7 @@ export class Sessions {
     if (unreadable.length > 0)
       logger.error(
         { positions: unreadable.length, first: unreadable[0]?.key },
-        "positions cannot be read; lines may come twice",
+        "cannot read some positions; lines may be duplicated",
       );
     const merged = mergePositions(positions, {
       identity,
@@ -185,9 +185,9 @@ export class Sessions {
     if (merged.vanished > 0)
       logger.error(
         { files: merged.vanished },
-        "committed positions have vanished; the checkpoints count, and lines may come twice",
+        "committed positions are missing; resuming from the checkpoints, so lines may be duplicated",
       );
-    logger.info({ files: merged.files.size }, "committed positions are read");
+    logger.info({ files: merged.files.size }, "committed positions loaded");
     const writer = `${keyPrefixOf(identity)}${random.uint64().toString(36)}`;
     return new Mirror(
       { identity, writer, checkpoints, isExactlyOnce, stage: (changes) => sink.stage(changes) },
@@ -205,7 +205,7 @@ export class Sessions {
     await this.#untilAlone(signal);
     signal.throwIfAborted();
     this.#blocker = undefined;
-    logger.info("the other agent is gone; exactly-once entries start anew");
+    logger.info("the other agent has stopped, restarting exactly-once entries");
   }
 
   /** Also resolves when the signal is aborted. */

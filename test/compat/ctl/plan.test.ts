@@ -80,7 +80,7 @@ for (const [name, start] of Object.entries(STORES)) {
         isReordered: false,
         hosts: { alive: 1, away: 0, tooOld: 0 },
       });
-      assert.deepEqual(matches.entries[0].answers[0].notes, ["the agent would refuse this entry"]);
+      assert.deepEqual(matches.entries[0].answers[0].notes, ["the agent would reject this entry"]);
     });
 
     test("a read-only user gets the plan without file matches", async () => {

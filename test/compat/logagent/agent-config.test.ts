@@ -222,7 +222,7 @@ suite("logagent run, with etcd as its store", () => {
     assert.equal(ready.status, 503);
     assert.match(await ready.text(), /identity e2e-twice is in use by another agent/);
     await agent.stop();
-    await second.waitForLine("the identity is this agent's alone again");
+    await second.waitForLine("agent ID conflict resolved");
   });
 
   test("a second agent on the same data folder fails to start", async () => {
@@ -308,7 +308,7 @@ suite("logagent run, with etcd as its store", () => {
     assert.equal(ready.status, 503);
     assert.match(await ready.text(), /^sink not reachable: .*ENOSPC/);
     assert.deepEqual(await patient.stop(), { code: 0, signal: null });
-    assert.match(patient.output(), /"drainMs":700.*not everything was acknowledged in time/);
+    assert.match(patient.output(), /"drainMs":700.*timed out waiting for acknowledgments/);
 
     const hurried = await fixture.start({
       env: { LOGAGENT_SHUTDOWN_DRAIN_MS: "600000" },
@@ -318,7 +318,7 @@ suite("logagent run, with etcd as its store", () => {
     process.kill(hurried.pid, "SIGTERM");
     await hurried.waitForLine('"msg":"stopping"');
     process.kill(hurried.pid, "SIGINT");
-    await hurried.waitForLine('"msg":"stopping at once"');
+    await hurried.waitForLine('"msg":"second signal received, exiting immediately"');
     assert.deepEqual(await hurried.exited, { code: 0, signal: null });
 
     await rm(path.join(fixture.out, "t.log"));
@@ -401,7 +401,7 @@ suite("logagent run, with etcd as its store", () => {
     assert.deepEqual(await agent.stop(), { code: 0, signal: null });
     assert.match(
       agent.output(),
-      /"level":50.*"files":1,"bytes":2,"first":".*a\.log","msg":"deleted files are let go/,
+      /"level":50.*"files":1,"bytes":2,"first":".*a\.log","msg":"closing deleted files with unshipped lines/,
     );
   });
 
@@ -411,7 +411,7 @@ suite("logagent run, with etcd as its store", () => {
     const unwritable = await other.start({
       env: { LOGAGENT_DATA_DIR: path.join(other.configFile, "data") },
       readyLine:
-        /Cannot use data folder .*agent\.yaml\/data: ENOTDIR.*expected a folder that this user may write/,
+        /Cannot use data directory .*agent\.yaml\/data: ENOTDIR.*Set dataDir to a directory that this user can write to/,
     });
     assert.equal((await unwritable.exited).code, 1);
   });

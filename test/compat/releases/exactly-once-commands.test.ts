@@ -52,7 +52,7 @@ test("an exactly-once entry survives the loss of its data folder, works with the
   await arrived();
 
   const { stdout: report } = await command("doctor");
-  assert.match(report, /transactional id \S+: it has a coordinator/);
+  assert.match(report, /transactional id \S+: the coordinator is available/);
   assert.match(report, /-positions: 1 partition with a leader/);
   assert.match(
     (await command("preview", log, "--entry", JSON.stringify({ delivery: entry.delivery }))).stdout,

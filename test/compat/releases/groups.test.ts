@@ -371,17 +371,20 @@ suite("agents with groups, across restarts and versions", () => {
       server.command(["check", "--collect=-"], server.list({ b: "off", "[c]": "t" })),
       server.command(["preview", server.pathOf("b1"), '--entry={"off": true}']),
     ]);
-    assert.match(shipped.stdout, /^The entry .*a\.log is number 1 in the list of group web\.$/m);
+    assert.match(
+      shipped.stdout,
+      /^Entry .*a\.log comes from group web \(entry 1 of its collect config\)\.$/m,
+    );
     assert.match(
       off.stdout,
-      /b1\.log is not shipped: entry 1 of the agent's own list turns .*b\*\.log off\.$/m,
+      /b1\.log is not shipped: entry 1 of the host's collect config disables .*b\*\.log\.$/m,
     );
     assert.equal(audit.code, 0, audit.stderr);
     assert.match(audit.stdout, /a\.log/);
     assert.doesNotMatch(audit.stdout + audit.stderr, /b1\.log|warning/);
-    assert.match(check.stdout, /valid, 1 entry, 1 topic of sink file; 1 more is off$/m);
+    assert.match(check.stdout, /valid, 1 entry, 1 topic, sink type file; 1 entry disabled$/m);
     assert.match(check.stderr, /warning: entry 2 \(/);
     assert.equal(preview.stdout, "b1\n");
-    assert.match(preview.stderr, /The entry is off/);
+    assert.match(preview.stderr, /The entry is disabled/);
   });
 });

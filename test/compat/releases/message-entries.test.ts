@@ -97,21 +97,21 @@ suite("an agent with entries for a file, the journal and syslog", () => {
 
   test("explain, audit and check support them", async () => {
     // These commands read the last good config, which the agent writes shortly after applying it.
-    await eventually(
-      async () => assert.match(await command("explain", "journal"), /^The entry /),
-      LONG_TIMEOUT,
-    );
+    await eventually(async () => assert.match(await command("explain", "journal"), /^Entry /), LONG_TIMEOUT);
     assert.match(
       await command("explain", "syslog"),
-      /ships to topic net: the messages that arrive at tcp:.*\n\n.* group net\./,
+      /ships to topic net: messages received on tcp:.*\n\n.* group net \(/,
     );
     for (const typed of ["journal:cron", `${logs}/system.journal`])
       assert.match(
         await command("explain", typed),
-        /^The entry journal:cron ships to topic cron: .* have unit cron\.service\./,
+        /^Entry journal:cron ships to topic cron: .* with unit cron\.service\./,
       );
-    assert.match(await command("explain", "journal:all"), /no such entry\. It has journal:cron and syslog:/);
-    assert.match(await command("explain", server.pathOf("a")), /a\.log goes to topic a/);
+    assert.match(
+      await command("explain", "journal:all"),
+      /no such entry\. Its entries that do not read files: journal:cron, syslog:/,
+    );
+    assert.match(await command("explain", server.pathOf("a")), /a\.log is shipped to topic a/);
     await eventually(() => command("audit"), LONG_TIMEOUT);
     const { stdout } = await server.command(
       ["check", "--collect", "-"],
@@ -121,7 +121,7 @@ suite("an agent with entries for a file, the journal and syslog", () => {
     const secure = JSON.stringify([{ syslog: { listen: "tls://127.0.0.1:6514" }, topic: "t" }]);
     assert.match(
       (await server.command(["check", "--collect", "-"], secure)).stderr,
-      /stays closed: set syslog\.tls\.cert/,
+      /cannot listen on .*: set syslog\.tls\.cert/,
     );
   });
 
@@ -136,7 +136,7 @@ suite("an agent with entries for a file, the journal and syslog", () => {
     ]);
     assert.equal(elsewhere.code, 1);
     assert.match(elsewhere.stderr, /Cannot read the journal: /);
-    assert.match((await server.command(["preview", "syslog"])).stderr, /opens no port/);
+    assert.match((await server.command(["preview", "syslog"])).stderr, /does not listen on ports/);
   });
 
   test("starts them from its last good config", async () => {

@@ -24,7 +24,7 @@ test("logagent doctor detects a missing list and topic, changes nothing, and pas
     path.join(fixture.folder, "doctor-list.json"),
     JSON.stringify([{ path: fixture.log("app.log"), topic }]),
   );
-  await fixture.sh(empty.has("list", "failed", /no list/).commands, { EDITOR: "true" });
+  await fixture.sh(empty.has("list", "failed", /no collect config/).commands, { EDITOR: "true" });
 
   const state = () => fixture.sh([`logctl --endpoints=${store.endpoint} get '' --prefix -w json`]);
   const before = await state();
@@ -44,10 +44,10 @@ test("logagent doctor detects a missing list and topic, changes nothing, and pas
   // The first status may report that the agent is still waiting for the topic.
   await eventually(async () => (await fixture.doctor()).all("ok", "identity"), RUN);
   const healthy = await fixture.doctor();
-  healthy.has("agent", "ok", new RegExp(`runs as process ${agent.pid}$`));
+  healthy.has("agent", "ok", new RegExp(`running as process ${agent.pid}$`));
   healthy.all("ok", ...CHECKS.filter((check) => !["agent", "clock", "disk"].includes(check)));
   healthy.has("clock", "ok", /of the clock of http:/);
-  healthy.has("topics", "ok", /may be written/);
+  healthy.has("topics", "ok", /, writable$/);
 
   const twin = new DoctorFixture(store.endpoint);
   (await twin.doctor()).has("identity", "failed", new RegExp(`another agent .* process ${agent.pid} on `));
@@ -57,12 +57,12 @@ test("logagent doctor detects a missing list and topic, changes nothing, and pas
   refused.has(
     "list",
     "failed",
-    /refuses \/logagent\/web1\/collect_config: .*allow.*last good list \(1 entry\)/,
+    /rejects \/logagent\/web1\/collect_config: .*allow.*last good config \(1 entry\)/,
   );
   refused.all("ok", "sources", "topics");
 
   // Allow the path in the config file, which the running agent has not reloaded.
-  assert.match(refused.has("list", "failed").advice ?? "", /add it to allow:/);
+  assert.match(refused.has("list", "failed").advice ?? "", /add it to allow in /);
   await eventually(
     async () => assert.match(await fixture.logctl("get", "/logagent/web1/status"), /"failed"/),
     RUN,
@@ -70,7 +70,7 @@ test("logagent doctor detects a missing list and topic, changes nothing, and pas
   fixture.configure({ sink: { brokers: kafka.brokers }, allow: ["/etc/passwd"] });
   const stale = await fixture.doctor();
   stale.all("ok", "list");
-  stale.has("identity", "failed", /the running agent has refused .*allow/);
+  stale.has("identity", "failed", /the running agent rejected .*allow/);
 });
 
 test("logagent doctor warns about an empty list, only compressed files, and an .rpmsave config", async () => {
@@ -102,19 +102,22 @@ test("logagent doctor prints commands that fix a user's permissions, and never p
 
   fixture.configure({ store: { username: "web", password: "a-wrong-secret" } });
   const wrong = await fixture.doctor();
-  wrong.has("login", "failed", /refuses user web/);
+  wrong.has("login", "failed", /authentication failed for user web/);
   wrong.all("ok", "store");
   wrong.all("skipped", "list", "identity");
 
   fixture.configure({ store: { username: "web", password: "a-good-secret" } });
   const bare = await fixture.doctor();
-  await fixture.sh(bare.has("login", "failed", /user web may not read .* and 4 more/).commands, root);
+  await fixture.sh(
+    bare.has("login", "failed", /user web lacks permission to read .* and 4 more/).commands,
+    root,
+  );
   const fixed = await fixture.doctor();
   fixed.all("ok", "login", "list", "identity");
 
   const revoke = "role revoke-permission logagent-web1 /logagent/web1/status";
   await fixture.logctl("--user=root:of-root", ...revoke.split(" "));
-  (await fixture.doctor()).has("login", "failed", /may not write \/logagent\/web1\/status$/);
+  (await fixture.doctor()).has("login", "failed", /lacks permission to write \/logagent\/web1\/status$/);
 
   writeFileSync(fixture.configFile, 'store:\n  password: "a-torn-secret\n  username: [web\n');
   const malformed = await fixture.doctor();
@@ -130,8 +133,8 @@ test("logagent doctor times out on silent servers, and skips the checks that nee
   const fixture = new DoctorFixture(`http://${address}`);
   fixture.configure({ sink: { brokers: [address] } });
   const report = await fixture.doctor("--timeout", "2");
-  report.has("store", "failed", /no answer|no connection/);
-  report.has("sink", "failed", /no answer within 2 s/);
+  report.has("store", "failed", /no response|no connection/);
+  report.has("sink", "failed", /no response within 2 s/);
   report.all("skipped", "login", "list", "identity", "sources", "topics");
 });
 

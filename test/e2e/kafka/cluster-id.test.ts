@@ -33,7 +33,7 @@ test("a different cluster at a broker's old address gets no lines, even after th
   await theirs.createTopic(topic);
   appendFileSync(path, "two\n");
   await eventually(async () =>
-    assert.match(await agent.tasks(), /an address that the brokers advertise\): it belongs to cluster Qbhx/),
+    assert.match(await agent.tasks(), /\(advertised address\): it belongs to cluster Qbhx/),
   );
   await agent.running().stop();
   await agent.restart();

@@ -38,7 +38,7 @@ suite("an agent's dead letters", () => {
 
     appendFileSync(file, `${huge}\nlast\n`);
     await eventually(async () =>
-      assert.match(await agent.tasks(), /Cannot keep a refused line of \d+ bytes/),
+      assert.match(await agent.tasks(), /Cannot write a dead letter of \d+ bytes/),
     );
     assert.deepEqual(await arrived(), ["before", "behind"]);
     renameSync(letters, `${letters}.old`);

@@ -145,7 +145,7 @@ describe("Kafka sink under failures", () => {
       await sink.deliver(file.next(topic, ["2"]), { signal: within(10_000) });
       assert.match(
         await reasonOf(sink, topic),
-        /Lost Kafka broker .* before it confirmed: no answer to a request for \d+ ms/,
+        /Lost the connection to Kafka broker .* before it acknowledged the request: request timed out: no answer after \d+ ms/,
       );
       assert.ok(codes.includes("ETIMEDOUT"));
       // The proxy sees the close slightly later.
@@ -171,7 +171,7 @@ describe("Kafka sink under failures", () => {
     const file = new RecordedFile(topic);
     const delivered = sink.deliver(file.next(topic, ["1"]), { signal: within(20_000) });
     try {
-      assert.match(await reasonOf(sink, topic), /no answer.*timed out/i);
+      assert.match(await reasonOf(sink, topic), /timed out: no answer/i);
     } finally {
       broker.proxy.isMute = false;
       broker.proxy.cut();

@@ -152,5 +152,8 @@ test("requests above a broker's size limit are halved until they fit, which is l
     files.map((_, file) => arrived.filter((text) => text.startsWith(`${file} `))),
     files,
   );
-  assert.equal(lines.filter(({ msg }) => /cuts off large requests/.test(String(msg))).length, 1);
+  assert.equal(
+    lines.filter(({ msg }) => /closes the connection on large requests/.test(String(msg))).length,
+    1,
+  );
 });

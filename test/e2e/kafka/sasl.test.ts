@@ -155,12 +155,12 @@ test("errors name the setting that is wrong", async () => {
   writeFileSync(tokenFile, token(-50));
   const cases: readonly (readonly [Partial<SinkOptions>, RegExp])[] = [
     [{ brokers }, /sink\.tls/],
-    [{ brokers, tls }, /another login \(sink\.sasl\)/],
-    [{ brokers: kafka.brokers, tls }, /may speak no TLS/],
-    [{ brokers: kafka.brokers, sasl: { mechanism: "plain", ...user } }, /no login at this port/],
+    [{ brokers, tls }, /different authentication settings \(sink\.sasl\)/],
+    [{ brokers: kafka.brokers, tls }, /may not use TLS/],
+    [{ brokers: kafka.brokers, sasl: { mechanism: "plain", ...user } }, /no mechanism on this port/],
     [
       { brokers, tls, sasl: { mechanism: "plain", ...user } },
-      /it offers .*SCRAM-SHA-512.*mechanism is PLAIN/,
+      /the broker supports .*SCRAM-SHA-512.*mechanism is PLAIN/,
     ],
     [
       { brokers, tls, sasl: { mechanism: "scram-sha-256", ...user, password: "wrong" } },
@@ -168,7 +168,7 @@ test("errors name the setting that is wrong", async () => {
     ],
     [
       { brokers, tls, sasl: { mechanism: "oauthbearer", ...user, tokenFile } },
-      /token is refused.*invalid_token/,
+      /token was rejected.*invalid_token/,
     ],
   ];
   for (const [options, expected] of cases) {

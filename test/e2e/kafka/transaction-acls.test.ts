@@ -57,14 +57,14 @@ test("KafkaTransactionalDestination names each ACL that it lacks, and needs no o
   await grant("TOPIC", positionsTopic, "ALTER_CONFIGS");
   await refuses(fence, /grant this agent Read, Write and DescribeConfigs/);
   await grant("TOPIC", positionsTopic, "DESCRIBE");
-  await refuses(fence, /lacks the right Create. Create it: kafka-topics.sh .*cleanup.policy=compact/);
+  await refuses(fence, /lacks the Create permission. Create it: kafka-topics.sh .*cleanup.policy=compact/);
   await grant("TOPIC", positionsTopic, "CREATE");
   await refuses(
     fence,
     /Cannot find the coordinator .*grant this agent Write and Describe on the transactional id/,
   );
   await grant("TRANSACTIONAL_ID", id, "DESCRIBE");
-  await refuses(fence, /Cannot take the transactional id .*grant this agent Write/);
+  await refuses(fence, /Cannot initialize the producer for transactional id .*grant this agent Write/);
   await grant("TRANSACTIONAL_ID", id, "WRITE");
   await refuses(fence, /positions topic .*grant this agent Read, Write/);
   await grant("TOPIC", positionsTopic, "WRITE");
@@ -105,7 +105,7 @@ test("KafkaTransactionalDestination loses its producer when a transaction times 
   assert.deepEqual(await fixture.positions(), {});
   await assert.rejects(
     slow.commit(soon()),
-    (error) => error instanceof ProducerLost && /sink.transactions.timeoutMs, 3000 ms/.test(error.message),
+    (error) => error instanceof ProducerLost && /sink.transactions.timeoutMs \(3000 ms\)/.test(error.message),
   );
   await fixture.commit(await fixture.fence(), ["one"]);
   await fixture.assertLines(["one"]);

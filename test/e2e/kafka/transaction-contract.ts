@@ -52,7 +52,7 @@ export function transactionContract(
     const successor = await fixture.fence(destination);
     assert.deepEqual(await fixture.positions(destination), { "a/file": "one" });
     await fixture.commit(successor, ["two"]);
-    await assert.rejects(former.commit(soon()), /another agent has taken the transactional id/);
+    await assert.rejects(former.commit(soon()), /another agent is using the transactional id/);
     assert.ok((await fixture.write(former, ["zombie"])).every((error) => error instanceof ProducerLost));
     assert.deepEqual(await fixture.positions(), { "a/file": "two" });
     await fixture.commit(successor, ["three"]);

@@ -147,12 +147,12 @@ suite("KafkaTransactionalDestination", () => {
     await eventually(() =>
       assert.rejects(fixture.newDestination({ timeoutMs: 3_600_000 }).fence(soon()), {
         remedy: "wait",
-        message: /timeoutMs is 3600000, which is above the brokers' transaction.max.timeout.ms/,
+        message: /timeoutMs is 3600000, which exceeds the brokers' transaction.max.timeout.ms/,
       }),
     );
     for (const [configs, message] of [
       [{}, /cleanup.policy is delete, .*--add-config=cleanup.policy=compact$/],
-      [{ "cleanup.policy": "compact,delete" }, /cleanup.policy is compact,delete, expected compact alone/],
+      [{ "cleanup.policy": "compact,delete" }, /cleanup.policy is compact,delete, expected compact only/],
       [{ "cleanup.policy": "compact", "compression.type": "lz4" }, /--add-config=compression.type=producer$/],
     ] as const) {
       const positionsTopic = `${fixture.topic}-${Object.values(configs).join().length}`;

@@ -26,11 +26,11 @@ export function fileFixes(): void {
 
       (await fixture.doctor()).all("ok", "config", "sources");
       await fixture.sh(
-        (await fixture.doctor(...AS_NOBODY)).has("config", "failed", /user nobody may not read/).commands,
+        (await fixture.doctor(...AS_NOBODY)).has("config", "failed", /user nobody cannot read/).commands,
       );
       const closed = await fixture.doctor(...AS_NOBODY);
       await fixture.sh(
-        closed.has("data", "failed", /is not there, and user nobody may not make it/).commands,
+        closed.has("data", "failed", /does not exist, and user nobody cannot create it/).commands,
       );
       await fixture.sh(
         closed.has("sources", "failed", /outer: it has owner root:root and mode 0700/).commands,
@@ -54,9 +54,11 @@ export function fileFixes(): void {
       mustRun("mount", "-t", "tmpfs", "-o", "size=2m,mode=0700", "none", fixture.dataDir);
       using _mount = { [Symbol.dispose]: () => mustRun("umount", fixture.dataDir) };
       await (await fixture.startAgent()).stop();
-      await fixture.sh((await fixture.doctor(...AS_NOBODY)).has("data", "failed", /may not write/).commands);
       await fixture.sh(
-        (await fixture.doctor(...AS_NOBODY)).has("data", "failed", /may not read and write/).commands,
+        (await fixture.doctor(...AS_NOBODY)).has("data", "failed", /cannot write to/).commands,
+      );
+      await fixture.sh(
+        (await fixture.doctor(...AS_NOBODY)).has("data", "failed", /cannot read and write/).commands,
       );
       writeFileSync(path.join(fixture.dataDir, "last-good.json"), "{");
       writeFileSync(path.join(fixture.dataDir, "ballast"), Buffer.alloc(1500 * 1024));
@@ -72,7 +74,7 @@ export function fileFixes(): void {
       mustRun("mkfifo", ca);
       fixture.configure({ store: { tls: { ca } } });
       const report = await fixture.doctor("--timeout", "2");
-      report.has("agent", "failed", /not finished: no answer within 30 s/);
+      report.has("agent", "failed", /did not finish: no response within 30 s/);
       report.all("skipped", "config", "store", "sources");
     });
 
@@ -83,7 +85,7 @@ export function fileFixes(): void {
       const agent = await fixture.startAgent(["unshare", "--pid", "--kill-child", "--mount-proc"]);
       await using _end = { [Symbol.asyncDispose]: async () => void (await agent.kill()) };
       const report = await fixture.doctor();
-      report.has("agent", "failed", /cannot be seen from here/);
+      report.has("agent", "failed", /is not visible from here/);
       report.all("skipped", "data");
       const inside = "nsenter --pid=/proc/%/ns/pid_for_children --mount=/proc/%/ns/mnt".replaceAll(
         "%",
@@ -91,7 +93,7 @@ export function fileFixes(): void {
       );
       assert.match(
         await fixture.sh([`${inside} logagent doctor --timeout 60 --config ${fixture.configFile}`]),
-        /^ok +agent +runs as process 1$/m,
+        /^ok +agent +running as process 1$/m,
       );
     });
 
@@ -104,7 +106,7 @@ export function fileFixes(): void {
       await fixture.sh((await fixture.doctor()).has("agent", "failed", /stopped/).commands);
       fixture.configure({ logLevel: "debug" });
       const report = await fixture.doctor();
-      report.has("agent", "ok", /runs as/);
+      report.has("agent", "ok", /running as/);
       report.has("agent", "warning", /changed since the agent started/);
       await agent.kill();
       (await fixture.doctor()).all("ok", "identity");

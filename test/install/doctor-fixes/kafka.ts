@@ -47,14 +47,14 @@ export function kafkaFixes(): void {
       );
       assert.match(
         await adviceFor({ sasl: { ...sink.sasl, password: "a-wrong-secret" } }),
-        /Correct the login/,
+        /Fix the credentials/,
       );
 
       const fix = async (text: RegExp) =>
         fixture.sh(
           (await eventually(async () => (await withSink()).has("topics", "failed", text), RUN)).commands,
         );
-      await fix(/User:web has no right/);
+      await fix(/User:web has no permissions/);
       await fix(/does not exist/);
       const admin = `--bootstrap-server=${kafka.brokers} --topic=app`;
       await fixture.sh([
@@ -62,13 +62,13 @@ export function kafkaFixes(): void {
         `kafka-acls.sh ${admin} --remove --force --allow-principal=User:web --operation=Write`,
         `kafka-configs.sh ${admin} --alter --add-config=cleanup.policy=compact`,
       ]);
-      await fix(/User:web may not write/);
+      await fix(/User:web lacks Write permission/);
       await fix(/compacted/);
       await eventually(async () => (await withSink()).all("ok", "sink", "topics", "certificates"), RUN);
 
       const misled = await withSink({ brokers: [misadvertised], tls: {}, sasl: {} });
-      misled.has("sink", "failed", /the address that it advertises.*ECONNREFUSED/);
-      misled.has("topics", "failed", /leader of partition 0 cannot be reached/);
+      misled.has("sink", "failed", /advertised address.*ECONNREFUSED/);
+      misled.has("topics", "failed", /leader of partition 0 is unreachable/);
 
       mkdirSync(fixture.dataDir);
       const pin = { version: 1, clusterId: "another", brokers: sink.brokers };
@@ -86,7 +86,7 @@ export function kafkaFixes(): void {
       fixture.configure({ sink: { brokers: kafka.brokers } });
       const report = await fixture.doctor();
       report.has("topics", "ok", /app: 1 partition with a leader, 1 replica$/);
-      report.has("topics", "skipped", /the right to write app/);
+      report.has("topics", "skipped", /Write permission on app/);
     });
 
     test("reports leaderless and under-replicated partitions when one of three brokers dies", async () => {
@@ -107,8 +107,12 @@ export function kafkaFixes(): void {
       await cluster.brokers[2].kill();
       const shown = await eventually(async () => {
         const report = await fixture.doctor();
-        report.has("topics", "failed", /strict: fewer replicas of partition 0 are in sync/);
-        report.has("topics", "warning", /spare: a replica of partition 0 is not in sync/);
+        report.has(
+          "topics",
+          "failed",
+          /strict: fewer in-sync replicas than min\.insync\.replicas \(\d+\) for partition 0/,
+        );
+        report.has("topics", "warning", /spare: a replica of partition 0 is out of sync/);
         return report.has("topics", "failed", /alone: no leader for partition 1$/);
       }, RUN);
       assert.match(await fixture.sh(shown.commands), /Leader: none/);

@@ -90,7 +90,7 @@ export function storeFixes(): void {
       report.has("store", "warning", new RegExp(`^${alone}`));
       report.all("ok", "login", "list");
       fixture.configure({ store: { endpoints: [store.endpoint, other] } });
-      (await fixture.doctor()).has("store", "failed", /different stores/);
+      (await fixture.doctor()).has("store", "failed", /different clusters/);
     });
 
     test("diagnoses two hours of clock skew, and an exceeded quota", async () => {
@@ -123,17 +123,20 @@ export function storeFixes(): void {
       );
       await fixture.logctl("user", "add", "root:of-root");
       await fixture.logctl("auth", "enable");
-      await fixture.sh((await fixture.doctor()).has("login", "failed", /wants a login/).commands, root);
+      await fixture.sh(
+        (await fixture.doctor()).has("login", "failed", /requires authentication/).commands,
+        root,
+      );
       const username = "logagent-web1";
       fixture.configure({ store: { username, password: "lost" } });
       const renewed = await fixture.sh(
-        (await fixture.doctor()).has("login", "failed", /refuses user/).commands,
+        (await fixture.doctor()).has("login", "failed", /authentication failed for user/).commands,
         root,
       );
       const login = { username, password: /password: "?(\w+)/.exec(renewed)?.[1] };
       fixture.configure({ store: login });
       await fixture.sh(
-        (await fixture.doctor()).has("list", "failed", /refuses \/logagent\/groups\/all\//).commands,
+        (await fixture.doctor()).has("list", "failed", /rejects \/logagent\/groups\/all\//).commands,
         root,
       );
       const healthy = await fixture.doctor();
@@ -141,7 +144,7 @@ export function storeFixes(): void {
       healthy.has("clock", "ok", /clock of http:/);
       fixture.configure({ store: { ...login, key: "lists-%s", statusKey: "status of %s" } });
       await fixture.sh(
-        (await fixture.doctor()).has("login", "failed", /may not read lists-web1/).commands,
+        (await fixture.doctor()).has("login", "failed", /lacks permission to read lists-web1/).commands,
         root,
       );
       (await fixture.doctor()).all("ok", "login");

@@ -56,12 +56,20 @@ export function unitFixes(): void {
       await collect(system, [{ path: "/var/log/closed/*.log", topic: "app" }]);
       system.write("/etc/logagent/logagent.env", "# a comment\nLOGAGENT_IP = 'from-'\"file\"\n");
       const stopped = await doctor("LOGAGENT_STORE_ENDPOINTS=http://127.0.0.1:1");
-      stopped.has("agent", "ok", /user logagent \(groups .*; CAP_DAC_READ_SEARCH\), from logagent.service/);
+      stopped.has(
+        "agent",
+        "ok",
+        /user logagent \(groups .*; CAP_DAC_READ_SEARCH\), taken from logagent.service/,
+      );
       stopped.has("identity", "ok", /from-file$/);
       stopped.all("ok", "config", "data", "store", "sources", "sink");
-      await fix("agent", "warning", /is not started/);
+      await fix("agent", "warning", /is not running$/);
       await untilHealthy("agent", "config", "data", "identity", "sources", "sink", "open-files", "inotify");
-      (await doctor()).has("agent", "ok", /CAP_DAC_READ_SEARCH\), from process \d+, with its mounts/);
+      (await doctor()).has(
+        "agent",
+        "ok",
+        /CAP_DAC_READ_SEARCH\), taken from process \d+, in its mount namespace/,
+      );
       system.write("/etc/logagent/logagent.env", "LOGAGENT_IP=other\n");
       await fix("agent", "warning", /changed since the agent started: LOGAGENT_IP/);
       await untilHealthy("agent", "identity");
@@ -72,7 +80,7 @@ export function unitFixes(): void {
       await untilHealthy("agent", "identity");
       const unprivileged = await doctor("setpriv --reuid=nobody --regid=nogroup --clear-groups");
       assert.match(
-        unprivileged.has("agent", "failed", /cannot take the rights of user logagent/).commands.join(),
+        unprivileged.has("agent", "failed", /cannot run the checks as user logagent/).commands.join(),
         /^sudo logagent doctor/,
       );
       unprivileged.all("skipped", "data", "sources");
@@ -93,7 +101,7 @@ export function unitFixes(): void {
       for (const text of [
         /of-adm.log: .* has owner root:adm/,
         /^journal:.*root:systemd-journal/,
-        /may not listen below port 1024/,
+        /cannot listen on ports below 1024/,
       ])
         await system.sh(report.has("sources", "failed", text).commands.join("\n"));
       await untilHealthy("sources");
@@ -103,10 +111,10 @@ export function unitFixes(): void {
         { syslog: { listen: "tls://127.0.0.1:6514", bufferBytes: 1024 ** 4 }, topic: "app" },
       ]);
       const misconfigured = await doctor();
-      misconfigured.has("sources", "warning", /no message in the journal passes/);
-      misconfigured.has("sources", "failed", /has no certificate/);
-      misconfigured.has("disk", "warning", /input buffers may take 1 TiB more/);
-      assert.match(await fix("sources", "failed", /another program has the port/), /logstore/);
+      misconfigured.has("sources", "warning", /no message in the journal matches/);
+      misconfigured.has("sources", "failed", /no TLS certificate/);
+      misconfigured.has("disk", "warning", /input buffers can grow by another 1 TiB/);
+      assert.match(await fix("sources", "failed", /the port is in use by another program/), /logstore/);
     });
 
     for (const runs of [false, true]) {
@@ -121,10 +129,10 @@ export function unitFixes(): void {
         );
         configure({ sink: { type: "file", path: "/srv/the out" } });
         if (runs) await system.sh("systemctl enable --now logagent");
-        await fix("sources", "failed", /PrivateTmp= of logagent.service hides it/);
-        await fix("sources", "failed", /InaccessiblePaths= of logagent.service hides it/);
+        await fix("sources", "failed", /PrivateTmp= in logagent.service hides it/);
+        await fix("sources", "failed", /InaccessiblePaths= in logagent.service hides it/);
         await fix("sink", "failed", /makes \/srv\/the out read-only/);
-        await fix("open-files", "warning", /matches 61 files, .* may open 100/);
+        await fix("open-files", "warning", /matches 61 files, .* limit of 100 open files/);
         await untilHealthy("sources", "sink", "open-files");
         assert.equal(await system.show("logagent", "InaccessiblePaths"), "-/mnt");
       });
@@ -134,12 +142,12 @@ export function unitFixes(): void {
       configure({ sinc: {} });
       await system.try("systemctl start logagent");
       const report = await doctor();
-      report.has("agent", "failed", /does not run/);
+      report.has("agent", "failed", /is not running: its state/);
       await system.sh(
         `EDITOR='sed -i s/,"sinc":{}//'\n${report.has("config", "failed", /sinc/).commands[0]}`,
       );
       await system.sh(report.has("agent", "failed").commands.join("\n"));
-      (await doctor()).has("agent", "ok", /runs as/);
+      (await doctor()).has("agent", "ok", /running as/);
     });
   });
 }

@@ -64,7 +64,7 @@ suite("logagent explain and audit", () => {
     const { stdout } = await run("explain", fixture.path("app.log.2"));
     assert.match(
       stdout,
-      /app.log goes to topic t.*\n.*\napp.log.2 +moved +6 of 6 +rest .*\n.* 7 of 7 +rest .*\napp.log +live +6 of 10 +open +it has bytes/,
+      /app.log is shipped to topic t.*\n.*\napp.log.2 +rotated +6 of 6 +none .*\n.* 7 of 7 +none .*\napp.log +active +6 of 10 +read +has unshipped bytes/,
     );
     assert.equal((await run("audit")).code, 0);
     writeFileSync(fixture.path("other.txt"), "x\n");
@@ -79,7 +79,7 @@ suite("logagent explain and audit", () => {
     await using _ = fixture;
     assert.match(
       (await run("explain", fixture.path("app.log.31337"))).stdout,
-      /app.log.31337 +unclear +- +leave .* add \{"path"/,
+      /app.log.31337 +ambiguous +- +skip .* add the entry \{"path"/,
     );
     const { code, stderr } = await run("audit");
     assert.equal(code, 1);
@@ -101,7 +101,7 @@ suite("logagent explain and audit", () => {
   test("list all logs of an entry for its pattern", async () => {
     const { fixture, run } = await rotatedLog(() => undefined, "*.log");
     await using _ = fixture;
-    assert.match((await run("explain", fixture.path("*.log"))).stdout, /^\S+app.log goes to topic t/);
+    assert.match((await run("explain", fixture.path("*.log"))).stdout, /^\S+app.log is shipped to topic t/);
   });
 
   for (const suffix of ["", ".gz"]) {
@@ -114,7 +114,7 @@ suite("logagent explain and audit", () => {
       if (suffix !== "") compress(fixture.path("app.log.1"), "gz");
       const { code, stderr } = await run("audit");
       assert.equal(code, 1);
-      assert.match(stderr, /Not shipped: \S+app.log.1\S* is a rotated \S+ that the agent has missed/);
+      assert.match(stderr, /Not shipped: \S+app.log.1\S* is a rotated file of \S+ that the agent missed/);
     });
   }
 });

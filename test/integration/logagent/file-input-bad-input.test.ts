@@ -40,7 +40,7 @@ suite("TailSource with bad input", () => {
     await withoutPrivileges(() => fixture.step(running));
     assert.deepEqual(fixture.sink.lines(), ["b"]);
     assert.deepEqual(messagesOf(running.context.problems.list()), [
-      `Cannot open ${fixture.path("a.log")}: permission denied; the agent's user must be able to read it`,
+      `Cannot open ${fixture.path("a.log")}: permission denied; give the agent's user read permission`,
     ]);
     chmodSync(fixture.path("a.log"), 0o644);
     await withoutPrivileges(() => fixture.step(running, 1000));
@@ -56,7 +56,7 @@ suite("TailSource with bad input", () => {
     await fixture.step(running);
     const path = fixture.path("app");
     assert.deepEqual(messagesOf(running.context.problems.list()), [
-      `Cannot read ${path}: it is a directory, expected a regular file (for the files in it: ${path}/*)`,
+      `Cannot read ${path}: it is a directory, expected a regular file (to ship the files in it, use ${path}/*)`,
     ]);
     await fixture.stop(running);
   });
@@ -132,7 +132,7 @@ suite("TailSource with bad input", () => {
     const running = fixture.start({ path: fixture.path("{*,folder/*}.log") });
     await fixture.step(running);
     assert.deepEqual(fixture.sink.lines(), ["real"]);
-    const allow = `expected a path that "allow" names: ${fixture.folder}/logs/**`;
+    const allow = `it is outside every path that "allow" names: ${fixture.folder}/logs/**`;
     assert.deepEqual(messagesOf(running.context.problems.list()), [
       `Cannot read ${fixture.path("out.log")} (it leads to ${fixture.folder}/secret): ${allow}`,
       `Cannot read ${fixture.path("folder/x.log")} (it leads to ${fixture.folder}/elsewhere/x.log): ${allow}`,
@@ -176,7 +176,7 @@ suite("TailSource with bad input", () => {
       assert.equal(swaps, 1);
       assert.deepEqual(messagesOf(running.context.problems.list()), [
         `Cannot read ${fixture.path("app/a.log")} (it leads to ${fixture.folder}/secret/a.log): ` +
-          `expected a path that "allow" names: ${fixture.folder}/logs/**`,
+          `it is outside every path that "allow" names: ${fixture.folder}/logs/**`,
       ]);
       const other = fixture.start({ path: fixture.path("b.log") });
       await fixture.step(other);

@@ -47,7 +47,7 @@ suite("memory.max", () => {
     const status = readFileSync(`/proc/${agent.running().pid}/status`, "utf8");
     const peakBytes = Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) * 1024;
     assert.ok(peakBytes <= LIMIT_BYTES, `peak ${peakBytes} of ${LIMIT_BYTES} bytes`);
-    const { readingBytes } = JSON.parse(await agent.running().waitForLine("memory is limited"));
+    const { readingBytes } = JSON.parse(await agent.running().waitForLine("memory limit set"));
     assert.ok(readingBytes < 32 * MIB, `a budget of ${readingBytes} bytes`);
     const metrics = await (await fetch(`http://${agent.http}/metrics`)).text();
     assert.match(metrics, new RegExp(`^logagent_memory_limit_bytes ${LIMIT_BYTES}$`, "m"));
@@ -60,7 +60,7 @@ suite("memory.max", () => {
     const sink = { type: "file", path: temporaryFolder("out") };
     await assert.rejects(
       startAgent({ endpoint: store.endpoint, sink, more, fromSource: true }),
-      /Cannot keep memory\.max: it is 67108864 bytes, expected at least \d+: the agent takes \d+ bytes/,
+      /Cannot stay within memory\.max: it is 67108864 bytes, expected at least \d+, because the agent uses \d+ bytes/,
     );
   });
 });

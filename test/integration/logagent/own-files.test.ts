@@ -17,7 +17,7 @@ suite("the agent's own files and resources", { concurrency: 3 }, () => {
     for (const what of [
       /link.log is this agent's own output/,
       /agent.log is this agent's own log/,
-      /is in this agent's data folder/,
+      /is in this agent's data directory/,
     ])
       await fixture.shows(what);
     await agent.stop();
@@ -91,9 +91,9 @@ suite("the agent's own files and resources", { concurrency: 3 }, () => {
     fixture.write("1");
     const agent = await fixture.startAgent({ config: { http: `127.0.0.1:${port}` } });
     await fixture.arrives("t", ["1"]);
-    await fixture.shows(/the port is in use/);
+    await fixture.shows(/the port is already in use/);
     other.close();
-    await agent.waitForLine('"http is served', LONG_WAIT);
+    await agent.waitForLine('"http server listening', LONG_WAIT);
     assert.equal((await fetch(`http://127.0.0.1:${port}/readyz`)).status, 200);
   });
 

@@ -52,7 +52,7 @@ suite("logagent preview", () => {
     assert.equal(stdout, "one\ntwo\n\n");
     assert.equal(
       stderr,
-      `${folder}/a.log: 10 bytes behind the last newline are held until their line is complete\nunfinished\n3 lines\n`,
+      `${folder}/a.log: the last line (10 bytes) may be incomplete, so the agent would wait for the rest\nunfinished\n3 records printed\n`,
     );
     assert.equal(code, 0);
   });
@@ -70,14 +70,14 @@ suite("logagent preview", () => {
       parts.map((part) => part.length),
       [1024, 1024, 952],
     );
-    assert.match(stderr, /2 cuts in lines longer than 1024 bytes\n/);
+    assert.match(stderr, /2 splits in lines longer than 1024 bytes\n/);
   });
 
   test("--entry applies the rules of an entry", async () => {
     const rules = { redact: [{ pattern: "o" }], exclude: ["^$"] };
     const { stdout, stderr } = await preview(["a.log", "--entry", JSON.stringify(rules)]);
     assert.equal(stdout, "***ne\ntw***\n");
-    assert.match(stderr, /1 records left out by include and exclude\n2 lines\n/);
+    assert.match(stderr, /1 record dropped by include or exclude\n2 records printed\n/);
   });
 
   test("prints a container's record that is followed by a pending one on its other stream", async () => {
@@ -92,7 +92,7 @@ suite("logagent preview", () => {
     const { stdout, stderr } = await preview([path, "--entry", entry]);
     rmSync(path);
     assert.equal(stdout, "a long line, its end\n");
-    assert.match(stderr, /java\.lang\.Error\n1 lines\n$/);
+    assert.match(stderr, /java\.lang\.Error\n1 record printed\n$/);
   });
 
   test("prints a possibly incomplete last multiline record on stderr", async () => {
@@ -105,11 +105,14 @@ suite("logagent preview", () => {
     assert.equal(stdout, "");
     const [, record = ""] = stderr.split("\n");
     assert.equal(JSON.parse(record).line, trace.trimEnd());
-    assert.match(stderr, /72 bytes behind the last record are held until theirs is complete\n/);
+    assert.match(
+      stderr,
+      /the last record \(72 bytes\) may be incomplete, so the agent would wait for the rest\n/,
+    );
   });
 
   for (const [json, problem] of [
-    ["{", /--entry is not JSON at line 1, column 2: /],
+    ["{", /--entry is not valid JSON at line 1, column 2: /],
     ["[]", /--entry is a list, expected an object/],
     ['{"encoding":"x"}', /field "encoding" is "x", expected an encoding that is known/],
     [
@@ -145,13 +148,10 @@ suite("logagent preview", () => {
   test("fails with a clear message when there is nothing to read", async () => {
     const { code, stderr } = await preview([`${folder}/none*.log`]);
     assert.equal(code, 1);
-    assert.match(
-      stderr,
-      /Cannot preview .*none\*\.log: no file that can be read matches, expected at least one/,
-    );
+    assert.match(stderr, /Cannot preview .*none\*\.log: no readable file matches/);
     assert.match(
       (await preview([folder])).stderr,
-      /it is a directory, expected a regular file \(for the files in it: /,
+      /it is a directory, expected a regular file \(to ship the files in it, use /,
     );
     assert.match(
       (await preview(["a.log", "--max-line-bytes", "3"])).stderr,
@@ -162,13 +162,13 @@ suite("logagent preview", () => {
   test("the help shows the default of --lines as all, not null", async () => {
     assert.match(
       (await preview(["--help"])).stdout,
-      /--lines <count> +stop after so many lines \(default: all\)/,
+      /--lines <count> +stop after this many records \(default: no limit\)/,
     );
   });
 
   test("exits with 2 on a usage error", async () => {
     const { code, stderr } = await preview(["a.log", "--lines", "none"]);
     assert.equal(code, 2);
-    assert.match(stderr, /expected a whole number above 0/);
+    assert.match(stderr, /Expected a positive integer/);
   });
 });

@@ -70,7 +70,7 @@ test("a bad pattern is stopped at the first step, and the other hosts never see 
   const [, tried] =
     /rolled back.*at 0.001%, 1 of 1 reached host refused the config: (\w+)\..*allow/.exec(text) ?? [];
   assert.deepEqual(
-    NAMES.filter((name) => servers[name].running().output().includes("config refused")),
+    NAMES.filter((name) => servers[name].running().output().includes("config rejected")),
     [tried],
     text,
   );

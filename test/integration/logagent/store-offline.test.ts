@@ -23,7 +23,10 @@ suite("an agent whose store goes offline", () => {
     await eventually(async () => {
       const { status, text } = await get("/readyz");
       assert.equal(status, 200);
-      assert.match(text, /^ok\nstore not reached since \d{4}-.*Z, revision \d+ runs on: .*ECONNREFUSED/);
+      assert.match(
+        text,
+        /^ok\nstore unreachable since \d{4}-.*Z, still running revision \d+: .*ECONNREFUSED/,
+      );
     });
     assert.ok((await offlineSeconds()) > 0);
 
@@ -32,7 +35,7 @@ suite("an agent whose store goes offline", () => {
     assert.equal(await offlineSeconds(), 0);
     const output = agent.running().output();
     assert.equal(output.split("store not reached, trying again").length - 1, 1, output);
-    assert.equal(output.split("store reached again").length - 1, 1, output);
+    assert.equal(output.split("store is reachable again").length - 1, 1, output);
     assert.ok(!output.includes("connection to the store lost"), output);
   });
 });

@@ -84,7 +84,10 @@ export class Facts {
 
   #said(line: string): void {
     const said = JSON.parse(line) as { msg: string; loss?: LossRecord; file: string; copy?: string };
-    if (said.copy !== undefined || /^(file has another identity|compressed file is made of)/.test(said.msg))
+    if (
+      said.copy !== undefined ||
+      /^(file has a new device or inode|compressed file is a copy of)/.test(said.msg)
+    )
       this.copied.push(said.file);
     // A copy may be shorter than what was sent. Then only its beginning can be compared.
     if (said.copy !== undefined) this.ids.forget(said.file, 0);

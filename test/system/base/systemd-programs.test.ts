@@ -62,7 +62,7 @@ test("logagent is ready and alive without a store or Kafka, and its status shows
   writeFileSync(file, JSON.stringify({ ip: "web1", dataDir: "data", http: "off", ...config }));
   await using agent = await spawnBin("logagent", ["run", "--config", file], { env: systemd.env });
   await systemd.waitForLine(`${agent.pid} says READY=1`);
-  await systemd.waitForLine(/says STATUS=web1: config not known: the store has not answered/);
+  await systemd.waitForLine(/says STATUS=web1: no collect config: the store has not responded/);
   await systemd.waitForLine(`${agent.pid} says WATCHDOG=1`);
   assert.equal((await agent.stop()).code, 0);
   await systemd.waitForLine(`${agent.pid} says STOPPING=1`);

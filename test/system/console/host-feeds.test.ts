@@ -234,7 +234,7 @@ suite("tailFeed()", () => {
           web
             .running()
             .output()
-            .match(/live tail ends/g)?.length,
+            .match(/live tail stopped/g)?.length,
           3,
         ),
       LONG_TIMEOUT,
@@ -257,7 +257,7 @@ suite("tailFeed()", () => {
     await using off = tail("db", slow);
     await using noTask = tail("web", "/no/such.log");
     await using closed = tail("web", app, as(root, `http://127.0.0.1:${await freePort()}`));
-    await off.until(isStuck(/turned off.*liveTail\.enabled/));
+    await off.until(isStuck(/is disabled.*liveTail\.enabled/));
     await noTask.until(isStuck(/no task with this path/));
     await closed.until(isStuck(/cannot reach the console.*ECONNREFUSED.*--advertise-url/));
     await db.kill();

@@ -92,7 +92,7 @@ suite("logagent check", () => {
       collect,
     ]);
     assert.equal(stderr, "");
-    assert.equal(stdout, `${config}: valid\n${collect}: valid, 1 entry, 1 topic of sink kafka\n`);
+    assert.equal(stdout, `${config}: valid\n${collect}: valid, 1 entry, 1 topic, sink type kafka\n`);
     assert.equal(code, 0);
     assert.throws(() => readFileSync(`${folder}/never`), { code: "ENOENT" });
   });
@@ -103,7 +103,7 @@ suite("logagent check", () => {
       env: { LOGAGENT_CONFIG: config, LOGAGENT_SINK_TYPE: "file" },
       stdin: "[]",
     });
-    assert.equal(result.stdout, `${config}: valid\n-: valid, 0 entries, 0 topics of sink file\n`);
+    assert.equal(result.stdout, `${config}: valid\n-: valid, 0 entries, 0 topics, sink type file\n`);
   });
 
   for (const [what, text, message] of [
@@ -143,7 +143,7 @@ suite("logagent check", () => {
       [code, stderr],
       [
         0,
-        `${config}: warning: store.tls.cert is set without store.tls.key: no certificate is shown to the other side\n`,
+        `${config}: warning: store.tls.cert is set without store.tls.key, so the agent presents no certificate\n`,
       ],
     );
   });
@@ -156,7 +156,7 @@ suite("logagent check", () => {
     assert.equal(code, 0);
     assert.match(
       stderr,
-      /warning: entry 1 .*: the path is a pattern that does not match the file of just this name/,
+      /warning: entry 1 .*: a file with exactly this name exists, but the path is a glob that does not match it/,
     );
     assert.ok(stderr.includes(`write "${folder}/\\\\[0-9\\\\] \\\\[a\\\\].log"`), stderr);
   });

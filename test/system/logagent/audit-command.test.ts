@@ -94,16 +94,16 @@ suite("logagent audit", () => {
     assert.deepEqual([isClosed, addsUp], [true, true]);
     const table = await audit(agent);
     assert.deepEqual([table.code, table.stderr], [0, ""]);
-    assert.match(table.stdout, /^total of 2 +- +29 +\d+ +\d+ +25 +0 +4 +\d+ +1 +0 +0$/m);
-    assert.match(table.stdout, /^As of .*: the agent has ended in peace$/m);
+    assert.match(table.stdout, /^total \(2 files\) +- +29 +\d+ +\d+ +25 +0 +4 +\d+ +1 +0 +0$/m);
+    assert.match(table.stdout, /^As of .*: the agent shut down cleanly$/m);
 
     truncateSync(file, 2);
     const wrong = await audit(agent);
     assert.equal(wrong.code, 1);
-    assert.match(wrong.stdout, /^total of 2 /m);
+    assert.match(wrong.stdout, /^total \(2 files\) /m);
     assert.match(
       wrong.stderr,
-      /^It does not add up:\n.*a\.log \(\w+\): has 2 bytes, but 5 are acknowledged, and no loss record says that it was truncated\n$/,
+      /^Audit failed:\n.*a\.log \(\w+\): the file has 2 bytes, but 5 were acknowledged, and there is no loss record for a truncation\n$/,
     );
     const json = await audit(agent, "-o", "json");
     assert.equal(json.code, 1);
@@ -128,8 +128,11 @@ suite("logagent audit", () => {
     rmSync(file);
     const { code, stdout, stderr } = await audit(agent);
     assert.equal(code, 1);
-    assert.match(stdout, /the agent has ended in peace$/m);
-    assert.match(stderr, /a\.log \(\w+\): 4 bytes are held by nobody: no agent runs, and the file is gone;/);
+    assert.match(stdout, /the agent shut down cleanly$/m);
+    assert.match(
+      stderr,
+      /a\.log \(\w+\): 4 pending bytes cannot be shipped: no agent is running, and the file is missing;/,
+    );
   });
 
   test("exits 1 if no agent has ever run, and 2 on a usage error", async () => {

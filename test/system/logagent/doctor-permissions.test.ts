@@ -28,16 +28,20 @@ inNamespace(import.meta.filename, () => {
     // This limit is local to the user namespace.
     writeFileSync("/proc/sys/user/max_inotify_watches", "1");
     const report = await fixture.doctor();
-    report.has("agent", "ok", /checked as user root .* from process \d+, with its mounts/);
+    report.has("agent", "ok", /checks ran as user root .* from process \d+, in its mount namespace/);
     report.has("config", "ok", /variables? from process/);
     report.has(
       "sources",
       "failed",
-      /closed.log: user root may not read it: it has owner root:root and mode 0000/,
+      /closed.log: user root cannot read it: it has owner root:root and mode 0000/,
     );
     report.has("sources", "warning", /covered\/app.log: no file matches/);
-    report.has("open-files", "warning", /matches 60 files, and the agent holds 50 open.* may open 100/);
-    const [raise] = report.has("inotify", "warning", /1 of 1 watches left, and the agent needs 3/).commands;
+    report.has(
+      "open-files",
+      "warning",
+      /matches 60 files, but the agent keeps at most 50 open.* limit of 100 open files/,
+    );
+    const [raise] = report.has("inotify", "warning", /1 of 1 watches left, but the agent needs 3/).commands;
     assert.equal(raise, "sysctl -w user.max_inotify_watches=6");
     await fixture.sh([`${raise}`]);
     (await fixture.doctor()).all("ok", "inotify");

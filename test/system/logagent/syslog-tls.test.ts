@@ -92,7 +92,7 @@ test("a plain port rejects a TLS sender, and does not ship its handshake", async
   await fixture.apply(fixture.entry("tcp"));
   const refused = assert.rejects(dial(fixture));
   await eventually(
-    () => assert.ok(fixture.logged.lines.some(({ msg }) => /TLS to a plain port/.test(msg))),
+    () => assert.ok(fixture.logged.lines.some(({ msg }) => /TLS connection on a plaintext port/.test(msg))),
     SLOW,
   );
   await refused;

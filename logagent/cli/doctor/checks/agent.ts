@@ -23,14 +23,14 @@ export interface AgentFacts {
 /** Checks whether the agent is running, and reports the account under which the other checks run. */
 export function checkAgent(target: Target, facts: AgentFacts): readonly Finding[] {
   if (target.isInvisible) {
-    const advice = "Run the doctor as root, or in the agent's container.";
-    return [failed("a process that cannot be seen from here holds the data folder", { advice })];
+    const advice = "Run logagent doctor as root, or inside the agent's container.";
+    return [failed("the data directory is locked by a process that is not visible from here", { advice })];
   }
   return [
     ...stateOf(target, facts),
     checkAccount(target, facts),
     ...facts.unreadableVariableFiles.map(({ path, why }) =>
-      failed(`cannot read the agent's variables in ${path}: ${why}`, {
+      failed(`cannot read the agent's environment file ${path}: ${why}`, {
         commands: [command("ls", "-l", path)],
       }),
     ),
@@ -51,31 +51,31 @@ function stateOf(target: Target, { maskedUnit }: AgentFacts): readonly Finding[]
     return [failed(`process ${running.pid} is stopped by a signal or a debugger`, { commands })];
   }
   if (running !== undefined) {
-    const runs = ok(`runs as process ${running.pid}${unit === undefined ? "" : ` of ${unit.name}`}`);
+    const runs = ok(`running as process ${running.pid}${unit === undefined ? "" : ` (${unit.name})`}`);
     if (unit === undefined || unit.isEnabled) return [runs];
     const commands = [command("systemctl", "enable", unit.name)];
-    return [runs, warning(`${unit.name} does not start at the next boot`, { commands })];
+    return [runs, warning(`${unit.name} is not enabled, so it will not start at boot`, { commands })];
   }
   if (maskedUnit !== undefined) {
     const commands = [
       command("systemctl", "unmask", maskedUnit),
       command("systemctl", "enable", "--now", maskedUnit),
     ];
-    return [failed(`${maskedUnit} is masked, so nothing can start it`, { commands })];
+    return [failed(`${maskedUnit} is masked and cannot be started`, { commands })];
   }
   if (unit === undefined) {
-    const advice = "Start it as its user, when nothing else fails.";
+    const advice = "Fix any failures below, then start the agent as its own user.";
     const commands = [command(...asItsUser(target), "logagent", "run", "--config", target.configFile)];
-    return [warning("no running agent is found", { advice, commands })];
+    return [warning("no running agent found", { advice, commands })];
   }
   if (unit.state.startsWith("inactive")) {
     const commands = [command("systemctl", "enable", "--now", unit.name)];
-    if (unit.isEnabled) return [failed(`${unit.name} is enabled, and is not started`, { commands })];
-    return [warning(`${unit.name} is not started`, { commands })];
+    if (unit.isEnabled) return [failed(`${unit.name} is enabled but not running`, { commands })];
+    return [warning(`${unit.name} is not running`, { commands })];
   }
   return [
-    failed(`${unit.name} does not run: it is ${unit.state}`, {
-      advice: "Fix what else fails here. Its log says why it ended.",
+    failed(`${unit.name} is not running: its state is ${unit.state}`, {
+      advice: "Fix the other failures first. The agent's log shows why it exited.",
       commands: [
         command("journalctl", "--no-pager", "-n", 20, "-u", unit.name),
         command("systemctl", "restart", unit.name),
@@ -107,18 +107,24 @@ function checkAccount(target: Target, { requestedUser, args }: AgentFacts): Find
     account.uid === 0 && account.capabilities.includes("dac_override")
       ? []
       : [capabilities.join(", ") || "no capabilities"];
-  const who = `user ${user} (${[`groups ${groupNames.join(", ")}`, ...more].join("; ")}), from ${resolveAccount}`;
+  const who = `user ${user} (${[`groups ${groupNames.join(", ")}`, ...more].join("; ")}), taken from ${resolveAccount}`;
   if (!target.hasPermissions) {
     const commands = [command("sudo", "logagent", "doctor", ...args)];
-    return failed(`cannot take the rights of ${who}`, { advice: "Only root can.", commands });
-  }
-  if (origin === "caller" && account.uid === 0) {
-    return warning(`checked as ${who}, who may read every file`, {
-      advice: "If the agent will run as another user, name it with --user.",
+    return failed(`cannot run the checks as ${who}`, {
+      advice: "Only root can switch to the agent's user.",
+      commands,
     });
   }
-  const unused = requestedUser !== undefined && origin !== "option" ? "; --user is not used" : "";
-  return ok(`checked as ${who}${target.hasMounts ? ", with its mounts" : ""}${unused}`);
+  if (origin === "caller" && account.uid === 0) {
+    return warning(
+      `checks ran as ${who}; root can read every file, so permission problems are not detected`,
+      {
+        advice: "If the agent will run as another user, pass that user with --user.",
+      },
+    );
+  }
+  const unused = requestedUser !== undefined && origin !== "option" ? "; --user was ignored" : "";
+  return ok(`checks ran as ${who}${target.hasMounts ? ", in its mount namespace" : ""}${unused}`);
 }
 
 /** Warns if the config changed since the agent started, because the checks use what the next start would read. */
@@ -135,12 +141,12 @@ function checkStaleConfig(target: Target, { isConfigNewer, isConfigUsable }: Age
   if (!isConfigUsable)
     return [
       warning(text, {
-        advice: "Fix the config before you restart the agent. It would not start with this one.",
+        advice: "Fix the agent config before you restart the agent. It cannot start with the current one.",
       }),
     ];
   return [
     warning(text, {
-      advice: "The checks go by the new values. Restart the agent, so that it does too.",
+      advice: "These checks use the new values. Restart the agent to apply them.",
       commands: restart(target),
     }),
   ];

@@ -47,15 +47,16 @@ export function checkBrokers({ brokers, pin }: ClusterFacts, context: Context): 
     const name = `broker ${nodeId === undefined ? "" : `${nodeId} at `}${hostPortText(address)}`;
     if ("failure" in result) {
       const bad = nodeId === undefined && ids.length > 0 ? warning : failed;
-      const advertised = isConfigured ? "" : " (the address that it advertises)";
+      const advertised = isConfigured ? "" : " (advertised address)";
       return bad(`${name}${advertised}: ${result.failure.message}`, fixFor(broker, result.failure, context));
     }
     if (result.clusterId === ours)
-      return ok(`${name} answers${how.length === 0 ? "" : ` (${how.join(", ")})`}`);
+      return ok(`${name} is reachable${how.length === 0 ? "" : ` (${how.join(", ")})`}`);
     const text = `${name} belongs to cluster ${result.clusterId}, expected ${ours}`;
     if (pin?.file === undefined || ids.includes(pin.clusterId))
-      return failed(text, editConfig(context.target, "Correct sink.brokers or sink.clusterId."));
-    const advice = "See where sink.brokers lead. Only if that cluster is yours, accept it:";
+      return failed(text, editConfig(context.target, "Fix sink.brokers or sink.clusterId."));
+    const advice =
+      "Check that sink.brokers points to the right cluster. Only if it does, accept the new cluster ID:";
     return failed(text, { advice, commands: [command("rm", pin.file)] });
   });
 }
@@ -63,16 +64,19 @@ export function checkBrokers({ brokers, pin }: ClusterFacts, context: Context): 
 function fixFor({ address, isConfigured }: BrokerFacts, failure: ErrorInfo, { target }: Context): Fix {
   const { code, option } = failure;
   if (option === "sink.sasl.mechanism")
-    return editConfig(target, "Set sink.sasl.mechanism to one that the broker offers at this port.");
+    return editConfig(
+      target,
+      "Set sink.sasl.mechanism to a mechanism that the broker supports on this port.",
+    );
   if (code === "SASL_AUTHENTICATION_FAILED" || code === "ETOKEN")
     return editOption(target, {
       variable: "LOGAGENT_SINK_SASL_PASSWORD",
-      advice: "Correct the login under sink.sasl.",
+      advice: "Fix the credentials under sink.sasl.",
     });
   const fix = connectionFix(failure, { section: "sink", address }, target);
   if (isConfigured || !/ENOTFOUND|EAI_AGAIN|ECONNREFUSED|UNREACH|ETIMEDOUT/.test(code ?? "")) return fix;
   // Kafka's own tools would be redirected to the same address.
   const advice =
-    "Open the way to that address, or set advertised.listeners of the broker to one that this machine reaches.";
+    "Allow connections to this address, or set the broker's advertised.listeners to an address that this host can reach.";
   return { ...fix, advice };
 }

@@ -33,7 +33,8 @@ export function checkConfig(facts: ConfigFacts, target: Target): readonly Findin
   if (facts.kind === "refused") return [checkFile(facts.problem, target)];
   const { configFile, variables, variablesFrom } = target;
   const count = Object.keys(variables).filter((name) => name.startsWith("LOGAGENT_")).length;
-  const overrides = count === 0 ? "" : `, with ${counted(count, "variable")} from ${variablesFrom}`;
+  const overrides =
+    count === 0 ? "" : `, with ${counted(count, "environment variable")} from ${variablesFrom}`;
   const unseen = facts.namedFiles.filter((path) => !facts.problems.some((one) => one.path === path));
   return [
     ok(`${configFile} is valid${overrides}`),
@@ -42,8 +43,8 @@ export function checkConfig(facts: ConfigFacts, target: Target): readonly Findin
     ...(target.hasMounts ? [] : [configFile, ...unseen].flatMap((path) => checkHidden(path, target) ?? [])),
     ...facts.warnings.map((text) =>
       facts.variableWarnings.includes(text)
-        ? warning(text, { advice: `Correct it in ${variablesFrom}.`, commands: editVariables(target) })
-        : warning(text, editConfig(target, "Correct it, or leave it if it is meant so.")),
+        ? warning(text, { advice: `Fix it in ${variablesFrom}.`, commands: editVariables(target) })
+        : warning(text, editConfig(target, "Fix the option, or ignore this warning if it is intentional.")),
     ),
   ];
 }
@@ -55,13 +56,16 @@ function checkFile(
   const hidden = checkHidden(path, target);
   if (hidden !== undefined) return hidden;
   if (obstacle !== undefined) {
-    const text = `user ${target.user} may not read ${path}: ${obstacleText(obstacle, path)}`;
+    const text = `user ${target.user} cannot read ${path}: ${obstacleText(obstacle, path)}`;
     return failed(text, grantReadFile(target, obstacle));
   }
   if (path !== target.configFile)
-    return failed(message, editConfig(target, "Put the right file there, or correct its name."));
+    return failed(
+      message,
+      editConfig(target, "Install a valid file at that path, or fix the path in the agent config."),
+    );
   if (isMissing) {
-    const advice = "Write the file, or name another one with --config.";
+    const advice = "Create the file, or pass another one with --config.";
     return failed(message, { advice, commands: [edit(path)] });
   }
   const byVariable = isFromVariable ? editVariables(target) : [];
@@ -73,8 +77,8 @@ function checkFile(
 }
 
 function checkSaved(savedFile: string, { configFile }: Target): Finding {
-  return warning(`rpm has put an edited config aside as ${savedFile}, and the agent does not read it`, {
-    advice: "Take over what you need of it, and delete it.",
+  return warning(`rpm saved an edited agent config as ${savedFile}, which the agent does not read`, {
+    advice: "Copy the settings that you need from it, then delete it.",
     commands: [command("diff", configFile, savedFile)],
   });
 }

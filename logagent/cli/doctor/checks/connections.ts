@@ -26,23 +26,26 @@ export function connectionFix(
   const variable = section === "store" ? "LOGAGENT_STORE_ENDPOINTS" : "LOGAGENT_SINK_BROKERS";
   if ("path" in address)
     return {
-      advice: `See whether the ${server} runs, and whether user ${target.user} may write its socket.`,
+      advice: `Check that the ${server} is running and that user ${target.user} has write permission on its socket.`,
       commands: [command("namei", "-l", address.path)],
     };
   const { host, port } = address;
   const shown = `${command("openssl", "s_client", "-connect", hostPortText(address))} < /dev/null | openssl x509 -noout -subject -issuer -dates -ext subjectAltName`;
   if (["ENOTFOUND", "EAI_AGAIN", "EAI_FAIL"].includes(code))
     return {
-      advice: `Correct the name in ${option}, or this machine's DNS.`,
+      advice: `Fix the host name in ${option}, or this host's DNS configuration.`,
       commands: [command("getent", "hosts", "--", host)],
     };
   if (code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID")
-    return { advice: `Renew the ${server}'s certificate, or set this machine's clock.`, commands: [shown] };
+    return { advice: `Renew the ${server}'s certificate, or correct this host's clock.`, commands: [shown] };
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID")
-    return { advice: `Use a name in ${option} that the ${server}'s certificate has.`, commands: [shown] };
+    return {
+      advice: `In ${option}, use a host name that is listed in the ${server}'s certificate.`,
+      commands: [shown],
+    };
   if (isVerifyError(code))
     return {
-      advice: `Set ${section}.tls.ca to the authority that has signed the ${server}'s certificate.`,
+      advice: `Set ${section}.tls.ca to the CA that signed the ${server}'s certificate.`,
       commands: [shown],
     };
   if (isTlsMisconfigured(code) || suspect === `${section}.tls.cert`)
@@ -52,18 +55,18 @@ export function connectionFix(
     );
   if (["ECONNREFUSED", "ETIMEDOUT", "EHOSTUNREACH", "ENETUNREACH"].includes(code)) {
     const place = Object.hasOwn(target.variables, variable)
-      ? `${variable}, from ${target.variablesFrom}`
+      ? `${variable} in ${target.variablesFrom}`
       : `${option} in ${target.configFile}`;
     return {
       advice: LOOPBACK.test(host)
-        ? `This address is of this machine. Start the ${server} here, or set its address with ${place}. This shows who listens.`
-        : `See whether the ${server} runs, and whether a firewall is in the way. On ${host}, this shows who listens.`,
+        ? `This is a loopback address. Start the ${server} on this host, or set its address with ${place}. To see what is listening:`
+        : `Check that the ${server} is running and that no firewall blocks the port. To see what is listening, run this on ${host}:`,
       commands: [command("ss", "-ltnp", `sport = :${port}`)],
     };
   }
-  const tls = section === "store" ? "https:// or http://" : "sink.tls.enabled and sink.sasl";
+  const tls = section === "store" ? "the URL scheme (https:// or http://)" : "sink.tls.enabled and sink.sasl";
   return editOption(target, {
     variable,
-    advice: `See whether ${option} has the right port, and whether ${tls} fit it.`,
+    advice: `Check the port in ${option}, and check ${tls}.`,
   });
 }

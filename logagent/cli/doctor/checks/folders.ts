@@ -57,13 +57,13 @@ export function checkData(facts: DataFacts, target: Target): readonly Finding[] 
   const { inaccessible, unreadable } = facts;
   const owner = `${target.user}:${target.account.gid}`;
   const named = inaccessible.slice(0, PATHS_NAMED_MAX);
-  const accessFinding = failed(`user ${target.user} may not read and write ${someOf(inaccessible)}`, {
-    advice: "An agent that once ran as another user leaves such files.",
+  const accessFinding = failed(`user ${target.user} cannot read and write ${someOf(inaccessible)}`, {
+    advice: "This usually means that the agent once ran as another user, such as root.",
     commands: [command("chown", "-R", "-h", owner, ...named), command("chmod", "-R", "u+rwX", ...named)],
   });
   const ofFiles = unreadable.map(({ path, message, isNewer }) =>
     isNewer
-      ? failed(message, { advice: "A newer agent wrote it. Install that version again." })
+      ? failed(message, { advice: "A newer version of the agent wrote this file. Reinstall that version." })
       : warning(message, { commands: [command("mv", path, `${path}.damaged`)] }),
   );
   const problems = [...(inaccessible.length === 0 ? [] : [accessFinding]), ...ofFiles];
@@ -75,7 +75,7 @@ export function checkFolder({ path, state }: FolderFacts, target: Target): Findi
   const { user, account, unit } = target;
   const isOfSystemd = target.running === undefined && unit?.sandbox.stateFolders.includes(path) === true;
   if (isOfSystemd && (state.kind === "missing" || state.kind === "denied"))
-    return ok(`systemd gives ${path} to user ${user} at the start`);
+    return ok(`systemd makes ${path} writable for user ${user} when the agent starts`);
   const make = command("install", "-d", "-m", "0700", "-o", user, "-g", account.gid, path);
   const hidden = hiddenBy(target, path);
   if (hidden !== undefined) return failed(`${hidden.setting} hides ${path} from the agent`, hidden.fix);
@@ -86,24 +86,27 @@ export function checkFolder({ path, state }: FolderFacts, target: Target): Findi
   }
   switch (state.kind) {
     case "writable":
-      return ok(`user ${user} may write ${path}`);
+      return ok(`user ${user} can write to ${path}`);
     case "missing":
-      if (state.mayMake) return ok(`${path} is not there yet, and user ${user} may make it`);
-      return failed(`${path} is not there, and user ${user} may not make it`, { commands: [make] });
+      if (state.mayMake) return ok(`${path} does not exist yet, and user ${user} can create it`);
+      return failed(`${path} does not exist, and user ${user} cannot create it`, { commands: [make] });
     case "read-only":
       return failed(`${path} is on a read-only mount`, {
         advice:
-          "Mount it writable, or choose another folder. The kernel also does this to a disk with errors.",
+          "Remount it read-write, or choose another directory. The kernel may have remounted it read-only after a disk error.",
         commands: [command("findmnt", "-T", path), "dmesg --level=err,crit"],
       });
     case "denied": {
       const { obstacle } = state;
       const own = [command("chown", `${user}:${account.gid}`, path), command("chmod", "u+rwx", path)];
       const fix = obstacle.path === obstacle.wanted ? { commands: own } : grantRead(target, obstacle, [make]);
-      return failed(`user ${user} may not write ${path}: ${obstacleText(obstacle, path)}`, fix);
+      return failed(`user ${user} cannot write to ${path}: ${obstacleText(obstacle, path)}`, fix);
     }
     case "unusable":
-      return failed(`cannot use ${path}: ${state.message}`, editConfig(target, "Name a folder."));
+      return failed(
+        `cannot use ${path}: ${state.message}`,
+        editConfig(target, "Set the option to the path of a directory."),
+      );
     default:
       return state satisfies never;
   }
@@ -111,12 +114,12 @@ export function checkFolder({ path, state }: FolderFacts, target: Target): Findi
 
 /** `buffersBytes` is how much the disk buffers of inputs may still grow. */
 export function checkFreeSpace({ path, space }: FolderFacts, buffersBytes = 0): Finding {
-  if (space === undefined) return skipped(`${path} cannot be looked at`);
+  if (space === undefined) return skipped(`cannot determine the free space for ${path}`);
   const { freeBytes, freeInodes, mountPoint } = space;
   const inodes = freeInodes === undefined ? "" : ` and ${freeInodes} inodes`;
-  const text = `${sizeText(freeBytes)}${inodes} are free for ${path}`;
+  const text = `${sizeText(freeBytes)}${inodes} free for ${path}`;
   const largest = (...flags: readonly string[]) => ({
-    advice: `Free some on ${mountPoint}. This shows what takes the most.`,
+    advice: `Free up space on ${mountPoint}. The command lists the largest directories.`,
     commands: [`${command("du", "-xh", "-d", 3, ...flags, mountPoint)} | sort -h | tail`],
   });
   if (freeBytes < FREE_BYTES.least) return failed(`only ${text}`, largest());
@@ -124,8 +127,8 @@ export function checkFreeSpace({ path, space }: FolderFacts, buffersBytes = 0): 
     return failed(`only ${text}`, largest("--inodes"));
   if (buffersBytes > 0 && freeBytes < buffersBytes + FREE_BYTES.low) {
     const { advice, commands } = largest();
-    return warning(`only ${text}, and input buffers may take ${sizeText(buffersBytes)} more`, {
-      advice: `${advice} Or lower bufferBytes.`,
+    return warning(`only ${text}, and input buffers can grow by another ${sizeText(buffersBytes)}`, {
+      advice: `${advice} Alternatively, lower bufferBytes.`,
       commands,
     });
   }

@@ -35,20 +35,20 @@ export interface InotifyFacts {
 
 export function checkDescriptors({ files, heldMax, wantedMax }: DescriptorFacts, target: Target): Finding {
   const { descriptorsMax: limit, running, unit } = target;
-  if (limit === undefined) return skipped(`the limit of ${holderOf(target)} cannot be read`);
+  if (limit === undefined) return skipped(`cannot read the open file limit of ${holderOf(target)}`);
   const advised = Math.max(DESCRIPTORS_ADVISED, 2 * limit, 2 * files);
   const raise =
     unit === undefined
       ? {
-          advice: "Run this in the shell that starts the agent, and start it again.",
+          advice: "Run this in the shell that starts the agent, then restart the agent.",
           commands: [command("ulimit", "-n", advised)],
         }
       : { commands: changeUnit(target, [`LimitNOFILE=${advised}`]) };
   const used = running?.descriptors;
-  const allowed = `${holderOf(target)} may open ${limit}${used === undefined ? "" : ` and has ${used} open`}`;
+  const allowed = `${holderOf(target)} has a limit of ${limit} open files${used === undefined ? "" : ` (${used} in use)`}`;
   if (used !== undefined && limit - used < DESCRIPTORS_LEFT_MIN) return failed(allowed, raise);
-  if (files <= heldMax) return ok(`the list matches ${counted(files, "file")}; ${allowed}`);
-  const text = `the list matches ${files} files, and the agent holds ${heldMax} open; the others take turns, and one that is deleted meanwhile is lost`;
+  if (files <= heldMax) return ok(`the collect config matches ${counted(files, "file")}; ${allowed}`);
+  const text = `the collect config matches ${files} files, but the agent keeps at most ${heldMax} open, so a file that is deleted while it is closed loses its unread lines`;
   if (heldMax < wantedMax) return warning(`${text}; ${allowed}`, raise);
   return warning(text, editConfig(target, `Set openFilesMax: ${2 * files}.`));
 }
@@ -63,7 +63,7 @@ export function checkInotify(facts: InotifyFacts, folders: number, { user }: Tar
     if (needed === 0 || used + needed <= max) return [];
     const setting = `${name}=${2 * Math.max(max, used + needed)}`;
     return warning(
-      `user ${user} has ${Math.max(0, max - used)} of ${max} ${what} left, and the agent needs ${needed}; it polls, and finds lines later`,
+      `user ${user} has ${Math.max(0, max - used)} of ${max} ${what} left, but the agent needs ${needed}; it falls back to polling, which adds latency`,
       {
         commands: [
           command("sysctl", "-w", setting),
@@ -75,6 +75,6 @@ export function checkInotify(facts: InotifyFacts, folders: number, { user }: Tar
   const { max, used } = facts.watches;
   return orOk(
     problems,
-    `the list needs ${counted(folders, "watch", "watches")}; user ${user} has ${max - used} left`,
+    `the collect config needs ${counted(folders, "watch", "watches")}; user ${user} has ${max - used} left`,
   );
 }

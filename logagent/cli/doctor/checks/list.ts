@@ -75,7 +75,7 @@ export function checkList({ state, keptEntries }: ListFacts, { store, target }: 
   const kept =
     keptEntries === undefined
       ? ""
-      : `; the checks below go by the last good list (${counted(keptEntries, "entry", "entries")})`;
+      : `; the remaining checks use the last good config (${counted(keptEntries, "entry", "entries")})`;
   const put = (key: string, ...before: readonly string[]) =>
     withPassword(store, [...before, edit(DRAFT), `${logctl(store, "put", "--", key)} < ${DRAFT}`]);
   switch (state.kind) {
@@ -83,9 +83,9 @@ export function checkList({ state, keptEntries }: ListFacts, { store, target }: 
       return [skipped(state.why + kept)];
     case "missing": {
       const advice =
-        'Put a list, such as [{"path": "/var/log/syslog", "topic": "syslog"}], or add the agent to a group.';
+        'Put a collect config in the store, such as [{"path": "/var/log/syslog", "topic": "syslog"}], or add the host to a group.';
       return [
-        failed(`the store has no list under ${state.key}, and none of a group${kept}`, {
+        failed(`the store has no collect config at ${state.key}, and no group provides one${kept}`, {
           advice,
           commands: put(state.key),
         }),
@@ -95,10 +95,10 @@ export function checkList({ state, keptEntries }: ListFacts, { store, target }: 
       const get = `${logctl(store, "get", "--print-value-only", "--", state.key)} > ${DRAFT}`;
       return [
         failed(
-          `the agent refuses ${state.isStaged ? "what a rollout brings for " : ""}${state.key}: ${state.reason}${kept}`,
+          `the agent rejects ${state.isStaged ? "the config that a rollout staged for " : ""}${state.key}: ${state.reason}${kept}`,
           {
             ...(state.isOutsideAllow && {
-              advice: `If the path is meant, add it to allow: in ${target.configFile} and restart the agent. Otherwise correct the list.`,
+              advice: `If the path is correct, add it to allow in ${target.configFile} and restart the agent. Otherwise, fix the collect config.`,
             }),
             commands: state.isStaged ? [logctl(store, "rollout", "status")] : put(state.key, get),
           },
@@ -110,14 +110,15 @@ export function checkList({ state, keptEntries }: ListFacts, { store, target }: 
       return [
         ok(`${counted(entries, "entry", "entries")} at revision ${revision}, from ${someOf(keys)}`),
         ...groupsWithoutList.map(({ group, key }) =>
-          warning(`group ${group} has no list`, {
-            advice: "Correct the name, or put a list for the group.",
+          warning(`group ${group} has no collect config`, {
+            advice: "Fix the group name, or put a collect config for the group.",
             commands: put(key),
           }),
         ),
         ...warnings.map((text) =>
           warning(text, {
-            advice: "Correct the entry and put the list again, or leave it if it is meant so.",
+            advice:
+              "Fix the entry and put the collect config again, or ignore this warning if it is intentional.",
           }),
         ),
       ];
@@ -129,56 +130,65 @@ export function checkList({ state, keptEntries }: ListFacts, { store, target }: 
 
 /** `why` lists the reasons why no endpoint has a route. */
 export function checkNoIdentity(why: readonly string[], target: Target): Finding {
-  const text = `ip is auto, and this machine's address cannot be found${why.length === 0 ? "" : `: ${someOf(why)}`}`;
-  return failed(text, editConfig(target, "Look at the network, or set ip: to a name."));
+  const text = `ip is auto, but this host's address cannot be determined${why.length === 0 ? "" : `: ${someOf(why)}`}`;
+  return failed(text, editConfig(target, "Check the network, or set ip to a fixed agent ID."));
 }
 
 export function checkIdentity(facts: IdentityFacts, context: Context): readonly Finding[] {
   const { ip, claimants } = facts;
   const { target, store } = context;
   const warnings = facts.warnings.map((text) =>
-    warning(text, editConfig(target, "Put a list under the machine's address, or set ip: to a name.")),
+    warning(
+      text,
+      editConfig(target, "Put a collect config under this host's address, or set ip to a fixed agent ID."),
+    ),
   );
-  if (typeof claimants === "string") return [skipped(`${claimants}; the agent goes by ${ip}`), ...warnings];
+  if (typeof claimants === "string") return [skipped(`${claimants}; the agent ID is ${ip}`), ...warnings];
   if (target.isInvisible && claimants.length === 1)
-    return [skipped(`the agent with the identity ${ip} may be the one that cannot be seen`), ...warnings];
+    return [skipped(`the agent with ID ${ip} may be the process that is not visible from here`), ...warnings];
   const own = claimants.find((claimant) => isOwn(claimant, facts, target));
   const others = claimants.filter((claimant) => claimant !== own);
   // In a container the previous run has the same PID, so either claimant may be taken for our own.
   const isWaiting = (one: Claimant) =>
     isOwn(one, facts, target) && one.status?.flags.includes("identity-awaited") === true;
   if (others.length === 1 && claimants.some(isWaiting)) {
-    const advice = "Keep the identity, and run the doctor again when that lease has ended.";
+    const advice = "Do not change the agent ID. Run logagent doctor again after the old lease has expired.";
     return [
-      warning(`the status key of ${ip} is still held, perhaps by a run that was killed`, { advice }),
+      warning(
+        `the status key of ${ip} is held by another lease, possibly from an agent process that was killed`,
+        { advice },
+      ),
       ...warnings,
     ];
   }
   if (others.length > 0) {
     const names = others.map(({ status }) =>
-      status?.instance ? `process ${status.instance.pid} on ${status.instance.host}` : "one without a name",
+      status?.instance
+        ? `process ${status.instance.pid} on ${status.instance.host}`
+        : "an unidentified process",
     );
     const fix = editOption(target, {
       variable: "LOGAGENT_IP",
-      advice: "Give one of them another ip:, and put a list for it.",
+      advice: "Set a different ip for one of the agents, and put a collect config for the new agent ID.",
     });
-    return [failed(`another agent has the identity ${ip}: ${someOf(names)}`, fix), ...warnings];
+    return [failed(`another agent uses the agent ID ${ip}: ${someOf(names)}`, fix), ...warnings];
   }
-  if (target.running === undefined) return [ok(`no other agent has the identity ${ip}`), ...warnings];
+  if (target.running === undefined) return [ok(`no other agent uses the agent ID ${ip}`), ...warnings];
   if (own?.status === undefined) {
-    const advice = "It may have just started, or run with other values than were checked. Its log says more.";
+    const advice =
+      "The agent may have just started, or may be running with different settings than those checked. See its log.";
     const commands =
       target.unit === undefined
         ? []
         : [command("journalctl", "--no-pager", "-n", 20, "-u", target.unit.name)];
     return [
-      warning(`the agent runs, and the store has no status of it under ${ip}`, { advice, commands }),
+      warning(`the agent is running, but the store has no status for agent ID ${ip}`, { advice, commands }),
       ...warnings,
     ];
   }
   const page = logctl(store, "agents", ip);
   return [
-    ok(`this agent alone has the identity ${ip}`),
+    ok(`only this agent uses the agent ID ${ip}`),
     ...warnings,
     ...checkStatus(own.status, { page, target }),
   ];
@@ -198,19 +208,24 @@ function checkStatus(
 ): readonly Finding[] {
   const problems = flags.filter((flag) => !IGNORED_FLAGS.test(flag)).map((flag) => details?.[flag] ?? flag);
   if (totals.oldestUnackedAgeMs > UNACKED_MS_MAX)
-    problems.push(`lines have waited for ${durationText(totals.oldestUnackedAgeMs)}`);
+    problems.push(`lines have been unacknowledged for ${durationText(totals.oldestUnackedAgeMs)}`);
   const audit = command("logagent", "audit", "--config", target.configFile);
   const refusals = (config.failed === undefined ? [] : [config.failed]).map(({ revision, reason }) =>
-    failed(`the running agent has refused the list of revision ${revision}: ${reason}`, {
-      advice: "If the list is ok above, the agent runs with an older config of its own. Then restart it.",
+    failed(`the running agent rejected the collect config at revision ${revision}: ${reason}`, {
+      advice:
+        "If the collect config passed its check above, the agent is running with an outdated agent config. In that case, restart it.",
       commands: restart(target),
     }),
   );
   return [
     ...refusals,
-    ...(problems.length === 0 ? [] : [warning(`its status says: ${someOf(problems)}`, { commands: [page] })]),
+    ...(problems.length === 0
+      ? []
+      : [warning(`the agent reports: ${someOf(problems)}`, { commands: [page] })]),
     ...(totals.bytesLost === 0
       ? []
-      : [warning(`it has lost ${sizeText(totals.bytesLost)} since its start`, { commands: [audit] })]),
+      : [
+          warning(`the agent has lost ${sizeText(totals.bytesLost)} since it started`, { commands: [audit] }),
+        ]),
   ];
 }

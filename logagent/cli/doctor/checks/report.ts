@@ -17,6 +17,8 @@ const LABELS: Readonly<Record<Status, string>> = {
   failed: "FAIL",
   skipped: "skip",
 };
+/** Labels for the checks whose ID, a released interface of the JSON report, is not the usual term. */
+const CHECK_LABELS: Readonly<Partial<Record<Check, string>>> = { login: "auth", list: "collect" };
 const LABEL_WIDTH = 6;
 const CHECK_WIDTH = Math.max(...CHECKS.map((check) => check.length)) + 2;
 
@@ -26,7 +28,9 @@ type Paint = (status: Status, label: string) => string;
 export function reportText(results: readonly Result[], paint: Paint): string {
   const lines = inOrder(results).flatMap(({ check, findings }) =>
     shortened(findings).flatMap(({ status, text, advice, commands = [] }) => [
-      paint(status, LABELS[status].padEnd(LABEL_WIDTH)) + check.padEnd(CHECK_WIDTH) + printable(text),
+      paint(status, LABELS[status].padEnd(LABEL_WIDTH)) +
+        (CHECK_LABELS[check] ?? check).padEnd(CHECK_WIDTH) +
+        printable(text),
       ...[...(advice === undefined ? [] : [`# ${advice}`]), ...commands].map(
         (line) => " ".repeat(LABEL_WIDTH + 2) + printable(line),
       ),
@@ -71,6 +75,6 @@ function shortened(findings: readonly Finding[]): readonly Finding[] {
   const shown = findings.filter(({ status }) => ++seen[status] <= LINES_MAX);
   const rest = (Object.keys(seen) as Status[])
     .filter((status) => seen[status] > LINES_MAX)
-    .map((status) => ({ status, text: `and ${seen[status] - LINES_MAX} more; --json names them` }));
+    .map((status) => ({ status, text: `and ${seen[status] - LINES_MAX} more; use --json to list all` }));
   return [...shown, ...rest];
 }

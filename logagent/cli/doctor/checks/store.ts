@@ -65,9 +65,9 @@ export function checkEndpoints(
         connectionFix(state.failure, { section: "store", address }, target),
       );
     }
-    if (state.kind !== "not-serving") return ok(`${endpoint} answers`);
-    return bad(`${endpoint} answers, and serves no read: ${state.failure.message}`, {
-      advice: "More than half of the store's members must run, and reach each other.",
+    if (state.kind !== "not-serving") return ok(`${endpoint} is reachable`);
+    return bad(`${endpoint} is reachable but cannot serve reads: ${state.failure.message}`, {
+      advice: "A majority of the store's members must be running and able to reach each other.",
       commands: [logctl(store, "endpoint", "status", "-w", "table")],
     });
   });
@@ -75,13 +75,14 @@ export function checkEndpoints(
   if (new Set(serving.flatMap(({ clusterId }) => clusterId ?? [])).size > 1)
     findings.push(
       failed(
-        "the endpoints belong to different stores",
-        editConfig(target, "Name the members of one store in store.endpoints."),
+        "the endpoints belong to different clusters",
+        editConfig(target, "List only members of the same cluster in store.endpoints."),
       ),
     );
   const alarms = [...new Set(serving.flatMap((state) => state.alarms ?? []))];
   if (alarms.length > 0) {
-    const advice = "It takes no status and no new list. Remove the cause, then run logctl alarm disarm.";
+    const advice =
+      "The store rejects status updates and config changes. Fix the cause, then run logctl alarm disarm.";
     findings.push(
       failed(`the store has raised an alarm: ${someOf(alarms)}`, {
         advice,
@@ -100,18 +101,18 @@ export function checkRefusedLogin(
   const enroll = ["fleet", "enroll", `--ip=${ip}`];
   const asRoot = { ...store, username: "root" };
   if (store.username === "") {
-    return failed(`the store wants a login, and store.username is not set: ${message}`, {
-      advice: `This makes a login, and prints what goes into ${target.configFile}.`,
+    return failed(`the store requires authentication, but store.username is not set: ${message}`, {
+      advice: `This command creates a user and prints the settings to add to ${target.configFile}.`,
       commands: ip === undefined ? [] : [logctl(asRoot, ...enroll)],
     });
   }
   const { advice, commands = [] } = editOption(target, {
     variable: "LOGAGENT_STORE_PASSWORD",
-    advice: "Correct store.password. If it is lost, the first command prints a new one.",
+    advice: "Fix store.password. If the password is lost, the first command generates a new one.",
   });
   const renew =
     ip === undefined ? [] : [logctl(store, ...enroll, `--name=${store.username}`, "--new-password")];
-  return failed(`the store refuses user ${store.username}: ${message}`, {
+  return failed(`authentication failed for user ${store.username}: ${message}`, {
     ...(advice !== undefined && { advice }),
     commands: [...renew, ...commands],
   });
@@ -121,11 +122,11 @@ export function checkPermissions(facts: LoginFacts, { store }: Context): Finding
   const { ip, user, prefix, denied, failure } = facts;
   const who = user === undefined ? "the agent" : `user ${user}`;
   if (denied.length === 0) {
-    if (failure !== undefined) return skipped(`the store does not tell the rights: ${failure.message}`);
-    return ok(`${who} may read its lists and write its status`);
+    if (failure !== undefined) return skipped(`cannot verify the permissions: ${failure.message}`);
+    return ok(`${who} can read its collect configs and write its status`);
   }
   const missing = denied.map(({ key, isPrefix, access }) => `${access} ${key}${isPrefix ? "*" : ""}`);
-  const text = `${who} may not ${someOf(missing)}`;
+  const text = `${who} lacks permission to ${someOf(missing)}`;
   const asRoot = (...args: readonly string[]) => logctl({ ...store, username: "root" }, ...args);
   const role = `logagent-${ip}`;
   const name = user ?? role;

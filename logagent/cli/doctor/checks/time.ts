@@ -32,11 +32,11 @@ export function checkClock({ isSynchronized, skew }: ClockFacts, target: Target)
     ? ["chronyc makestep", "chronyc sources"]
     : [...install(target, { program: "systemd-timesyncd", from: "chrony" }), "timedatectl set-ntp true"];
   const ofKernel = () => {
-    if (typeof isSynchronized === "string") return skipped(`the kernel's state: ${isSynchronized}`);
-    if (isSynchronized) return ok("the kernel says that it is synchronized");
-    return warning("the kernel says that nothing synchronizes it", { commands });
+    if (typeof isSynchronized === "string") return skipped(`clock synchronization: ${isSynchronized}`);
+    if (isSynchronized) return ok("the system clock is synchronized");
+    return warning("the system clock is not synchronized", { commands });
   };
-  if (typeof skew === "string") return [ofKernel(), skipped(`the store's clock: ${skew}`)];
+  if (typeof skew === "string") return [ofKernel(), skipped(`clock skew against the store: ${skew}`)];
   const { ms, errorMs, endpoint } = skew;
   const sureMs = Math.abs(ms) - errorMs;
   if (sureMs <= SKEW_MS_MAX)
@@ -47,8 +47,8 @@ export function checkClock({ isSynchronized, skew }: ClockFacts, target: Target)
   const text = `${durationText(ms)} ${ms > 0 ? "ahead of" : "behind"} the clock of ${endpoint}`;
   const advice =
     isSynchronized === true
-      ? "This machine is synchronized. So run this on the store's."
-      : "Records carry this machine's time.";
+      ? "This host's clock is synchronized, so run this on the store member."
+      : "Record timestamps come from this host's clock.";
   return [ofKernel(), (sureMs < SKEW_MS_FAILED ? warning : failed)(text, { advice, commands })];
 }
 
@@ -59,11 +59,11 @@ export function checkCertificates(
 ): readonly Finding[] {
   const problems = certificates.flatMap(({ where, name, fromMs, toMs, shownBy }) => {
     const what = `${where}: certificate ${name}`;
-    const renew = { advice: "Have its authority sign a new one.", commands: [shownBy] };
+    const renew = { advice: "Renew the certificate.", commands: [shownBy] };
     if (toMs < nowMs) return failed(`${what} expired ${durationText(nowMs - toMs)} ago`, renew);
     if (fromMs > nowMs)
-      return failed(`${what} is valid only in ${durationText(fromMs - nowMs)}`, {
-        advice: "Look at this machine's clock.",
+      return failed(`${what} is not valid for another ${durationText(fromMs - nowMs)}`, {
+        advice: "Check this host's clock.",
         commands: ["date -u", shownBy],
       });
     const isLate = isRenewalLate({ fromMs, toMs }, nowMs);
@@ -72,6 +72,6 @@ export function checkCertificates(
   const first = certificates.reduce((a, b) => (b.toMs < a.toMs ? b : a));
   return orOk(
     problems,
-    `all are valid; the first expires in ${durationText(first.toMs - nowMs)} (${first.where})`,
+    `all certificates are valid; the next one expires in ${durationText(first.toMs - nowMs)} (${first.where})`,
   );
 }

@@ -54,34 +54,36 @@ export function checkTopic(topic: TopicFacts, context: Context): readonly Findin
   if (error === "UNKNOWN_TOPIC_OR_PARTITION") return [checkMissing(name, sink)];
   // Kafka doesn't reveal to an unauthorized principal whether a topic exists.
   if (error === "TOPIC_AUTHORIZATION_FAILED")
-    return [failed(`${name}: ${principal} has no right on it`, grant)];
+    return [failed(`${name}: ${principal} has no permissions on the topic`, grant)];
   if (error !== undefined)
-    return [failed(`${name}: the broker answers ${error}`, { commands: [describe(name, sink)] })];
+    return [failed(`${name}: the broker returned ${error}`, { commands: [describe(name, sink)] })];
   const problems = [
-    ...(mayWrite === false ? [failed(`${name}: ${principal} may not write it`, grant)] : []),
+    ...(mayWrite === false
+      ? [failed(`${name}: ${principal} lacks Write permission on the topic`, grant)]
+      : []),
     ...checkPartitions(topic, sink),
   ];
   if (topic.hasLinesWithoutKey && settings["cleanup.policy"]?.includes("compact")) {
     problems.push(
-      failed(`${name}: it is compacted, and refuses lines without a key`, {
-        advice: 'Set "key" in its entries. Or, if old records may be deleted by age:',
+      failed(`${name}: the topic is compacted, so it rejects records without a key`, {
+        advice: 'Set "key" in the entries for this topic. Or, if old records can be deleted by age:',
         commands: [setting(name, { sink, value: "cleanup.policy=delete" })],
       }),
     );
   }
   const replicas = Math.min(...partitions.map((partition) => partition.replicas));
   const shape = `${counted(partitions.length, "partition")} with a leader, ${counted(replicas, "replica")}`;
-  if (mayWrite !== undefined) return orOk(problems, `${name}: ${shape}, may be written`);
+  if (mayWrite !== undefined) return orOk(problems, `${name}: ${shape}, writable`);
   return [
     ...orOk(problems, `${name}: ${shape}`),
-    skipped(`the right to write ${name}, which this broker does not tell`),
+    skipped(`Write permission on ${name}, because this broker does not report permissions`),
   ];
 }
 
 function checkMissing(name: string, sink: AgentConfig["sink"]): Finding {
-  if (sink.createTopics) return skipped(`${name} does not exist yet, and the agent will try to create it`);
-  return failed(`${name}: it does not exist, and sink.createTopics is false`, {
-    advice: "Correct its name in the list, or create it:",
+  if (sink.createTopics) return skipped(`${name} does not exist yet; the agent will try to create it`);
+  return failed(`${name}: the topic does not exist, and sink.createTopics is false`, {
+    advice: "Fix the topic name in the collect config, or create the topic:",
     commands: [kafkaTool(sink, "topics", "--create", `--topic=${name}`)],
   });
 }
@@ -93,7 +95,7 @@ function checkPartitions(
   const least = Number(settings["min.insync.replicas"] ?? 1);
   const led = partitions.filter(({ leader }) => leader !== "none");
   const start = {
-    advice: "Start the brokers that are away. This shows which they are.",
+    advice: "Start the brokers that are offline. To see which ones:",
     commands: [describe(name, sink)],
   };
   const about = (found: readonly PartitionFacts[], finding: (which: string) => Finding) => {
@@ -115,22 +117,22 @@ function checkPartitions(
     ...about(
       led.filter(({ leader }) => leader === "unreachable"),
       (which) =>
-        failed(`${name}: the leader of ${which} cannot be reached`, {
-          advice: "Fix that broker first: see above.",
+        failed(`${name}: the leader of ${which} is unreachable`, {
+          advice: "Fix the connection to that broker first (see the sink check above).",
         }),
     ),
     ...about(led.filter(isShort), (which) =>
-      failed(`${name}: fewer replicas of ${which} are in sync than min.insync.replicas (${least})`, start),
+      failed(`${name}: fewer in-sync replicas than min.insync.replicas (${least}) for ${which}`, start),
     ),
     ...about(
       led.filter((one) => !isShort(one) && one.inSync < one.replicas),
-      (which) => warning(`${name}: a replica of ${which} is not in sync`, start),
+      (which) => warning(`${name}: a replica of ${which} is out of sync`, start),
     ),
     ...about(
       led.filter(({ replicas }) => replicas < least),
       () =>
         warning(
-          `${name}: min.insync.replicas is ${least}, and it has ${counted(fewest, "replica")}; older brokers then refuse every line`,
+          `${name}: min.insync.replicas is ${least}, but the topic has only ${counted(fewest, "replica")}, so older brokers reject every record`,
           {
             commands: [setting(name, { sink, value: `min.insync.replicas=${fewest}` })],
           },

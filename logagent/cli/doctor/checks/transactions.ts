@@ -30,13 +30,14 @@ function checkTransactionalId(
   { id, coordinatorFailure: failure }: TransactionFacts,
   context: Context,
 ): Finding {
-  if (failure === undefined) return ok(`transactional id ${id}: it has a coordinator`);
+  if (failure === undefined) return ok(`transactional id ${id}: the coordinator is available`);
   if (failure.code === "TRANSACTIONAL_ID_AUTHORIZATION_FAILED") {
     const commands = [grant(["Write", "Describe"], `--transactional-id=${id}`, context)];
-    return failed(`transactional id ${id}: ${context.principal} has no right on it`, { commands });
+    return failed(`transactional id ${id}: ${context.principal} has no permissions on it`, { commands });
   }
   return failed(`transactional id ${id}: ${failure.message}`, {
-    advice: 'Exactly-once entries wait until this is fixed. Without "delivery" they ship at least once.',
+    advice:
+      'Exactly-once entries are paused until this is fixed. To ship them at least once instead, remove "delivery".',
   });
 }
 
@@ -44,12 +45,17 @@ function checkPositions(topic: TopicFacts, context: Context): readonly Finding[]
   const { name, error, mayWrite, mayRead, settings } = topic;
   const policy = settings["cleanup.policy"];
   if (error === "UNKNOWN_TOPIC_OR_PARTITION")
-    return [skipped(`the positions topic ${name} does not exist yet, and the agent will try to create it`)];
+    return [skipped(`the positions topic ${name} does not exist yet; the agent will try to create it`)];
   const lacksPermission =
     error === undefined && (mayWrite === false || mayRead === false || policy === undefined);
   if (lacksPermission || error === "TOPIC_AUTHORIZATION_FAILED") {
     const commands = [grant(["Read", "Write", "DescribeConfigs"], `--topic=${name}`, context)];
-    return [failed(`${name}: ${context.principal} lacks a right on the positions topic`, { commands })];
+    return [
+      failed(
+        `${name}: ${context.principal} needs Read, Write and DescribeConfigs permissions on the positions topic`,
+        { commands },
+      ),
+    ];
   }
   if (policy === undefined || policy.trim() === "compact") return checkTopic(topic, context);
   const change = [
@@ -59,8 +65,9 @@ function checkPositions(topic: TopicFacts, context: Context): readonly Finding[]
     "--add-config=cleanup.policy=compact",
   ];
   return [
-    failed(`${name}: its cleanup.policy is ${policy}, so Kafka would delete positions by age`, {
-      advice: "Name another topic in sink.transactions.positionsTopic. Or, if it holds positions alone:",
+    failed(`${name}: cleanup.policy is ${policy}, so Kafka would delete positions by age`, {
+      advice:
+        "Set sink.transactions.positionsTopic to another topic. Or, if this topic contains only positions:",
       commands: [kafkaTool(context.sink, "configs", ...change)],
     }),
   ];

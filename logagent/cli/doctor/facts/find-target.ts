@@ -98,7 +98,7 @@ async function findUnit(
   const shown = await readUnit(requested.unit, options);
   const unit = shown === "masked" ? undefined : shown;
   if (shown === undefined && requested.unit !== PACKAGED.unit)
-    throw new CodedError("ENOUNIT", `systemd does not run, or has no unit ${requested.unit}`);
+    throw new CodedError("ENOUNIT", `unit ${requested.unit} does not exist, or systemd is not running`);
   const ofUnit = unit?.configFile ?? unit?.variables.LOGAGENT_CONFIG ?? PACKAGED.configFile;
   const configFile = resolve(requested.config ?? ofUnit);
   const isOurs = configFile === ofUnit || requested.unit !== PACKAGED.unit;
@@ -153,7 +153,7 @@ async function resolveAccount(
   if (requested.user !== undefined) {
     const account = await accountOfUser(requested.user, options);
     if (account === undefined)
-      throw new CodedError("ENOUSER", `--user names ${requested.user}, which does not exist`);
+      throw new CodedError("ENOUSER", `user ${requested.user} (from --user) does not exist`);
     return { origin: "option", account };
   }
   const isPackaged = configFile === PACKAGED.configFile && caller.uid === 0;

@@ -92,7 +92,9 @@ export async function fetchList(
   try {
     lists = await readHostLists(host, query);
   } catch (error) {
-    return { state: { kind: "unread", why: `it cannot be read: ${storeErrorInfo(error).message}` } };
+    return {
+      state: { kind: "unread", why: `cannot read the collect config: ${storeErrorInfo(error).message}` },
+    };
   }
   if (lists.lists.length === 0 && lists.refusal === undefined)
     return { state: { kind: "missing", key: host.keys.list } };

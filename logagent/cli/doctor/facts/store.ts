@@ -146,11 +146,11 @@ export async function measureClockSkew(
     const halfMs = (clock.wallMs() - sentAtMs) / 2;
     socket.destroy();
     const theirsMs = Date.parse(headers.date ?? "");
-    if (Number.isNaN(theirsMs)) return `${endpoint} does not tell its time`;
+    if (Number.isNaN(theirsMs)) return `${endpoint} does not report its time`;
     // The header is truncated to whole seconds.
     return { endpoint, ms: sentAtMs + halfMs - (theirsMs + 500), errorMs: halfMs + 500 };
   } catch (error) {
-    return `${endpoint} does not tell its time: ${errorMessage(signal.aborted ? signal.reason : error)}`;
+    return `cannot get the time from ${endpoint}: ${errorMessage(signal.aborted ? signal.reason : error)}`;
   }
 }
 

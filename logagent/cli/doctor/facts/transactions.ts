@@ -43,7 +43,7 @@ async function probeCoordinator(
     for (let tries = 1; ; tries++) {
       const { errorCode } = await untilAborted(connection.request(FIND_COORDINATOR, names.id), options);
       if (errorCode === CODES.NONE) return undefined;
-      const error = coordinatorError(errorCode, "it has no coordinator", names);
+      const error = coordinatorError(errorCode, "cannot find the coordinator", names);
       if (error.code !== "COORDINATOR_NOT_AVAILABLE" || tries === TRIES_MAX) return error;
       await systemClock.sleep(RETRY_MS, options);
     }

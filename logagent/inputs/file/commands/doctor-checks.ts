@@ -53,21 +53,21 @@ export function checkFiles(facts: FileFacts, target: Target): readonly Finding[]
   ];
   if (unshown > 0)
     findings.push(
-      failed(`${pattern}: ${counted(unshown, "problem")} more`, {
-        advice: "Fix those above, and run the doctor again.",
+      failed(`${pattern}: ${counted(unshown, "more problem")}`, {
+        advice: "Fix the problems above, then run logagent doctor again.",
       }),
     );
   if (readable > 0 && compressed === readable)
     findings.push(
-      warning(`${pattern}: only compressed files match, and those are not shipped`, {
-        advice: "Name the log itself. The agent finds its rotated files.",
+      warning(`${pattern}: only compressed files match, and they are not shipped`, {
+        advice: "Set the path to the active log file. The agent finds its rotated files automatically.",
       }),
     );
   if (findings.length > 0 || readable > 0)
     return orOk(findings, `${pattern}: ${counted(readable, "file")}, readable`);
   return [
     warning(`${pattern}: no file matches`, {
-      advice: "See whether the path is right. If nothing has logged there yet, wait.",
+      advice: "Check the path. If the application has not created its log yet, no action is needed.",
       commands: [command("ls", "-la", root === pattern ? folderOf(root) : root)],
     }),
   ];
@@ -95,9 +95,9 @@ function checkDenial(
     ...ofFiles,
   ]);
   const named = someOf(paths);
-  const text = `${facts.pattern}: user ${user} may not read ${named === facts.pattern ? "it" : named}: ${obstacleText(obstacle, named)}`;
+  const text = `${facts.pattern}: user ${user} cannot read ${named === facts.pattern ? "it" : named}: ${obstacleText(obstacle, named)}`;
   const advice =
-    "New files get the right too, unless they are made with mode 0600. Only CAP_DAC_READ_SEARCH reads those.";
+    "New files inherit the permission, unless they are created with mode 0600. Reading those requires CAP_DAC_READ_SEARCH.";
   return failed(text, { advice, ...fix });
 }
 

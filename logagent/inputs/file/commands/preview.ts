@@ -1,5 +1,6 @@
 import { systemClock as clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { CodedError } from "../../../../base/errors.ts";
+import { counted } from "../../../../base/text/format.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import type { PreviewContext, RuleCounts } from "../../input.ts";
 import { SourceContext } from "../context/source-context.ts";
@@ -17,10 +18,7 @@ export async function previewFiles(entry: FileEntry, preview: PreviewContext): P
     await showHeld(source, entry, preview);
     for (const problem of context.problems.list()) note(problem.message);
     if (source.openFiles > 0) return context.totals;
-    throw new CodedError(
-      "ENOFILE",
-      `Cannot preview ${entry.path}: no file that can be read matches, expected at least one`,
-    );
+    throw new CodedError("ENOFILE", `Cannot preview ${entry.path}: no readable file matches`);
   } finally {
     source.close();
   }
@@ -43,9 +41,9 @@ async function showHeld(source: TailSource, entry: FileEntry, preview: PreviewCo
   for (const file of source.files) {
     const held = file.size - file.cursor.offset;
     if (held <= 0 || file.hasUnread || signal.aborted) continue;
-    const [what, whose] = entry.multiline === undefined ? ["newline", "their line"] : ["record", "theirs"];
+    const what = entry.multiline === undefined ? "line" : "record";
     note(
-      `${file.generation.lane}: ${held} bytes behind the last ${what} are held until ${whose} is complete`,
+      `${file.generation.lane}: the last ${what} (${counted(held, "byte")}) may be incomplete, so the agent would wait for the rest`,
     );
     await showIncomplete(() => source.shipWhole(file));
   }

@@ -48,7 +48,7 @@ async function* contentOf(engine: Engine, input: Input): AsyncGenerator<Buffer, 
   try {
     yield* engine as AsyncIterable<Buffer>;
   } catch (error) {
-    throw input.failure ?? new DamagedFile("not whole", { cause: error });
+    throw input.failure ?? new DamagedFile("incomplete compressed data", { cause: error });
   }
   await feeding;
 }

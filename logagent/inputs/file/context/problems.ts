@@ -33,7 +33,7 @@ export class Problems {
   }
 
   clear(about: string): void {
-    if (this.#problems.delete(about)) this.#logger.info({ about }, `problem with ${this.#source} is over`);
+    if (this.#problems.delete(about)) this.#logger.info({ about }, `problem with ${this.#source} resolved`);
   }
 
   /** Clears each problem whose subject starts with `prefix` and is not in `stillThere`. */

@@ -59,7 +59,7 @@ export class RefusedLines {
     const reason = error.message;
     const params = { topic: topicOfFile(entry, path), error: error.code, reason };
     problems.set("rejected", problem(REJECTION_CODES[error.code] ?? "lines-rejected", params));
-    logger.error({ file: id, path, from, to, lines: this.#lines, reason }, "lines are refused for good");
+    logger.error({ file: id, path, from, to, lines: this.#lines, reason }, "lines were rejected permanently");
     this.#lines = 0;
     this.#toldAtMs = nowMs;
   }

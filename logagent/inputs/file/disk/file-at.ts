@@ -34,6 +34,6 @@ export function fileAt(path: string, globs: readonly Glob[]): FileAt {
     return { kind: "strange", problem: wrongTypeProblem(path, stats) };
   } catch (error) {
     if (errorCode(error) === "ENOTDIR") return { kind: "none" };
-    return { kind: "strange", problem: fileErrorProblem("look at", path, error) };
+    return { kind: "strange", problem: fileErrorProblem("stat", path, error) };
   }
 }

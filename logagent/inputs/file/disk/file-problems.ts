@@ -6,7 +6,7 @@ import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts"
 import type { MountRefusal } from "./mount-table.ts";
 
 /** For a system call on a file that failed. `action` completes "Cannot …". */
-export function fileErrorProblem(action: "open" | "look at" | "read", path: string, error: unknown): Problem {
+export function fileErrorProblem(action: "open" | "stat" | "read", path: string, error: unknown): Problem {
   const errno = errorCode(error);
   const because = (reason: string) => ({ action, path, errno, reason });
   switch (errno) {
@@ -14,16 +14,16 @@ export function fileErrorProblem(action: "open" | "look at" | "read", path: stri
     case "EPERM":
       return problem(
         "file-permission-denied",
-        because("permission denied; the agent's user must be able to read it"),
+        because("permission denied; give the agent's user read permission"),
       );
     case "EMFILE":
     case "ENFILE":
       return problem(
         "out-of-descriptors",
-        because("too many open files; raise the limit of the agent (ulimit -n, LimitNOFILE=)"),
+        because("too many open files; raise the agent's limit (ulimit -n, LimitNOFILE=)"),
       );
     case "ELOOP":
-      return problem("symlink-loop", because("its symbolic links form a loop"));
+      return problem("symlink-loop", because("its symlinks form a loop"));
     case "ENXIO":
       return problem("not-a-regular-file", because("it is a socket or a device, expected a regular file"));
     default:
@@ -33,7 +33,7 @@ export function fileErrorProblem(action: "open" | "look at" | "read", path: stri
 
 export function folderErrorProblem(path: string, error: unknown): Problem {
   const errno = errorCode(error);
-  const params = { action: "read folder", path, errno, reason: errorMessage(error) };
+  const params = { action: "read directory", path, errno, reason: errorMessage(error) };
   if (errno === "EACCES" || errno === "EPERM") return problem("folder-permission-denied", params);
   return problem(
     errno === "EMFILE" || errno === "ENFILE" ? "out-of-descriptors" : "folder-unreadable",
@@ -42,7 +42,7 @@ export function folderErrorProblem(path: string, error: unknown): Problem {
 }
 
 export function wrongTypeProblem(path: string, stats: BigIntStats): Problem {
-  const hint = stats.isDirectory() ? ` (for the files in it: ${path.replace(/\/$/, "")}/*)` : "";
+  const hint = stats.isDirectory() ? ` (to ship the files in it, use ${path.replace(/\/$/, "")}/*)` : "";
   const reason = `it is ${typeName(stats)}, expected a regular file${hint}`;
   return problem("not-a-regular-file", { action: "read", path, reason });
 }
@@ -64,5 +64,5 @@ function typeName(stats: BigIntStats): string {
   if (stats.isFIFO()) return "a FIFO";
   if (stats.isSocket()) return "a socket";
   if (stats.isCharacterDevice() || stats.isBlockDevice()) return "a device";
-  return "no regular file";
+  return "a special file";
 }

@@ -127,7 +127,7 @@ export class FolderHints {
       this.#isWarned = true;
       this.#logger.debug(
         { folder: path, reason: errorMessage(error) },
-        "folder cannot be watched; it is polled",
+        "cannot watch directory, falling back to polling",
       );
     }
   }

@@ -17,5 +17,5 @@ export function literalNameProblem(
   if (mounts.refusalBehind(pattern) !== undefined) return undefined;
   if (statOf(pattern) === undefined) return undefined;
   const spelling = JSON.stringify(escapeGlob(pattern));
-  return `the path is a pattern that does not match the file of just this name, which is there: write ${spelling}`;
+  return `a file with exactly this name exists, but the path is a glob that does not match it; escape it as ${spelling}`;
 }

@@ -140,15 +140,15 @@ export class MountTable {
     if (KERNEL_TYPES.test(type)) {
       return {
         kind: "kernel",
-        why: `the kernel makes it up (${type} at ${at}), expected a file that is stored`,
+        why: `it is on a virtual file system (${type} at ${at}), which is not supported`,
       };
     }
     if (this.#allowsNetwork || !isNetwork(type)) return undefined;
     return {
       kind: "network",
       why:
-        `it is on a network mount (${type} at ${at}), which may hang and hold up all files, ` +
-        "expected a file of this machine, or networkMounts: true in the agent's config",
+        `it is on a network mount (${type} at ${at}), which can hang and block all other files; ` +
+        "to read it anyway, set networkMounts: true in the agent config",
     };
   }
 

@@ -102,10 +102,13 @@ function inspect(fd: number, path: string, { allow, mounts, own }: OpenLimits): 
     if (loop !== undefined) return { kind: "refused", problem: loop };
     const refusal: MountRefusal | undefined = allow.allows(real)
       ? mounts.refusal(real)
-      : { kind: "outside allow", why: `expected a path that "allow" names: ${allow.patterns.join(", ")}` };
+      : {
+          kind: "outside allow",
+          why: `it is outside every path that "allow" names: ${allow.patterns.join(", ")}`,
+        };
     if (refusal === undefined) return { kind: "open", fd, stats, path: real };
     return { kind: "refused", problem: refusalProblem(path, refusal, real) };
   } catch (error) {
-    return { kind: "refused", problem: fileErrorProblem("look at", path, error) };
+    return { kind: "refused", problem: fileErrorProblem("stat", path, error) };
   }
 }

@@ -18,7 +18,7 @@ import { WAS_LIVE } from "./other-names.ts";
 import type { Relatives } from "./relatives.ts";
 import { beginsLike, learnedName, type Named } from "./suspects.ts";
 
-const NOT_MOVED: Verdict = { kind: "unclear", why: "it was written in its folder, and not moved there" };
+const NOT_MOVED: Verdict = { kind: "unclear", why: "created in its directory, not moved there" };
 
 /** Unknown files of one form that were born since the last search, the oldest first. */
 interface NewFiles {

@@ -35,7 +35,7 @@ import { beginsLike, type Found, isDoubtful, judgeFound, type Named } from "./su
 
 const NO_BIRTH: Verdict = {
   kind: "unclear",
-  why: "without birth times, a compressed file can't be told from one that was shipped",
+  why: "the file system has no creation times, so this compressed file may already have been shipped",
 };
 
 interface Parts {

@@ -217,7 +217,10 @@ function identityIfSame(
 
 function renew(record: Checkpoint, identity: FileIdentity, { deps, logger }: SourceContext): void {
   deps.checkpoints.reidentify(record, identity);
-  logger.info({ path: record.path, file: record.id }, "file has another identity; it is read on");
+  logger.info(
+    { path: record.path, file: record.id },
+    "file has a new device or inode number, resuming at its checkpoint",
+  );
   // A copy-up changes no name, so the cached listing would stay.
   for (const folder of foldersOf(record)) deps.scans.folders.forget(folder);
 }

@@ -159,7 +159,7 @@ export class Following {
     if (file.generation.isLeaving) abort.abort(new Error("another entry ships the file"));
     if (file.givesWaySinceMs === undefined) return;
     if (deps.sink.topic(topicOfFile(entry, file.record.path)).kind === "waiting")
-      abort.abort(new Error("another file waits to be opened"));
+      abort.abort(new Error("another file is waiting to be opened"));
   }
 
   #moveOn(file: TailedFile, nowMs: number): void {
@@ -211,7 +211,7 @@ export class Following {
     this.#warnedLate.add(file);
     this.#context.logger.warn(
       { path: record.path, file: record.id },
-      "rotated file grows again; order between it and its successor is no longer kept",
+      "rotated file is growing again; its lines may be out of order with those of the newer file",
     );
   }
 
@@ -266,7 +266,7 @@ export class Following {
     for (const file of files) {
       if (!(file instanceof TailedFile) || this.#held.files.get(file.generation) !== file) continue;
       if (file.shipment === undefined) giveUp(file, this.#held);
-      else file.shipment.abort.abort(new Error("the disk it takes up is needed"));
+      else file.shipment.abort.abort(new Error("releasing the deleted file to free disk space"));
     }
     return files;
   }

@@ -143,7 +143,7 @@ function textEndIn(file: FileBytes, from: number, to: number): number {
 /** The result is valid until the next call. Throws if the range cannot be read in full. */
 function bytesBetween(file: FileBytes, from: number, to: number): Buffer {
   const got = readBytes(file, scratch, { offset: 0, length: to - from, position: from });
-  if (got < to - from) throw new Error(`Cannot read ${to - from} bytes at ${from}: got ${got}`);
+  if (got < to - from) throw new Error(`Cannot read ${to - from} bytes at offset ${from}: got ${got}`);
   return scratch.subarray(0, got);
 }
 

@@ -111,47 +111,50 @@ function judge(
     ? (isLiveKnown && countsOn !== true) || !isMatched
     : isLiveKnown && signs.isFormKnown;
   if (suspect.beginsAlike === true && !isMatched && !isCompressed)
-    return { kind: "unclear", why: "it begins like the log, but they may share only a header" };
-  if (isYounger && !mayBeCopy) return { kind: "other", why: "it is younger than the live file" };
+    return {
+      kind: "unclear",
+      why: "starts with the same bytes as the log, but that may be only a common header",
+    };
+  if (isYounger && !mayBeCopy) return { kind: "other", why: "newer than the active file" };
   if (suspect.isNoCopyOfLive === true && !isMatched && !wasRenamed(stats))
-    return { kind: "unclear", why: "the live file was not rotated, and this is no copy of it" };
+    return { kind: "unclear", why: "the active file was not rotated, and this is not a copy of it" };
   if (isMatched && liveBornNs === undefined && !isCompressed && !wasRenamed(stats) && !signs.isFormKnown)
-    return { kind: "other", why: "it was written under the name that it has" };
+    return { kind: "other", why: "written under its current name, never renamed" };
   if (name.mark === "" && !name.isAppended) {
     const isPossible = !isMatched && signs.isFormRotated;
-    return { kind: isPossible ? "unclear" : "other", why: "its name has no number or date of a rotation" };
+    return { kind: isPossible ? "unclear" : "other", why: "its name has no rotation number or date" };
   }
   const hasOtherForm = knownNames.length > 0 && !signs.isFormKnown;
   if (!signs.isMarkInLine) {
     return {
       kind: hasOtherForm ? "other" : "unclear",
-      why: "its number does not continue those of the rotated files",
+      why: "its number does not follow the sequence of the rotated files",
     };
   }
   if (signs.isMisplaced)
-    return { kind: "unclear", why: "the log's rotated files are not known to be in its folder" };
+    return { kind: "unclear", why: "not in a directory where this log is known to be rotated" };
 
   if (name.isAppended && hasOtherForm && !showsRotation(suspect))
-    return { kind: "unclear", why: "it was never renamed, and the log's rotated files have other names" };
-  if (name.isAppended) return { kind: "generation", why: "its name continues the whole name of the log" };
+    return { kind: "unclear", why: "never renamed, and the log's rotated files are named differently" };
+  if (name.isAppended) return { kind: "generation", why: "its name is the log's name plus a suffix" };
   if (isYounger) {
     const isLaterCopy = knownNames.some(
       ({ form, mark }) => form === name.form && compareMarks(mark, name.mark) < 0,
     );
-    return { kind: isLaterCopy ? "generation" : "unclear", why: "it is named like a copy of the log" };
+    return { kind: isLaterCopy ? "generation" : "unclear", why: "named like a copy of the log" };
   }
   if (hasOtherForm)
     return {
       kind: signs.isFormRotated ? "unclear" : "other",
-      why: "the log's rotated files have other names",
+      why: "the log's rotated files are named differently",
     };
   if (!isCompressed && liveBornNs !== undefined && stats.mtimeNs > liveBornNs + ROTATION_TAKES_NS)
-    return { kind: "unclear", why: "it went on growing beside the live file" };
+    return { kind: "unclear", why: "still written to after the active file was created" };
   if (signs.hasEnded && signs.isFormKnown)
-    return { kind: "generation", why: "it is named like the log's rotated files" };
+    return { kind: "generation", why: "named like the log's rotated files" };
   if (signs.hasEnded && signs.isFormRotated)
-    return { kind: "generation", why: "it was renamed when the next file began" };
-  return { kind: "unclear", why: "its times show no rotation" };
+    return { kind: "generation", why: "renamed when the next file was created" };
+  return { kind: "unclear", why: "its timestamps do not indicate a rotation" };
 }
 
 /** Is it in a folder below that is no archive, or while files of its kind stay beside the log? A program may move only compressed files. */

@@ -51,26 +51,29 @@ export function planLane(
 /** A program opens its next log within this time of the rename. */
 const REOPEN_TAKES_MS = 2_000;
 
-const SHIPPED: Decision = { action: "rest", why: "nothing is left to ship" };
-const UNSHIPPED: Decision = { action: "open", why: "it has bytes that are not shipped yet" };
+const SHIPPED: Decision = { action: "rest", why: "nothing left to ship" };
+const UNSHIPPED: Decision = { action: "open", why: "has unshipped bytes" };
 
 function decide(generation: Generation, scanResult: ScanResult, circumstances: Circumstances): Decision {
   const { place, record } = scanResult;
   switch (place.kind) {
     case "taken":
-      return { action: "leave", why: "the task of another entry still holds it" };
+      return { action: "leave", why: "still open in the task of another entry" };
     case "unknown":
-      return { action: "leave", why: "it may be in a folder or a compressed file that can't be read now" };
+      return {
+        action: "leave",
+        why: "may be in a directory or compressed file that is currently unreadable",
+      };
     case "copying":
       return {
         action: "leave",
-        why: "it is a fresh copy of the live file, whose lines are shipped from there",
+        why: "new copy of the active file, from which these lines are shipped",
       };
     case "gone":
       if (record === undefined || isDone(record)) return SHIPPED;
       if (circumstances.isInFlight(record))
-        return { action: "leave", why: "acknowledgements will tell what is lost" };
-      return { action: "write off", why: "it disappeared before the agent had seen its end" };
+        return { action: "leave", why: "waiting for acknowledgments to determine what was lost" };
+      return { action: "write off", why: "disappeared before the agent read it to the end" };
     case "compressed":
       return record !== undefined && isDone(record) ? SHIPPED : UNSHIPPED;
     case "live":
@@ -94,23 +97,23 @@ function decideOnFile(
     sameStamp(lastClose.stamp, isLive ? stats : { ...stats, ctimeNs: lastClose.stamp.ctimeNs })
   ) {
     if (monotonicMs >= lastClose.flushAtMs)
-      return { action: "open", why: "its last line has waited long enough" };
-    return { action: "rest", why: "it has not changed since it was closed" };
+      return { action: "open", why: "the flush timeout of its last line has expired" };
+    return { action: "rest", why: "unchanged since it was closed" };
   }
   if (record !== undefined) {
     if (Number(stats.size) !== record.offset) return UNSHIPPED;
     if (!isMatched && !isDone(record) && Math.abs(wallMs - msOf(stats.ctimeNs)) < REOPEN_TAKES_MS)
-      return { action: "open", why: "it was just rotated, and its writer may not have left it yet" };
-    return isMatched ? { action: "open", why: "it is shipped to its end, and is watched for more" } : SHIPPED;
+      return { action: "open", why: "just rotated, so the application may still be writing to it" };
+    return isMatched ? { action: "open", why: "fully shipped, watching for new lines" } : SHIPPED;
   }
   // It needs its record now, or the next lines would be skipped too.
   if (startsAtEnd)
     return {
       action: "open",
-      why: 'it is older than its entry with "from": "end", so only new lines are shipped',
+      why: 'existed before its entry, which has "from": "end", so only new lines are shipped',
     };
-  if (!isLive) return { action: "open", why: "it was rotated before the agent saw it" };
+  if (!isLive) return { action: "open", why: "rotated before the agent saw it" };
   if (isIgnoredByAge(entry, { mtimeMs: msOf(stats.mtimeNs), nowMs: wallMs, isKnown: false }))
-    return { action: "leave", why: "its last write is longer ago than ignoreOlderThanSeconds" };
-  return { action: "open", why: "it is new" };
+    return { action: "leave", why: "last modified more than ignoreOlderThanSeconds ago" };
+  return { action: "open", why: "new file" };
 }

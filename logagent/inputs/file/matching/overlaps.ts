@@ -33,8 +33,8 @@ export class Overlaps {
     }
     const { path, owner } = this.#first;
     const what = `the entry ${owner} comes first and ships ${this.#more === 0 ? "it" : "them"}`;
-    const others = this.#others === 0 ? "" : `; other entries before it ship ${this.#others} more`;
-    const rest = this.#isComplete ? "" : ` (of the first ${OVERLAPS_LOOKED_AT_MAX} paths; there are others)`;
+    const others = this.#others === 0 ? "" : `; other earlier entries ship ${this.#others} more`;
+    const rest = this.#isComplete ? "" : ` (only the first ${OVERLAPS_LOOKED_AT_MAX} paths were checked)`;
     problems.set(
       "overlap",
       problem("entries-overlap", { path, more: this.#more, reason: `${what}${others}${rest}` }),

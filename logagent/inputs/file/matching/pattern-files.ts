@@ -110,7 +110,7 @@ export class PatternFiles {
       else known.paths.push(path);
     }
     overlaps.report(problems);
-    problems.replace("look at ", strange);
+    problems.replace("stat of ", strange);
     return present;
   }
 }

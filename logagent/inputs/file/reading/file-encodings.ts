@@ -84,7 +84,9 @@ export class FileEncodings {
       return;
     }
     const advice =
-      seen === UTF_32 ? "which no encoding names: have it written in UTF-8" : `set "encoding": "${seen}"`;
+      seen === UTF_32
+        ? "which is not supported: configure the application to write UTF-8"
+        : `so set "encoding": "${seen}"`;
     this.#told.delete(path);
     this.#told.add(path);
     this.#problems.set(

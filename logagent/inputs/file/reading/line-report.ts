@@ -35,7 +35,7 @@ export class LineReport {
     const where = { path: record.path, offset, container: containerFormat(entry.container, record.path) };
     logger.warn(
       where,
-      "line is not in the format of a container's log and is shipped as it is (said once a file)",
+      "line is not in a container log format and is shipped unchanged (logged once per file)",
     );
   }
 
@@ -47,11 +47,11 @@ export class LineReport {
     const limits = { maxLineBytes, maxBytes: multiline?.maxBytes, maxLines: multiline?.maxLines };
     const where = { path: record.path, offset, ...limits };
     if (done === "truncated") {
-      logger.warn(where, "line is longer than maxLineBytes and is truncated (said once a file)");
+      logger.warn(where, "line is longer than maxLineBytes and is truncated (logged once per file)");
     } else if (multiline === undefined) {
-      logger.warn(where, "line is longer than maxLineBytes and is cut into parts (said once a file)");
+      logger.warn(where, "line is longer than maxLineBytes and is split (logged once per file)");
     } else {
-      logger.warn(where, "record is longer than its limits and is cut into parts (said once a file)");
+      logger.warn(where, "multiline record exceeds its limits and is split (logged once per file)");
     }
   }
 }

@@ -114,7 +114,7 @@ export class TopicTurns {
       if (!waiting.some(holdsUpOthers)) continue;
       topic.isStuck = true;
       // All shipments share one error, because a stack trace is expensive.
-      const reason = new Error("the topic takes nothing");
+      const reason = new Error("the topic is not accepting records");
       for (const { abort } of waiting) abort.abort(reason);
     }
   }
@@ -148,7 +148,7 @@ export class TopicTurns {
     const why =
       "problem" in found
         ? found.problem
-        : `its topic ${found.texts.topic} would be one more than ${TOPICS_PER_ENTRY_MAX} of the entry`;
+        : `its topic ${found.texts.topic} would exceed the limit of ${TOPICS_PER_ENTRY_MAX} topics per entry`;
     this.#context.problems.set(
       file.generation.lane,
       problem("no-topic-for-file", { path: file.generation.lane, reason: why }),

@@ -104,7 +104,7 @@ function enterCopy(
     checkpoints.apply(record, { kind: "ended" });
   }
   if (isCompressedName(path)) {
-    context.logger.info({ path, file: record.id }, "compressed file is made of one that is known");
+    context.logger.info({ path, file: record.id }, "compressed file is a copy of a known file");
     checkpoints.apply(record, { kind: "compressed", into: stableKeyOf(stats) });
     if (isOriginalGone) sightContent(record, { kind: "compressed", path, stats }, findings);
   } else if (isBehind) {
@@ -131,7 +131,7 @@ function noteTruncation(
 ): void {
   totals.lossesUnknown += 1;
   totals.copyTruncations += 1;
-  logger.info({ path: record.path, file: record.id, ...found }, "truncated file is read on in its copy");
+  logger.info({ path: record.path, file: record.id, ...found }, "file was truncated, resuming in its copy");
 }
 
 function sightPlain(

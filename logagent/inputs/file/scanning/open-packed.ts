@@ -55,7 +55,7 @@ export async function openPacked(
     });
     context.logger.info(
       { path, file: record.id },
-      record.isPacked === true ? "compressed file is read" : "compressed file is read on",
+      record.isPacked === true ? "reading compressed file" : "resuming in compressed file",
     );
     return "open";
   } catch (error) {

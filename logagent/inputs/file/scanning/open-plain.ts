@@ -111,7 +111,7 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
   generation.startsAtEnd = false;
   if (record === undefined && lane === undefined) return "changed";
   if (record === undefined) {
-    if (isCompressed(fd)) context.logger.info({ path: file.path }, "compressed file is not shipped as lines");
+    if (isCompressed(fd)) context.logger.info({ path: file.path }, "skipping compressed file");
     generation.lastClose = { stamp: stats, grownAtMs: 0, flushAtMs: Number.POSITIVE_INFINITY };
     // The lines of a shredded file may be in a compressed file that the scan has passed over.
     return wasCut || !generation.isLive ? "changed" : "closed";

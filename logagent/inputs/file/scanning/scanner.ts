@@ -132,7 +132,7 @@ export class Scanner {
     if (openFiles.takeFirstWait())
       this.#context.logger.warn(
         { limit: openFiles.limit },
-        "more files have something to ship than may be open: they take turns (said once)",
+        "open file limit reached, reading files in turns (logged once)",
       );
   }
 

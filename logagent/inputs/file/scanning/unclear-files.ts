@@ -51,5 +51,5 @@ export function unclearProblem({ path, lane }: UnclearFile): Problem {
 /** The second half of a message on a file that is not shipped. */
 export function howToShip(path: string): string {
   const entry = JSON.stringify({ path: escapeGlob(uncompressedPath(path)), topic: "…" });
-  return `to ship it, ${isCompressedName(path) ? "unpack it and " : ""}add ${entry}`;
+  return `to ship it, ${isCompressedName(path) ? "decompress it and " : ""}add the entry ${entry}`;
 }

@@ -69,7 +69,7 @@ export class DeletedFiles {
     const [oldest] = this.#held.keys();
     this.#logger.warn(
       { heldBytes: this.#heldBytes, files: this.#held.size, oldest: oldest?.record.path },
-      "deleted files are held for a destination that has not taken them, and take up disk",
+      "deleted files are kept open until the sink acknowledges them, and still use disk space",
     );
   }
 }

@@ -82,7 +82,7 @@ export class LeftFiles {
     this.#abandoned.bytes = 0;
     this.#options.logger.error(
       { files, bytes, first },
-      "deleted files are let go unshipped because the agent stops; what is not found compressed at the next start is lost",
+      "closing deleted files with unshipped lines at shutdown; the lines are lost unless a compressed copy is found at the next start",
     );
   }
 
@@ -143,7 +143,10 @@ export class LeftFiles {
       reason: "deleted, and left by its entry",
     });
     checkpoints.remove(rest);
-    logger.warn({ loss }, "a deleted file is let go, because another run has taken over; bytes may be lost");
+    logger.warn(
+      { loss },
+      "closing a deleted file because another agent process has taken over; bytes may be lost",
+    );
     this.#drop(waiting);
   }
 
@@ -164,7 +167,7 @@ export class LeftFiles {
 
   #release({ held, taken }: Waiting): void {
     const { claims, openFiles } = this.#options;
-    taken.abort(new Error("nobody is waited for any more"));
+    taken.abort(new Error("no longer waiting for a task to take over the files"));
     openFiles.delete(held);
     claims.release(held.key, this);
     this.#waiting.delete(held.key);

@@ -2,6 +2,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
+import { counted } from "../../../../base/text/format.ts";
 import { printable } from "../../../../base/text/printable.ts";
 import { readError } from "../../../state/checkpoints/checkpoint-file.ts";
 import type { AuditContext, InputAccounts } from "../../input.ts";
@@ -45,9 +46,9 @@ async function readCursors(folder: string, damaged: string[]): Promise<readonly 
 
 /** One line for the entry, and one for each loss, newest first. */
 function journalText({ entry, ackedTo, losses }: JournalAccount): string {
-  const acked = ackedTo === undefined ? "nothing is acknowledged yet" : `acknowledged to ${ackedTo}`;
+  const acked = ackedTo === undefined ? "nothing acknowledged yet" : `acknowledged up to ${ackedTo}`;
   const records = losses.records.map(
     (loss) => `  ${new Date(loss.noticedAtMs).toISOString()}  ${lossText(loss)}\n`,
   );
-  return `${printable(entry)}: ${acked}, ${losses.entries} entries lost, ${losses.unknown} losses of unknown extent\n${records.join("")}`;
+  return `${printable(entry)}: ${acked}, ${counted(losses.entries, "journal entry", "journal entries")} lost, ${counted(losses.unknown, "loss", "losses")} of unknown size\n${records.join("")}`;
 }

@@ -9,7 +9,7 @@ export const JOURNAL_COMMANDS: InputCommands<JournalEntry> = {
   readsPath: ({ journal: { directory = JOURNAL_DIRECTORY_DEFAULT } }, path) =>
     `${path}/`.startsWith(directory.replace(/\/*$/, "/")),
   preview: async (entry, context) => (await import("./preview.ts")).previewJournal(entry, context),
-  previewUsage: `for the journal write: logagent preview journal --entry '{"journal": {"units": […]}}'`,
+  previewUsage: `to preview the journal, use: logagent preview journal --entry '{"journal": {"units": […]}}'`,
   diagnose: async (entry, context) => ({
     findings: checkJournal(await collectJournalFacts(entry, context), context.target),
   }),
@@ -20,10 +20,10 @@ function journalText({ journal: { directory, units, identifiers, priority } }: J
   const filters = [
     ...(units === undefined ? [] : [`unit ${units.join(" or ")}`]),
     ...(identifiers === undefined ? [] : [`identifier ${identifiers.join(" or ")}`]),
-    ...(priority === undefined ? [] : [`priority ${priority} or a more severe one`]),
+    ...(priority === undefined ? [] : [`priority ${priority} or more severe`]),
   ];
-  const journal = directory === undefined ? "this machine's journal" : `the journal in ${directory}`;
+  const journal = directory === undefined ? "this host's journal" : `the journal in ${directory}`;
   return filters.length === 0
-    ? `all messages of ${journal}`
-    : `the messages of ${journal} that have ${filters.join(", and ")}`;
+    ? `all messages in ${journal}`
+    : `messages in ${journal} with ${filters.join(", and ")}`;
 }

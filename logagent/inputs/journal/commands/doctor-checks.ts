@@ -25,7 +25,7 @@ export function checkJournal(
     const commands = install(target, { program: "journalctl", from: "systemd" });
     return [
       failed(`${path}: journalctl is not installed`, {
-        advice: "Install it, or take the entry out.",
+        advice: "Install it, or remove the entry.",
         commands,
       }),
     ];
@@ -36,17 +36,19 @@ export function checkJournal(
   if (refused.length > 0) return refused;
   const count = files.reduce((sum, { readable }) => sum + readable, 0);
   if (count === 0) {
-    const advice = "See whether the folder is right, and whether journald keeps what it gets (Storage=).";
+    const advice =
+      "Check the directory, and check that journald stores its messages (Storage= in journald.conf).";
     return [
-      warning(`${path}: no journal file is in ${folders.join(" or ")}`, {
+      warning(`${path}: no journal files in ${folders.join(" or ")}`, {
         advice,
         commands: [command("ls", "-la", ...folders)],
       }),
     ];
   }
   const commands = [command("journalctl", ...args)];
-  if ("message" in result) return [failed(`${path}: journalctl fails: ${result.message}`, { commands })];
+  if ("message" in result) return [failed(`${path}: journalctl failed: ${result.message}`, { commands })];
   if (result.hasMessages) return [ok(`${path}: ${counted(count, "journal file")}, readable`)];
-  const advice = "See whether its names are right. If nothing has logged yet, wait.";
-  return [warning(`${path}: no message in the journal passes its filters`, { advice, commands })];
+  const advice =
+    "Check the entry's units, identifiers and priority. If nothing has been logged yet, no action is needed.";
+  return [warning(`${path}: no message in the journal matches the entry's filters`, { advice, commands })];
 }

@@ -77,7 +77,7 @@ export class DiskBuffer {
         if (errorCode(error) !== "EDAMAGED") throw error;
         logger.warn(
           { reason: errorMessage(error) },
-          "state of a syslog buffer is damaged; all of the buffer is sent",
+          "state of a syslog buffer is damaged; resending the whole buffer",
         );
       });
     const segments = await recoverSegments(options, saved?.synced ?? 0);

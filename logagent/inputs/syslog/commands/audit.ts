@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { CodedError, errorCode, errorMessage, fileProblem } from "../../../../base/errors.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
+import { counted } from "../../../../base/text/format.ts";
 import { printable } from "../../../../base/text/printable.ts";
 import { syslogPath } from "../../../../conf/collect/inputs/syslog.ts";
 import { dataPath } from "../../../state/data-files.ts";
@@ -125,12 +126,12 @@ function portAccounts(
 
 /** One line for the port, and one for each recent loss. */
 function portText({ entry, held, lost, lossesUnknown, losses }: PortAccount): string {
-  const where = losses.length > 0 ? ' (in the row "long gone")' : "";
+  const where = losses.length > 0 ? ' (counted in the row "pruned")' : "";
   const lines = losses.slice(0, PORT_LOSSES_SHOWN_MAX).map((loss) => {
-    const extent = loss.to === "unknown" ? "unknown extent" : `${lostBytes(loss)} bytes`;
+    const extent = loss.to === "unknown" ? "unknown size" : `${lostBytes(loss)} bytes`;
     return `  ${new Date(loss.noticedAtMs).toISOString()}  ${extent}: ${loss.reason}\n`;
   });
   if (losses.length > lines.length)
-    lines.push(`  and ${losses.length - lines.length} more: -o json has all\n`);
-  return `${printable(entry)}: ${held} bytes wait in its buffer, ${lost} bytes lost, ${lossesUnknown} losses of unknown extent${where}\n${lines.join("")}`;
+    lines.push(`  and ${losses.length - lines.length} more; use -o json to list all\n`);
+  return `${printable(entry)}: ${held} bytes buffered, ${lost} bytes lost, ${counted(lossesUnknown, "loss", "losses")} of unknown size${where}\n${lines.join("")}`;
 }

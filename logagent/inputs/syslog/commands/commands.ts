@@ -9,10 +9,12 @@ import { bufferGrowth, collectSyslogFacts } from "./doctor-facts.ts";
 export const SYSLOG_COMMANDS: InputCommands<SyslogEntry> = {
   check({ path, syslog }, config) {
     if (!syslog.listen.startsWith("tls:") || hasCertificate(config)) return [];
-    return [`${shownValue(path)} stays closed: set syslog.tls.cert and syslog.tls.key in the agent's file`];
+    return [
+      `the agent cannot listen on ${shownValue(path)}: set syslog.tls.cert and syslog.tls.key in the agent config`,
+    ];
   },
-  explain: ({ syslog }) => `the messages that arrive at ${syslog.listen}`,
-  noPreviewReason: "a preview opens no port. Try the rules on a file with some messages",
+  explain: ({ syslog }) => `messages received on ${syslog.listen}`,
+  noPreviewReason: "preview does not listen on ports. To test the rules, preview a file of sample messages",
   async diagnose(entry, { config, target, signal }) {
     const facts = await collectSyslogFacts(entry, { signal });
     return { findings: checkSyslog(facts, { target, hasCertificate: hasCertificate(config) }) };

@@ -27,20 +27,20 @@ export function checkSyslog(
   const { protocol, host, port } = address;
   const conflicting = facts.listeners.filter((listener) => overlaps(listener.host, host));
   if (conflicting.some(({ inode }) => target.running?.sockets.includes(inode)))
-    return [ok(`${path}: the agent listens`)];
+    return [ok(`${path}: the agent is listening`)];
   const problems: Finding[] = [];
   if (!isOwnAddress)
     problems.push(
-      failed(`${path}: this machine has no address ${host}`, {
-        advice: "Name one of these in the entry, or 0.0.0.0.",
+      failed(`${path}: ${host} is not an address of this host`, {
+        advice: "In the entry, use 0.0.0.0 or one of the addresses that this command lists:",
         commands: ["ip -brief address"],
       }),
     );
   if (conflicting.length > 0) {
     const commands = [command("ss", protocol === "udp" ? "-lunp" : "-ltnp", `sport = :${port}`)];
     problems.push(
-      failed(`${path}: another program has the port`, {
-        advice: "Stop it, or name another port. This shows which it is.",
+      failed(`${path}: the port is in use by another program`, {
+        advice: "Stop that program, or use another port. To identify it:",
         commands,
       }),
     );
@@ -49,10 +49,10 @@ export function checkSyslog(
     const settings = ["CapabilityBoundingSet", "AmbientCapabilities"].map(
       (name) => `${name}=CAP_NET_BIND_SERVICE`,
     );
-    const advice = `Name a port from ${unprivilegedFrom} on, or give the agent CAP_NET_BIND_SERVICE.`;
+    const advice = `Use port ${unprivilegedFrom} or higher, or give the agent CAP_NET_BIND_SERVICE.`;
     const commands = target.unit === undefined ? [] : changeUnit(target, settings);
     problems.push(
-      failed(`${path}: user ${target.user} may not listen below port ${unprivilegedFrom}`, {
+      failed(`${path}: user ${target.user} cannot listen on ports below ${unprivilegedFrom}`, {
         advice,
         commands,
       }),
@@ -61,15 +61,15 @@ export function checkSyslog(
   if (protocol === "tls" && !hasCertificate)
     problems.push(
       failed(
-        `${path}: the agent has no certificate for it`,
+        `${path}: no TLS certificate is configured`,
         editConfig(target, "Set syslog.tls.cert and syslog.tls.key."),
       ),
     );
   if (problems.length > 0 || target.running === undefined)
-    return orOk(problems, `${path}: the port is free, and user ${target.user} may take it`);
+    return orOk(problems, `${path}: the port is free, and user ${target.user} can listen on it`);
   return [
-    warning(`${path}: the agent runs, and does not listen`, {
-      advice: "It tries again by itself. Its log says what stands in the way.",
+    warning(`${path}: the agent is running but not listening`, {
+      advice: "The agent retries automatically. Its log shows the cause.",
     }),
   ];
 }

@@ -130,7 +130,7 @@ export class Connections {
     if (suppressed !== undefined)
       this.#intake.logger.warn(
         { peer: socket.remoteAddress, suppressed },
-        "a sender speaks TLS to a plain port and is refused; listen on tls://, or turn its TLS off",
+        "rejected a TLS connection on a plaintext port; listen on tls://, or disable TLS on the sender",
       );
     socket.destroy();
   }

@@ -43,8 +43,7 @@ export class Handshakes {
     if (stamp === this.#serving?.stamp) return problems.clear("tls");
     try {
       const server = await this.#newServer();
-      if (this.#serving !== undefined)
-        logger.info({ certificate: this.#files.cert }, "changed TLS files are in use");
+      if (this.#serving !== undefined) logger.info({ certificate: this.#files.cert }, "TLS files reloaded");
       this.#serving = { server, stamp };
       problems.clear("tls");
     } catch (error) {

@@ -66,13 +66,13 @@ export function listenProblem(address: SyslogAddress, error: unknown): Problem {
 function reasonOf({ protocol, host, port }: SyslogAddress, error: unknown): string {
   switch (errorCode(error)) {
     case "EADDRINUSE":
-      return `the port is in use. Stop what "ss -lnp${protocol === "udp" ? "u" : "t"} sport = :${port}" shows, or choose another port`;
+      return `the port is in use. Choose another port, or stop the program that "ss -lnp${protocol === "udp" ? "u" : "t"} sport = :${port}" shows`;
     case "EACCES":
     case "EPERM":
-      return `the agent has no right to. Choose a port from 1024 on, or give the agent CAP_NET_BIND_SERVICE (docs/guides/syslog.md)`;
+      return `permission denied. Use port 1024 or higher, or give the agent CAP_NET_BIND_SERVICE (docs/guides/syslog.md)`;
     case "EADDRNOTAVAIL":
     case "EAFNOSUPPORT":
-      return `this machine does not have the address ${host}. Choose one that it has, or 0.0.0.0`;
+      return `${host} is not an address of this host. Use one of its addresses, or 0.0.0.0`;
     default:
       return errorMessage(error);
   }

@@ -36,7 +36,7 @@ export class Broker {
     address: HostPort,
     { isConfigured, ...context }: BrokerContext & { readonly isConfigured: boolean },
   ) {
-    this.name = `Kafka broker ${hostPortText(address)}${isConfigured ? "" : " (an address that the brokers advertise)"}`;
+    this.name = `Kafka broker ${hostPortText(address)}${isConfigured ? "" : " (advertised address)"}`;
     this.isConfigured = isConfigured;
     this.#address = address;
     this.#context = context;

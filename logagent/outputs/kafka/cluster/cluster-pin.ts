@@ -60,7 +60,7 @@ export class ClusterPin {
     } catch (cause) {
       throw new DeliveryError(
         "ECLUSTERFILE",
-        `${errorMessage(cause)}: remove ${this.#file?.path} to accept the cluster that answers now`,
+        `${errorMessage(cause)}: remove ${this.#file?.path} to accept the cluster that the brokers now belong to`,
         { remedy: "wait", cause },
       );
     }
@@ -71,7 +71,7 @@ export class ClusterPin {
     this.#id = clusterId;
     this.#isSaved = false;
     if (before !== undefined && before !== clusterId) {
-      this.#logger.warn({ clusterId, before }, "Lines go to another Kafka cluster from now on");
+      this.#logger.warn({ clusterId, before }, "switched to a different Kafka cluster");
       this.#onReplaced();
     }
     try {
@@ -102,7 +102,7 @@ export class ClusterPin {
       : "";
     return new DeliveryError(
       "INCONSISTENT_CLUSTER_ID",
-      `it belongs to cluster ${id || "without an id"}, expected ${pinned}${fix}`,
+      `it belongs to cluster ${id || "(no ID)"}, expected ${pinned}${fix}`,
       { remedy: isConfigured ? "wait" : "retry" },
     );
   }

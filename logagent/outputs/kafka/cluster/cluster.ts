@@ -166,7 +166,7 @@ export class Cluster {
     } catch (error) {
       this.#context.deps.logger.debug(
         { topic, reason: errorMessage(error) },
-        "The limits of a topic cannot be read",
+        "cannot read the limits of a topic",
       );
       return {};
     }
@@ -233,7 +233,7 @@ export class Cluster {
   }
 
   #initProducerId(): Promise<ProducerIdAndEpoch> {
-    const what = `Cannot get a producer id from ${this.#name} (sink.idempotent: false does without)`;
+    const what = `Cannot get a producer ID from ${this.#name} (not needed with sink.idempotent: false)`;
     return this.#requestAny(async (connection, broker) => {
       requireApi(INIT_PRODUCER_ID, connection, `${what}: ${broker.name}`);
       const { errorCode, ...identity } = await connection.request(INIT_PRODUCER_ID, undefined);
@@ -248,7 +248,7 @@ export class Cluster {
       // A broker that has just started returns an empty broker list.
       const code =
         response.errorCode || (response.nodes.size === 0 ? CODES.BROKER_NOT_AVAILABLE : CODES.NONE);
-      if (code !== CODES.NONE) throw protocolError(code, `${broker.name} has no metadata`);
+      if (code !== CODES.NONE) throw protocolError(code, `${broker.name} returned no metadata`);
       // A proxy can switch clusters without closing the connection.
       await this.#context.pin.check(response.clusterId, broker).catch((error) => {
         connection.close(error);
@@ -314,7 +314,7 @@ export class Cluster {
       if (leading.has(address) || broker === this.#metadataBroker || !requests.isIdle) continue;
       if (broker.isConfigured || this.#advertised.includes(address)) broker.disconnect();
       else {
-        broker.close(new CodedError("ECANCELED", "it has left the cluster"));
+        broker.close(new CodedError("ECANCELED", "the broker has left the cluster"));
         this.#nodes.delete(address);
       }
     }

@@ -74,10 +74,10 @@ function combinedError(failures: readonly Failure[], name: string): DeliveryErro
     .map(({ error }) => error)
     .sort((a, b) => Number(b.remedy === "wait") - Number(a.remedy === "wait"));
   const [first] = errors;
-  invariant(first !== undefined, "a broker was asked");
+  invariant(first !== undefined, "the request was sent to at least one broker");
   if (errors.length === 1) return first;
   const what = failures.some(({ isRefusal }) => isRefusal)
-    ? "No answer that helps from any Kafka broker"
+    ? "No usable response from any Kafka broker"
     : "Cannot reach any Kafka broker";
   const why = [...new Set(errors.map(({ message }) => message))].slice(0, REASONS_MAX).join("; ");
   return new DeliveryError(first.code, `${what} of ${name}: ${why}`, {

@@ -200,7 +200,7 @@ export class ProduceRequests {
     if (!this.#hasLoggedLimit)
       this.#deps.logger.warn(
         { reason },
-        "A broker cuts off large requests, so they are halved until they pass (said once)",
+        "broker closes the connection on large requests; halving their size until they succeed (logged once)",
       );
     this.#hasLoggedLimit = true;
     return new DeliveryError(CUT_OFF, reason, {
@@ -214,6 +214,9 @@ export class ProduceRequests {
   }
 
   #lost(cause: unknown): DeliveryError {
-    return connectionError(`Lost ${this.#broker.name} before it confirmed`, cause);
+    return connectionError(
+      `Lost the connection to ${this.#broker.name} before it acknowledged the request`,
+      cause,
+    );
   }
 }

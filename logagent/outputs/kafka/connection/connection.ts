@@ -66,7 +66,7 @@ export class KafkaConnection {
   /** Sends ApiVersions. Must be the first request. */
   async negotiate(): Promise<void> {
     const { errorCode, byKey } = await this.request(API_VERSIONS, undefined);
-    if (errorCode !== CODES.NONE) throw protocolError(errorCode, "it does not tell its versions");
+    if (errorCode !== CODES.NONE) throw protocolError(errorCode, "the ApiVersions request failed");
     this.#versions = byKey;
   }
 
@@ -117,7 +117,7 @@ export class KafkaConnection {
       for (const { id, body } of this.#frames.push(chunk)) {
         const pending = this.#pending.get(id);
         if (pending === undefined)
-          throw new CodedError("EPROTO", `it has answered request ${id}, which was not sent`);
+          throw new CodedError("EPROTO", `it sent a response with the unknown correlation ID ${id}`);
         this.#pending.delete(id);
         pending.resolve(body);
       }
@@ -138,7 +138,7 @@ export class KafkaConnection {
       this.close(
         new CodedError(
           "ETIMEDOUT",
-          `no answer to a request for ${Math.round(waitedMs)} ms, it timed out after ${requestTimeoutMs} ms`,
+          `request timed out: no answer after ${Math.round(waitedMs)} ms (the timeout is ${requestTimeoutMs} ms)`,
         ),
       );
     }
@@ -152,14 +152,14 @@ function versionError(
   theirs: VersionRange | undefined,
 ): DeliveryError {
   const supported =
-    theirs === undefined ? `no ${name}` : `${name} in versions ${theirs.min} to ${theirs.max}`;
+    theirs === undefined ? `no version of ${name}` : `${name} versions ${theirs.min} to ${theirs.max}`;
   const fix =
     theirs !== undefined && theirs.min > versions.max
       ? "upgrade the agent"
-      : "the broker is too old, Kafka 2.1 or newer is needed";
+      : "upgrade the broker to Kafka 2.1 or later";
   return new DeliveryError(
     "UNSUPPORTED_VERSION",
-    `it speaks ${supported}, expected one of ${versions.min} to ${versions.max}: ${fix}`,
+    `it supports ${supported}, but the agent needs a version from ${versions.min} to ${versions.max}: ${fix}`,
     { remedy: "wait" },
   );
 }

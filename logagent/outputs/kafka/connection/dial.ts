@@ -52,15 +52,18 @@ export class Dialer {
     signal.addEventListener("abort", onAbort);
     socket.once("close", () => signal.removeEventListener("abort", onAbort));
     let ifClosed = this.#options.tls.enabled
-      ? { hint: "it may want sink.tls.cert", option: "sink.tls.cert" }
+      ? { hint: "it may require sink.tls.cert", option: "sink.tls.cert" }
       : {
-          hint: "it may be stopping, want TLS (sink.tls), or be older than Kafka 0.10",
+          hint: "it may be shutting down, require TLS (sink.tls), or be older than Kafka 0.10",
           option: "sink.tls.enabled",
         };
     try {
       await connection.negotiate();
       connection.versionOf(PRODUCE);
-      ifClosed = { hint: "it may want another login (sink.sasl)", option: "sink.sasl.mechanism" };
+      ifClosed = {
+        hint: "it may require different authentication settings (sink.sasl)",
+        option: "sink.sasl.mechanism",
+      };
       const beganAtMs = clock.monotonicMs();
       const sessionMs =
         this.#mechanism === undefined ? 0 : await logIn(connection, this.#mechanism, { signal });
@@ -91,10 +94,7 @@ export async function dialBroker(
     return socket.setKeepAlive(true, KEEP_ALIVE_MS);
   } catch (error) {
     throw options.enabled && isConnectionReset(error)
-      ? new CodedError(
-          "ECONNRESET",
-          "it closed the connection: this port may speak no TLS (sink.tls.enabled)",
-        )
+      ? new CodedError("ECONNRESET", "it closed the connection: this port may not use TLS (sink.tls.enabled)")
       : error;
   }
 }

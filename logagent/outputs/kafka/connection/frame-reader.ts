@@ -46,7 +46,7 @@ function frameBytes(bytes: Buffer): number {
   throw new CodedError(
     "EPROTO",
     bytes.readUInt16BE(0) === TLS_ALERT
-      ? "it speaks TLS: set sink.tls.enabled"
-      : "its answer is not Kafka's: check the port",
+      ? "this port uses TLS: set sink.tls.enabled"
+      : "the response is not in the Kafka protocol: check the port",
   );
 }

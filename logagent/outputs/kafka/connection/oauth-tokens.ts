@@ -93,7 +93,7 @@ export class OauthTokens {
       this.#last = { token: grant.access_token, atMs, lifetimeMs: grant.expires_in * 1000 };
       return grant.access_token;
     } catch (error) {
-      throw timeout.aborted ? new Error(`no answer within ${FETCH_TIMEOUT_MS} ms`) : error;
+      throw timeout.aborted ? new Error(`no response within ${FETCH_TIMEOUT_MS} ms`) : error;
     }
   }
 }
@@ -104,7 +104,7 @@ export async function readTokenFile(path: string): Promise<string> {
     const token = (await textOf(createReadStream(path))).trim();
     if (!TOKEN.test(token))
       throw new Error(
-        token === "" ? "it is empty" : "expected the token alone, on one line in ASCII or UTF-8",
+        token === "" ? "it is empty" : "expected only the token, on one line, in ASCII or UTF-8",
       );
     return token;
   } catch (error) {
@@ -137,7 +137,7 @@ async function textOf(stream: AsyncIterable<Buffer>): Promise<string> {
   let bytes = Buffer.alloc(0);
   for await (const chunk of stream) {
     bytes = Buffer.concat([bytes, chunk]);
-    if (bytes.length > TOKEN_BYTES_MAX) throw new Error(`it has more than ${TOKEN_BYTES_MAX} bytes`);
+    if (bytes.length > TOKEN_BYTES_MAX) throw new Error(`it is larger than ${TOKEN_BYTES_MAX} bytes`);
   }
   return bytes.toString();
 }

@@ -53,7 +53,7 @@ export async function logIn(
   const { errorCode, mechanisms } = await connection.request(SASL_HANDSHAKE, mechanism.name);
   if (errorCode !== CODES.NONE)
     throw loginError(
-      `it offers ${mechanisms.join(", ") || "no login at this port"}, and sink.sasl.mechanism is ${mechanism.name}`,
+      `the broker supports ${mechanisms.join(", ") || "no mechanism on this port"}, but sink.sasl.mechanism is ${mechanism.name}`,
       "sink.sasl.mechanism",
     );
   let sessionMs = 0;
@@ -74,7 +74,7 @@ function bearer(tokens: OauthTokens, extensions: readonly string[]): Mechanism["
       const refusal = await exchange(
         ["n,,", `auth=Bearer ${token}`, ...extensions, SEPARATOR].join(SEPARATOR),
       );
-      if (refusal !== "") throw loginError(`the token is refused: ${refusal}`);
+      if (refusal !== "") throw loginError(`the token was rejected: ${refusal}`);
     } catch (error) {
       if (error instanceof DeliveryError) tokens.invalidate();
       throw error;

@@ -26,10 +26,10 @@ export async function scram(
   const challenge = await exchange(GS2_HEADER + first);
   const bothNonces = attribute(challenge, "r");
   const iterations = Number.parseInt(attribute(challenge, "i"), 10);
-  if (!bothNonces.startsWith(nonce)) throw loginError("the broker has answered another login");
+  if (!bothNonces.startsWith(nonce)) throw loginError("the broker's SCRAM nonce does not match the request");
   if (!(iterations >= ITERATIONS.min && iterations <= ITERATIONS.max))
     throw loginError(
-      `the broker asks for ${iterations} iterations, expected ${ITERATIONS.min} to ${ITERATIONS.max}`,
+      `the broker requires ${iterations} iterations, expected ${ITERATIONS.min} to ${ITERATIONS.max}`,
     );
 
   const salt = Buffer.from(attribute(challenge, "s"), "base64");
@@ -41,7 +41,7 @@ export async function scram(
   const proof = Buffer.from(clientKey.map((byte, at) => byte ^ signature.readUInt8(at)));
   const serverFinal = await exchange(`${last},p=${proof.toString("base64")}`);
   if (attribute(serverFinal, "v") !== hmac(hmac(salted, "Server Key"), signed).toString("base64"))
-    throw loginError(attribute(serverFinal, "e") || "the broker does not know the password");
+    throw loginError(attribute(serverFinal, "e") || "the broker's SCRAM signature is invalid");
 }
 
 function attribute(message: string, name: string): string {

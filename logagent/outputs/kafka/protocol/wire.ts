@@ -212,5 +212,5 @@ export function bytesOf(parts: readonly Buffer[]): number {
 }
 
 function undecodable(why: string): CodedError {
-  return new CodedError("EKAFKAFRAME", `the answer can't be decoded: ${why}`);
+  return new CodedError("EKAFKAFRAME", `cannot decode the response: ${why}`);
 }

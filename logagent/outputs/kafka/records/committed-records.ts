@@ -61,7 +61,7 @@ function* wholeBatches(bytes: Buffer): Generator<Buffer> {
     if (length > rest.length) return;
     const batch = rest.subarray(0, length);
     if (checksum(batch.subarray(ATTRIBUTES_OFFSET), 0) !== batch.readUInt32BE(AT.checksum))
-      throw unreadable(batch, "has a wrong checksum");
+      throw unreadable(batch, "has an invalid checksum");
     yield batch;
     rest = rest.subarray(length);
   }

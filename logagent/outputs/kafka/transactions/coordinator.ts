@@ -41,7 +41,7 @@ export class Coordinator {
   /** Bumps the epoch, fencing the current producer. Fails with CONCURRENT_TRANSACTIONS while its transaction is aborted. */
   async initProducerId(): Promise<ProducerIdAndEpoch> {
     const { errorCode, ...identity } = await this.request(INIT_TRANSACTIONS, this.#options);
-    this.check(errorCode, `Cannot take the transactional id ${this.#options.id}`);
+    this.check(errorCode, `Cannot initialize the producer for transactional id ${this.#options.id}`);
     return identity;
   }
 
@@ -82,7 +82,7 @@ export class Coordinator {
       if (lacking !== undefined)
         throw new DeliveryError(
           "UNSUPPORTED_VERSION",
-          `${broker.name} has no transactions, because it lacks the request ${lacking.name}: turn them on there, or use delivery: at-least-once`,
+          `${broker.name} has no transactions API (${lacking.name} is missing): enable transactions on the broker, or use delivery: at-least-once`,
           { remedy: "wait", problemCode: "transaction-failed" },
         );
       const { errorCode, ...address } = await connection.request(FIND_COORDINATOR, id);

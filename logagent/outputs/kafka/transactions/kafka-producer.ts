@@ -96,7 +96,7 @@ export class KafkaProducer implements Producer {
 
   /** Closes the producer and tries to abort its open transaction, which would block consumers until it times out. */
   async retire({ signal }: Abortable): Promise<void> {
-    this.#lose(new ProducerLost("ECANCELED", "The transactional producer has ended"));
+    this.#lose(new ProducerLost("ECANCELED", "The transactional producer was closed"));
     await this.abort({ signal }).catch(() => signal.throwIfAborted());
   }
 
@@ -136,14 +136,14 @@ export class KafkaProducer implements Producer {
       this.#lose(
         new ProducerLost(
           "EPOCH_EXHAUSTED",
-          "The producer's epochs are used up, so a new producer id is needed",
+          "The producer epoch is exhausted, so a new producer ID is needed",
         ),
       );
     if (epochs.hasStrayEndTxn)
       this.#lose(
         new ProducerLost(
           "NETWORK_EXCEPTION",
-          "The end of a transaction had to be asked twice, so a new epoch is needed",
+          "The request to end a transaction was retried, so a new epoch is needed",
         ),
       );
   }

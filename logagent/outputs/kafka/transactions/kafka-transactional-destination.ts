@@ -92,7 +92,7 @@ export class KafkaTransactionalDestination extends KafkaDestination implements T
     await producer.abort({ signal });
     deps.logger.info(
       { transactionalId: options.id, epoch: identity.epoch, transactionVersion: isVersion2 ? 2 : 1 },
-      "The agent has taken its transactional id",
+      "transactional producer initialized",
     );
     return producer;
   }

@@ -109,6 +109,6 @@ function mayBeWritten(result: PromiseSettledResult<void>): boolean {
 }
 
 function skipped({ topic, partition }: SendTarget): DeliveryError {
-  const message = `A batch for partition ${partition} of topic ${topic} was left out, because its transaction has failed`;
+  const message = `A batch for partition ${partition} of topic ${topic} was not sent, because its transaction failed`;
   return new DeliveryError(SKIPPED, message, { remedy: "retry", mayBeWritten: false });
 }

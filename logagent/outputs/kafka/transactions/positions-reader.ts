@@ -51,7 +51,7 @@ export class PositionsReader {
     const end = await this.offsetOf("end");
     if (end < endMin) {
       this.#cluster.invalidateLeader(this.#target);
-      throw this.#error("STALE_LEADER", `its leader ends at offset ${end}, expected ${endMin} or more`);
+      throw this.#error("STALE_LEADER", `the leader's log ends at offset ${end}, expected ${endMin} or more`);
     }
     const found = new Map<string, Position>();
     let advancedAtMs = clock.monotonicMs();
@@ -107,16 +107,16 @@ export class PositionsReader {
   #refusal(code: number): DeliveryError {
     if (code === CODES.TOPIC_AUTHORIZATION_FAILED) return authorizationError(this.#target.topic);
     if (code === CODES.OFFSET_NOT_AVAILABLE)
-      return this.#error("OFFSET_NOT_AVAILABLE", "its new leader does not know the end of the log yet");
+      return this.#error("OFFSET_NOT_AVAILABLE", "the new leader does not know the end offset yet");
     if (code === CODES.OFFSET_OUT_OF_RANGE)
-      return this.#error("OFFSET_OUT_OF_RANGE", "its log was cut meanwhile");
+      return this.#error("OFFSET_OUT_OF_RANGE", "the log was truncated during the read");
     return protocolError(code, this.#what);
   }
 
   #stalled(offset: number): DeliveryError {
     return this.#error(
       "OPEN_TRANSACTION",
-      `a transaction is open at offset ${offset}. The brokers end it after its timeout. If this lasts, look for it with kafka-transactions.sh find-hanging`,
+      `a transaction is open at offset ${offset}. The brokers abort it when it times out. If this persists, run kafka-transactions.sh find-hanging`,
     );
   }
 

@@ -107,7 +107,9 @@ async function create(context: PositionsTopicContext): Promise<void> {
   } catch (cause) {
     if (!(cause instanceof DeliveryError) || cause.remedy !== "wait") throw cause;
     const why =
-      cause.code === "TOPIC_AUTHORIZATION_FAILED" ? "This agent lacks the right Create" : errorMessage(cause);
+      cause.code === "TOPIC_AUTHORIZATION_FAILED"
+        ? "This agent lacks the Create permission"
+        : errorMessage(cause);
     const configs = Object.entries(WANTED).map(([key, value]) => `--config=${key}=${value}`);
     const fix = command(
       "topics",
@@ -124,7 +126,7 @@ async function create(context: PositionsTopicContext): Promise<void> {
       },
     );
   }
-  deps.logger.info({ topic }, "The positions topic was created");
+  deps.logger.info({ topic }, "positions topic created");
 }
 
 /**
@@ -166,15 +168,15 @@ function validateConfig(context: PositionsTopicContext, settings: ReadonlyMap<st
   const change = (setting: string) => command("configs", context, `--alter --add-config=${setting}`);
   const policy = settings.get("cleanup.policy");
   if (policy === undefined)
-    throw refusal("its cleanup.policy can't be read. Grant this agent DescribeConfigs on it");
+    throw refusal("its cleanup.policy cannot be read. Grant this agent DescribeConfigs on it");
   if (policy.trim() !== "compact")
     throw refusal(
-      `its cleanup.policy is ${policy}, expected compact alone, because Kafka would delete positions by age. Name another topic in sink.transactions.positionsTopic, or change it: ${change("cleanup.policy=compact")}`,
+      `its cleanup.policy is ${policy}, expected compact only, because Kafka would delete positions by age. Set sink.transactions.positionsTopic to another topic, or run: ${change("cleanup.policy=compact")}`,
     );
   const compression = settings.get("compression.type") ?? "";
   if (UNREADABLE_COMPRESSIONS.includes(compression))
     throw refusal(
-      `its compression.type is ${compression}, which the agent can't read. Change it: ${change("compression.type=producer")}`,
+      `its compression.type is ${compression}, which the agent cannot read. To change it, run: ${change("compression.type=producer")}`,
     );
 }
 

@@ -72,7 +72,7 @@ export class ProducerEpoch {
     if (next.producerId !== producerId || next.epoch !== epoch + 2)
       throw new ProducerLost(
         "PRODUCER_FENCED",
-        `Cannot go on after an abort: the transactional id ${id} has epoch ${next.epoch}, expected ${epoch + 2}`,
+        `Cannot continue after an abort: the transactional id ${id} has epoch ${next.epoch}, expected ${epoch + 2}`,
       );
     this.#current = { id, ...next };
   }

@@ -13,7 +13,7 @@ interface Handling {
 const FENCED: Handling = {
   remedy: "lost",
   why: ({ id, timeoutMs }) =>
-    `the brokers have ended this producer. They do so when its transaction is open for longer than sink.transactions.timeoutMs, ${timeoutMs} ms, as in an outage or a pause. They also do so when another agent has taken the transactional id ${id}`,
+    `the brokers have fenced this producer. Either its transaction was open for longer than sink.transactions.timeoutMs (${timeoutMs} ms), for example during an outage or a pause, or another agent is using the transactional id ${id}`,
 };
 
 /** Error codes that a transactional producer handles differently from an idempotent one. */
@@ -23,7 +23,7 @@ const HANDLING: Readonly<Record<string, Handling>> = {
   INVALID_PRODUCER_ID_MAPPING: {
     remedy: "lost",
     why: ({ id }) =>
-      `the transactional id ${id} has expired after the brokers' transactional.id.expiration.ms, or another agent has taken it`,
+      `the transactional id ${id} has expired (see the brokers' transactional.id.expiration.ms), or another agent is using it`,
   },
   TRANSACTIONAL_ID_AUTHORIZATION_FAILED: {
     remedy: "wait",
@@ -32,17 +32,17 @@ const HANDLING: Readonly<Record<string, Handling>> = {
   INVALID_TRANSACTION_TIMEOUT: {
     remedy: "wait",
     why: ({ timeoutMs }) =>
-      `sink.transactions.timeoutMs is ${timeoutMs}, which is above the brokers' transaction.max.timeout.ms: lower the one, or raise the other`,
+      `sink.transactions.timeoutMs is ${timeoutMs}, which exceeds the brokers' transaction.max.timeout.ms: lower the timeout, or raise the brokers' limit`,
   },
   COORDINATOR_NOT_AVAILABLE: {
     remedy: "retry",
     why: () =>
-      "the topic __transaction_state is missing or has too few replicas in sync. Start the brokers that are down. A cluster of fewer than three brokers needs a lower transaction.state.log.replication.factor and transaction.state.log.min.isr",
+      "the topic __transaction_state is missing or has too few in-sync replicas. Start the brokers that are offline. A cluster of fewer than three brokers needs a lower transaction.state.log.replication.factor and transaction.state.log.min.isr",
   },
   CONCURRENT_TRANSACTIONS: {
     remedy: "retry",
     why: () =>
-      "the brokers have not finished the transaction before this one. If this lasts, one of its partitions has no leader or too few replicas in sync",
+      "the brokers have not completed the previous transaction. If this persists, one of its partitions has no leader or too few in-sync replicas",
   },
   TRANSACTION_COORDINATOR_FENCED: { remedy: "retry", why: () => "the coordinator has moved" },
 } satisfies Partial<Record<ErrorName, Handling>>;

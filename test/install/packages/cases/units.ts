@@ -55,7 +55,7 @@ export function units(kafka: KafkaServer): void {
 
     test("the agent becomes ready without a store, and its status shows what it is waiting for", async () => {
       await configure();
-      await untilShown(system, "logagent", "StatusText", /^web1: config not known.*store not reached/);
+      await untilShown(system, "logagent", "StatusText", /^web1: no collect config.*store unreachable/);
     });
 
     test("the first member of a cluster starts without the others", async () => {
@@ -150,7 +150,7 @@ export function units(kafka: KafkaServer): void {
       await kafka.kill();
       try {
         await system.sh("systemctl stop logstore && seq 1000 >> /var/log/backlog.log");
-        await untilShown(system, "logagent", "StatusText", /sink not reachable.*store not reached/);
+        await untilShown(system, "logagent", "StatusText", /sink not reachable.*store unreachable/);
         const lastPingSeconds = async () =>
           Number(await system.show("logagent", "WatchdogTimestampMonotonic")) / 1e6;
         const untilSeconds = (await lastPingSeconds()) + 2 * WATCHDOG_SECONDS;
@@ -158,7 +158,7 @@ export function units(kafka: KafkaServer): void {
         assert.equal(await system.show("logagent", "MainPID"), ran);
         await system.sh("systemctl stop logagent");
         assert.equal(await system.show("logagent", "Result"), "success");
-        assert.match(await system.sh(`journalctl _PID=${ran}`), /not everything was acknowledged in time/);
+        assert.match(await system.sh(`journalctl _PID=${ran}`), /timed out waiting for acknowledgments/);
       } finally {
         await kafka.restart();
         await system.sh("systemctl start logstore logagent");

@@ -18,7 +18,7 @@ test("a symlink out of allow that is created while journalctl runs is not shippe
   symlinkSync(outside.active, path.join(journal.folder, "other.journal"));
   await soon(() => assert.ok(problems() !== "" || sink.lines().length > 1));
   assert.deepEqual(sink.lines(), ["inside"]);
-  assert.match(problems(), /is outside allow/);
+  assert.match(problems(), /is outside the allow list/);
 });
 
 test("a symlink out of allow is not read under any spelling of a machine ID", async (t) => {
@@ -31,7 +31,7 @@ test("a symlink out of allow is not read under any spelling of a machine ID", as
     const { sink, problems } = start();
     await soon(() => assert.ok(problems() !== "" || sink.lines().length > 0));
     assert.deepEqual(sink.lines(), []);
-    assert.match(problems(), /is outside allow/);
+    assert.match(problems(), /is outside the allow list/);
   }
 });
 

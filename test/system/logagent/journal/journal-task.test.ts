@@ -131,7 +131,7 @@ test("from: end means the end at the first start, even if nothing was shipped be
 test("from: end ships all of a journal that had no file at first", async (t) => {
   const { journal, start, later } = journalFixture(t);
   const first = start({ from: "end" });
-  await soon(() => assert.match(first.problems(), /there is no journal file in/));
+  await soon(() => assert.match(first.problems(), /there are no journal files in/));
   await first.stop();
   journal.write(["a", "b"]);
   const { sink, problems } = start({ from: "end" });
@@ -146,7 +146,7 @@ test("a symlink out of allow is not read, and from: end refers to the time of th
   const link = path.join(journal.folder, "other.journal");
   symlinkSync(outside.active, link);
   const { sink, problems } = start({ from: "end" });
-  await soon(() => assert.match(problems(), /is outside allow/));
+  await soon(() => assert.match(problems(), /is outside the allow list/));
   journal.timeUs = clock.wallMs() * 1000;
   journal.write(["meanwhile"]);
   rmSync(link);
@@ -211,10 +211,10 @@ test("a journalctl that is missing, fails, dies or hangs is replaced without dup
   const { PATH } = process.env;
   process.env.PATH = journal.folder;
   const { sink, problems, stop } = start();
-  await soon(() => assert.match(problems(), /journalctl is not in .* Install systemd/));
+  await soon(() => assert.match(problems(), /journalctl was not found in .* Install systemd/));
   setJournalctl("echo 'Failed to open files' >&2; exit 1");
   process.env.PATH = PATH;
-  await later(() => assert.match(problems(), /journalctl ended with code 1: Failed to open files/));
+  await later(() => assert.match(problems(), /journalctl exited with code 1: Failed to open files/));
   setJournalctl();
   await later(() => assert.deepEqual([sink.lines(), problems()], [["a"], ""]));
   for (const signal of ["SIGKILL", "SIGSTOP"]) {

@@ -61,7 +61,7 @@ test("transactionError() names the timeout as a cause of fencing before it names
   for (const code of ["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"])
     assert.match(
       transactionError(code, "Cannot commit", { id: "a", positionsTopic: "p", timeoutMs: 7 })?.message ?? "",
-      /\(the brokers have ended this producer\..*timeoutMs, 7 ms.*another agent has taken the transactional id a\)$/,
+      /\(the brokers have fenced this producer\..*timeoutMs \(7 ms\).*another agent is using the transactional id a\)$/,
     );
 });
 

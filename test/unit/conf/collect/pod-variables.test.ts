@@ -65,7 +65,7 @@ suite("pod variables", () => {
     const stray = "/var/log/pods/notes/old/a.log";
     assert.deepEqual(textsOf(ALL, stray), { topic: "t", all: v(ALL.fields.all) });
     assert.deepEqual(textsOf({ topic: "#namespace" }, stray), {
-      problem: "its topic needs the names of a pod, and its path is not that of a pod's log",
+      problem: "its topic uses pod metadata, but the path is not a pod log path",
     });
   });
 

@@ -22,7 +22,7 @@ suite("openFilesLimit()", () => {
     assert.equal(limit, 768);
     assert.equal(
       warning,
-      "Cannot hold openFilesMax (2000) files open: the process may open 1024 (ulimit -n, LimitNOFILE=), and holds 768 files",
+      "Cannot keep openFilesMax (2000) files open: the process is limited to 1024 file descriptors (ulimit -n, LimitNOFILE=), so the agent keeps at most 768 files open",
     );
   });
 

@@ -98,7 +98,7 @@ suite("audit()", () => {
     assert.equal(problems.length, 1);
     assert.match(
       problems[0] ?? "",
-      /a\.log \(\w+\): 7 bytes are held by nobody: no agent runs, and the file is gone; the next start/,
+      /a\.log \(\w+\): 7 pending bytes cannot be shipped: no agent is running, and the file is missing; the agent will record them as lost/,
     );
     const again = fixture.start({ path: fixture.path("*.log") });
     await fixture.run(again, 12_000);
@@ -121,7 +121,7 @@ suite("audit()", () => {
     assert.equal(problems.length, 1);
     assert.match(
       problems[0] ?? "",
-      /7 bytes are held by nobody: no agent runs, and its content was replaced; the next start of the agent enters them as lost$/,
+      /7 pending bytes cannot be shipped: no agent is running, and its content was replaced; the agent will record them as lost at its next start$/,
     );
     const again = fixture.start({ path: fixture.path("*.log") });
     await fixture.run(again, 12_000);
@@ -174,9 +174,10 @@ suite("audit()", () => {
     const lines = text.trimEnd().split("\n");
     assert.match(
       lines[0] ?? "",
-      /^PATH +ID +SIZE +SEEN +READ +FRAMED +ACKED +HELD +LOST +UNKNOWN +DROPPED +TRUNCATED +REFUSED +STATE$/,
+      /^PATH +ID +SIZE +SEEN +READ +FRAMED +ACKED +PENDING +LOST +UNKNOWN +DROPPED +TRUNCATED +REJECTED +STATE$/,
     );
-    assert.match(lines.at(-1) ?? "", /^total of 2 +- +22 +\d+ +\d+ +12 +4 +6 +1 +1 +0 +0$/);
+    assert.match(lines.at(-2) ?? "", / present$/);
+    assert.match(lines.at(-1) ?? "", /^total \(2 files\) +- +22 +\d+ +\d+ +12 +4 +6 +1 +1 +0 +0$/);
   });
 
   test("shows truncated and dead-lettered bytes separately", async () => {
@@ -229,17 +230,17 @@ suite("audit()", () => {
     [
       "more framed than read",
       (written, last) => withCheckpoints(written, [change(last, { framed: 99 })]),
-      /read \d+, framed 99 and acked \d+ are not in this order/,
+      /expected read >= framed >= acked, but found read \d+, framed 99 and acked \d+/,
     ],
     [
       "a loss record that is not there",
       (written) => ({ ...written, losses: new Map() }),
-      /loss record 2, the last of which the checkpoints know, is not in the journal/,
+      /the checkpoints refer to loss record 2, which is missing from the loss journal/,
     ],
     [
       "journal totals that differ from the files",
       (written, _last, loss) => withLoss(written, { ...loss, totals: { bytes: 7, unknown: 1 } }),
-      /the journal's losses come to 7 bytes and 1 of unknown extent, those of all files to 6 and 1/,
+      /the loss journal totals 7 bytes and 1 losses of unknown size, but the checkpoints total 6 and 1/,
     ],
     [
       "a loss that no file accounts for",
@@ -248,12 +249,12 @@ suite("audit()", () => {
         assert.ok(first !== undefined);
         return withLoss(written, { ...first, file: "stranger", to: (first.to as number) + 5 });
       },
-      /loss records of \d+ bytes belong to no file that has an account \(stranger\)/,
+      /loss records for \d+ bytes belong to files without a checkpoint \(stranger\)/,
     ],
     [
       "a loss of bytes that are acknowledged",
       (written, _last, loss) => withLoss(written, { ...loss, from: 3, to: 3, acked: 5 }),
-      /loss record 2 of \[3, 3\) overlaps what is acknowledged, to 5/,
+      /loss record 2 for \[3, 3\) overlaps the bytes acknowledged up to offset 5/,
     ],
     [
       "a range that was lost twice",
@@ -294,7 +295,7 @@ suite("audit()", () => {
     assert.equal(problems.length, 1);
     assert.match(
       problems[0] ?? "",
-      /a\.log \(\w+\): has 7 bytes, but 14 are acknowledged, and no loss record/,
+      /a\.log \(\w+\): the file has 7 bytes, but 14 were acknowledged, and there is no loss record/,
     );
     const again = fixture.start({ path: fixture.path("a.log") });
     await fixture.step(again);
@@ -328,7 +329,7 @@ suite("audit()", () => {
     assert.deepEqual(result.unaccounted, { records: 1, bytes: 4, unknown: 0 });
     assert.match(
       auditText(result),
-      /Not in these sums: 4 bytes and 0 losses of unknown extent, in 1 loss records/,
+      /Not included in the totals: 1 loss record \(4 bytes, and 0 losses of unknown size\)/,
     );
   });
 });

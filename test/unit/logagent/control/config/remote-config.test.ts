@@ -244,7 +244,7 @@ suite("RemoteConfig", () => {
     withConfig({ gets: [found("{", 6), found("{", 6)] }, async ({ store, clock, messages }) => {
       store.push({ kind: "compacted", compactRevision: 9, header: header(9) });
       await clock.advance(1_000);
-      assert.equal(messages().filter((line) => line.startsWith("error config refused")).length, 1);
+      assert.equal(messages().filter((line) => line.startsWith("error config rejected")).length, 1);
     }));
 
   test("reads again after a compaction, and applies only what changed", () =>
@@ -279,7 +279,7 @@ suite("RemoteConfig", () => {
         assert.deepEqual(remote.state.applied, applies(OTHER, 9, "store"));
         assert.deepEqual(
           messages().filter((line) => /store (not )?reached/.test(line)),
-          ["warn store not reached, trying again", "info store reached again"],
+          ["warn store not reached, trying again", "info store is reachable again"],
         );
       },
     ));
@@ -300,7 +300,7 @@ suite("RemoteConfig", () => {
       async ({ clock, applied, messages }) => {
         await clock.advance(5_000);
         assert.deepEqual(applied, []);
-        assert.ok(messages().includes("warn last good config is of another key, not used"));
+        assert.ok(messages().includes("warn ignoring the last good config, which belongs to another key"));
       },
     ));
 
@@ -356,8 +356,8 @@ suite("RemoteConfig", () => {
       assert.equal(file.writes, written + 5);
       const logged = messages().filter((line) => line.includes("last good config"));
       assert.deepEqual(logged, [
-        "error last good config not written; a restart while the store is away would run an older one",
-        "info last good config is written again",
+        "error cannot save the last good config; a restart while the store is unreachable would use an older config",
+        "info last good config saved after an earlier failure",
       ]);
     }));
 
@@ -374,7 +374,7 @@ suite("RemoteConfig", () => {
       assert.deepEqual(messages().slice(-3), [
         "warn store not reached, trying again",
         "info connected to the store",
-        "info store reached again",
+        "info store is reachable again",
       ]);
     }));
 

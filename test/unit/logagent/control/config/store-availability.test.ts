@@ -35,7 +35,7 @@ suite("StoreAvailability", () => {
     availability.succeeded();
     availability.succeeded();
     assert.equal(availability.outage, undefined);
-    assert.deepEqual(logged(), ["store not reached, trying again", "store reached again"]);
+    assert.deepEqual(logged(), ["store not reached, trying again", "store is reachable again"]);
     assert.equal(changes(), 2);
   });
 

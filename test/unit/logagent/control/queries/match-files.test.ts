@@ -50,12 +50,12 @@ suite("matchFiles()", () => {
 
   test("reveals nothing about files outside allow", async () => {
     const paths = [`${secrets}/*`, `${logs}/../${path.basename(secrets)}/*`, "a.log", `${logs}/out/*`];
-    const refused = nothing("the agent would refuse this entry");
+    const refused = nothing("the agent would reject this entry");
     assert.deepEqual(await query(paths.map((one) => ({ path: one }))), [
       refused,
       refused,
       refused,
-      nothing("a link leads out of allow"),
+      nothing("a symlink points outside the allow list"),
     ]);
   });
 
@@ -69,7 +69,7 @@ suite("matchFiles()", () => {
   test("leaves out the agent's own files", async () => {
     const own = { version: 0, whatIs: () => "this agent's own log" };
     assert.deepEqual(await query([{ path: `${logs}/a.log` }], { own }), [
-      nothing("the agent's own files are left out"),
+      nothing("the agent's own files are excluded"),
     ]);
   });
 
@@ -77,7 +77,7 @@ suite("matchFiles()", () => {
     const late = await query([{ path: `${logs}/*.log` }], {
       clock: { ...clock, sleep: async () => undefined },
     });
-    assert.deepEqual(late, [nothing("the agent has stopped looking, because time was up")]);
+    assert.deepEqual(late, [nothing("the agent's search timed out")]);
   });
 
   test("omits the names from a response that would be too large", async () => {

@@ -262,7 +262,7 @@ suite("encodeStatus()", () => {
     const value = encodeStatus(buildStatus(view));
     assert.ok(value.byteLength <= STATUS_BYTES_MAX, `${value.byteLength} bytes`);
     const { config } = agentStatusSchema.parse(JSON.parse(value.toString()));
-    assert.match(config.warnings?.join() ?? "", /^The config has warnings/);
+    assert.match(config.warnings?.join() ?? "", /^The collect config has warnings/);
   });
 
   test("includes the most recent losses", () => {
@@ -290,11 +290,11 @@ suite("unreadyReasons()", () => {
 
   test("names what is missing", () => {
     assert.deepEqual(unreadyReasons(agentView({ config: () => nothing })), [
-      "config not known: the store has not answered, and there is no last good config",
+      "no collect config: the store has not responded, and there is no last good config",
     ]);
     const failed = { revision: 3, reason: "Cannot use collect config: the value is empty" };
     assert.deepEqual(unreadyReasons(agentView({ config: () => ({ ...nothing, failed }) })), [
-      "config not known: revision 3 was refused: Cannot use collect config: the value is empty",
+      "no collect config: revision 3 was rejected: Cannot use collect config: the value is empty",
     ]);
     assert.deepEqual(
       unreadyReasons(agentView({ config: () => ({ ...APPLIED, saveFailure: "disk full" }) })),

@@ -37,7 +37,7 @@ suite("startStatusServer()", () => {
   test("stays ready during a store outage, and reports its start and the running revision", () => {
     const storeAway = { sinceMs: Date.UTC(2030, 0, 1, 23, 59), reason: "connect ECONNREFUSED 10.0.0.1:2379" };
     const note =
-      "store not reached since 2030-01-01T23:59:00.000Z, revision 7 runs on: connect ECONNREFUSED 10.0.0.1:2379\n";
+      "store unreachable since 2030-01-01T23:59:00.000Z, still running revision 7: connect ECONNREFUSED 10.0.0.1:2379\n";
     return withServer(agentView({ config: () => ({ ...APPLIED, storeAway }) }), async (get) => {
       const ready = await get("/readyz");
       assert.equal(ready.status, 200);
@@ -54,8 +54,8 @@ suite("startStatusServer()", () => {
       const ready = await get("/readyz");
       assert.equal(ready.status, 503);
       assert.deepEqual((await ready.text()).split("\n"), [
-        "config not known: the store has not answered, and there is no last good config",
-        "store not reached since 2030-01-01T00:00:00.000Z: timeout",
+        "no collect config: the store has not responded, and there is no last good config",
+        "store unreachable since 2030-01-01T00:00:00.000Z: timeout",
         "",
       ]);
     });
@@ -170,7 +170,7 @@ suite("startStatusServer()", () => {
       const { log } = recordedLog();
       await assert.rejects(startStatusServer({ address, view, metrics: createMetrics(view), log }), {
         code: "ELISTEN",
-        message: `Cannot listen on http: ${address}: the port is in use, expected a free one (is another agent running?)`,
+        message: `Cannot listen on http: ${address}: the port is already in use (is another agent running?)`,
       });
     }));
 

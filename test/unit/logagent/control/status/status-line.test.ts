@@ -23,7 +23,7 @@ test("statusLine() includes an unreachable sink, a rejected config, and the firs
   });
   assert.deepEqual(statusLine(view).split("; ").slice(1), [
     "sink not reachable: no broker answers",
-    "revision 8 was refused: no topic",
+    "revision 8 was rejected: no topic",
     "Cannot open a",
   ]);
 });

@@ -24,7 +24,8 @@ import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 const KEY = "/logagent/a/status";
 const MINUTE_MS = 60_000;
-const STILL_HELD = "warn the status key is still held, perhaps by a former run; waiting for its lease to end";
+const STILL_HELD =
+  "warn status key is held by another lease, possibly from a previous run; waiting for it to expire";
 const SAME_IDENTITY = "error another agent has the same identity, set ip: on one of them";
 
 /** A fake store for the status key and the keys below it. It counts writes. */
@@ -414,7 +415,7 @@ suite("StatusWriter", () => {
         await clock.advance(10_000);
         assert.equal(store.kv?.lease, 0xan);
         assert.equal(writer.hasConflict, false);
-        assert.equal(messages().at(-1), "info the identity is this agent's alone again");
+        assert.equal(messages().at(-1), "info agent ID conflict resolved");
       },
       { kv: { lease: 0x9n }, previous: 0x8n },
     ));
@@ -431,7 +432,7 @@ suite("StatusWriter", () => {
         }
         store.remove();
         await clock.advance(10_000);
-        assert.deepEqual(messages(), [STILL_HELD, "info the identity is this agent's alone again"]);
+        assert.deepEqual(messages(), [STILL_HELD, "info agent ID conflict resolved"]);
       },
       { kv: { lease: 0x9n } },
     ));

@@ -40,7 +40,7 @@ suite("TailSource and FileClaims", () => {
     };
     assert.deepEqual(await said(), [
       `Cannot ship ${fixture.path("b1.log")} and 1 more: the entry ${fixture.path("b*.log")} comes first and ships them; ` +
-        "other entries before it ship 1 more",
+        "other earlier entries ship 1 more",
     ]);
     rmSync(fixture.path("b1.log"));
     rmSync(fixture.path("b2.log"));
@@ -62,7 +62,7 @@ suite("TailSource and FileClaims", () => {
     const [said = ""] = messagesOf(all.context.problems.list());
     assert.match(
       said,
-      /^Cannot ship .*\/n1\d+\.log and 999 more: .* \(of the first 1000 paths; there are others\)$/,
+      /^Cannot ship .*\/n1\d+\.log and 999 more: .* \(only the first 1000 paths were checked\)$/,
     );
     await fixture.stop(all);
   });

@@ -91,9 +91,7 @@ suite("TailSource, for the logs of containers", () => {
     appendFileSync(file, "nor this\n");
     await fixture.run(running, 1000);
     assert.equal(fixture.sink.lines().at(-1), "nor this");
-    const warnings = fixture.logged.filter(({ msg }) =>
-      msg.includes("not in the format of a container's log"),
-    );
+    const warnings = fixture.logged.filter(({ msg }) => msg.includes("not in a container log format"));
     assert.equal(warnings.length, 1);
     await fixture.stop(running);
   });

@@ -126,7 +126,7 @@ suite("a deleted file that is held for a destination that is away", () => {
       said.map(({ files, bytes, first }) => ({ files, bytes, first })),
       [{ files: 1, bytes: FILE_BYTES + LINE.length, first }],
     );
-    assert.match(said[0]?.msg ?? "", /^deleted files are let go unshipped because the agent stops/);
+    assert.match(said[0]?.msg ?? "", /^closing deleted files with unshipped lines at shutdown/);
     await fixture.openCheckpoints();
     const next = fixture.start({ path: fixture.path("*.log") });
     await fixture.run(next, 1_000);

@@ -27,8 +27,8 @@ class Mounts {
 
 suite("MountTable", () => {
   const why = (type: string, at = "/mnt/logs") =>
-    `it is on a network mount (${type} at ${at}), which may hang and hold up all files, ` +
-    "expected a file of this machine, or networkMounts: true in the agent's config";
+    `it is on a network mount (${type} at ${at}), which can hang and block all other files; ` +
+    "to read it anyway, set networkMounts: true in the agent config";
 
   for (const type of [
     "nfs",
@@ -154,7 +154,7 @@ suite("TailSource and mounts", () => {
         await fixture.run(running, 3_000);
         assert.deepEqual(fixture.sink.lines(), ["near"]);
         const problems = messagesOf(running.context.problems.list());
-        const why = `it is on a network mount (nfs4 at ${fixture.path("nfs")}), which may hang`;
+        const why = `it is on a network mount (nfs4 at ${fixture.path("nfs")}), which can hang`;
         assert.ok(
           problems.some((problem) => problem.startsWith(`Cannot read ${fixture.path(refused)}: ${why}`)),
           problems.join("\n"),
@@ -275,7 +275,7 @@ suite("TailSource and mounts", () => {
       const subject = path.replace("/*", "");
       const type = at === "proc" ? "proc" : "sysfs";
       assert.deepEqual(messagesOf(running.context.problems.list()), [
-        `Cannot read ${subject}: the kernel makes it up (${type} at /${at}), expected a file that is stored`,
+        `Cannot read ${subject}: it is on a virtual file system (${type} at /${at}), which is not supported`,
       ]);
       assert.equal(running.source.openFiles, 0);
       appendFileSync(fixture.path("a.log"), "b\n");

@@ -150,7 +150,7 @@ suite("an entry with pathPattern", () => {
     await fixture.run(pods, 10_000);
     assert.equal(topicsOf(pods).length, TOPICS_PER_ENTRY_MAX);
     assert.deepEqual(messagesOf(pods.context.problems.list()), [
-      `Cannot ship ${fixture.path("pods/more_a_u/0.log")}, its lines wait: its topic logs-more would be one more than ${TOPICS_PER_ENTRY_MAX} of the entry`,
+      `Cannot ship ${fixture.path("pods/more_a_u/0.log")}, its lines wait: its topic logs-more would exceed the limit of ${TOPICS_PER_ENTRY_MAX} topics per entry`,
     ]);
     await fixture.step(pods, TOPIC_KEPT_MS);
     await fixture.run(pods, 1_000);

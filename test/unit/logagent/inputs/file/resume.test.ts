@@ -290,7 +290,7 @@ suite("TailSource", () => {
     appendFileSync(fixture.path("a.log.1"), "late\n");
     await fixture.run(running, 500);
     assert.deepEqual(fixture.sink.lines(), ["1", "2", "late"]);
-    const warned = fixture.logged.filter((line) => line.msg.startsWith("rotated file grows again"));
+    const warned = fixture.logged.filter((line) => line.msg.startsWith("rotated file is growing again"));
     assert.equal(warned.length, 1);
     await fixture.run(running, LINGER_MS + 5000);
     assert.equal(running.source.openFiles, 1, "the rotated file is let go");

@@ -125,7 +125,7 @@ test("MessageShipper.stop() drains what the sink accepted, and never advances pa
   const { shipper, sink, marks } = fixture({}, { autoAck: false });
   await shipper.ship([message(1, "taken")]);
   sink.closeTopic("t");
-  const waiting = assert.rejects(shipper.ship([message(2, "not taken")]), /stops/);
+  const waiting = assert.rejects(shipper.ship([message(2, "not taken")]), /is stopping/);
   await new Promise(setImmediate);
   assert.equal(shipper.status(STATS).state, "waiting");
   const stopped = shipper.stop(DRAIN);
@@ -166,7 +166,7 @@ test("MessageShipper retries a message on which its rules failed, and skips noth
 
 test("MessageShipper.stop() does not advance past a message on which its rules fail", async () => {
   const { shipper, marks, shipped } = await stuck();
-  await Promise.all([assert.rejects(shipped, /stops/), shipper.stop(DRAIN)]);
+  await Promise.all([assert.rejects(shipped, /is stopping/), shipper.stop(DRAIN)]);
   assert.deepEqual(marks, [1]);
 });
 

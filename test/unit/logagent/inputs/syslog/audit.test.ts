@@ -47,7 +47,7 @@ test("the audit reports the port and reason of a loss, and a damaged state file"
   assert.deepEqual(result.problems, []);
   assert.match(
     auditText(result),
-    /^syslog:tcp:\/\/127.0.0.1:\d+: .* 1 losses of unknown extent.*\n {2}\S+ {2}unknown extent: syslog: connections were closed/m,
+    /^syslog:tcp:\/\/127.0.0.1:\d+: .* 1 loss of unknown size.*\n {2}\S+ {2}unknown size: syslog: connections were closed/m,
   );
   writeFileSync(join(fixture.buffers, `tcp-127.0.0.1-${fixture.port}`, "state.json"), "{");
   assert.match((await auditOf(fixture)).problems.join(), /state\.json/);

@@ -261,7 +261,9 @@ test("a port that is in use is a problem, and is retried", async () => {
   const other = createServer().listen(fixture.port, "127.0.0.1");
   await once(other, "listening");
   await fixture.apply(fixture.entry("tcp"));
-  await fixture.problem(/the port is in use. Stop what "ss -lnpt sport = :\d+" shows/);
+  await fixture.problem(
+    /the port is in use. Choose another port, or stop the program that "ss -lnpt sport = :\d+" shows/,
+  );
   other.close();
   await fixture.problem(/^$/);
   (await fixture.connect()).end("<13>a");

@@ -83,7 +83,11 @@ describe("DeadLetters", () => {
   it("write() fails at the size limit, and resumes when the file is removed", async () => {
     const letters = open(400);
     await letters.write([letter("t4", "fits")]);
-    const expected = { code: "DEAD_LETTERS_FULL", remedy: "wait", message: /holds \d+ of at most 400/ };
+    const expected = {
+      code: "DEAD_LETTERS_FULL",
+      remedy: "wait",
+      message: /has \d+ bytes, and the limit is 400/,
+    };
     await assert.rejects(letters.write([letter("t4", "x".repeat(200))]), expected);
     assert.equal(lettersOf("t4").length, 1);
     rmSync(path.join(folder, "t4.jsonl"));
@@ -112,7 +116,7 @@ describe("DeadLetters", () => {
       await assert.rejects(letters.write([letter("t", "then")]), (error: DeliveryError) => {
         assert.equal(error.code, "ENOSPC");
         assert.equal(error.remedy, "wait");
-        assert.match(error.message, /^Cannot keep a line that topic t refuses in \/dead\/t\.jsonl: ENOSPC/);
+        assert.match(error.message, /^Cannot write a dead letter for topic t to \/dead\/t\.jsonl: ENOSPC/);
         return true;
       });
       await letters.write([letter("t", "then")]);

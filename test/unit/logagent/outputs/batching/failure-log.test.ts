@@ -32,11 +32,11 @@ suite("FailureLog", () => {
     failureLog.recovered("web");
     failureLog.recovered("web");
     assert.deepEqual(messages(), [
-      "warn Delivery to a topic is held up, trying again",
-      "warn Delivery is still held up, trying again",
-      "error A topic cannot be written to and waits",
-      "warn Delivery is still held up, trying again",
-      "info Delivery to a topic goes on",
+      "warn delivery to a topic failed, retrying",
+      "warn delivery is still failing, retrying",
+      "error cannot write to a topic; delivery is paused until the cause is fixed",
+      "warn delivery is still failing, retrying",
+      "info delivery to a topic resumed",
     ]);
     assert.deepEqual(
       [lines[1]?.topics, lines[1]?.failedAttempts, lines[1]?.heldUpMs, lines[3]?.failedAttempts],
@@ -98,7 +98,7 @@ suite("BatchedSink", () => {
     await refused;
     assert.deepEqual(
       lines.map((line) => line.msg),
-      ["Delivery to a topic is held up, trying again"],
+      ["delivery to a topic failed, retrying"],
     );
   });
 });

@@ -24,7 +24,7 @@ test("scram() produces the messages of RFC 7677, and rejects a wrong server sign
     `n,,n=user,r=${nonce}`,
     `c=biws,r=${both},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=`,
   ]);
-  await assert.rejects(run("v=AAAA"), /does not know the password/);
+  await assert.rejects(run("v=AAAA"), /SCRAM signature is invalid/);
 });
 
 test("FrameReader returns the same frames wherever the bytes are split, and detects HTTP and TLS", () => {
@@ -37,8 +37,8 @@ test("FrameReader returns the same frames wherever the bytes are split, and dete
       ["1 aabb", "2 "],
     );
   }
-  assert.throws(() => new FrameReader().push(Buffer.from("HTTP/1.1 400")), /not Kafka's/);
-  assert.throws(() => new FrameReader().push(Buffer.from("15030300020250", "hex")), /speaks TLS/);
+  assert.throws(() => new FrameReader().push(Buffer.from("HTTP/1.1 400")), /not in the Kafka protocol/);
+  assert.throws(() => new FrameReader().push(Buffer.from("15030300020250", "hex")), /uses TLS/);
 });
 
 suite("RequestLimit", () => {

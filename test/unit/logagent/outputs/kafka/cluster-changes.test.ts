@@ -69,7 +69,7 @@ test("a broker that is too old is reported with its address and API versions", a
   fixture.cluster.versions.set(PRODUCE.key, 2);
   fixture.deliver(1).catch(() => undefined);
   await fixture.reason(
-    /broker 127\.0\.0\.1:\d+: it speaks Produce in versions 2 to 2, expected one of 3 to 13: the broker is too old/,
+    /broker 127\.0\.0\.1:\d+: it supports Produce versions 2 to 2, but the agent needs a version from 3 to 13: upgrade the broker/,
   );
 });
 

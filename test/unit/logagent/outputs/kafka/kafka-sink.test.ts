@@ -160,7 +160,7 @@ describe("Kafka sink, idempotent producer", () => {
     await using fixture = await SinkFixture.start();
     fixture.cluster.initProducerCode = CLUSTER_AUTHORIZATION_FAILED;
     await fixture.deliver(4);
-    await fixture.reason(/^Cannot get a producer id from .*sink\.idempotent.*CLUSTER_AUTHORIZATION_FAILED/);
+    await fixture.reason(/^Cannot get a producer ID from .*sink\.idempotent.*CLUSTER_AUTHORIZATION_FAILED/);
     assert.equal(fixture.file.settledLines, 0);
     fixture.cluster.initProducerCode = 0;
     await fixture.flush();
@@ -172,7 +172,7 @@ describe("Kafka sink, idempotent producer", () => {
     fixture.cluster.initProducerCode = COORDINATOR_NOT_AVAILABLE;
     await fixture.deliver(4);
     await fixture.reason(
-      /^No answer that helps from any Kafka broker of 127.*: Cannot get a producer id from .*COORDINATOR_NOT_AVAILABLE/,
+      /^No usable response from any Kafka broker of 127.*: Cannot get a producer ID from .*COORDINATOR_NOT_AVAILABLE/,
     );
     fixture.cluster.initProducerCode = 0;
     await fixture.flush();
@@ -185,7 +185,7 @@ describe("Kafka sink, idempotent producer", () => {
     await using fixture = await SinkFixture.start({}, { nodes: 2, deps: { random } });
     fixture.cluster.initProducerCode = CLUSTER_AUTHORIZATION_FAILED;
     await fixture.deliver(4);
-    await fixture.reason(/^Cannot get a producer id/);
+    await fixture.reason(/^Cannot get a producer ID/);
     assert.equal(fixture.cluster.initProducerNodes.size, 1);
   });
 });
@@ -366,7 +366,9 @@ describe("Kafka sink, rejected lines", () => {
     await fixture.deliver(1, "HUGE");
     await fixture.deliver(1, "HUGE");
     await fixture.deliver(4);
-    await fixture.reason(/^Cannot keep a refused line of \d+ bytes: .*t\.jsonl holds \d+ of at most 500/);
+    await fixture.reason(
+      /^Cannot write a dead letter of \d+ bytes: .*t\.jsonl has \d+ bytes, and the limit is 500/,
+    );
     const fine = new RecordedFile("fine");
     await fixture.sink.deliver(fine.next("fine", ["a"]), { signal: within(10_000) });
     await until(() => fine.settledLines === 1);
@@ -424,7 +426,7 @@ describe("Kafka sink, throttling and authentication", () => {
     await delivered;
     await fixture.flush();
     fixture.assertExactlyOnce();
-    assert.equal(lines.filter(({ msg }) => msg === "Delivery to a topic goes on").length, 1);
+    assert.equal(lines.filter(({ msg }) => msg === "delivery to a topic resumed").length, 1);
   });
 });
 

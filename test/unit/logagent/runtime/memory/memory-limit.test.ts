@@ -70,8 +70,8 @@ suite("MemoryLimit", () => {
     assert.equal(world.collections, 2);
     assert.notEqual(world.budgets.at(-1), 0);
     assert.deepEqual(world.logged.slice(0, 2), [
-      "memory is above its limit, nothing is read until it is below",
-      "memory is near its limit, less is read at a time",
+      "memory is above its limit, pausing reads",
+      "memory is near its limit, throttling reads",
     ]);
     await limit[Symbol.asyncDispose]();
   });

@@ -95,7 +95,7 @@ suite("fullBudgetBytes()", () => {
     const given = { limitBytes: 110 * MIB, rssBytes: 100 * MIB, maxInFlightBytes: 64 * MIB };
     assert.throws(() => fullBudgetBytes(given), {
       code: "EMEMORY",
-      message: `Cannot keep memory.max: it is ${110 * MIB} bytes, expected at least ${116 * MIB}: the agent takes ${100 * MIB} bytes before it reads anything`,
+      message: `Cannot stay within memory.max: it is ${110 * MIB} bytes, expected at least ${116 * MIB}, because the agent uses ${100 * MIB} bytes before it reads anything`,
     });
   });
 });

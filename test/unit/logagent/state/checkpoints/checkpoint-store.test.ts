@@ -160,7 +160,7 @@ suite("checkpoints on disk", () => {
           logged.map(({ level, msg }) => [level, msg]),
           [
             [50, "checkpoints are damaged"],
-            [40, "previous checkpoints are used; some lines are sent again"],
+            [40, "falling back to the previous checkpoints; some lines will be resent"],
           ],
         );
       }

@@ -86,12 +86,12 @@ suite("the loss journal on disk", () => {
       rmSync(current());
       assert.match(
         (await auditedHere()).join(),
-        /loss record 1, the last of which the checkpoints know, is not in the journal/,
+        /the checkpoints refer to loss record 1, which is missing from the loss journal/,
       );
       const again = await open();
       assert.deepEqual(
         logged.map(({ level, msg }) => [level, msg]),
-        [[40, "the last loss record is not in the journal; the sums in the checkpoints stand"]],
+        [[40, "the last loss record is missing from the loss journal; using the totals in the checkpoints"]],
       );
       const [found] = again.all();
       assert.ok(found !== undefined);

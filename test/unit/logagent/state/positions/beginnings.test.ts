@@ -161,7 +161,7 @@ suite("The beginnings file", { concurrency: true }, () => {
       {},
       fillingDisk(() => isFull),
     );
-    assert.ok(hasLogged(fixture, /beginnings .* cannot be written/));
+    assert.ok(hasLogged(fixture, /cannot write the start state/));
     isFull = false;
     await eventually(() => assert.ok(existsSync(fileOf(fixture))));
   });
@@ -174,7 +174,7 @@ suite("The beginnings file", { concurrency: true }, () => {
     fixture.broker.hooks = {};
     await fixture.start();
     await fixture.arrived();
-    assert.ok(hasLogged(fixture, /entries begin anew/));
+    assert.ok(hasLogged(fixture, /cannot read the start state/));
     await eventually(() => assert.ok(!existsSync(fileOf(fixture))));
   });
 

@@ -154,7 +154,7 @@ test("checkTopic() skips the permission check if the broker does not report perm
   };
   const findings = checkTopic(topic, { sink: agentConfigSchema.parse({}).sink, principal: "User:a" });
   assert.equal(statuses(findings), "ok,skipped");
-  assert.doesNotMatch(findings[0]?.text ?? "", /written/);
+  assert.doesNotMatch(findings[0]?.text ?? "", /writable/);
 });
 
 test("checkSyslog() fails only for listeners whose addresses overlap", () => {
@@ -186,7 +186,7 @@ test("reportText() orders the checks, collapses long lists, and escapes terminal
     String.raw`        # Look\u000arm x`,
     "        ls",
     ...many.slice(0, 10).map(({ text }) => `ok    topics        ${text}`),
-    "ok    topics        and 1 more; --json names them",
+    "ok    topics        and 1 more; use --json to list all",
     "",
   ]);
   assert.partialDeepStrictEqual(JSON.parse(reportJson(results)), {
@@ -205,6 +205,6 @@ test("checkIdentity() advises a new identity only if the key's holder is known t
     ];
     return checkIdentity({ ip: "a", hostname: "web-1", warnings: [], claimants }, context)[0]?.advice ?? "";
   };
-  assert.match(adviceAt("identity-awaited"), /^Keep the identity/);
-  assert.match(adviceAt("identity-conflict"), /another ip:/);
+  assert.match(adviceAt("identity-awaited"), /^Do not change the agent ID/);
+  assert.match(adviceAt("identity-conflict"), /a different ip/);
 });

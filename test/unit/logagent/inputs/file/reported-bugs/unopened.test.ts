@@ -27,7 +27,7 @@ async function rotateUnseen(fixture: SourceFixture): Promise<Running> {
   await fixture.run(running, 2 * SETTLED_MS);
   assert.match(
     messagesOf(running.context.problems.list()).join(),
-    /old\/app\.log\.1.*expected a path that "allow" names/,
+    /old\/app\.log\.1.*it is outside every path that "allow" names/,
   );
   return running;
 }
@@ -67,7 +67,7 @@ suite("a generation that cannot be opened when it is found", () => {
     await fixture.run(after, 2 * SETTLED_MS);
     assert.match(
       messagesOf(after.context.problems.list()).join(),
-      /Cannot read .*app.log.1.gz: expected a path that "allow" names/,
+      /Cannot read .*app.log.1.gz: it is outside every path that "allow" names/,
     );
     assert.deepEqual(losses(fixture), []);
     renameSync(fixture.path("old/app.log.1.gz"), fixture.path("app.log.1.gz"));

@@ -155,7 +155,7 @@ suite("generations that nobody saw at their path", () => {
         const unpacked = [...running.source.files].filter(({ isUnpacked }) => isUnpacked).length;
         most = Math.max(most, unpacked);
       }
-      const read = fixture.logged.filter(({ msg }) => msg === "compressed file is read").length;
+      const read = fixture.logged.filter(({ msg }) => msg === "reading compressed file").length;
       assert.ok(
         read >= 9 && most <= Math.min(UNPACKED_MAX, openFilesMax),
         `${read} were read, ${most} at once`,

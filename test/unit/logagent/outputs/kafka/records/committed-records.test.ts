@@ -36,5 +36,5 @@ test("committedRecords() hides a producer only from the start of its aborted tra
 test("committedRecords() rejects a corrupt batch", async () => {
   const batches = stored(5, 1n);
   batches.write("V", batches.indexOf("value"));
-  await assert.rejects(committedRecords({ batches, aborted: [] }), /at offset 5 has a wrong checksum/);
+  await assert.rejects(committedRecords({ batches, aborted: [] }), /at offset 5 has an invalid checksum/);
 });
