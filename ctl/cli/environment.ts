@@ -40,6 +40,6 @@ export function warnOfMistypedVariables(
   for (const name of Object.keys(env)) {
     if (!name.startsWith(PREFIX) || known.includes(name)) continue;
     const meant = known.find((one) => isOneEditAway(one.replaceAll("_", ""), name.replaceAll("_", "")));
-    if (meant !== undefined) err(`Warning: nothing reads ${name}, did you mean ${meant}?\n`);
+    if (meant !== undefined) err(`Warning: unknown environment variable ${name}, did you mean ${meant}?\n`);
   }
 }

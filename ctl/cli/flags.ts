@@ -41,7 +41,12 @@ export function countOption(text: string): number {
 /** Adds `--prefix` to a fleet verb. Trailing slashes are stripped from its value. */
 export function addPrefixOption(command: Command): Command {
   const withoutSlash = (key: string) => key.replace(/\/+$/, "");
-  return command.option("--prefix <key>", "where the agents' keys are", withoutSlash, DEFAULT_PREFIX);
+  return command.option(
+    "--prefix <key>",
+    "key prefix of the fleet in the store",
+    withoutSlash,
+    DEFAULT_PREFIX,
+  );
 }
 
 /** Parses a hexadecimal lease ID. Throws UsageError with etcdctl's message, which starts with `what`. */

@@ -42,35 +42,43 @@ const BACKOFF_MAX_MS = 500;
 
 export function addGlobalOptions(program: Command): void {
   program
-    .option("--endpoints <list>", "gRPC endpoints, separated by commas", "127.0.0.1:2379")
-    .option("-d, --discovery-srv <domain>", "find the endpoints by the SRV records of this domain", "")
+    .option("--endpoints <list>", "gRPC endpoints of the store, comma-separated", "127.0.0.1:2379")
     .option(
-      "--discovery-srv-name <name>",
-      "the suffix of those records, where a domain has several clusters",
+      "-d, --discovery-srv <domain>",
+      "discover the endpoints from the DNS SRV records of this domain",
       "",
     )
-    .option("--insecure-discovery", "also take the endpoints without TLS that SRV records name", true)
-    .option("-w, --write-out <format>", "output format (fields, json, protobuf, simple, table)", "simple")
-    .option("--hex", "print byte strings and ids in hexadecimal", false)
-    .option("--debug", "tell on stderr how the connection fares", false)
-    .option("--dial-timeout <duration>", "time to reach one endpoint", "2s")
-    .option("--command-timeout <duration>", "time for a command with all its tries", "5s")
+    .option("--discovery-srv-name <name>", "SRV name suffix, for a domain with several clusters", "")
+    .option("--insecure-discovery", "also accept SRV records of endpoints that do not use TLS", true)
+    .option("-w, --write-out <format>", "output format: fields, json, protobuf, simple or table", "simple")
+    .option("--hex", "print byte strings and IDs in hexadecimal", false)
+    .option("--debug", "log connection events to stderr", false)
+    .option("--dial-timeout <duration>", "timeout for connecting to one endpoint", "2s")
+    .option("--command-timeout <duration>", "timeout for a command, including retries", "5s")
     .option(
       "--keepalive-time <duration>",
-      "silence after which a connection is asked whether it lives (at least 10s)",
+      "interval between keepalive pings; values below 10s, including the default, are raised to 10s",
       "2s",
     )
-    .option("--keepalive-timeout <duration>", "time for its answer", "6s")
-    .option("--insecure-transport", "no TLS where an endpoint names no scheme", true)
-    .option("--insecure-skip-tls-verify", "do not verify the store's certificate (for tests)", false)
-    .option("--cacert <file>", "verify the store's certificate with this CA bundle", "")
-    .option("--cert <file>", "the client's TLS certificate", "")
-    .option("--key <file>", "the client's TLS key", "")
-    .option("--user <name[:password]>", "sign in as this user; a password that is not given is asked for", "")
-    .option("--password <password>", "the user's password", "")
-    .option("--auth-jwt-token <token>", "sign in with this token, in place of a user", "")
-    .option("--max-request-bytes <n>", "the largest request that is sent; 2 MiB if not given", "")
-    .option("--max-recv-bytes <n>", "the largest answer that is taken; 2 GiB if not given", "");
+    .option("--keepalive-timeout <duration>", "timeout for the response to a keepalive ping", "6s")
+    .option(
+      "--insecure-transport",
+      "connect without TLS to endpoints that have no scheme, unless a TLS flag is set",
+      true,
+    )
+    .option("--insecure-skip-tls-verify", "do not verify the store's certificate (for testing only)", false)
+    .option("--cacert <file>", "CA bundle that verifies the store's certificate", "")
+    .option("--cert <file>", "TLS client certificate", "")
+    .option("--key <file>", "private key for --cert", "")
+    .option(
+      "--user <name[:password]>",
+      "authenticate as this user; prompts for the password if none is given",
+      "",
+    )
+    .option("--password <password>", "password for --user", "")
+    .option("--auth-jwt-token <token>", "authenticate with this JWT instead of --user", "")
+    .option("--max-request-bytes <n>", "maximum size of a request in bytes (default: 2 MiB)", "")
+    .option("--max-recv-bytes <n>", "maximum size of a response in bytes (default: 2 GiB)", "");
   // `--hex=false` must win over ETCDCTL_HEX=true.
   addNegations(program);
 }
@@ -164,7 +172,7 @@ function durationOf(text: string, where: string): number {
     new UsageError(`invalid argument ${JSON.stringify(text)} for ${where}: ${reason}`);
   try {
     const ms = parseDuration(text);
-    if (ms <= 0) throw new UsageError(`${formatDuration(ms)}, expected above 0s`);
+    if (ms <= 0) throw new UsageError(`${formatDuration(ms)} is not a positive duration`);
     return ms;
   } catch (error) {
     throw error instanceof UsageError ? invalid(error.message) : error;
@@ -188,7 +196,7 @@ async function credentialsOf(
   if (options.authJwtToken !== "") {
     // gRPC would reject it as a header, with an error that shows the token.
     if (/[^ -~]/.test(options.authJwtToken))
-      throw new UsageError("--auth-jwt-token has characters that no token has");
+      throw new UsageError("--auth-jwt-token contains invalid characters");
     return { token: options.authJwtToken };
   }
   if (options.user === "") return undefined;
@@ -198,7 +206,7 @@ async function credentialsOf(
   const password = await askPassword();
   if (password !== "") return { user, password };
   const named = `${flagPrefix}user ${user}`;
-  throw new UsageError(`${named} has no password, expected ${named}:PASSWORD or ${flagPrefix}password`);
+  throw new UsageError(`${named} requires a password: use ${named}:PASSWORD or ${flagPrefix}password`);
 }
 
 const FLAGS = { ca: "cacert", cert: "cert", key: "key" } as const;
@@ -211,7 +219,9 @@ export async function tlsOptions(
   const { cacert, cert, key, insecureSkipTlsVerify: skipVerify } = options;
   if ((cert === "") !== (key === "")) {
     const given = `${flagPrefix}${cert === "" ? "key" : "cert"}`;
-    throw new UsageError(`${flagPrefix}cert and ${flagPrefix}key go together, got only ${given}`);
+    throw new UsageError(
+      `${flagPrefix}cert and ${flagPrefix}key must be used together, but only ${given} is set`,
+    );
   }
   const read = async () => {
     // Imported lazily: node:tls is slow to load, and most stores don't use it.

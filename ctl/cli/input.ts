@@ -27,7 +27,7 @@ export class SharedInput implements AsyncIterable<Uint8Array> {
         return bytes.subarray(0, end).toString("utf8");
       }
       if (bytes.length > LINE_BYTES_MAX)
-        throw new UsageError(`the input has no end of a line within ${LINE_BYTES_MAX} bytes`);
+        throw new UsageError(`an input line is longer than ${LINE_BYTES_MAX} bytes`);
     }
     return bytes.toString("utf8");
   }
@@ -70,7 +70,8 @@ export async function newPassword(
 ): Promise<string> {
   if (!interactive) {
     const [word = "", ...more] = (await promptIo.input.line()).trim().split(/\s+/);
-    if (more.length > 0) promptIo.io.err("Warning: the password ends at its first blank, as with etcdctl\n");
+    if (more.length > 0)
+      promptIo.io.err("Warning: the password is truncated at the first whitespace, as in etcdctl\n");
     return word;
   }
   const password = await askPassword(promptIo, `Password of ${user}: `);

@@ -31,7 +31,7 @@ export function processIo(): Io & Disposable {
   });
   process.stdout.on("error", (error: unknown) => {
     if (errorCode(error) !== "EPIPE") failOutput(error);
-    ending.abort(new Error("nobody reads the output"));
+    ending.abort(new Error("standard output is closed"));
   });
   // There's nowhere to report a failure of stderr.
   process.stderr.on("error", () => undefined);
@@ -125,7 +125,7 @@ function disableEcho(): Disposable | undefined {
   if (!process.getBuiltinModule("node:tty").isatty(0)) return undefined;
   const problem = stty("-echo");
   if (problem !== undefined)
-    throw new CommandFailed(`cannot hide the password while it is typed: ${problem}`);
+    throw new CommandFailed(`cannot disable terminal echo for the password prompt: ${problem}`);
   // If this fails, Node restores the terminal when the process ends.
   return { [Symbol.dispose]: () => void stty("echo") };
 }
@@ -134,5 +134,5 @@ function disableEcho(): Disposable | undefined {
 function stty(setting: string): string | undefined {
   const { spawnSync } = process.getBuiltinModule("node:child_process");
   const { error, status } = spawnSync("stty", [setting], { stdio: ["inherit", "ignore", "ignore"] });
-  return error?.message ?? (status === 0 ? undefined : `stty ended with ${status}`);
+  return error?.message ?? (status === 0 ? undefined : `stty exited with code ${status}`);
 }

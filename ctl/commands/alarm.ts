@@ -4,7 +4,7 @@ import { verbWithArguments } from "../cli/verbs.ts";
 
 /** `alarm list | disarm` */
 export function addAlarm(program: Command, session: Session): void {
-  const alarm = program.command("alarm").description("Alarm related commands");
+  const alarm = program.command("alarm").description("List and clear alarms");
   const verb = (name: string, description: string) =>
     verbWithArguments(alarm, {
       name,
@@ -12,11 +12,11 @@ export function addAlarm(program: Command, session: Session): void {
       takes: [],
       usageMessage: `alarm ${name} command accepts no arguments`,
     });
-  verb("list", "Lists all alarms").action(async () => {
+  verb("list", "List the active alarms").action(async () => {
     const write = session.writer("alarms");
     write(await (await session.client()).alarms({ signal: session.signal }));
   });
-  verb("disarm", "Disarms all alarms").action(async () => {
+  verb("disarm", "Clear all alarms").action(async () => {
     const write = session.writer("alarms");
     const client = await session.client();
     const { signal } = session;

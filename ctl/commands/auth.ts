@@ -7,7 +7,7 @@ const NO_ROOT_ROLE = "etcdserver: root user does not have root role";
 
 /** `auth enable | disable | status` */
 export function addAuth(program: Command, session: Session): void {
-  const auth = program.command("auth").description("Turns logins on or off");
+  const auth = program.command("auth").description("Enable or disable authentication");
   const verb = (name: string, description: string) =>
     verbWithArguments(auth, {
       name,
@@ -15,14 +15,12 @@ export function addAuth(program: Command, session: Session): void {
       takes: [],
       usageMessage: `auth ${name} command does not accept any arguments`,
     });
-  verb("enable", "Makes the store ask for a login; the user root must be there").action(() =>
-    enable(session),
-  );
-  verb("disable", "Lets everybody in").action(async () => {
+  verb("enable", "Enable authentication (the root user must exist)").action(() => enable(session));
+  verb("disable", "Disable authentication").action(async () => {
     await (await session.client()).auth.disable(session);
     session.io.out("Authentication Disabled\n");
   });
-  verb("status", "Tells whether the store asks for a login").action(async () => {
+  verb("status", "Show whether authentication is enabled").action(async () => {
     const write = session.writer("authStatus");
     write(await (await session.client()).auth.status(session));
   });

@@ -7,10 +7,10 @@ import { parseCount } from "../format/go-text.ts";
 export function addCompaction(program: Command, session: Session): void {
   const command = verbWithArguments(program, {
     name: "compaction",
-    description: "Compacts the event history",
+    description: "Discard the key history before a revision",
     takes: ["revision"],
     usageMessage: "compaction command needs 1 argument",
-  }).option("--physical", "wait until the old records are gone from the disk", false);
+  }).option("--physical", "wait until the old revisions are removed from the database", false);
   command.action(async (text: string) => {
     const revision = parseCount(text);
     const client = await session.client();

@@ -7,11 +7,11 @@ import { UsageError } from "../errors.ts";
 export function addCompletion(program: Command, session: Session): void {
   const command = program
     .command("completion")
-    .description("Prints a script that makes a shell complete verbs and flags")
+    .description("Print a shell completion script")
     .argument("[shell]", "bash, zsh, fish or powershell")
     .allowExcessArguments()
     .addOption(
-      new Option("--offers", "print what the last argument may become; the scripts ask this").hideHelp(),
+      new Option("--offers", "print the completions for the last argument (used by the scripts)").hideHelp(),
     );
   command.action((shell: string | undefined) => {
     const { args } = command;
@@ -25,7 +25,7 @@ export function addCompletion(program: Command, session: Session): void {
     const script = Object.hasOwn(SCRIPTS, shell) ? SCRIPTS[shell] : undefined;
     if (script === undefined)
       throw new UsageError(
-        `no completion for ${JSON.stringify(shell)}, expected bash, zsh, fish or powershell`,
+        `unsupported shell ${JSON.stringify(shell)}, expected bash, zsh, fish or powershell`,
       );
     session.io.out(script);
   });

@@ -9,8 +9,8 @@ import { formatDuration } from "../format/go-text.ts";
 export function addDefrag(program: Command, session: Session): void {
   const command = program
     .command("defrag")
-    .description("Makes members give back the room of compacted keys")
-    .option("--cluster", "all endpoints of the member list", false);
+    .description("Defragment the members' databases to release disk space")
+    .option("--cluster", "use all endpoints in the member list", false);
   command.action(async () => {
     for (const endpoint of await endpointsOf(session, command)) await defragment(session, endpoint);
   });

@@ -42,13 +42,13 @@ export function addDel(program: Command, session: Session): void {
 /** Declares the arguments and flags of `del`. Shared with `txn`. */
 export function describeDel(command: Command): Command {
   return command
-    .description("Removes the specified key or range of keys [key, range_end)")
+    .description("Delete a key, or the keys in the range [key, range_end)")
     .argument("[key]")
     .argument("[range_end]")
-    .option("--prefix", "keys that start with the key", false)
-    .option("--from-key", "keys from the key on, in byte order", false)
-    .option("--prev-kv", "answer with what was there", false)
-    .option("--range", "delete a range without waiting", false);
+    .option("--prefix", "delete all keys that have <key> as a prefix", false)
+    .option("--from-key", "delete <key> and all keys after it in byte order", false)
+    .option("--prev-kv", "print the deleted keys and values", false)
+    .option("--range", "delete a range without the 2-second delay", false);
 }
 
 /** Throws UsageError for a missing key or conflicting options. */

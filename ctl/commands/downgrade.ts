@@ -7,15 +7,15 @@ import { UsageError } from "../errors.ts";
 export function addDowngrade(program: Command, session: Session): void {
   const downgrade = program
     .command("downgrade")
-    .description("Takes a cluster of etcd back to the version before");
+    .description("Downgrade an etcd cluster to the previous version (etcd only)");
   const request = async (action: DowngradeAction, version: string): Promise<void> => {
     const write = session.writer("downgrade");
     const { cluster } = await session.client();
     write(action, await cluster.downgrade(action, { version, signal: session.signal }));
   };
   for (const [action, description] of [
-    ["validate", "Tells whether the cluster can go back to a version"],
-    ["enable", "Lets members of that older version into the cluster"],
+    ["validate", "Check whether the cluster can be downgraded to a version"],
+    ["enable", "Start a downgrade, so that members of the older version can join"],
   ] as const) {
     downgrade
       .command(action)
@@ -26,7 +26,7 @@ export function addDowngrade(program: Command, session: Session): void {
   }
   downgrade
     .command("cancel")
-    .description("Ends a downgrade, if one is under way")
+    .description("Cancel a downgrade that is in progress")
     .action(() => request("cancel", ""));
 }
 

@@ -10,11 +10,11 @@ const EXPIRED = "elect: session expired";
 export function addElect(program: Command, session: Session): void {
   const command = program
     .command("elect")
-    .description("Stands in an election and leads until it is stopped, or follows who leads")
+    .description("Campaign in a leader election, or observe its leader")
     .argument("[election-name]")
-    .argument("[proposal]", "what the others see while it leads")
+    .argument("[proposal]", "value to publish while this process is the leader")
     .allowExcessArguments()
-    .option("-l, --listen", "print each leader, and do not stand", false);
+    .option("-l, --listen", "print each new leader instead of campaigning", false);
   command.action(async (name: string | undefined, proposal: string | undefined) => {
     if (name === undefined || command.args.length > 2) {
       throw new UsageError("elect takes one election name argument and an optional proposal argument");

@@ -12,23 +12,23 @@ import type { EndpointHash, EndpointHealth, EndpointStatus } from "../format/for
 export function addEndpoint(program: Command, session: Session): void {
   const endpoint = program
     .command("endpoint")
-    .description("Endpoint related commands")
-    .option("--cluster", "all endpoints of the member list", false);
+    .description("Show the health, status or data hash of endpoints")
+    .option("--cluster", "use all endpoints in the member list", false);
   addNegations(endpoint);
   // The only non-global flag that etcdctl also reads from the environment.
   endpoint.hook("preAction", () => readVariables(endpoint, session.io.env));
   endpoint
     .command("status")
-    .description("Prints out the status of endpoints")
+    .description("Show the version, database size and Raft status of each endpoint")
     .action(() => printStatus(session, endpoint));
   endpoint
     .command("health")
-    .description("Checks the healthiness of endpoints")
+    .description("Check the health of each endpoint")
     .action(() => printHealth(session, endpoint));
   const hashkv = endpoint
     .command("hashkv")
-    .description("Prints the hash of the key-value history of endpoints")
-    .option("--rev <n>", "up to this revision", countOption, 0);
+    .description("Print a hash of each endpoint's key history")
+    .option("--rev <n>", "hash the history up to this revision", countOption, 0);
   hashkv.action(() => printHash(session, endpoint, hashkv.opts<{ readonly rev: number }>().rev));
 }
 

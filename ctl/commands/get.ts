@@ -26,7 +26,7 @@ interface GetFlags {
 export function addGet(program: Command, session: Session): void {
   const command = describeGet(program.command("get")).option(
     "--stream",
-    "let the store send the answer in pieces",
+    "receive the response as a stream of chunks",
     false,
   );
   command.action(async (key: string | undefined, rangeEnd: string | undefined) => {
@@ -52,23 +52,23 @@ export function addGet(program: Command, session: Session): void {
 /** Declares the arguments and flags of `get`. Shared with `txn`. */
 export function describeGet(command: Command): Command {
   return command
-    .description("Gets the key or a range of keys")
+    .description("Print a key, or the keys in the range [key, range_end)")
     .argument("[key]")
     .argument("[range_end]")
-    .option("--consistency <l|s>", "Linearizable(l) or Serializable(s)", "l")
-    .option("--order <order>", "ASCEND or DESCEND", "")
-    .option("--sort-by <target>", "CREATE, KEY, MODIFY, VALUE or VERSION", "")
-    .option("--limit <n>", "at most this many keys", countOption, 0)
-    .option("--prefix", "keys that start with the key", false)
-    .option("--from-key", "keys from the key on, in byte order", false)
-    .option("--rev <n>", "as of this revision", countOption, 0)
-    .option("--keys-only", "only the keys", false)
-    .option("--count-only", "only the count (with -w fields)", false)
-    .option("--print-value-only", "only the values (with -w simple)", false)
-    .option("--min-create-rev <n>", "created at this revision or later", countOption, 0)
-    .option("--max-create-rev <n>", "created at this revision or earlier", countOption, 0)
-    .option("--min-mod-rev <n>", "changed at this revision or later", countOption, 0)
-    .option("--max-mod-rev <n>", "changed at this revision or earlier", countOption, 0);
+    .option("--consistency <l|s>", "read consistency: l for linearizable, s for serializable", "l")
+    .option("--order <order>", "sort order: ASCEND or DESCEND", "")
+    .option("--sort-by <target>", "sort field: CREATE, KEY, MODIFY, VALUE or VERSION", "")
+    .option("--limit <n>", "maximum number of keys", countOption, 0)
+    .option("--prefix", "get all keys that have <key> as a prefix", false)
+    .option("--from-key", "get <key> and all keys after it in byte order", false)
+    .option("--rev <n>", "read at this revision", countOption, 0)
+    .option("--keys-only", "print only the keys", false)
+    .option("--count-only", "print only the number of keys (requires -w fields)", false)
+    .option("--print-value-only", "print only the values (requires -w simple)", false)
+    .option("--min-create-rev <n>", "only keys created at or after this revision", countOption, 0)
+    .option("--max-create-rev <n>", "only keys created at or before this revision", countOption, 0)
+    .option("--min-mod-rev <n>", "only keys last modified at or after this revision", countOption, 0)
+    .option("--max-mod-rev <n>", "only keys last modified at or before this revision", countOption, 0);
 }
 
 /** Throws UsageError for a missing key or conflicting options. */

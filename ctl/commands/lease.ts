@@ -10,14 +10,14 @@ import { parseCount } from "../format/go-text.ts";
 
 /** `lease grant | revoke | timetolive | list | keep-alive` */
 export function addLease(program: Command, session: Session): void {
-  const lease = program.command("lease").description("Lease related commands");
+  const lease = program.command("lease").description("Manage leases");
   addGrant(lease, session);
   addRevoke(lease, session);
   addTimeToLive(lease, session);
   addKeepAlive(lease, session);
   lease
     .command("list")
-    .description("Lists all active leases")
+    .description("List the active leases")
     .action(async () => {
       const write = session.writer("leases");
       write(await (await session.client()).leases({ signal: session.signal }));
@@ -27,7 +27,7 @@ export function addLease(program: Command, session: Session): void {
 function addGrant(lease: Command, session: Session): void {
   const command = verbWithArguments(lease, {
     name: "grant",
-    description: "Creates leases",
+    description: "Create a lease with a time to live in seconds",
     takes: ["seconds"],
     usageMessage: "lease grant command needs TTL argument",
   });
@@ -48,7 +48,7 @@ function addGrant(lease: Command, session: Session): void {
 function addRevoke(lease: Command, session: Session): void {
   const command = verbWithArguments(lease, {
     name: "revoke",
-    description: "Revokes leases",
+    description: "Revoke a lease and delete its keys",
     takes: ["leaseID"],
     usageMessage: "lease revoke command needs 1 argument",
   });
@@ -63,10 +63,10 @@ function addRevoke(lease: Command, session: Session): void {
 function addTimeToLive(lease: Command, session: Session): void {
   const command = verbWithArguments(lease, {
     name: "timetolive",
-    description: "Gets lease information",
+    description: "Show the remaining time to live of a lease",
     takes: ["leaseID"],
     usageMessage: "lease timetolive command needs lease ID as argument",
-  }).option("--keys", "with the keys attached to it", false);
+  }).option("--keys", "also list the keys attached to the lease", false);
   command.action(async (text: string) => {
     const id = parseLeaseId(text, "bad lease ID arg");
     const { keys } = command.opts<{ readonly keys: boolean }>();
@@ -79,10 +79,10 @@ function addTimeToLive(lease: Command, session: Session): void {
 function addKeepAlive(lease: Command, session: Session): void {
   const command = verbWithArguments(lease, {
     name: "keep-alive",
-    description: "Keeps leases alive (renew)",
+    description: "Keep renewing a lease until interrupted",
     takes: ["leaseID"],
     usageMessage: "lease keep-alive command needs lease ID as argument",
-  }).option("--once", "renew once and end", false);
+  }).option("--once", "renew the lease once and exit", false);
   command.action(async (text: string) => {
     const id = parseLeaseId(text, "bad lease ID arg");
     const { once } = command.opts<{ readonly once: boolean }>();

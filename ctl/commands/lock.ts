@@ -17,12 +17,12 @@ const EXPIRED = "session expired";
 export function addLock(program: Command, session: Session): void {
   const command = program
     .command("lock")
-    .description("Takes a lock, and holds it until it is stopped or until a command has ended")
+    .description("Acquire a lock, and hold it until interrupted or while a command runs")
     .argument("[lockname]")
-    .argument("[command...]", "put -- before it if it has flags")
+    .argument("[command...]", "command to run while the lock is held; put -- before it if it has flags")
     .option(
       "--ttl <seconds>",
-      "the lock is free so long after its holder has died",
+      "seconds until the lock is released if this process dies",
       countOption,
       TTL_SECONDS,
     );

@@ -31,22 +31,32 @@ const COUNT_EVERY_MS = 30_000;
 export function addMakeMirror(program: Command, session: Session): void {
   const command = verbWithArguments(program, {
     name: "make-mirror",
-    description: "Copies keys to another store, and then each change of them",
+    description: "Copy keys to another store, and keep replicating their changes",
     takes: ["destination"],
     usageMessage: "make-mirror takes one destination argument",
-  }).option("--dest-insecure-transport", "no TLS where the destination names no scheme", true);
+  }).option("--dest-insecure-transport", "connect without TLS if the destination has no scheme", true);
   addNegations(command);
   command
-    .option("--prefix <key>", "only keys that start with this", "")
-    .option("--rev <n>", "only the changes from this revision on", countOption, 0)
-    .option("--max-txn-ops <n>", "operations in one transaction at most", countOption, TXN_OPERATIONS_MAX)
-    .option("--dest-prefix <key>", "takes the place of the prefix at the destination", "")
-    .addOption(literalNoFlag("--no-dest-prefix", "leave the prefix out at the destination"))
-    .option("--dest-cacert <file>", "verify the destination's certificate with this CA bundle", "")
-    .option("--dest-cert <file>", "the client's TLS certificate for the destination", "")
-    .option("--dest-key <file>", "its key", "")
-    .option("--dest-user <name[:password]>", "sign in at the destination as this user", "")
-    .option("--dest-password <password>", "that user's password", "")
+    .option("--prefix <key>", "mirror only the keys with this prefix", "")
+    .option(
+      "--rev <n>",
+      "skip the initial copy, and mirror changes starting at this revision",
+      countOption,
+      0,
+    )
+    .option(
+      "--max-txn-ops <n>",
+      "maximum number of operations in a transaction",
+      countOption,
+      TXN_OPERATIONS_MAX,
+    )
+    .option("--dest-prefix <key>", "replace --prefix with this prefix at the destination", "")
+    .addOption(literalNoFlag("--no-dest-prefix", "remove --prefix from the keys at the destination"))
+    .option("--dest-cacert <file>", "CA bundle that verifies the destination's certificate", "")
+    .option("--dest-cert <file>", "TLS client certificate for the destination", "")
+    .option("--dest-key <file>", "private key for --dest-cert", "")
+    .option("--dest-user <name[:password]>", "authenticate to the destination as this user", "")
+    .option("--dest-password <password>", "password for --dest-user", "")
     .action((endpoint: string) => mirror(session, endpoint, command.opts<MirrorFlags>()));
 }
 
@@ -75,7 +85,7 @@ async function mirror(session: Session, endpoint: string, flags: MirrorFlags): P
     onCopied: (keys) => {
       copied += keys;
     },
-    onRetry: (error) => io.err(`Warning: ${error.message}; trying again\n`),
+    onRetry: (error) => io.err(`Warning: ${error.message}; retrying\n`),
   });
 }
 

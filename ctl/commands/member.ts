@@ -10,19 +10,19 @@ import { isSerializable } from "./get.ts";
 
 /** `member list | add | remove | update | promote` */
 export function addMember(program: Command, session: Session): void {
-  const member = program.command("member").description("Membership related commands");
+  const member = program.command("member").description("Manage the members of the cluster");
   addList(member, session);
   addAdd(member, session);
   addUpdate(member, session);
   addChange(member, session, {
     name: "remove",
-    description: "Removes a member from the cluster",
+    description: "Remove a member from the cluster",
     words: "removed from",
     change: (client, id) => client.cluster.remove(id, session),
   });
   addChange(member, session, {
     name: "promote",
-    description: "Promotes a non-voting member in the cluster",
+    description: "Promote a learner to a voting member",
     words: "promoted in",
     change: (client, id) => client.cluster.promote(id, session),
   });
@@ -31,8 +31,8 @@ export function addMember(program: Command, session: Session): void {
 function addList(member: Command, session: Session): void {
   const list = member
     .command("list")
-    .description("Lists all members in the cluster")
-    .option("--consistency <l|s>", "Linearizable(l) or Serializable(s)", "l");
+    .description("List the members of the cluster")
+    .option("--consistency <l|s>", "read consistency: l for linearizable, s for serializable", "l");
   list.action(async () => {
     const { consistency } = list.opts<{ readonly consistency: string }>();
     const linearizable = !isSerializable(consistency);
@@ -45,10 +45,10 @@ function addList(member: Command, session: Session): void {
 function addAdd(member: Command, session: Session): void {
   const add = member
     .command("add")
-    .description("Adds a member into the cluster")
+    .description("Add a member to the cluster")
     .argument("[memberName...]")
-    .option("--peer-urls <urls>", "comma separated peer URLs for the new member.", "")
-    .option("--learner", "indicates if the new member is raft learner", false);
+    .option("--peer-urls <urls>", "comma-separated peer URLs of the new member", "")
+    .option("--learner", "add the member as a non-voting learner", false);
   add.action(async (names: readonly string[]) => {
     const { peerUrls, learner } = add.opts<{ readonly peerUrls: string; readonly learner: boolean }>();
     const [name, ...more] = names;
@@ -79,9 +79,9 @@ function urlHints(words: readonly string[]): string {
 function addUpdate(member: Command, session: Session): void {
   const update = member
     .command("update")
-    .description("Updates a member in the cluster")
+    .description("Change the peer URLs of a member")
     .argument("[memberID...]")
-    .option("--peer-urls <urls>", "comma separated peer URLs for the updated member.", "");
+    .option("--peer-urls <urls>", "comma-separated new peer URLs", "");
   update.action(async (ids: readonly string[]) => {
     const { peerUrls } = update.opts<{ readonly peerUrls: string }>();
     const id = memberIdOf(ids);

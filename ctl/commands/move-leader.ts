@@ -7,7 +7,7 @@ import { parseUint64 } from "../format/go-text.ts";
 export function addMoveLeader(program: Command, session: Session): void {
   const command = program
     .command("move-leader")
-    .description("Transfers leadership to another etcd cluster member.")
+    .description("Transfer leadership to another member")
     .argument("[transferee-member-id...]");
   command.action(async (ids: readonly string[]) => {
     const [text] = ids;

@@ -1,16 +1,12 @@
 import type { Command } from "commander";
+import { globalOptionItems } from "../cli/help.ts";
 import type { Session } from "../cli/session.ts";
 
 export function addOptions(program: Command, session: Session): void {
   program
     .command("options")
-    .description("Prints the options that every verb takes")
+    .description("List the global options, which every command accepts")
     .action(() => {
-      const help = program.createHelp();
-      const options = help.visibleOptions(program);
-      const width = help.longestOptionTermLength(program, help);
-      for (const option of options) {
-        session.io.out(`  ${help.optionTerm(option).padEnd(width)}  ${help.optionDescription(option)}\n`);
-      }
+      for (const item of globalOptionItems(program, program.createHelp())) session.io.out(`${item}\n`);
     });
 }

@@ -19,7 +19,7 @@ const USAGE = "put command needs 1 argument and input from stdin or 2 arguments"
 export function addPut(program: Command, session: Session): void {
   const command = describePut(program.command("put")).option(
     "--force",
-    "put a collect config that its agent would refuse, or under a key that no agent reads",
+    "write even if the agent would reject the collect config, or if no agent reads the key",
     false,
   );
   command.action(async (key: string | undefined, value: string | undefined) => {
@@ -39,13 +39,13 @@ export function addPut(program: Command, session: Session): void {
 /** Declares the arguments and flags of `put`. Shared with `txn`. */
 export function describePut(command: Command): Command {
   return command
-    .description("Puts the given key into the store")
+    .description("Set the value of a key")
     .argument("[key]")
-    .argument("[value]", "read from standard input when absent")
-    .option("--lease <id>", "lease (in hexadecimal) to attach the key to", "0")
-    .option("--prev-kv", "answer with what was there", false)
-    .option("--ignore-value", "keep the value", false)
-    .option("--ignore-lease", "keep the lease", false);
+    .argument("[value]", "read from standard input if omitted")
+    .option("--lease <id>", "attach the key to this lease (hexadecimal ID)", "0")
+    .option("--prev-kv", "print the previous key and value", false)
+    .option("--ignore-value", "keep the key's current value", false)
+    .option("--ignore-lease", "keep the key's current lease", false);
 }
 
 /** Throws UsageError. An undefined `value` must be read from stdin. */

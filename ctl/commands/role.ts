@@ -17,7 +17,7 @@ const ZERO = Buffer.from([0]);
 
 /** `role add | delete | get | list | grant-permission | revoke-permission` */
 export function addRole(program: Command, session: Session): void {
-  const role = program.command("role").description("Manages roles and their permissions");
+  const role = program.command("role").description("Manage roles and their permissions");
   const withName = (name: string, description: string) =>
     verbWithArguments(role, {
       name,
@@ -25,20 +25,20 @@ export function addRole(program: Command, session: Session): void {
       takes: ["name"],
       usageMessage: `role ${name} command requires role name as its argument`,
     });
-  withName("add", "Adds a role").action(async (name: string) => {
+  withName("add", "Add a role").action(async (name: string) => {
     const write = session.writer("authChanged");
     write(await (await session.client()).auth.roleAdd(name, session), `Role ${name} created`);
   });
-  withName("delete", "Deletes a role").action(async (name: string) => {
+  withName("delete", "Delete a role").action(async (name: string) => {
     const write = session.writer("authChanged");
     write(await (await session.client()).auth.roleDelete(name, session), `Role ${name} deleted`);
   });
-  withName("get", "Shows the permissions of a role").action(async (name: string) => {
+  withName("get", "Show the permissions of a role").action(async (name: string) => {
     const write = session.writer("roleGet");
     write(name, await (await session.client()).auth.roleGet(name, session));
   });
   const usageMessage = "role list command requires no arguments";
-  verbWithArguments(role, { name: "list", description: "Lists all roles", takes: [], usageMessage }).action(
+  verbWithArguments(role, { name: "list", description: "List all roles", takes: [], usageMessage }).action(
     async () => {
       const write = session.writer("roleList");
       write(await (await session.client()).auth.roleList(session));
@@ -51,7 +51,7 @@ export function addRole(program: Command, session: Session): void {
 function addGrant(parent: Command, session: Session): void {
   const command = parent
     .command("grant-permission")
-    .description("Lets a role read or write a key, or a range of keys")
+    .description("Grant a role access to a key or a range of keys")
     .argument("[role]")
     .argument("[type]", "read, write or readwrite");
   withRange(command).action(
@@ -74,7 +74,7 @@ function addGrant(parent: Command, session: Session): void {
 function addRevoke(parent: Command, session: Session): void {
   const command = parent
     .command("revoke-permission")
-    .description("Takes a permission from a role")
+    .description("Revoke a role's access to a key or a range of keys")
     .argument("[role]");
   withRange(command).action(async (role: string, key: string | undefined, end: string | undefined) => {
     if (key === undefined) {
@@ -96,9 +96,9 @@ function addRevoke(parent: Command, session: Session): void {
 function withRange(command: Command): Command {
   return command
     .argument("[key]")
-    .argument("[endkey]", "the first key after the range")
-    .option("--prefix", "keys that start with the key", false)
-    .option("--from-key", "keys from the key on, in byte order", false);
+    .argument("[endkey]", "end of the range (exclusive)")
+    .option("--prefix", "apply to all keys that have <key> as a prefix", false)
+    .option("--from-key", "apply to <key> and all keys after it in byte order", false);
 }
 
 /** Throws UsageError if the range is specified in more than one way. */

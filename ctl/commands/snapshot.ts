@@ -8,12 +8,12 @@ const DEFAULT_PEER_URL = "http://localhost:2380";
 
 /** etcdctl's `snapshot save`, and etcdutl's `snapshot status | restore`. Each is imported on demand. */
 export function addSnapshot(program: Command, session: Session): void {
-  const snapshot = program.command("snapshot").description("Saves, checks and restores backups");
+  const snapshot = program.command("snapshot").description("Save, verify and restore backups");
   snapshot
     .command("save")
     // etcdctl has no `snapshot status`, so `s` is unambiguous there.
     .alias("s")
-    .description("Saves the state of one member into a file")
+    .description("Save a snapshot of one member to a file")
     .usage("<filename>")
     .argument("[filename...]")
     .action(async (words: readonly string[]) => {
@@ -25,7 +25,7 @@ export function addSnapshot(program: Command, session: Session): void {
     });
   snapshot
     .command("status")
-    .description("Checks a snapshot, and prints its hash, revision, number of keys, size and version")
+    .description("Verify a snapshot, and print its hash, revision, key count, size and version")
     .usage("<filename>")
     .argument("[filename...]")
     .action(async (words: readonly string[]) => {
@@ -34,28 +34,48 @@ export function addSnapshot(program: Command, session: Session): void {
     });
   snapshot
     .command("restore")
-    .description("Makes the data folder for one member of a new cluster from a snapshot")
-    .usage("<filename> --data-dir <folder> [options]")
+    .description("Restore a snapshot into the data directory of one member of a new cluster")
+    .usage("<filename> --data-dir <dir> [options]")
     .argument("[filename...]")
-    .option("--data-dir <folder>", "the new data folder, absent or empty (default: <name>.etcd)", "")
-    .option("--name <name>", "the name of this member", "default")
-    .option("--initial-cluster <list>", "all members of the new cluster", `default=${DEFAULT_PEER_URL}`)
-    .option("--initial-cluster-token <token>", "goes into the ids of the new cluster", "etcd-cluster")
-    .option("--initial-advertise-peer-urls <list>", "where the others reach this member", DEFAULT_PEER_URL)
-    .option("--skip-hash-check", "ignore the SHA-256, which a file from a data folder does not have", false)
+    .option(
+      "--data-dir <dir>",
+      "new data directory, which must be empty or not exist (default: <name>.etcd)",
+      "",
+    )
+    .option("--name <name>", "name of this member", "default")
+    .option(
+      "--initial-cluster <list>",
+      "all members of the new cluster, as <name>=<peer URL>,…",
+      `default=${DEFAULT_PEER_URL}`,
+    )
+    .option(
+      "--initial-cluster-token <token>",
+      "token that the new cluster and member IDs are derived from",
+      "etcd-cluster",
+    )
+    .option(
+      "--initial-advertise-peer-urls <list>",
+      "URLs that other members use to reach this member",
+      DEFAULT_PEER_URL,
+    )
+    .option(
+      "--skip-hash-check",
+      "skip the SHA-256 check; required for a file copied from a data directory",
+      false,
+    )
     .option(
       "--bump-revision <number>",
-      "raise the revision by this much; needs --mark-compacted",
+      "increase the revision by this amount (requires --mark-compacted)",
       unsigned,
       0,
     )
-    .option("--mark-compacted", "refuse reads and watches below the raised revision", false)
-    .option("--wal-dir <folder>", "folder for the write-ahead log; default: in the data folder", "")
     .option(
-      "--initial-memory-map-size <bytes>",
-      "has no effect; for scripts that were written for etcdutl",
-      unsigned,
+      "--mark-compacted",
+      "mark the new revision as compacted, so that reads and watches of earlier revisions fail",
+      false,
     )
+    .option("--wal-dir <dir>", "directory for the write-ahead log (default: in the data directory)", "")
+    .option("--initial-memory-map-size <bytes>", "ignored; accepted for compatibility with etcdutl", unsigned)
     .action(async (words: readonly string[], flags: RestoreFlags) => {
       const path = onlyFile(words, "snapshot restore requires exactly one argument");
       await (await import("../maintenance/snapshot/restore.ts")).restore(session, path, flags);

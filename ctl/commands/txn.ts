@@ -22,12 +22,12 @@ type Part = "compares" | "success requests" | "failure requests";
 export function addTxn(program: Command, session: Session): void {
   const command = verbWithArguments(program, {
     name: "txn",
-    description: "Processes all the requests of standard input in one transaction",
+    description: "Run a transaction that is read from standard input",
     takes: [],
     usageMessage: "txn command does not accept argument",
   })
-    .option("-i, --interactive", "say what is read next", false)
-    .option("--force", "put also under a key that looks like an agent's, and that no agent reads", false);
+    .option("-i, --interactive", "prompt for each part of the transaction", false)
+    .option("--force", "write even if a key looks like a mistyped agent key", false);
   command.action(async () => {
     const { interactive, force } = command.opts<TxnFlags>();
     const prompt = (text: string) => interactive && session.io.out(`${text}\n`);
@@ -67,8 +67,8 @@ async function readPart(lines: AsyncGenerator<string, void>, part: Part): Promis
 /** Printed below etcdctl's "EOF", which keeps its own line because scripts may match it. */
 function missing(part: Part): string {
   return (
-    `The input ended within the ${part}: compares, success requests and failure requests each end with an empty line, ` +
-    "also where there are none."
+    `The input ended in the ${part}. The compares, success requests and failure requests must each end with an empty line, ` +
+    "even if the section is empty."
   );
 }
 
@@ -163,7 +163,7 @@ function operationParser(): {
   const put = describePut(program.command("put"));
   put.action((key?: string, value?: string) => {
     const request = putRequest([key, value], put.opts());
-    if (request.value === undefined) throw new UsageError("put in a txn needs a key and a value");
+    if (request.value === undefined) throw new UsageError("put in a txn requires a key and a value");
     parsed.operation = { kind: "put", key: request.key, value: request.value, ...request.options };
   });
   const get = describeGet(program.command("get"));

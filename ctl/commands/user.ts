@@ -13,15 +13,15 @@ interface AddFlags {
 
 /** `user add | delete | get | list | passwd | grant-role | revoke-role` */
 export function addUser(program: Command, session: Session): void {
-  const user = program.command("user").description("Manages users");
+  const user = program.command("user").description("Manage users");
   addAdd(user, session);
-  withName(user, { name: "delete", description: "Deletes a user" }).action(async (name: string) => {
+  withName(user, { name: "delete", description: "Delete a user" }).action(async (name: string) => {
     const write = session.writer("authChanged");
     write(await (await session.client()).auth.userDelete(name, session), `User ${name} deleted`);
   });
   addGet(user, session);
   const usageMessage = "user list command requires no arguments";
-  verbWithArguments(user, { name: "list", description: "Lists all users", takes: [], usageMessage }).action(
+  verbWithArguments(user, { name: "list", description: "List all users", takes: [], usageMessage }).action(
     async () => {
       const write = session.writer("userList");
       write(await (await session.client()).auth.userList(session));
@@ -33,10 +33,16 @@ export function addUser(program: Command, session: Session): void {
 
 function addAdd(parent: Command, session: Session): void {
   const command = withInteractive(
-    withName(parent, { name: "add", description: "Adds a user; the name may be name:password" }),
+    withName(parent, { name: "add", description: "Add a user, given as <name> or <name>:<password>" }),
   )
-    .option("--new-user-password <password>", "the password; the name may then have a colon", "")
-    .addOption(literalNoFlag("--no-password", "the user logs in only by a certificate with its name"));
+    .option(
+      "--new-user-password <password>",
+      "password of the new user; with this flag, the name may contain a colon",
+      "",
+    )
+    .addOption(
+      literalNoFlag("--no-password", "create a user who can authenticate only with a client certificate"),
+    );
   command.action(async (text: string) => {
     const write = session.writer("authChanged");
     const { user, password } = await loginOf(session, text, command.opts<AddFlags>());
@@ -59,8 +65,8 @@ async function loginOf(
 }
 
 function addGet(parent: Command, session: Session): void {
-  const command = withName(parent, { name: "get", description: "Shows the roles of a user" });
-  command.option("--detail", "with the permissions of each role", false).action(async (name: string) => {
+  const command = withName(parent, { name: "get", description: "Show the roles of a user" });
+  command.option("--detail", "also show the permissions of each role", false).action(async (name: string) => {
     if (command.opts<{ readonly detail: boolean }>().detail) return showDetail(session, name);
     const write = session.writer("userGet");
     write(name, await (await session.client()).auth.userGet(name, session));
@@ -80,7 +86,7 @@ async function showDetail(session: Session, name: string): Promise<void> {
 
 function addPasswd(parent: Command, session: Session): void {
   const command = withInteractive(
-    withName(parent, { name: "passwd", description: "Changes the password of a user" }),
+    withName(parent, { name: "passwd", description: "Change the password of a user" }),
   );
   command.action(async (user: string) => {
     const write = session.writer("authChanged");
@@ -95,7 +101,7 @@ function addRoleChanges(parent: Command, session: Session): void {
   const takes = ["user", "role"];
   verbWithArguments(parent, {
     name: "grant-role",
-    description: "Gives a role to a user",
+    description: "Grant a role to a user",
     takes,
     usageMessage: "user grant command requires user name and role name as its argument",
   }).action(async (user: string, role: string) => {
@@ -105,7 +111,7 @@ function addRoleChanges(parent: Command, session: Session): void {
   });
   verbWithArguments(parent, {
     name: "revoke-role",
-    description: "Takes a role from a user",
+    description: "Revoke a role from a user",
     takes,
     usageMessage: "user revoke-role requires user name and role name as its argument",
   }).action(async (user: string, role: string) => {
@@ -121,7 +127,11 @@ function withName(parent: Command, verb: { readonly name: string; readonly descr
 }
 
 function withInteractive(command: Command): Command {
-  command.option("--interactive", "ask for the password twice; =false reads it from standard input", true);
+  command.option(
+    "--interactive",
+    "prompt for the password twice; --interactive=false reads it from standard input",
+    true,
+  );
   addNegations(command);
   return command;
 }

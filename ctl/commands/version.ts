@@ -8,7 +8,7 @@ const API_VERSION = "3.7";
 export function addVersion(program: Command, session: Session): void {
   program
     .command("version")
-    .description("Prints the version of logctl")
+    .description("Print the version of logctl")
     .action(() => {
       session.io.out(versionText());
     });

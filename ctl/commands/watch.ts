@@ -34,14 +34,14 @@ export function addWatch(program: Command, session: Session): void {
 
 function describeWatch(command: Command): Command {
   return command
-    .description("Watches events stream on keys or prefixes")
+    .description("Print changes to a key or a range of keys as they happen")
     .argument("[key]")
     .argument("[range_end]")
-    .option("-i, --interactive", "read what to watch from standard input", false)
-    .option("--prefix", "keys that start with the key", false)
-    .option("--rev <n>", "from this revision on", countOption, 0)
-    .option("--prev-kv", "with what was there before", false)
-    .option("--progress-notify", "tell now and then how far the store is", false);
+    .option("-i, --interactive", "read watch requests from standard input", false)
+    .option("--prefix", "watch all keys that have <key> as a prefix", false)
+    .option("--rev <n>", "start at this revision", countOption, 0)
+    .option("--prev-kv", "also print the previous key and value", false)
+    .option("--progress-notify", "print the store's revision periodically while there are no events", false);
 }
 
 /** Throws UsageError. The key comes from either the arguments or the environment. */

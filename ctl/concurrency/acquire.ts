@@ -53,7 +53,7 @@ export async function withAcquired(
   } finally {
     await lease.release().catch((error) => {
       session.io.err(
-        `Error: cannot give up ${name}, it is free when its lease runs out: ${printedError(error)}\n`,
+        `Error: cannot release ${name}; it will be released when its lease expires: ${printedError(error)}\n`,
       );
       session.exitCode ||= 1;
     });

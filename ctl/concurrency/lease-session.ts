@@ -63,7 +63,7 @@ export class LeaseSession {
       await sleepUnlessAborted(clock, this.#untilMs(sentAtMs + grant.ttlMs / 3), { signal });
       sentAtMs = await this.#renewBefore(endsAtMs);
     }
-    if (!signal.aborted) this.#lost.abort(new Error("the lease is lost"));
+    if (!signal.aborted) this.#lost.abort(new Error("the lease was lost"));
   }
 
   /** Returns when the successful renewal was sent. Undefined if none succeeded or the lease was released. */

@@ -139,7 +139,7 @@ export function formatBytes(bytes: number): string {
   const power = Math.floor(Math.log(bytes) / Math.log(1000));
   const value = Math.floor((bytes / 1000 ** power) * 10 + 0.5) / 10;
   const unit = SI_UNITS[power];
-  if (unit === undefined) throw new CommandFailed(`cannot show ${bytes} bytes: larger than expected`);
+  if (unit === undefined) throw new CommandFailed(`cannot format ${bytes} bytes: the value is too large`);
   return `${value < 10 ? value.toFixed(1) : roundHalfToEven(value)} ${unit}`;
 }
 

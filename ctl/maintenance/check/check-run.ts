@@ -56,7 +56,7 @@ export class CheckRun {
     const { signal } = session;
     const { kvs } = await (await session.client()).range(prefix, { prefix: true, limit: 1, signal });
     if (kvs.length > 0) {
-      if (prefix === "") throw new UsageError('prefix "" has keys. Give a --prefix that has none');
+      if (prefix === "") throw new UsageError('prefix "" has keys. Set --prefix to an unused prefix');
       const hint = `${quote}logctl del --prefix ${prefix}${quote}`;
       throw new UsageError(`prefix ${goQuote(Buffer.from(prefix))} has keys. Delete with ${hint} first`);
     }

@@ -77,7 +77,7 @@ async function fetchMetrics(options: StoreClientOptions, signal: AbortSignal): P
   let bytes = 0;
   for await (const chunk of response) {
     bytes += chunk.length;
-    if (bytes > PAGE_BYTES_MAX) throw new Error(`the page has more than ${PAGE_BYTES_MAX} bytes`);
+    if (bytes > PAGE_BYTES_MAX) throw new Error(`the response is larger than ${PAGE_BYTES_MAX} bytes`);
     chunks.push(chunk);
   }
   if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}, expected 200`);

@@ -26,7 +26,7 @@ export async function checkPerf(session: Session, load: Load, flags: CheckFlags)
   run.report(verdict);
   if (wasBusy && !verdict.isFastEnough)
     session.io.err(
-      "Warning: logctl itself was busy all the time, so the store may take more than it has sent\n",
+      "Warning: logctl was CPU-bound during the test, so the store may support a higher throughput\n",
     );
 }
 

@@ -66,7 +66,7 @@ async function receive(chunks: AsyncIterable<SnapshotResponse>, file: FileHandle
   if (!hasHash(bytes)) throw new CommandFailed(`sha256 checksum not found [bytes: ${bytes}]`);
   const [expected, found] = [end.toString("hex"), hash.digest("hex")];
   if (found !== expected)
-    throw new CommandFailed(`the snapshot came damaged: expected sha256 ${expected}, got ${found}`);
+    throw new CommandFailed(`the received snapshot is corrupt: expected sha256 ${expected}, got ${found}`);
   return version;
 }
 

@@ -55,7 +55,8 @@ suite("logctl environment variables", () => {
 
   test("a likely misspelled variable gets a warning", async () => {
     const { code, stderr } = await get({ ETCDCTL_ENDPOINT: "127.0.0.1:1", ETCDCTL_API: "3", ETCDCTL_X: "" });
-    const warning = "Warning: nothing reads ETCDCTL_ENDPOINT, did you mean ETCDCTL_ENDPOINTS?\n";
+    const warning =
+      "Warning: unknown environment variable ETCDCTL_ENDPOINT, did you mean ETCDCTL_ENDPOINTS?\n";
     assert.deepEqual([code, stderr], [0, warning]);
   });
 });

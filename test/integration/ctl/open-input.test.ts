@@ -37,6 +37,6 @@ suite("logctl with an open but idle stdin", () => {
   test("txn says what is missing if its input ends early", async () => {
     const { code, stderr } = await logctl(["txn"], { stdin: 'value("a") = "b"\n\nput a c\n' });
     assert.equal(code, 2);
-    assert.match(stderr, /^Error: EOF\n.* ended within the success requests: .* end with an empty line/);
+    assert.match(stderr, /^Error: EOF\n.* ended in the success requests\. .* end with an empty line/);
   });
 });

@@ -179,7 +179,7 @@ const KEYS: Parts = {
           .replace(/^(?:PASS: Throughput is|FAIL: Throughput too low:) \d+ writes\/s\n/, "<throughput>")
           .replace(/(?:PASS: Slowest request took|Slowest request took too long:) \d+\.\d{6}s\n/, "<slowest>")
           .replace(/(?:PASS: Stddev is|Stddev too high:) \d+\.\d{6}s\n(?:PASS|FAIL)\n$/, "<deviation>")
-          .replace(/^Warning: logctl itself was busy.*\n/, ""),
+          .replace(/^Warning: logctl was CPU-bound.*\n/, ""),
     },
   ],
 };

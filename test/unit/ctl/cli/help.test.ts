@@ -40,4 +40,62 @@ suite("help", () => {
       assert.ok(stdout.toString().startsWith(`Usage: ${usage}`), stdout.toString());
     });
   }
+
+  test("lists the fleet commands first, then the etcd commands, examples and options", async () => {
+    const help = (await logctl(["--help"])).stdout.toString();
+    assert.deepEqual(help.match(/^\S.*:$/gm), [
+      "Fleet commands:",
+      "Key commands:",
+      "Cluster commands:",
+      "Maintenance commands:",
+      "Authentication commands:",
+      "Other commands:",
+      "Examples:",
+      "Global options:",
+    ]);
+    assert.deepEqual(commandsIn(help.slice(0, help.indexOf("Key commands:"))), [
+      "agents",
+      "explain",
+      "plan",
+      "apply",
+      "rollout",
+      "export",
+      "fleet",
+      "console",
+    ]);
+    assert.match(help, /docs\/README\.md/);
+  });
+
+  test("shows only examples whose commands and flags exist", async () => {
+    const help = (await logctl(["--help"])).stdout.toString();
+    const examples = help.match(/(?<=^ {2}logctl )\S+( \S+)*/gm) ?? [];
+    assert.equal(examples.length, 3);
+    for (const example of examples) {
+      const words = example.split(" ");
+      const flag = words.find((word) => word.startsWith("-"));
+      const { code, stdout } = await logctl([...words, "--help"]);
+      assert.equal(code, 0, example);
+      if (flag !== undefined) assert.match(stdout.toString(), new RegExp(`^ {2}(-\\w, )?${flag}\\b`, "m"));
+    }
+  });
+
+  test("fits into 100 columns for every command", async () => {
+    const paths: string[][] = [[]];
+    for (const path of paths) {
+      const help = (await logctl([...path, "--help"])).stdout.toString();
+      assert.deepEqual(wideLines(help), [], path.join(" "));
+      paths.push(...commandsIn(help).map((name) => [...path, name]));
+    }
+    assert.ok(paths.length > 70);
+    assert.deepEqual(wideLines((await logctl(["options"])).stdout.toString()), []);
+  });
 });
+
+function commandsIn(help: string): string[] {
+  const sections = help.split("\n\n").filter((section) => /^.*commands:\n/i.test(section));
+  return (sections.join("\n").match(/(?<=^ {2})[a-z-]+/gm) ?? []).filter((name) => name !== "help");
+}
+
+function wideLines(text: string): string[] {
+  return text.split("\n").filter((line) => line.length > 100);
+}
