@@ -1,4 +1,4 @@
-// Measures lightly loaded agents: one quiet file, 10,000 quiet files, and a steady load. They run concurrently, because
+// Measures lightly loaded agents: one quiet file, 10,000 idle files, and a steady load. They run concurrently, because
 // each needs five minutes to cover all its periodic work. BENCH_SECONDS=2400 makes the run longer.
 import { LOOK_IDLE_AFTER_MS } from "../logagent/inputs/file/held/look-times.ts";
 import { IN_FULL_MS } from "../logagent/inputs/file/held/quiet-files.ts";
@@ -32,10 +32,15 @@ export const benchmark: Benchmark = async (context) => {
     { ours: () => round(harness, times, context.isQuick ? 300 : 10_000) },
     context,
   );
-  const steady = "3,000 lines a second in 55 files that rotate";
-  const node = (value: number) => ({ name: "Node, its modules and stat alone", value });
+  const steady = "3,000 lines/s in 55 rotating files";
+  const node = (value: number) => ({ name: "Node, its modules and stat only", value });
   const rows: readonly Omit<Row, "better">[] = [
-    { work: "start, until the config runs", unit: "s", ours: ours.startSeconds, goal: { value: 0.4 } },
+    {
+      work: "startup, until the config is applied",
+      unit: "s",
+      ours: ours.startSeconds,
+      goal: { value: 0.4 },
+    },
     {
       work: "idle agent: memory",
       unit: "MB",
@@ -50,16 +55,16 @@ export const benchmark: Benchmark = async (context) => {
       goal: { value: 0.2 },
       floor: node(ours.bareIdleCpu),
     },
-    { work: "idle agent after a scrape of its metrics: memory", unit: "MB", ours: ours.scrapedMb },
+    { work: "idle agent after a metrics scrape: memory", unit: "MB", ours: ours.scrapedMb },
     {
-      work: "10,000 quiet files: memory",
+      work: "10,000 idle files: memory",
       unit: "MB",
       ours: ours.quietMb,
       goal: { value: 150 },
       floor: node(ours.bareQuietMb),
     },
     {
-      work: "10,000 quiet files: CPU",
+      work: "10,000 idle files: CPU",
       unit: CPU,
       ours: ours.quietCpu,
       goal: { value: 1 },

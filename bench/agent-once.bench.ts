@@ -47,19 +47,19 @@ export const benchmark: Benchmark = async (context) => {
     });
     rows.push(
       {
-        work: `one file, ${name}`,
-        unit: "M lines a second",
+        work: `throughput, ${name}`,
+        unit: "M lines/s",
         better: "more",
         ...pair(costs, "millionsPerSecond"),
         goal: { ratio: 0.8 },
       },
       {
-        work: `its CPU, ${name}`,
-        unit: "M lines a CPU second",
+        work: `CPU efficiency, ${name}`,
+        unit: "M lines per CPU second",
         better: "more",
         ...pair(costs, "millionsPerCpuSecond"),
       },
-      { work: `its peak memory, ${name}`, unit: "MB", better: "less", ...pair(costs, "peakMb") },
+      { work: `peak memory, ${name}`, unit: "MB", better: "less", ...pair(costs, "peakMb") },
     );
   }
   rmSync(log.path);
@@ -70,9 +70,9 @@ export const benchmark: Benchmark = async (context) => {
   ] as const) {
     const both = pair(delays, metric);
     rows.push(
-      { work: `from the write to a read_committed consumer, ${name}`, unit: "ms", better: "less", ...both },
+      { work: `latency from write to read_committed consumer, ${name}`, unit: "ms", better: "less", ...both },
       {
-        work: `added delay, ${name}`,
+        work: `added latency, ${name}`,
         unit: "ms",
         better: "less",
         ours: both.ours - both.peer.value,

@@ -1,6 +1,6 @@
 // Measures agents with many active files: the first lines of more files than can be open, and 1,000 growing files.
 import { join } from "node:path";
-import { checkOutRelease, RELEASED } from "../test/support/release.ts";
+import { checkOutRelease } from "../test/support/release.ts";
 import { measureBareOpens } from "./footprint/bare-opener.ts";
 import { type Command, type Harness, openHarness } from "./footprint/harness.ts";
 import { type Load, makeLogs } from "./footprint/logs.ts";
@@ -24,15 +24,15 @@ export const benchmark: Benchmark = async (context) => {
   });
   const { ours } = await interleave({ ours: round }, context);
   const first = "first lines of 50,000 files under one glob";
-  const busy = "1,000 files with 100 lines a second each";
+  const busy = "1,000 files with 100 lines/s each";
   const rows: readonly Omit<Row, "better">[] = [
     {
       work: first,
       unit: "s",
       ours: ours.seconds,
-      peer: { name: `release ${RELEASED}`, value: ours.releasedSeconds },
+      peer: { name: "logagent 0.1.0", value: ours.releasedSeconds },
       goal: { value: 10 },
-      floor: { name: "the agent's system calls alone", value: ours.bareSeconds },
+      floor: { name: "the agent's system calls only", value: ours.bareSeconds },
     },
     { work: `${first}: CPU`, unit: "s", ours: ours.cpuSeconds },
     { work: `${first}: peak memory`, unit: "MB", ours: ours.peakMb },

@@ -45,22 +45,22 @@ export const benchmark: Benchmark = async (context) => {
   const view = { ...TIME, peer: agents, goal: { value: 1_000 } };
   return [
     {
-      work: `${size.toLocaleString("en-US")} hosts: first view, from a console that has just started`,
+      work: `${size.toLocaleString("en-US")} hosts: first view after the console starts`,
       ...view,
       ours: ours.coldMs,
       floor,
     },
-    { work: "the same in a second browser, when the console follows the fleet", ...view, ours: ours.warmMs },
+    { work: "first view in a second browser", ...view, ours: ours.warmMs },
     {
-      work: "frames while the list scrolls",
-      unit: "a second",
+      work: "frame rate while scrolling",
+      unit: "per second",
       better: "more",
       ours: ours.framesPerSecond,
-      floor: { name: "while it stands still", value: ours.stillFramesPerSecond },
+      floor: { name: "without scrolling", value: ours.stillFramesPerSecond },
     },
-    { work: "the slowest of these frames", ...TIME, ours: ours.slowestFrameMs },
+    { work: "slowest frame while scrolling", ...TIME, ours: ours.slowestFrameMs },
     {
-      work: "memory of the console, with two pages",
+      work: "console memory with two pages open",
       ...MEMORY,
       ours: ours.consoleMb,
       peer: { name: "`logctl agents --watch`", value: ours.watchMb },

@@ -19,18 +19,18 @@ export const benchmark: Benchmark = async (context) => {
     );
     const results = await interleave(stores, context);
     const isLight = fleet.kind === "light";
-    const agents = `${fleet.size.toLocaleString("en-US")} ${isLight ? "agents without files" : "whole agents"}`;
+    const agents = `${fleet.size.toLocaleString("en-US")} ${isLight ? "agents without files" : "complete agents"}`;
     const row = (work: string, metric: keyof typeof results.ours, cells: Pick<Row, "goal"> = {}) =>
       rows.push({ work, unit: "ms", better: "less", ...versusEtcd(results, metric), ...cells });
     row(
-      `${agents}: from the commit of a group's list until the last has applied it`,
+      `${agents}: group change, from commit until applied everywhere`,
       "sinceCommitMs",
       isLight ? GOAL : {},
     );
-    row("the slowest of these changes", "slowestMs");
-    row("from the start of `logctl apply` until the last has applied it", "sinceStartMs");
-    row("from its start until `--wait` ends", "knownMs");
-    row("all join a new group: from the commit until the last has applied it", "joinedMs");
+    row("slowest of these changes", "slowestMs");
+    row("from the start of `logctl apply` until applied everywhere", "sinceStartMs");
+    row("from the start of `logctl apply --wait` until it exits", "knownMs");
+    row("all join a new group, from commit until applied everywhere", "joinedMs");
   }
   return rows;
 };

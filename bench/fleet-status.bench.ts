@@ -12,9 +12,13 @@ export const benchmark: Benchmark = async (context) => {
   const stores = await bothStores(context, { members: 1 }, (one) => runLeanAgents(one, context));
   const results = await interleave(stores, context);
   return [
-    { work: `${agents}: the store's CPU`, ...SHARE, ...versusEtcd(results, "percent"), goal },
-    { work: "the same with `logctl agents --watch`", ...SHARE, ...versusEtcd(results, "watchedPercent") },
-    { work: "the CPU of that `logctl`", ...SHARE, ours: results.ours.logctlPercent },
-    { work: "statuses written", unit: "a second", better: "less", ours: results.ours.statuses },
+    { work: `${agents}: store CPU`, ...SHARE, ...versusEtcd(results, "percent"), goal },
+    {
+      work: "store CPU with `logctl agents --watch` running",
+      ...SHARE,
+      ...versusEtcd(results, "watchedPercent"),
+    },
+    { work: "CPU of `logctl agents --watch`", ...SHARE, ours: results.ours.logctlPercent },
+    { work: "status writes", unit: "per second", better: "less", ours: results.ours.statuses },
   ];
 };

@@ -27,7 +27,7 @@ for (let round = 0; round <= ROUNDS; round++) {
   for (const [name, [command, ...args]] of Object.entries(commands)) {
     const startMs = performance.now();
     const { code, stderr } = await run(command, args, options);
-    if (code !== 0) throw new Error(`${name} ended with ${code}: ${stderr}`);
+    if (code !== 0) throw new Error(`${name} exited with ${code}: ${stderr}`);
     if (round > 0) times.get(name)?.push(performance.now() - startMs);
   }
 }

@@ -69,7 +69,7 @@ const millions = log.lines / 1e6;
 const rows: readonly Row[] = [
   {
     work: `${minutes} min flat out, ${compression} and headers: ${millions} M lines written, as many arrived`,
-    unit: "M lines a CPU second",
+    unit: "M lines per CPU second",
     better: "more",
     ours: millions / cpuSeconds,
   },

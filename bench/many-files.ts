@@ -95,7 +95,7 @@ async function report(): Promise<void> {
     `RSS ${inMiB(usageOf(pid).residentMb * 1e6).toFixed(0)} MiB`,
     `CPU ${(usageOf(pid).cpuSeconds - found.cpuSeconds).toFixed(1)} s`,
     `behind ${inMiB(metricOf(text, "logagent_bytes_behind"))} MiB`,
-    `loop held up ${lagMs.toFixed(0)} ms at most`,
+    `loop stalled ${lagMs.toFixed(0)} ms at most`,
   ];
   console.log(cells.join(", "));
 }
@@ -127,7 +127,7 @@ function conclude(): void {
   }
   const cpuShare = ((cpu / wallSeconds) * 100).toFixed(0);
   console.log(
-    `CPU ${cpu.toFixed(1)} s in ${wallSeconds.toFixed(0)} s (${cpuShare} % of a core); event loop held up ${loopLagMaxMs.toFixed(0)} ms at most`,
+    `CPU ${cpu.toFixed(1)} s in ${wallSeconds.toFixed(0)} s (${cpuShare} % of a core); event loop stalled ${loopLagMaxMs.toFixed(0)} ms at most`,
   );
   console.log(
     `RSS ${idle.rssMiB.toFixed(0)} MiB before the files, peak ${peak.toFixed(0)} MiB, limit ${limitMiB ?? "none"}`,
@@ -139,7 +139,7 @@ function conclude(): void {
   );
   if (audit.code !== 0) problems.push(`logagent audit: ${audit.stderr.slice(0, 2_000)}`);
   for (const [msg, times] of warningsIn(agent.running().output()))
-    console.log(`the agent said ${times} times: ${msg}`);
+    console.log(`the agent logged ${times} times: ${msg}`);
   for (const problem of problems) console.log(`PROBLEM: ${problem}`);
   process.exitCode = problems.length > 0 ? 1 : 0;
 }

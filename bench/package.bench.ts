@@ -23,7 +23,7 @@ import { SHIPPERS } from "./shipping/peers.ts";
 
 const IDLE_MS = 2_000;
 const PUTS = 10;
-const BY_NPM = "the same, installed by npm";
+const BY_NPM = "npm install";
 
 export const benchmark: Benchmark = async (context) => {
   const npm = await npmPackage();
@@ -58,7 +58,7 @@ async function sizeRows({ isQuick }: BenchContext): Rows {
     source: root,
   });
   return files.map((file, index) => ({
-    work: `${PROGRAM_NAMES[index]}: to download, as ${isQuick ? "a weakly compressed" : "an"} .rpm`,
+    work: `${PROGRAM_NAMES[index]}: size of the ${isQuick ? "weakly compressed " : ""}.rpm`,
     unit: "MB",
     ours: statSync(file).size / 1e6,
     ...(!isQuick && { goal: { value: 45 } }),
@@ -82,7 +82,7 @@ async function agentRows(context: BenchContext, byNpm: Command): Rows {
   for (const warmUp of [contestants.ours, ...peers.slice(0, 1).map(([, turn]) => turn)]) await warmUp();
   const results = await interleave(contestants, context);
   return [
-    ...comparisonRows(results, "startMs", { work: "agent: start, until a line is in Kafka", unit: "ms" }),
+    ...comparisonRows(results, "startMs", { work: "agent: startup, until a line is in Kafka", unit: "ms" }),
     ...comparisonRows(results, "idleMb", { work: `agent: memory ${IDLE_MS / 1000} s later`, unit: "MB" }),
   ];
 }
@@ -114,7 +114,7 @@ async function storeRows(context: BenchContext, byNpm: Command): Rows {
     context,
   );
   return [
-    ...comparisonRows(results, "startMs", { work: "store: first start, until it serves", unit: "ms" }),
+    ...comparisonRows(results, "startMs", { work: "store: first startup, until ready", unit: "ms" }),
     ...comparisonRows(results, "idleMb", { work: `store: memory ${IDLE_MS / 1000} s later`, unit: "MB" }),
   ];
 }
@@ -149,7 +149,7 @@ async function logctlRows(context: BenchContext, byNpm: Command): Rows {
     etcdctl: puts([await etcdProgram("etcdctl")]),
   };
   return comparisonRows(await interleave(contestants, context), "putMs", {
-    work: `logctl put: the fastest of ${PUTS}`,
+    work: `logctl put: fastest of ${PUTS}`,
     unit: "ms",
   });
 }

@@ -53,12 +53,10 @@ function parseOptions(
   all: readonly string[],
 ): Pick<BenchContext, "rounds" | "isQuick"> & { readonly names: readonly string[] } {
   const command = new Command("npm run bench --")
-    .description(
-      "measures the product beside its peers, and writes the tables into docs/reference/performance.md; see bench/README.md",
-    )
-    .argument("[names...]", `all, or those that begin like this: ${all.join(", ")}`)
-    .option("--rounds <n>", "turns of each contestant", wholeNumber, 3)
-    .option("--quick", "one short round, which writes nothing", false)
+    .description("Run benchmarks against peers, and write the results to docs/reference/performance.md")
+    .argument("[names...]", `benchmark names or prefixes (default: all): ${all.join(", ")}`)
+    .option("--rounds <n>", "runs per contestant", wholeNumber, 3)
+    .option("--quick", "run one short round, and don't record it", false)
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_USAGE))
     .parse();
   const prefixes = command.args.length === 0 ? all : command.args;

@@ -23,19 +23,19 @@ export const benchmark: Benchmark = async (context) => {
         ...versusEtcd(results, metric),
         ...cells,
       });
-    row("resident memory before the first one connects", "beforeMb", { unit: "MB" });
-    row("growth of resident memory for each", "kilobytes", { unit: "KB", goal: { value: 20 } });
-    row("a put of its own key to the agent, p99", "ownMs", { unit: "ms", goal: { value: 10 } });
-    row("a put of a shared key to the last agent", "sharedMs", {
+    row("resident memory before any connects", "beforeMb", { unit: "MB" });
+    row("resident memory per agent", "kilobytes", { unit: "KB", goal: { value: 20 } });
+    row("watch latency of a host's key, p99", "ownMs", { unit: "ms", goal: { value: 10 } });
+    row("watch latency of a shared key, last agent", "sharedMs", {
       unit: "ms",
       ...(size === 2000 && { goal: { value: 200 } }),
     });
-    row("all connect at once after a restart, until the last is served", "returnSeconds", {
+    row("time to reconnect all after a store restart", "returnSeconds", {
       unit: "s",
       goal: { value: 10 },
     });
     rows.push({
-      work: `leases lost by that (etcd: ${results.etcd.lost})`,
+      work: `leases lost in the restart (etcd: ${results.etcd.lost})`,
       unit: "leases",
       better: "less",
       ours: lost,

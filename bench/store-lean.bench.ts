@@ -1,8 +1,8 @@
 import { LeaseGrantRequest, LeaseKeepAliveRequest } from "../store/proto/gen/rpc.ts";
 import type { Benchmark } from "./runner/benchmark.ts";
 import { interleave } from "./runner/interleave.ts";
-import { bothStores, type Cluster, versusEtcd } from "./store/cluster.ts";
-import { type Load, leanLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";
+import { bothStores, versusEtcd } from "./store/cluster.ts";
+import { leanLoad, measureLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";
 
 const KEYS = numberedKeys(10_000);
 const LEASES = Array.from({ length: 1000 }, (_, i) => ({ ID: BigInt(i + 1) << 50n, TTL: 600 }));
@@ -24,39 +24,26 @@ export const benchmark: Benchmark = async (context) => {
   const stores = await bothStores(context, { members: 1 }, async (cluster) => {
     const { port } = await cluster.leader();
     for (const load of [PUTS, GRANTS]) await leanLoad(port, load, (sent) => sent < load.requests.length);
-    const put = await measure(cluster, PUTS, 2 * ms);
-    const range = await measure(cluster, RANGES, ms);
-    const renew = await measure(cluster, RENEWALS, ms);
+    const put = await measureLoad(cluster, PUTS, 2 * ms);
+    const range = await measureLoad(cluster, RANGES, ms);
+    const renew = await measureLoad(cluster, RENEWALS, ms);
     return { put: put.rate, putOnOneCore: put.cpuRate, range: range.rate, renew: renew.rate };
   });
   const results = await interleave(stores, context);
-  const rate = { unit: "a second", better: "more" } as const;
+  const rate = { unit: "per second", better: "more" } as const;
   return [
     {
-      work: "durable puts of 256 bytes on 10,000 keys, lean client, 10 connections × 100 in flight",
+      work: "durable puts of 256 bytes on 10,000 keys, 10 connections × 100 in flight",
       ...rate,
       ...versusEtcd(results, "put"),
     },
     {
-      work: "the same for each CPU second of the store, all threads counted",
+      work: "the same puts, per CPU second of the store",
       ...rate,
       ...versusEtcd(results, "putOnOneCore"),
       goal: { value: 100_000 },
     },
-    { work: "linearizable reads, lean client", ...rate, ...versusEtcd(results, "range") },
-    { work: "renewals of leases on open streams, lean client", ...rate, ...versusEtcd(results, "renew") },
+    { work: "linearizable reads", ...rate, ...versusEtcd(results, "range") },
+    { work: "lease renewals on open streams", ...rate, ...versusEtcd(results, "renew") },
   ];
 };
-
-/** Warms up for `ms / 2`, then measures for `ms`. */
-async function measure(cluster: Cluster, load: Load, ms: number) {
-  const { port } = await cluster.leader();
-  const runUntil = (endMs: number) => leanLoad(port, load, () => performance.now() < endMs);
-  await runUntil(performance.now() + ms / 2);
-  const [startMs, startCpu] = [performance.now(), cluster.cpuSeconds];
-  const count = await runUntil(startMs + ms);
-  return {
-    rate: (count * 1000) / (performance.now() - startMs),
-    cpuRate: count / (cluster.cpuSeconds - startCpu),
-  };
-}

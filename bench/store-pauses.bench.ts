@@ -23,12 +23,12 @@ const COOLDOWN_MS = 300;
 const CATCH_UP = { timeoutMs: 60_000, intervalMs: 100 };
 
 const WORKLOADS = {
-  quiet: "nothing else happens",
+  quiet: "the store is idle",
   range: "all keys are read",
   sorted: "all keys are read, sorted by revision",
   snapshot: "a client takes a snapshot",
   catchUp: "a member catches up from a snapshot",
-  compaction: "a third of the records is compacted",
+  compaction: "a third of the revisions are compacted",
 } as const;
 
 type Workload = keyof typeof WORKLOADS;
@@ -46,7 +46,7 @@ export const benchmark: Benchmark = async (context) => {
     better: "less",
     ...versusEtcd(results, name),
     ...(name !== "quiet" && { goal: { value: 50 } }),
-    floor: { name: "a bare sync on the same disk meanwhile", value: results.ours[`${name}Sync`] },
+    floor: { name: "a concurrent fsync on the same disk", value: results.ours[`${name}Sync`] },
   }));
 };
 

@@ -23,12 +23,15 @@ export const benchmark: Benchmark = async (context) => {
     const { ours: plain } = await bothStores(context, { members }, measure);
     const results = await interleave({ ...secured, plain }, context);
     return (metric: Metric, row: Pick<Row, "work" | "unit" | "better">): Row[] => [
-      { ...row, ours: results.ours[metric], peer: { name: "we without", value: results.plain[metric] } },
       {
         ...row,
-        work: "the same",
         ours: results.ours[metric],
-        peer: { name: "etcd with", value: results.etcd[metric] },
+        peer: { name: "logstore without TLS", value: results.plain[metric] },
+      },
+      {
+        ...row,
+        ours: results.ours[metric],
+        peer: { name: "etcd with TLS", value: results.etcd[metric] },
       },
     ];
   };
@@ -40,18 +43,18 @@ export const benchmark: Benchmark = async (context) => {
   const one = await compare(1, puts(50_000));
   const three = await compare(3, puts(20_000));
   const fleet = await compare(1, (cluster) => runFleet(cluster, AGENTS));
-  const rate = { unit: "a second", better: "more" } as const;
+  const rate = { unit: "per second", better: "more" } as const;
   return [
     ...one("rate", { work: "etcd's `benchmark put`, 1,000 clients", ...rate }),
-    ...one("storeUs", { work: "the store's CPU for each put", unit: "µs", better: "less" }),
+    ...one("storeUs", { work: "store CPU per put", unit: "µs", better: "less" }),
     ...three("rate", { work: "`put`, 1,000 clients, three members", ...rate }),
     ...fleet("kilobytes", {
-      work: "2,000 agents: growth of resident memory for each",
+      work: "2,000 agents: resident memory per agent",
       unit: "KB",
       better: "less",
     }),
     ...fleet("returnSeconds", {
-      work: "2,000 agents: all connect at once after a restart",
+      work: "2,000 agents: time to reconnect all after a store restart",
       unit: "s",
       better: "less",
     }),

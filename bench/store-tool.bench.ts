@@ -7,7 +7,7 @@ import { putOf } from "./store/lean-load.ts";
 
 const KEY = "key";
 const RANGE = ["range", KEY, "--consistency=l"];
-const EMPTY = "a server that does nothing";
+const EMPTY = "no-op server";
 
 /**
  * Runs etcd's own `benchmark` tool. It shares the CPU with the store, so its own cost limits each rate. Each load first
@@ -47,8 +47,8 @@ export const benchmark: Benchmark = async (context) => {
     await bothStores(context, { members: 3 }, (cluster) => warm(cluster, [...MANY_CLIENTS, ...PUT], 30_000)),
     context,
   );
-  const rate = { unit: "a second", better: "more" } as const;
-  const cpu = { work: "the store's CPU for each of them", unit: "µs", better: "less" } as const;
+  const rate = { unit: "per second", better: "more" } as const;
+  const cpu = { work: "store CPU per request", unit: "µs", better: "less" } as const;
   const withFloor = (metric: keyof typeof many.ours): Pick<Row, "ours" | "peer" | "floor"> => ({
     ...versusEtcd(many, metric),
     floor: { name: EMPTY, value: many.empty[metric] },
@@ -66,7 +66,7 @@ export const benchmark: Benchmark = async (context) => {
       ...rate,
       ...versusEtcd(one, "rate"),
       goal: { ratio: 1.3 },
-      floor: { name: "a server that only syncs a sector in the thread pool", value: one.empty.rate },
+      floor: { name: "server that only syncs a sector", value: one.empty.rate },
     },
     {
       work: "`put`, 1,000 clients, three members",

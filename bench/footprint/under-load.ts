@@ -8,7 +8,7 @@ import { type Cost, costOver } from "./cost.ts";
 import type { Harness } from "./harness.ts";
 import { type Load, makeLogs, writeLogs } from "./logs.ts";
 
-export const BARE_NAME = "stat, read, hash, codec, socket and sync alone";
+export const BARE_NAME = "stat, read, hash, codec, socket and sync only";
 /** The bare processes exit this long after their measurement, in case they are not killed. */
 const GRACE_SECONDS = 60;
 

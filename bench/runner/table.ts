@@ -14,8 +14,7 @@ export function tableOf(rows: readonly Row[]): string {
       named(floor),
     ];
   });
-  // The recorded tables call the floor "wall".
-  const head = ["work", "ratio", "ours", "peer", "goal", "wall"];
+  const head = ["work", "ratio", "ours", "peer", "goal", "floor"];
   return [head, head.map(() => "---"), ...cells].map((line) => `| ${line.join(" | ")} |\n`).join("");
 }
 

@@ -7,9 +7,11 @@ import type { Job, Shipper } from "./measure.ts";
 
 export const fromDebian = () => ensureDebianPrograms(join(import.meta.dirname, "peers"));
 
+/** Compresses at level 1, as the agent does. librdkafka's own defaults are 6 for gzip and 3 for zstd. */
 export function kcat(codec: Compression): Shipper {
+  const options = ["-X", "acks=all", "-z", codec, "-X", "compression.level=1"];
   return async ({ broker, topic, log }) =>
-    startProcess("kcat", ["-P", "-b", broker, "-t", topic, "-X", "acks=all", "-z", codec, "-l", log.path], {
+    startProcess("kcat", ["-P", "-b", broker, "-t", topic, ...options, "-l", log.path], {
       env: await fromDebian(),
     });
 }
@@ -80,7 +82,7 @@ function fromScript(): Record<string, Shipper> {
   for (const script of scripts) accessSync(script, constants.X_OK);
   return Object.fromEntries(
     scripts.map((script) => [
-      `${basename(script, ".sh")} (by path)`,
+      basename(script, ".sh"),
       ({ log, broker, topic, folder }: Job) => startProcess(script, [log.path, broker, topic, folder]),
     ]),
   );

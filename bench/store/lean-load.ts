@@ -1,4 +1,5 @@
 import { PutRequest, RangeRequest } from "../../store/proto/gen/rpc.ts";
+import type { Cluster } from "./cluster.ts";
 import { LeanClient } from "./lean-client.ts";
 
 const CONNECTIONS = 10;
@@ -39,6 +40,23 @@ export async function leanLoad(
     }),
   );
   return sent;
+}
+
+/** Warms up for `ms / 2`, then measures for `ms`. Returns requests per second, and per CPU second of the store. */
+export async function measureLoad(
+  cluster: Cluster,
+  load: Load,
+  ms: number,
+): Promise<{ readonly rate: number; readonly cpuRate: number }> {
+  const { port } = await cluster.leader();
+  const runUntil = (endMs: number) => leanLoad(port, load, () => performance.now() < endMs);
+  await runUntil(performance.now() + ms / 2);
+  const [startMs, startCpu] = [performance.now(), cluster.cpuSeconds];
+  const count = await runUntil(startMs + ms);
+  return {
+    rate: (count * 1000) / (performance.now() - startMs),
+    cpuRate: count / (cluster.cpuSeconds - startCpu),
+  };
 }
 
 export function putOf(key: string, value: Buffer): Buffer {

@@ -49,6 +49,6 @@ export function verdictOf({ goesOn, missing, torn, twice, outOfOrder }: Counts):
   if (!goesOn) return "**stalls**";
   if (missing > 0) return "**loses**";
   if (torn > 0) return "tears";
-  if (twice > 0) return "repeats";
-  return outOfOrder > 0 ? "reorders" : "once";
+  if (twice > 0) return "duplicates";
+  return outOfOrder > 0 ? "reorders" : "ok";
 }

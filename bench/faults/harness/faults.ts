@@ -43,7 +43,7 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "compress",
-    title: "rotated and compressed at once",
+    title: "rotated and compressed immediately",
     inject: (trial) =>
       trial.shipper.whileSuspended(async () => {
         trial.write(1_000);
@@ -65,7 +65,7 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "copytruncate",
-    title: "`copytruncate`, all lines read before",
+    title: "`copytruncate`, all lines already read",
     inject: (trial) => trial.rotate("copytruncate"),
   },
   {
@@ -79,7 +79,7 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "copytruncate-gap",
-    title: "`copytruncate`, lines between copy and cut",
+    title: "`copytruncate`, lines written between copy and truncate",
     // Done by hand, because logrotate has no hook between the copy and the truncation.
     inject: (trial) =>
       trial.shipper.whileSuspended(() => {
@@ -108,7 +108,7 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "broker",
-    title: "broker away for a minute",
+    title: "broker down for a minute",
     needs: "its own broker",
     async inject(trial, context) {
       await context.killBroker();
@@ -121,7 +121,7 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "disk",
-    title: "the disk of the shipper's state is full",
+    title: "shipper's state disk is full",
     needs: "a small disk",
     async inject(trial) {
       const ballast = join(trial.state, "ballast");
@@ -132,7 +132,7 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "many",
-    title: "ten thousand short files",
+    title: "10,000 short files",
     needs: "the machine",
     async inject(trial) {
       // Use two halves: rsyslog needs two descriptors per file, and the open file limit must not decide the result.
@@ -149,7 +149,7 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "deleted",
-    title: "a file is deleted right after its last line",
+    title: "file deleted right after its last line",
     inject: (trial) =>
       trial.shipper.whileSuspended(() => {
         trial.write(1_000);

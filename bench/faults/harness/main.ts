@@ -19,9 +19,12 @@ const README = join(import.meta.dirname, "../../../README.md");
 const command = new Command("node bench/faults/run.ts")
   .description("Runs the same faults against each shipper, and counts what arrives in Kafka.")
   .addOption(new Option("--fault <name...>", "only these faults").choices(FAULTS.map(({ name }) => name)))
-  .option("--shipper <name...>", "only these shippers, by the heads of their columns")
-  .option("--also <program...>", "more shippers: each gets a pattern, a broker, a topic and a folder")
-  .option("--keep <folder>", "leave logs, configs and each shipper's output in this folder")
+  .option("--shipper <name...>", "only these shippers, by column name")
+  .option(
+    "--also <program...>",
+    "more shippers, as scripts that take a glob, a broker, a topic and a directory",
+  )
+  .option("--keep <folder>", "keep logs, configs and each shipper's output in this directory")
   .addOption(
     new Option("--record", "write result.json and the README's table").conflicts([
       "fault",
@@ -51,8 +54,9 @@ async function measure(): Promise<Outcome[]> {
   const names = all.map(({ name }) => name);
   const unknown = options.shipper?.find((name) => !names.includes(name));
   if (unknown !== undefined)
-    command.error(`There is no shipper "${unknown}". There are: ${names.join("; ")}`);
-  if (new Set(names).size < names.length) command.error(`Two shippers have one name: ${names.join("; ")}`);
+    command.error(`Unknown shipper "${unknown}". Expected one of: ${names.join("; ")}`);
+  if (new Set(names).size < names.length)
+    command.error(`Two shippers have the same name: ${names.join("; ")}`);
   if (options.keep !== undefined) mkdirSync(options.keep, { recursive: true });
   return await runTrials(
     FAULTS.filter(({ name }) => options.fault?.includes(name) ?? true),

@@ -68,7 +68,7 @@ export class Trial {
     writeFileSync(config, lines.join("\n"), { mode: 0o600 });
     const args = ["--force", "--state", join(this.folder, "logrotate.state"), config];
     const { code, stderr } = await run(program, args, { env: { LD_LIBRARY_PATH: libraries.join(":") } });
-    if (code !== 0) throw new Error(`logrotate ended with ${code}: ${stderr}`);
+    if (code !== 0) throw new Error(`logrotate exited with ${code}: ${stderr}`);
   }
 
   /** Waits for a line, by default the last one. Returns false on timeout. */

@@ -26,7 +26,7 @@ suite("the no-loss table", () => {
     const then = { ...count(["a"], [lineOf(0, "a")]), fault: "f", shipper: "s", crashes: 0, peakMiB: 1 };
     assert.deepEqual(differences([{ ...then, twice: 2 }], [{ ...then, twice: 1 }]), []);
     assert.deepEqual(differences([{ ...then, twice: 2 }], [then]), [
-      'f: s has "repeats", and the record has "once".',
+      'f: s has "duplicates", and the record has "ok".',
     ]);
   });
 });
@@ -37,9 +37,9 @@ suite("count()", () => {
   const clean = { written: 4, missing: 0, twice: 0, outOfOrder: 0, torn: 0, goesOn: true };
   const half = lineOf(1, "a").slice(0, 20);
   const cases = [
-    ["accepts lines of different files in any order", lines(2, 0, 1, 3), {}, "once"],
+    ["accepts lines of different files in any order", lines(2, 0, 1, 3), {}, "ok"],
     ["detects reordering within a file", lines(1, 0, 2, 3), { outOfOrder: 1 }, "reorders"],
-    ["does not mistake a duplicate for reordering", lines(0, 1, 0, 1, 2, 3), { twice: 2 }, "repeats"],
+    ["does not mistake a duplicate for reordering", lines(0, 1, 0, 1, 2, 3), { twice: 2 }, "duplicates"],
     ["does not let a repeat make up for a gap", lines(0, 0, 2, 3), { missing: 1, twice: 1 }, "**loses**"],
     ["does not accept half a line", [half, ...lines(0, 2, 3)], { missing: 1, torn: 1 }, "**loses**"],
     ["detects records that were never written", ["", ...lines(0, 1, 2, 3, 4)], { torn: 2 }, "tears"],

@@ -1,0 +1,89 @@
+import { join } from "node:path";
+import type { Entry } from "../../conf/collect/entry.ts";
+import { startLogstore } from "../../test/support/harness.ts";
+import { startKafka } from "../../test/support/kafka/broker.ts";
+import { temporaryFolder } from "../../test/support/process.ts";
+import type { BenchContext, Row } from "../runner/benchmark.ts";
+import { interleave } from "../runner/interleave.ts";
+import { measureBareShipping } from "./bare-work.ts";
+import { type LogFile, warm } from "./log-text.ts";
+import { type Cost, measure, type Shipper } from "./measure.ts";
+import { ourAgent } from "./our-agent.ts";
+
+/** Limits each peer's run, because the slowest would need minutes for the whole file. */
+const PEER_SECONDS = 6;
+const QUICK_PEER_SECONDS = 2;
+
+const METRICS = {
+  millionsPerCpuSecond: { unit: "M lines per CPU second", better: "more" },
+  peakMb: { unit: "MB", better: "less" },
+  storedBytesPerLine: { unit: "bytes per line", better: "less" },
+} as const;
+
+interface Contestants<Ours extends string, Peer extends string> {
+  /** Our agent, once for each set of entry fields. */
+  readonly ours: Readonly<Record<Ours, Partial<Entry>>>;
+  readonly peers: Readonly<Record<Peer, Shipper>>;
+}
+
+/** A broker and a store, on which shippers take turns with the same file. */
+export interface Contest extends AsyncDisposable {
+  /** Where to write the file. */
+  readonly logPath: string;
+  run<Ours extends string, Peer extends string>(
+    log: LogFile,
+    contestants: Contestants<Ours, Peer>,
+  ): Promise<Record<Ours | Peer, Cost>>;
+}
+
+export async function startContest(context: BenchContext): Promise<Contest> {
+  const folder = temporaryFolder("ship");
+  const kafkaFolder = join(folder, "kafka");
+  await using starting = new AsyncDisposableStack();
+  const kafka = starting.use(
+    await startKafka({
+      dataDir: kafkaFolder,
+      jvm: "full",
+      heapMiB: 1024,
+      settings: { "log.segment.delete.delay.ms": "1" },
+    }),
+  );
+  const { endpoint } = starting.use(await startLogstore());
+  const agent = { command: await context.command("logagent"), endpoint };
+  const started = starting.move();
+  return {
+    logPath: join(folder, "a.log"),
+    run(log, { ours, peers }) {
+      const turn = (shipper: Shipper, secondsMax: number) => () => {
+        warm(log);
+        return measure(shipper, { kafka, kafkaFolder, log, secondsMax });
+      };
+      const turns = [
+        ...Object.entries<Partial<Entry>>(ours).map(([name, fields]) => [
+          name,
+          turn(ourAgent(agent, fields), Number.POSITIVE_INFINITY),
+        ]),
+        ...Object.entries<Shipper>(peers).map(([name, peer]) => [
+          name,
+          turn(peer, context.isQuick ? QUICK_PEER_SECONDS : PEER_SECONDS),
+        ]),
+      ];
+      return interleave(Object.fromEntries(turns), context);
+    },
+    [Symbol.asyncDispose]: () => started.disposeAsync(),
+  };
+}
+
+export function versus(
+  metric: keyof typeof METRICS,
+  ours: Cost,
+  peer: { readonly name: string; readonly cost: Cost },
+): Omit<Row, "work"> {
+  return { ...METRICS[metric], ours: ours[metric], peer: { name: peer.name, value: peer.cost[metric] } };
+}
+
+export async function floorOf(
+  ...work: Parameters<typeof measureBareShipping>
+): Promise<NonNullable<Row["floor"]>> {
+  return { name: "read, codec, CRC and socket only", value: await measureBareShipping(...work) };
+}

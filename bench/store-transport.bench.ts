@@ -1,0 +1,41 @@
+import type { Benchmark } from "./runner/benchmark.ts";
+import { interleave } from "./runner/interleave.ts";
+import { bothStores } from "./store/cluster.ts";
+import { runFleet } from "./store/fleet-load.ts";
+import { leanLoad, measureLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";
+
+const KEYS = numberedKeys(10_000);
+const PUTS = { method: "KV/Put", requests: KEYS.map((key) => putOf(key, Buffer.alloc(256, "v"))) };
+const RANGES = { method: "KV/Range", requests: KEYS.map((key) => rangeOf({ key: Buffer.from(key) })) };
+const AGENTS = 2000;
+
+/** Runs the same store on its own HTTP/2 and on `@grpc/grpc-js` (ADR 10). */
+export const benchmark: Benchmark = async (context) => {
+  const ms = context.isQuick ? 500 : 3000;
+  const contestant = async (transport: string) => {
+    const layout = { members: 1, flags: [`--grpc-transport=${transport}`] };
+    const { ours: requests } = await bothStores(context, layout, async (cluster) => {
+      const { port } = await cluster.leader();
+      await leanLoad(port, PUTS, (sent) => sent < KEYS.length);
+      const put = await measureLoad(cluster, PUTS, ms);
+      const range = await measureLoad(cluster, RANGES, ms);
+      return { put: put.cpuRate, range: range.cpuRate };
+    });
+    const { ours: fleet } = await bothStores(context, layout, (cluster) => runFleet(cluster, AGENTS));
+    return async () => ({ ...(await requests()), kilobytes: (await fleet()).kilobytes });
+  };
+  const { own, library } = await interleave(
+    { own: await contestant("own"), library: await contestant("grpc-js") },
+    context,
+  );
+  const versus = (metric: keyof typeof own) => ({
+    ours: own[metric],
+    peer: { name: "on @grpc/grpc-js", value: library[metric] },
+  });
+  const rate = { unit: "per CPU second", better: "more" } as const;
+  return [
+    { work: "durable puts of 256 bytes", ...rate, ...versus("put") },
+    { work: "linearizable reads", ...rate, ...versus("range") },
+    { work: "memory per agent, with 2,000 agents", unit: "KB", better: "less", ...versus("kilobytes") },
+  ];
+};
