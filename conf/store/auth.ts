@@ -31,14 +31,14 @@ export const AUTH_FLAGS = {
     })
     .default("simple")
     .describe(
-      'Kind of the tokens that a login gives: "simple", or "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m".',
+      'type of authentication token: "simple", or JWT options such as "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m"',
     ),
   "auth-token-ttl": goInteger(0, UINT32_MAX)
     .default(DEFAULT_TOKEN_TTL_SECONDS)
-    .describe("Seconds after its last use at which a simple token ends; 0 is the default."),
+    .describe("time in seconds after which an unused simple token expires; 0 selects the default"),
   "bcrypt-cost": goInteger(0, UINT32_MAX)
     .default(DEFAULT_BCRYPT_COST)
-    .describe("Cost of the hash of a new password, from 4 to 31; each step doubles the time of a login."),
+    .describe("bcrypt cost for new passwords, from 4 to 31; each increment doubles the time to authenticate"),
 };
 
 export interface AuthSettings {
@@ -75,7 +75,7 @@ function parseTokenKind(text: string): TokenKind | { readonly expected: string }
   for (const option of rest) {
     const [name = "", value, more] = option.split("=");
     if (value === undefined || more !== undefined || options.has(name))
-      return { expected: `options as name=value, each once, not "${option}"` };
+      return { expected: `unique options in the form name=value, not "${option}"` };
     options.set(name, value);
   }
   if (kind === "simple" || kind === "") return { kind: "simple" };
@@ -93,7 +93,7 @@ function parseJwt(options: ReadonlyMap<string, string>): TokenKind | { readonly 
   if (privateKeyFile === undefined && (publicKeyFile === undefined || method.startsWith("HS")))
     return { expected: "priv-key=FILE, the key that signs the tokens" };
   const ttlMs = parseGoDuration(options.get("ttl") || `${DEFAULT_TOKEN_TTL_SECONDS}s`);
-  if (ttlMs === undefined || ttlMs <= 0) return { expected: 'a ttl above zero, such as "5m"' };
+  if (ttlMs === undefined || ttlMs <= 0) return { expected: 'a positive ttl, such as "5m"' };
   const unknownOptions = [...options.keys()].filter((name) => !JWT_OPTIONS.includes(name));
   return { kind: "jwt", method, privateKeyFile, publicKeyFile, ttlMs, unknownOptions };
 }

@@ -66,18 +66,16 @@ export function readFlags(
       const shown = /password|user|token/.test(previous)
         ? `the argument after the value of --${previous}`
         : `"${redactValue(argument)}"`;
-      throw new UsageError(`Cannot read command line: ${shown} is not a valid flag`);
+      throw new UsageError(`Invalid command line: ${shown} is not a valid flag`);
     }
     const name = match[1] === "h" ? "help" : (match[1] ?? "");
     if (!names.known.has(name)) {
-      throw new UsageError(
-        `Cannot read command line: unknown flag --${redactName(name)}${hint(name, [...names.known])}`,
-      );
+      throw new UsageError(`Unknown flag --${redactName(name)}${hint(name, [...names.known])}`);
     }
     let value = match[2];
     if (value === undefined && names.booleans.has(name)) value = "true";
     value ??= rest.shift();
-    if (value === undefined) throw new UsageError(`Cannot read command line: flag --${name} needs a value`);
+    if (value === undefined) throw new UsageError(`Flag --${name} requires a value`);
     if (names.lists?.has(name) && given.has(name)) value = `${given.get(name)?.value},${value}`;
     given.set(name, { value: cleanValue(name, value, withoutLineEnd(value)), origin: `--${name}` });
     previous = name;
@@ -167,5 +165,5 @@ function givenInFile(value: unknown, origin: string): GivenValue {
 }
 
 function hint(name: string, names = KNOWN_FLAGS): string {
-  return nearestHint(name, names, "; --help lists the known ones");
+  return nearestHint(name, names, "; see --help for the supported flags");
 }

@@ -57,7 +57,7 @@ export function discoverySettings(flags: DiscoveryFlags): Discovery | undefined 
   if (domain !== "") return { kind: "srv", domain, serviceName };
   // Otherwise the member would bootstrap a cluster of its own.
   if (serviceName !== "" && flags["initial-cluster"] === "")
-    throw new UsageError("--discovery-srv-name needs --discovery-srv, the domain");
+    throw new UsageError("--discovery-srv-name requires --discovery-srv");
   return undefined;
 }
 
@@ -109,10 +109,10 @@ function loginOf({
   "discovery-password": password,
 }: DiscoveryFlags): V3Discovery["login"] {
   if (user === "" && password === "") return undefined;
-  if (user === "") throw new UsageError("--discovery-password needs --discovery-user");
+  if (user === "") throw new UsageError("--discovery-password requires --discovery-user");
   if (password !== "") return { user, password };
   const colon = user.indexOf(":");
-  if (colon === -1) throw new UsageError("--discovery-user needs a password: give --discovery-password");
+  if (colon === -1) throw new UsageError("--discovery-user requires a password: set --discovery-password");
   return { user: user.slice(0, colon), password: user.slice(colon + 1) };
 }
 

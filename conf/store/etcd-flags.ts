@@ -46,7 +46,7 @@ export const OLD_CONFIG_KEYS: Readonly<Record<string, string | undefined>> = {
   debug: undefined,
   "log-output": undefined,
   "log-package-levels": undefined,
-  proxy: "the v2 proxy is not in this release",
+  proxy: "the v2 proxy is not supported",
   "proxy-dial-timeout": undefined,
   "proxy-failure-wait": undefined,
   "proxy-read-timeout": undefined,

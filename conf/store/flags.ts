@@ -8,43 +8,62 @@ const YEARS_MAX = 100;
 
 const text = (doc: string) => goText.default("").describe(doc);
 const flag = (doc: string) => goBoolean.default(false).describe(doc);
+/** The default uses command-line syntax, so that the help can print it. */
+const duration = (value: string, doc: string) => goDuration.prefault(value).describe(doc);
 
-/** etcd's TLS flags, which apply to https:// URLs. */
-const TLS_FLAGS = {
-  "cert-file": text("Certificate that clients see. Each file of TLS is read again when it changes."),
-  "key-file": text("Its private key."),
-  "trusted-ca-file": text("Authorities of clients. With it, every client needs a certificate."),
-  "client-cert-auth": flag("Every client needs a certificate, and its common name counts as the user."),
-  "client-crl-file": text("List of revoked client certificates, in DER or PEM."),
+const CLIENT_TLS_FLAGS = {
+  "cert-file": text("server certificate for client connections; all TLS files are reloaded when they change"),
+  "key-file": text("private key for --cert-file"),
+  "trusted-ca-file": text(
+    "CA bundle that verifies client certificates; if set, every client needs a certificate",
+  ),
+  "client-cert-auth": flag("require a client certificate, and use its common name as the user name"),
+  "client-crl-file": text("certificate revocation list for client certificates, in DER or PEM"),
   "client-cert-allowed-cn": text(
-    "A client's certificate must have one of these common names. etcd has this only in its config file.",
+    "comma-separated common names; a client certificate must have one of them (etcd has this option only in its config file)",
   ),
-  "client-cert-allowed-hostname": text("A client's certificate must be valid for one of these hosts."),
-  "auto-tls": flag("Make a self-signed certificate for clients, if none is given."),
-  "peer-cert-file": text("Certificate that other members see."),
-  "peer-key-file": text("Its private key."),
-  "peer-client-cert-file": text(
-    "Certificate with which this member dials others. Default: --peer-cert-file.",
+  "client-cert-allowed-hostname": text(
+    "comma-separated host names; a client certificate must be valid for one of them",
   ),
-  "peer-client-key-file": text("Its private key."),
-  "peer-trusted-ca-file": text("Authorities of members. With it, every member needs a certificate."),
-  "peer-client-cert-auth": flag("Every member that dials needs a certificate."),
-  "peer-crl-file": text("List of revoked certificates of members, in DER or PEM."),
-  "peer-cert-allowed-cn": text("A member's certificate must have one of these common names."),
-  "peer-cert-allowed-hostname": text("A member's certificate must be valid for one of these hosts."),
-  "peer-skip-client-san-verification": flag(
-    "A member may dial from an address that its certificate does not name.",
-  ),
-  "peer-auto-tls": flag("Make a self-signed certificate for members. It encrypts, but proves nothing."),
-  "self-signed-cert-validity": goInteger(0, YEARS_MAX)
-    .default(1)
-    .describe("Years for which such a certificate is valid."),
-  "tls-min-version": goText.default("TLS1.2").describe("TLS1.2 or TLS1.3."),
-  "tls-max-version": text("TLS1.2 or TLS1.3. Default: the newest."),
-  "cipher-suites": text("Suites of TLS 1.2, by their IANA names. Default: those of Node."),
+  "auto-tls": flag("generate a self-signed certificate for client connections if --cert-file is not set"),
 } as const;
 
-type TlsFlag = keyof typeof TLS_FLAGS;
+const PEER_TLS_FLAGS = {
+  "peer-cert-file": text("certificate for connections between members"),
+  "peer-key-file": text("private key for --peer-cert-file"),
+  "peer-client-cert-file": text(
+    "certificate for outgoing connections to other members (default: --peer-cert-file)",
+  ),
+  "peer-client-key-file": text("private key for --peer-client-cert-file"),
+  "peer-trusted-ca-file": text(
+    "CA bundle that verifies peer certificates; if set, every member needs a certificate",
+  ),
+  "peer-client-cert-auth": flag("require a certificate from every member that connects"),
+  "peer-crl-file": text("certificate revocation list for peer certificates, in DER or PEM"),
+  "peer-cert-allowed-cn": text("comma-separated common names; a peer certificate must have one of them"),
+  "peer-cert-allowed-hostname": text(
+    "comma-separated host names; a peer certificate must be valid for one of them",
+  ),
+  "peer-skip-client-san-verification": flag(
+    "accept a member that connects from an address that is not in its certificate",
+  ),
+  "peer-auto-tls": flag(
+    "generate a self-signed peer certificate; traffic is encrypted, but members are not authenticated",
+  ),
+} as const;
+
+const SHARED_TLS_FLAGS = {
+  "self-signed-cert-validity": goInteger(0, YEARS_MAX)
+    .default(1)
+    .describe("validity in years of the certificates that --auto-tls and --peer-auto-tls generate"),
+  "tls-min-version": goText.default("TLS1.2").describe("minimum TLS version: TLS1.2 or TLS1.3"),
+  "tls-max-version": text("maximum TLS version: TLS1.2 or TLS1.3 (default: the newest)"),
+  "cipher-suites": text(
+    "comma-separated IANA names of the TLS 1.2 cipher suites to allow (default: Node's list)",
+  ),
+} as const;
+
+type TlsFlag = keyof typeof CLIENT_TLS_FLAGS | keyof typeof PEER_TLS_FLAGS;
 
 /** In a config file, the TLS flags are in two sections under other names (etcd embed/config.go securityConfig). */
 export const TLS_SECTIONS: Readonly<Record<string, Readonly<Record<string, TlsFlag | undefined>>>> = {
@@ -78,34 +97,37 @@ export const TLS_SECTIONS: Readonly<Record<string, Readonly<Record<string, TlsFl
 /** The flags for cluster bootstrap through discovery. */
 export const DISCOVERY_FLAGS = {
   "discovery-endpoints": text(
-    "Client URLs of another store, at which the first members of this cluster meet.",
+    "comma-separated client URLs of the discovery service: another store, where the initial members register",
   ),
-  "discovery-token": text("Name of this cluster at --discovery-endpoints. Each new cluster needs a new one."),
-  "discovery-dial-timeout": goDuration
-    .default(2_000)
-    .describe("How long a connection to that store may take."),
-  "discovery-request-timeout": goDuration.default(5_000).describe("How long its answer may take."),
-  "discovery-keepalive-time": goDuration
-    .default(2_000)
-    .describe("How long that connection is silent before it is pinged; less than 10s counts as 10s."),
-  "discovery-keepalive-timeout": goDuration
-    .default(6_000)
-    .describe("How long the answer to a ping may take."),
+  "discovery-token": text(
+    "name of this cluster in the discovery service; use a new token for each new cluster",
+  ),
+  "discovery-dial-timeout": duration("2s", "timeout for connecting to the discovery service"),
+  "discovery-request-timeout": duration("5s", "timeout for a request to the discovery service"),
+  "discovery-keepalive-time": duration(
+    "2s",
+    "interval between keepalive pings to the discovery service; values below 10s, including the default, are raised to 10s",
+  ),
+  "discovery-keepalive-timeout": duration("6s", "timeout for the response to a keepalive ping"),
   "discovery-insecure-transport": goBoolean
     .default(true)
-    .describe("false: endpoints without a scheme use TLS, also if no file is named for it."),
-  "discovery-insecure-skip-tls-verify": goBoolean
-    .default(false)
-    .describe("Accept any certificate of that store. Only for tests."),
-  "discovery-cert": text("Certificate to show to that store."),
-  "discovery-key": text("Key of --discovery-cert."),
-  "discovery-cacert": text("Authorities of that store's certificate. Default: those of the system."),
-  "discovery-user": text('User at --discovery-endpoints: "<name>" or "<name>:<password>".'),
-  "discovery-password": text("Password of --discovery-user."),
-  discovery: text("The old form: URL of a folder of the v2 keys API, in which the first members meet."),
-  "discovery-proxy": text("HTTP proxy for --discovery."),
-  "discovery-srv": text("Domain whose SRV records name the members."),
-  "discovery-srv-name": text("Tells clusters of one domain apart: _etcd-server-<name>._tcp.<domain>."),
+    .describe("if false, use TLS for discovery endpoints that have no scheme, even if no TLS file is set"),
+  "discovery-insecure-skip-tls-verify": flag(
+    "do not verify the certificate of the discovery service (for testing only)",
+  ),
+  "discovery-cert": text("client certificate for the discovery service"),
+  "discovery-key": text("private key for --discovery-cert"),
+  "discovery-cacert": text("CA bundle that verifies the discovery service (default: the system's CAs)"),
+  "discovery-user": text("user for the discovery service, as <name> or <name>:<password>"),
+  "discovery-password": text("password for --discovery-user"),
+  discovery: text(
+    "URL for legacy v2 discovery: a directory in the v2 keys API, where the initial members register",
+  ),
+  "discovery-proxy": text("HTTP proxy for --discovery"),
+  "discovery-srv": text("domain whose DNS SRV records list the initial members"),
+  "discovery-srv-name": text(
+    "SRV name suffix, for a domain with several clusters: _etcd-server-<name>._tcp.<domain>",
+  ),
 } as const;
 
 export type DiscoveryFlag = keyof typeof DISCOVERY_FLAGS;
@@ -149,18 +171,21 @@ export function* discoverySectionValues(
 const HTTP_FLAGS = {
   "enable-grpc-gateway": goBoolean
     .default(true)
-    .describe("Serve the API as JSON too: POST /v3/kv/put and the others."),
+    .describe("also serve the v3 API as JSON over HTTP, such as POST /v3/kv/put"),
+  "enable-v2": flag(
+    "serve the v2 keys API of etcd 3.4 on the client URLs; its data is stored under the key prefix __v2/",
+  ),
   cors: goText
     .transform(listOf)
     .default([])
     .describe(
-      'Origins, such as https://app.example, whose web pages may use the API; "*": all. Without it, pages get only the probes and the metrics.',
+      'comma-separated origins whose web pages may use the API, such as https://app.example, or "*" for all; other pages can read only the health checks and metrics',
     ),
   "host-whitelist": goText
     .transform(listOf)
     .default(["*"])
     .describe(
-      'Names and addresses that a request of HTTP without TLS may have as its Host; empty or "*": all.',
+      'comma-separated names and addresses to accept in the Host header of HTTP requests without TLS; empty or "*" accepts all',
     ),
 };
 
@@ -168,25 +193,15 @@ const CONSOLE_FLAGS = {
   "listen-console-urls": urlList
     .default([])
     .describe(
-      "URLs to serve the console on, a page that shows the fleet and changes it: http://127.0.0.1:2382. Other machines need https:// and users.",
+      "comma-separated URLs to serve the web console on, such as http://127.0.0.1:2382; access from other machines requires https:// and authentication",
     ),
-  "advertise-console-url": goText
-    .default("")
-    .describe("Where agents reach the console to send a live tail. Default: where it listens."),
-  "console-require-secret": goBoolean
-    .default(false)
-    .describe(
-      "While the store has no users, the console opens only with the secret link in the file console-link of the data directory.",
-    ),
-  "console-prefix": goText.default("/logagent").describe("Where the console finds the agents' keys."),
-};
-
-const V2_FLAGS = {
-  "enable-v2": goBoolean
-    .default(false)
-    .describe(
-      "Serve the v2 keys API of etcd 3.4 on the client URLs. Its tree is kept in the keys below __v2/.",
-    ),
+  "advertise-console-url": text(
+    "console URL that agents send live tails to (default: the URL that the console listens on)",
+  ),
+  "console-require-secret": flag(
+    "while authentication is disabled, require the secret link in <data-dir>/console-link to open the console",
+  ),
+  "console-prefix": goText.default("/logagent").describe("key prefix of the fleet that the console manages"),
 };
 
 /** etcd server/etcdserver/server.go. */
@@ -200,123 +215,167 @@ function oneOf<const Words extends readonly [string, ...string[]]>(...words: Wor
     .refine((word): word is Words[number] => words.includes(word), `one of ${words.join(", ")}`);
 }
 
+const MEMBER_FLAGS = {
+  name: goText.default("default").describe("name of this member, unique in the cluster"),
+  "data-dir": text("data directory (default: <name>.etcd)"),
+  "wal-dir": text(
+    "separate directory for the write-ahead log, such as on a dedicated disk; an existing log is moved there",
+  ),
+  "listen-peer-urls": urlList
+    .default(["http://localhost:2380"])
+    .describe("comma-separated URLs to listen on for other members"),
+  "listen-client-urls": urlList
+    .default(["http://localhost:2379"])
+    .describe(
+      "comma-separated URLs to listen on for clients; they serve gRPC, the JSON API, /health, /livez, /readyz, /version and /metrics",
+    ),
+  "listen-client-http-urls": urlList
+    .default([])
+    .describe("additional client URLs that serve everything except gRPC"),
+  "advertise-client-urls": urlList
+    .default(["http://localhost:2379"])
+    .describe("client URLs to publish in the member list; required if --listen-client-urls is set"),
+};
+
+const CLUSTER_FLAGS = {
+  "initial-advertise-peer-urls": urlList
+    .default(["http://localhost:2380"])
+    .describe("URLs that other members use to reach this member; the member ID is derived from them"),
+  "initial-cluster": text("initial members, as <name>=<peer URL>,… (default: only this member)"),
+  "initial-cluster-state": oneOf("new", "existing")
+    .default("new")
+    .describe('"new" to bootstrap a cluster, or "existing" to join one; ignored once the member has data'),
+  "initial-cluster-token": goText
+    .default("etcd-cluster")
+    .describe("token that the cluster ID is derived from, to distinguish clusters that have the same URLs"),
+  "force-new-cluster": flag(
+    "start a one-member cluster from this member's data and remove all other members; use it to recover after a majority of the members have lost their data",
+  ),
+  "strict-reconfig-check": goBoolean
+    .default(true)
+    .describe("reject membership changes that would cause a loss of quorum"),
+  "max-learners": goInteger(0, MAX_UINT32).default(1).describe("maximum number of learners in the cluster"),
+  "heartbeat-interval": goInteger(0, MAX_UINT32, "ms")
+    .default(100)
+    .describe("Raft heartbeat interval in milliseconds"),
+  "election-timeout": goInteger(0, MAX_UINT32, "ms")
+    .default(1_000)
+    .describe("Raft election timeout in milliseconds; at least 5 heartbeat intervals, and at most 50000"),
+};
+
+const STORAGE_FLAGS = {
+  "quota-backend-bytes": goInteger(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER, "bytes")
+    .default(0)
+    .describe(
+      "database size in bytes above which the store raises a NOSPACE alarm and rejects writes; 0 means 2 GiB, and a negative value disables the quota",
+    ),
+  "auto-compaction-mode": oneOf("periodic", "revision")
+    .default("periodic")
+    .describe(
+      'unit of --auto-compaction-retention: "periodic" for time, or "revision" for a number of revisions',
+    ),
+  "auto-compaction-retention": goText
+    .default("0")
+    .describe(
+      "how much history to keep: a duration such as 10m or a number of hours in periodic mode, or a number of revisions in revision mode; 0 disables automatic compaction",
+    ),
+  "snapshot-count": goInteger(0, Number.MAX_SAFE_INTEGER)
+    .default(DEFAULT_SNAPSHOT_COUNT)
+    .describe(
+      "number of applied Raft entries to keep, so that a lagging member can catch up without a snapshot; 0 selects the default",
+    ),
+  "corrupt-check-time": duration(
+    "4h",
+    "interval at which the leader compares the members' data to detect corruption; a check takes seconds of CPU time per GiB; 0 disables it, which is etcd's default",
+  ),
+  "compact-hash-check-time": duration(
+    "1m",
+    "interval at which the leader compares the hashes that the members computed during compaction; requires --feature-gates CompactHashCheck=true",
+  ),
+  "feature-gates": text(
+    "features to enable, as <name>=true,…; CompactHashCheck enables --compact-hash-check-time; InitialCorruptCheck makes a member compare its data with the other members at startup, and exit if it differs",
+  ),
+};
+
+const REQUEST_FLAGS = {
+  "max-txn-ops": goInteger(0, MAX_UINT32)
+    .default(128)
+    .describe("maximum number of operations in a transaction"),
+  "max-request-bytes": goInteger(1, MAX_UINT32, "bytes")
+    .default(1.5 * 1024 * 1024)
+    .describe("maximum size of a request in bytes"),
+  "max-concurrent-streams": goInteger(1, MAX_UINT32)
+    .default(MAX_UINT32)
+    .describe(
+      "maximum number of concurrent streams per client connection; with --grpc-transport own, the default means 65536",
+    ),
+  "grpc-transport": oneOf("own", "grpc-js")
+    .default("own")
+    .describe(
+      'gRPC server implementation: "own" for the built-in one, or "grpc-js" for the slower @grpc/grpc-js library (not an etcd flag)',
+    ),
+  "grpc-keepalive-interval": duration(
+    "2h",
+    "idle time after which the store pings a client connection; 0 disables pings",
+  ),
+  "grpc-keepalive-timeout": duration(
+    "20s",
+    "time to wait for the response to a ping before closing the connection",
+  ),
+  "watch-progress-notify-interval": duration(
+    "10m",
+    "interval between progress notifications for idle watches that request them; at least 100ms",
+  ),
+};
+
+const MONITORING_FLAGS = {
+  "listen-metrics-urls": urlList
+    .default([])
+    .describe("additional URLs that serve only /health, /livez, /readyz, /version and /metrics"),
+  metrics: goText
+    .default("basic")
+    .describe(
+      'level of detail of /metrics: "basic", or "extensive" to add the request duration of each gRPC method',
+    ),
+  "log-level": oneOf("debug", "info", "warn", "error", "panic", "fatal")
+    .default("info")
+    .describe("minimum log level: debug, info, warn, error, panic or fatal; logs are JSON lines on stderr"),
+};
+
 /**
  * The `logstore` flags that have an effect, with etcd's names and defaults. The config file uses the same names. The
  * environment variable for `--foo-bar` is `ETCD_FOO_BAR`.
  */
 export const storeFlagsSchema = z.strictObject({
-  name: goText.default("default").describe("Human-readable name of this member."),
-  "data-dir": goText.default("").describe('Folder of the data. Default "<name>.etcd".'),
-  "wal-dir": goText
-    .default("")
-    .describe(
-      "Folder for the write-ahead log, as on a disk of its own. A log that is elsewhere moves there.",
-    ),
-  "listen-peer-urls": urlList
-    .default(["http://localhost:2380"])
-    .describe("URLs to listen on for other members."),
-  "listen-client-urls": urlList
-    .default(["http://localhost:2379"])
-    .describe(
-      "URLs to serve clients on: gRPC, its JSON form, and /health, /livez, /readyz, /version and /metrics.",
-    ),
-  "listen-client-http-urls": urlList.default([]).describe("URLs that serve the same without gRPC."),
-  "listen-metrics-urls": urlList.default([]).describe("URLs that serve only those five paths."),
-  "initial-advertise-peer-urls": urlList
-    .default(["http://localhost:2380"])
-    .describe("This member's peer URLs as others know them; its id is computed from them."),
-  "advertise-client-urls": urlList
-    .default(["http://localhost:2379"])
-    .describe("This member's client URLs as others know them. Required when --listen-client-urls is set."),
-  "initial-cluster": goText
-    .default("")
-    .describe('Members at the start: "<name>=<peer URL>,…". Default: this member alone.'),
-  "initial-cluster-state": oneOf("new", "existing")
-    .default("new")
-    .describe("new: bootstrap a cluster. existing: join one. Without effect once there is data."),
-  "initial-cluster-token": goText
-    .default("etcd-cluster")
-    .describe("Goes into the cluster's id, so that clusters with the same URLs differ."),
-  "force-new-cluster": goBoolean
-    .default(false)
-    .describe(
-      "Go on alone with this member's data: the others are removed from the cluster. For when a majority of the disks is lost.",
-    ),
-  "strict-reconfig-check": goBoolean
-    .default(true)
-    .describe("Refuse changes of the members that would lose the quorum."),
-  "max-learners": goInteger(0, MAX_UINT32).default(1).describe("Learners that the cluster may have at once."),
-  "heartbeat-interval": goInteger(0, MAX_UINT32, "ms")
-    .default(100)
-    .describe("Heartbeat interval in milliseconds."),
-  "election-timeout": goInteger(0, MAX_UINT32, "ms")
-    .default(1_000)
-    .describe("Election timeout in milliseconds; at least 5 heartbeat intervals, at most 50000."),
-  "snapshot-count": goInteger(0, Number.MAX_SAFE_INTEGER)
-    .default(DEFAULT_SNAPSHOT_COUNT)
-    .describe("Entries that the log keeps behind what is applied, for members that lag; 0 is the default."),
-  "quota-backend-bytes": goInteger(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER, "bytes")
-    .default(0)
-    .describe("Size of the data above which writes are refused with an alarm; 0 is 2 GiB, below 0 no limit."),
-  "max-txn-ops": goInteger(0, MAX_UINT32).default(128).describe("Operations that one transaction may have."),
-  "max-request-bytes": goInteger(1, MAX_UINT32, "bytes")
-    .default(1.5 * 1024 * 1024)
-    .describe("Size of a request in bytes that is still accepted."),
-  "max-concurrent-streams": goInteger(1, MAX_UINT32)
-    .default(MAX_UINT32)
-    .describe(
-      "Calls that one client connection may have open. The default means 65536 with --grpc-transport own.",
-    ),
-  "grpc-transport": oneOf("own", "grpc-js")
-    .default("own")
-    .describe(
-      "What serves gRPC: the store's own HTTP/2, or the slower library @grpc/grpc-js. etcd has no such flag.",
-    ),
-  "grpc-keepalive-interval": goDuration
-    .default(2 * 3_600_000)
-    .describe("How long a client connection is silent before it is pinged; 0: never."),
-  "grpc-keepalive-timeout": goDuration
-    .default(20_000)
-    .describe("How long after such a ping a silent connection is closed."),
-  "auto-compaction-mode": oneOf("periodic", "revision")
-    .default("periodic")
-    .describe("What --auto-compaction-retention counts: time, or revisions."),
-  "auto-compaction-retention": goText
-    .default("0")
-    .describe('History to keep: "10m", "1h", a number of hours, or a number of revisions; 0: all of it.'),
-  "watch-progress-notify-interval": goDuration
-    .default(600_000)
-    .describe("How often a silent watch that asked for it is told the store's revision; 100ms at least."),
-  "corrupt-check-time": goDuration
-    .default(4 * 3_600_000)
-    .describe(
-      "How often the leader compares what the members hold; 0: never, etcd's default. Members that differ would tell " +
-        "agents different things and nobody would notice, and a comparison costs seconds of CPU time per GiB.",
-    ),
-  "compact-hash-check-time": goDuration
-    .default(60_000)
-    .describe(
-      "How often the leader compares what the members' compactions hashed; with --feature-gates CompactHashCheck=true.",
-    ),
-  "feature-gates": goText
-    .default("")
-    .describe(
-      '"<name>=true,…". CompactHashCheck: see --compact-hash-check-time. InitialCorruptCheck: a member with data compares it ' +
-        "with the other members' before it takes part in anything, and does not start when they differ.",
-    ),
-  metrics: goText
-    .default("basic")
-    .describe("extensive: /metrics also has the durations of calls, by method."),
-  ...DISCOVERY_FLAGS,
-  ...TLS_FLAGS,
-  ...AUTH_FLAGS,
+  ...MEMBER_FLAGS,
+  ...CLUSTER_FLAGS,
+  ...STORAGE_FLAGS,
+  ...REQUEST_FLAGS,
   ...HTTP_FLAGS,
   ...CONSOLE_FLAGS,
-  ...V2_FLAGS,
-  "log-level": oneOf("debug", "info", "warn", "error", "panic", "fatal")
-    .default("info")
-    .describe("Least level that is logged; JSON lines on stderr."),
+  ...MONITORING_FLAGS,
+  ...AUTH_FLAGS,
+  ...CLIENT_TLS_FLAGS,
+  ...PEER_TLS_FLAGS,
+  ...SHARED_TLS_FLAGS,
+  ...DISCOVERY_FLAGS,
 });
+
+/** The same flags, by their heading in the help. */
+export const FLAG_GROUPS: Readonly<Record<string, Readonly<Record<string, z.ZodType>>>> = {
+  Member: MEMBER_FLAGS,
+  Cluster: CLUSTER_FLAGS,
+  "Storage and corruption checks": STORAGE_FLAGS,
+  "Client requests": REQUEST_FLAGS,
+  "HTTP APIs": HTTP_FLAGS,
+  "Web console": CONSOLE_FLAGS,
+  "Metrics and logging": MONITORING_FLAGS,
+  Authentication: AUTH_FLAGS,
+  "TLS for clients": CLIENT_TLS_FLAGS,
+  "TLS between members": PEER_TLS_FLAGS,
+  "TLS for all connections": SHARED_TLS_FLAGS,
+  Discovery: DISCOVERY_FLAGS,
+};
 
 export type StoreFlags = z.output<typeof storeFlagsSchema>;
 export type StoreFlagName = keyof StoreFlags;
@@ -325,8 +384,8 @@ export type StoreFlagName = keyof StoreFlags;
 export const COMMAND_FLAGS = {
   "config-file": {
     schema: goText,
-    doc: "YAML file with these settings. With one, flags and ETCD_ variables do not count.",
+    doc: "YAML file whose keys are flag names; if set, all other flags and ETCD_* variables are ignored",
   },
-  version: { schema: goBoolean, doc: "Print the version and exit." },
-  help: { schema: goBoolean, doc: "Print this and exit." },
+  version: { schema: goBoolean, doc: "print the version and exit" },
+  help: { schema: goBoolean, doc: "print this help and exit" },
 } as const;

@@ -36,7 +36,8 @@ function placeOf(url: string, flag: string): SocketAddress {
   const { hostname, port } = new URL(url.replace(/^https?:/, "ws:"));
   const host = withoutBrackets(hostname);
   const isAddress = /^[\d.]+$/.test(host) || host.includes(":");
-  if (!isAddress && host !== "localhost") throw refusal(`an IP address to listen on, not the name "${host}"`);
+  if (!isAddress && host !== "localhost")
+    throw refusal(`an IP address to listen on, not the host name "${host}"`);
   // Like Go, listen on the IPv4 address of localhost.
   return { host: host === "localhost" ? "127.0.0.1" : host, port: port === "" ? 80 : Number(port) };
 }
@@ -67,7 +68,7 @@ export function advertisedConsoleUrl(text: string, flag: string): string {
   const plain = url === null ? "" : `${url.origin}${url.pathname}`;
   if (!/^https?:/.test(plain) || plain !== url?.href || ["0.0.0.0", "[::]"].includes(url.hostname))
     throw new UsageError(
-      `Cannot use --${flag} ${text}: expected a URL of this machine, such as https://10.0.1.10:2382`,
+      `Cannot use --${flag} ${text}: expected a URL at which other machines can reach this one, such as https://10.0.1.10:2382`,
     );
   return plain.replace(/\/+$/, "");
 }

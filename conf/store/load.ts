@@ -13,6 +13,7 @@ import {
 import { FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
 import { gatesWithoutEffect } from "./feature-gates.ts";
 import { COMMAND_FLAGS, storeFlagsSchema } from "./flags.ts";
+import { storeHelp } from "./help.ts";
 import { type StoreSettings, storeSettings } from "./settings.ts";
 import { urlsWithoutTls } from "./tls.ts";
 
@@ -38,7 +39,7 @@ export function loadStoreConfig(
   environment: Readonly<Record<string, string | undefined>>,
 ): StoreCommand {
   const flags = readFlags(argv);
-  if (isTrue(flags, "help")) return { kind: "help", text: helpText() };
+  if (isTrue(flags, "help")) return { kind: "help", text: storeHelp() };
   if (isTrue(flags, "version")) return { kind: "version" };
   const variables = readEnvironment(environment);
   const warnings: ConfigWarning[] = [];
@@ -49,19 +50,19 @@ export function loadStoreConfig(
     const ignored = [...variables.given, ...flags].map(([, { origin }]) => origin);
     warn(
       warnings,
-      "ignored flags and variables, because the config file alone counts",
+      "ignored flags and environment variables because --config-file is set",
       ignored.filter((origin) => origin !== path.origin),
     );
   }
   warn(warnings, "unknown ETCD_ variables", variables.unknown);
   const idle = [...given].filter(([name]) => without.has(name)).map(([, { origin }]) => origin);
-  warn(warnings, "settings of etcd that have no effect here", [...idle, ...idleGates(given)]);
+  warn(warnings, "ignored etcd settings that have no effect in logstore", [...idle, ...idleGates(given)]);
   for (const [name, { value, origin }] of given) rejectRemovedFeature(name, value, origin);
   const effective = [...given].filter(([name]) => name in storeFlagsSchema.shape);
   const settings = storeSettings(new Map(effective));
   warn(
     warnings,
-    "these URLs serve without TLS, because they begin with http:// or unix://",
+    "TLS flags are set, but these URLs do not use TLS because they start with http:// or unix://",
     urlsWithoutTls(settings.flags),
   );
   return { kind: "run", settings, warnings };
@@ -107,26 +108,4 @@ function rejectRemovedFeature(name: string, value: unknown, origin: string): voi
   const text = typeof value === "object" ? JSON.stringify(value) : String(value);
   const isUnset = text === "" || text === "{}" || readBoolean(text) === false;
   if (!isUnset) throw new UsageError(`Cannot use ${origin}: ${reason}`);
-}
-
-function helpText(): string {
-  const lines = [
-    "Usage: logstore [flags]",
-    "       logstore gateway start [flags]",
-    "       logstore grpc-proxy start [flags]",
-    "",
-    "Flags (also as ETCD_* variables, and as keys of --config-file):",
-    "",
-  ];
-  for (const [name, schema] of Object.entries(storeFlagsSchema.shape)) {
-    lines.push(`  --${name} '${shownDefault(schema.parse(undefined))}'`, `      ${schema.description ?? ""}`);
-  }
-  for (const [name, { doc }] of Object.entries(COMMAND_FLAGS)) lines.push(`  --${name}`, `      ${doc}`);
-  lines.push("", "Accepted without effect, for scripts written for etcd:", "");
-  lines.push(`  ${FLAGS_WITHOUT_EFFECT.map((name) => `--${name}`).join(" ")}`);
-  return `${lines.join("\n")}\n`;
-}
-
-function shownDefault(value: unknown): string {
-  return Array.isArray(value) ? value.join(",") : String(value);
 }

@@ -1,6 +1,7 @@
 import type { z } from "zod";
 import { redactValue } from "../../base/text/redact.ts";
 import { type GivenValues, readFlags, UsageError } from "./command-line.ts";
+import { proxyHelp } from "./help.ts";
 import type { ConfigWarning } from "./load.ts";
 import { GRPC_PROXY_FLAGS_WITHOUT_EFFECT, gatewayFlagsSchema, grpcProxyFlagsSchema } from "./proxy-flags.ts";
 import {
@@ -42,10 +43,9 @@ export function loadProxyConfig(
   environment: Readonly<Record<string, string | undefined>>,
 ): ProxyCommand {
   const shape: Shape = (kind === "gateway" ? gatewayFlagsSchema : grpcProxyFlagsSchema).shape;
-  const help = { kind: "help", text: helpText(kind, shape) } as const;
+  const help = { kind: "help", text: proxyHelp(kind, shape) } as const;
   if (verb === undefined || ["help", "--help", "-h"].includes(verb)) return help;
-  if (verb !== "start")
-    throw new UsageError(`Cannot read command line: "${verb}" is unknown, expected logstore ${kind} start`);
+  if (verb !== "start") throw new UsageError(`Unknown command "${verb}", expected logstore ${kind} start`);
   const names = Object.keys(shape);
   const given = readFlags(argv, {
     known: new Set([...names, "help"]),
@@ -59,9 +59,9 @@ export function loadProxyConfig(
       : grpcProxySettings(parse(grpcProxyFlagsSchema, given));
   const variables = names.map((name) => `ETCD_${name.toUpperCase().replaceAll("-", "_")}`);
   const warnings = [
-    { message: "settings of etcd that have no effect here", names: idleFlags(settings, given) },
+    { message: "ignored etcd settings that have no effect in logstore", names: idleFlags(settings, given) },
     {
-      message: "ignored variables, because a proxy reads only its flags",
+      message: "ignored environment variables because a proxy reads only flags",
       names: variables.filter((variable) => environment[variable]),
     },
   ];
@@ -88,12 +88,4 @@ function idleFlags(settings: GatewaySettings | GrpcProxySettings, given: GivenVa
       idle.push("listen-cipher-suites", "tls-min-version", "tls-max-version");
   }
   return idle.filter((name) => given.has(name)).map((name) => `--${name}`);
-}
-
-function helpText(kind: ProxyKind, shape: Shape): string {
-  const flags = Object.entries(shape).flatMap(([name, { def, description }]) => [
-    `  --${name} '${String(def.defaultValue)}'`,
-    `      ${description}`,
-  ]);
-  return `${[`Usage: logstore ${kind} start [flags]`, "", "Flags:", "", ...flags].join("\n")}\n`;
 }

@@ -16,18 +16,21 @@ const integer = (value: number, max: number, doc: string) =>
 const onOff = (doc: string) => goBoolean.prefault(false).describe(doc);
 
 const COMMON = {
-  "listen-addr": text("127.0.0.1:23790", "Host and port to listen on."),
-  endpoints: text("127.0.0.1:2379", "Client addresses of the members, with commas."),
-  "discovery-srv": text("", "Domain whose SRV records name the members. They count before --endpoints."),
-  "discovery-srv-name": text("", "Suffix of the service's name in these records."),
-  "insecure-discovery": onOff("Also take the records of members without TLS."),
+  "listen-addr": text("127.0.0.1:23790", "host:port to listen on"),
+  endpoints: text("127.0.0.1:2379", "comma-separated client addresses of the members"),
+  "discovery-srv": text(
+    "",
+    "domain whose DNS SRV records list the members; takes precedence over --endpoints",
+  ),
+  "discovery-srv-name": text("", "SRV name suffix, for a domain with several clusters"),
+  "insecure-discovery": onOff("also accept SRV records of members that do not use TLS"),
 };
 
 /** The flags of `logstore gateway start`, with etcd's names and defaults. */
 export const gatewayFlagsSchema = z.strictObject({
   ...COMMON,
-  "retry-delay": duration("1m0s", "How long a member that took no connection is passed over."),
-  "trusted-ca-file": text("", "Authorities that must have signed the members found by --discovery-srv."),
+  "retry-delay": duration("1m0s", "how long to skip a member after a failed connection attempt"),
+  "trusted-ca-file": text("", "CA bundle that verifies the members found with --discovery-srv"),
 });
 
 /** The flags of `logstore grpc-proxy start`, with etcd's names and defaults. */
@@ -35,48 +38,83 @@ export const grpcProxyFlagsSchema = z.strictObject({
   ...COMMON,
   "advertise-client-url": text(
     "127.0.0.1:23790",
-    "Address of this proxy in the member list and in its registration. Empty: list the real members.",
+    "address that this proxy reports in the member list and registers under --resolver-prefix; if empty, the member list shows the real members",
   ),
-  "metrics-addr": text("", "One more URL that serves /health and /metrics."),
-  namespace: text("", "Prefix that is put before every key."),
-  "resolver-prefix": text("", "Prefix of the keys under which the proxies register."),
-  "resolver-ttl": integer(0, INT32_MAX, "Seconds for which a registration outlives its proxy."),
-  "endpoints-auto-sync-interval": duration("0s", "How often the member list renews the endpoints. 0: never."),
-  "dial-keepalive-time": duration("0s", "How often the member in use is checked. 0: every 2s."),
-  "dial-keepalive-timeout": duration("20s", "How long a member may be silent before its calls are ended."),
-  "max-send-bytes": integer(1_572_864, Number.MAX_SAFE_INTEGER, "Largest request that goes to a member."),
-  "max-recv-bytes": integer(INT32_MAX, Number.MAX_SAFE_INTEGER, "Largest answer that goes to a client."),
-  "max-concurrent-streams": integer(UINT32_MAX, UINT32_MAX, "Open streams of one client connection."),
+  "metrics-addr": text("", "additional URL that serves /health and /metrics"),
+  namespace: text("", "prefix to add to every key"),
+  "resolver-prefix": text("", "key prefix under which the proxies register themselves"),
+  "resolver-ttl": integer(0, INT32_MAX, "time to live of the registration, in seconds"),
+  "endpoints-auto-sync-interval": duration(
+    "0s",
+    "interval at which the endpoints are refreshed from the member list; 0 disables refreshing",
+  ),
+  "dial-keepalive-time": duration("0s", "interval between health checks of the connected member; 0 means 2s"),
+  "dial-keepalive-timeout": duration(
+    "20s",
+    "how long a member may be unresponsive before its pending requests fail",
+  ),
+  "max-send-bytes": integer(
+    1_572_864,
+    Number.MAX_SAFE_INTEGER,
+    "maximum size of a request to a member, in bytes",
+  ),
+  "max-recv-bytes": integer(
+    INT32_MAX,
+    Number.MAX_SAFE_INTEGER,
+    "maximum size of a response from a member, in bytes",
+  ),
+  "max-concurrent-streams": integer(
+    UINT32_MAX,
+    UINT32_MAX,
+    "maximum number of concurrent streams per client connection",
+  ),
   "grpc-keepalive-interval": duration(
     "2h0m0s",
-    "How long a client may be silent before a ping. 0: no pings.",
+    "idle time after which the proxy pings a client connection; 0 disables pings",
   ),
-  "grpc-keepalive-timeout": duration("20s", "How long a client may take to answer that ping."),
-  cacert: text("", "Authorities that sign the members' certificates."),
-  cert: text("", "Certificate that the proxy shows to members. It never logs a client in."),
-  key: text("", "Key of --cert."),
-  "insecure-skip-tls-verify": onOff("Take any certificate from a member. Only for tests."),
-  "cert-file": text("", "Certificate that the proxy shows to clients."),
-  "key-file": text("", "Key of --cert-file."),
-  "trusted-ca-file": text("", "Clients must show a certificate that one of these authorities has signed."),
-  "client-crl-file": text("", "Revoked certificates of clients."),
-  "auto-tls": onOff("Serve clients with a self-signed certificate."),
-  "self-signed-cert-validity": integer(1, 1_000, "Years for which that certificate is valid."),
-  "data-dir": text("default.proxy", "Folder of that certificate. The proxy writes nothing else."),
-  "listen-cipher-suites": text("", "Cipher suites of TLS 1.2 for clients, with commas."),
-  "tls-min-version": text("TLS1.2", "Oldest version of TLS for clients: TLS1.2 or TLS1.3."),
-  "tls-max-version": text("", "Newest version of TLS for clients."),
+  "grpc-keepalive-timeout": duration(
+    "20s",
+    "time to wait for the response to a ping before closing the connection",
+  ),
+  cacert: text("", "CA bundle that verifies the members' certificates"),
+  cert: text(
+    "",
+    "client certificate for connections to the members; it never authenticates the proxy's clients",
+  ),
+  key: text("", "private key for --cert"),
+  "insecure-skip-tls-verify": onOff("do not verify the members' certificates (for testing only)"),
+  "cert-file": text("", "server certificate for client connections"),
+  "key-file": text("", "private key for --cert-file"),
+  "trusted-ca-file": text(
+    "",
+    "CA bundle that verifies client certificates; if set, every client needs a certificate",
+  ),
+  "client-crl-file": text("", "certificate revocation list for client certificates"),
+  "auto-tls": onOff("generate a self-signed certificate for client connections"),
+  "self-signed-cert-validity": integer(
+    1,
+    1_000,
+    "validity in years of the certificate that --auto-tls generates",
+  ),
+  "data-dir": text(
+    "default.proxy",
+    "directory for the certificate that --auto-tls generates; the proxy stores nothing else",
+  ),
+  "listen-cipher-suites": text("", "comma-separated TLS 1.2 cipher suites to allow for client connections"),
+  "tls-min-version": text("TLS1.2", "minimum TLS version for client connections: TLS1.2 or TLS1.3"),
+  "tls-max-version": text("", "maximum TLS version for client connections: TLS1.2 or TLS1.3"),
   "experimental-serializable-ordering": onOff(
-    "A serializable read never gives an older revision than one before.",
+    "ensure that a serializable read never returns an older revision than a previous read",
   ),
-  "experimental-enable-grpc-logging": onOff(
-    "Log the method and the status of each call, without its content.",
+  "experimental-enable-grpc-logging": onOff("log the method and status of each request, but not its content"),
+  debug: onOff("enable debug logging"),
+  "experimental-leasing-prefix": text(
+    "",
+    "not supported: the proxy does not cache keys, and does not start if this is set",
   ),
-  debug: onOff("Log at the level debug."),
-  "experimental-leasing-prefix": text("", "Refused: the proxy keeps no cache of keys."),
-  "enable-pprof": onOff("No effect: these profiles are those of Go."),
-  "grpc-keepalive-min-time": duration("5s", "No effect: clients may ping as often as they like."),
-  "permit-without-stream": onOff("No effect: the member in use is always checked."),
+  "enable-pprof": onOff("ignored: pprof is specific to Go"),
+  "grpc-keepalive-min-time": duration("5s", "ignored: clients may ping at any rate"),
+  "permit-without-stream": onOff("ignored: the proxy always checks the health of the connected member"),
 });
 
 export const GRPC_PROXY_FLAGS_WITHOUT_EFFECT = [

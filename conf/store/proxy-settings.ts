@@ -76,9 +76,7 @@ export function gatewaySettings(flags: GatewayFlags): GatewaySettings {
 /** Throws UsageError. */
 export function grpcProxySettings(flags: GrpcProxyFlags): GrpcProxySettings {
   if (flags["experimental-leasing-prefix"] !== "")
-    throw new UsageError(
-      "Cannot use --experimental-leasing-prefix: the proxy keeps no cache of keys, so it cannot answer reads without a member",
-    );
+    throw new UsageError("--experimental-leasing-prefix is not supported: the proxy does not cache keys");
   checkRegistration(flags);
   const address = listenAddress(flags["listen-addr"], flags["cert-file"] !== "" || flags["auto-tls"]);
   const clientTls = clientTlsOf(flags, address);
@@ -107,11 +105,11 @@ function memberSearch(flags: GatewayFlags | GrpcProxyFlags): MemberSearch {
 function checkRegistration(flags: GrpcProxyFlags): void {
   const hasPrefix = flags["resolver-prefix"] !== "";
   if (hasPrefix && flags["resolver-ttl"] === 0)
-    throw new UsageError("Cannot use --resolver-prefix alone: expected --resolver-ttl of 1 or more too");
+    throw new UsageError("--resolver-prefix requires a --resolver-ttl of 1 or more");
   if (!hasPrefix && flags["resolver-ttl"] > 0)
-    throw new UsageError("Cannot use --resolver-ttl alone: expected --resolver-prefix too");
+    throw new UsageError("--resolver-ttl requires --resolver-prefix");
   if (hasPrefix && flags["advertise-client-url"] === "")
-    throw new UsageError("Cannot use --resolver-prefix: expected an address in --advertise-client-url");
+    throw new UsageError("--resolver-prefix requires an address in --advertise-client-url");
 }
 
 function listenAddress(url: string, isSecure: boolean): ProxyAddress {
@@ -130,7 +128,7 @@ function metricsAddress(url: string, hasTls: boolean): ProxyAddress | undefined 
   if (place === undefined)
     throw new UsageError(`Cannot use --metrics-addr "${url}": expected a URL such as http://127.0.0.1:23791`);
   if (scheme === "https" && !hasTls)
-    throw new UsageError(`Cannot listen on ${url}: expected --cert-file and --key-file, or --auto-tls`);
+    throw new UsageError(`Cannot listen on ${url}: TLS requires --cert-file and --key-file, or --auto-tls`);
   return { ...place, isSecure: scheme === "https", url, flag: "metrics-addr" };
 }
 
@@ -147,10 +145,10 @@ function clientTlsOf(flags: GrpcProxyFlags, address: ProxyAddress): TlsSettings 
   const protocol = protocolOf(flags);
   if (crl !== undefined && ca === undefined)
     throw new UsageError(
-      "Cannot use --client-crl-file: nobody is asked for a certificate, expected --trusted-ca-file too",
+      "--client-crl-file requires --trusted-ca-file, because client certificates are not checked without it",
     );
   if (!address.isSecure && ca !== undefined)
-    throw new UsageError("Cannot use --trusted-ca-file: expected --cert-file and --key-file, or --auto-tls");
+    throw new UsageError("--trusted-ca-file requires --cert-file and --key-file, or --auto-tls");
   if (!address.isSecure) return undefined;
   const settings = { ...NO_FILES, ...protocol, ca, crl, requiresCertificate: !!ca };
   if (given !== undefined) return { ...settings, own: given };

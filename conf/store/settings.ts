@@ -137,8 +137,7 @@ function checkConsole({
   consoleAddresses(urls, "listen-console-urls");
   if (advertised === "") return;
   advertisedConsoleUrl(advertised, "advertise-console-url");
-  if (urls.length === 0)
-    throw new UsageError("Cannot use --advertise-console-url alone: expected --listen-console-urls too");
+  if (urls.length === 0) throw new UsageError("--advertise-console-url requires --listen-console-urls");
 }
 
 /** Defaults to just this member, with its advertised peer URLs. */
@@ -165,7 +164,7 @@ function autoCompaction(flags: StoreFlags): AutoCompaction {
   if (number === 0) return { kind: "off" };
   if (mode === "revision") {
     if (number !== undefined && Number.isSafeInteger(number)) return { kind: "revision", retention: number };
-    throw badRetention(text, 'a number of revisions, as --auto-compaction-mode is "revision"');
+    throw badRetention(text, 'a number of revisions, because --auto-compaction-mode is "revision"');
   }
   const retentionMs = number === undefined ? parseGoDuration(text) : number * 3_600_000;
   if (retentionMs === 0) return { kind: "off" };

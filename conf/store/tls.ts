@@ -43,7 +43,7 @@ export function tlsSettings(side: Side, flags: StoreFlags, dataFolder: string): 
   const isSelfSigned = given === undefined && flags[named.auto];
   if (given === undefined && !isSelfSigned && secureUrls.length > 0)
     throw new UsageError(
-      `Cannot listen on ${secureUrls[0]}: expected --${named.pair[0]} and --${named.pair[1]}, or --${named.auto}`,
+      `Cannot listen on ${secureUrls[0]}: TLS requires --${named.pair[0]} and --${named.pair[1]}, or --${named.auto}`,
     );
   const own = isSelfSigned ? selfSignedPair(join(dataFolder, "fixtures", side), named.auto) : given;
   return {
@@ -88,9 +88,9 @@ function admission(
   const requiresCertificate = flags[requires] || flags[ca] !== "";
   const rule = [names, hosts, crl].find((flag) => flags[flag] !== "");
   if (rule !== undefined && !requiresCertificate)
-    throw new UsageError(`Cannot use --${rule}: nobody is asked for a certificate, expected --${ca} too`);
+    throw new UsageError(`--${rule} requires --${ca}, because certificates are not checked without it`);
   if (flags[names] !== "" && flags[hosts] !== "")
-    throw new UsageError(`Cannot use both --${names} and --${hosts}: expected one of them`);
+    throw new UsageError(`--${names} and --${hosts} are mutually exclusive`);
   return { requiresCertificate, allowedNames: listOf(flags[names]), allowedHosts: listOf(flags[hosts]) };
 }
 
@@ -108,7 +108,7 @@ export function pairOf<Flag extends string>(
   if (cert !== undefined && key !== undefined) return { cert, key };
   if (cert === undefined && key === undefined) return undefined;
   const [has, lacks] = cert === undefined ? [keyFlag, certFlag] : [certFlag, keyFlag];
-  throw new UsageError(`Cannot use --${has} alone: expected --${lacks} too`);
+  throw new UsageError(`--${has} requires --${lacks}`);
 }
 
 /** The same paths as in etcd. */

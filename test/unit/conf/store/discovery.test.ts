@@ -39,10 +39,10 @@ test("discoverySettings() rejects conflicting or incomplete flags", () => {
   const cases: readonly [readonly string[], RegExp][] = [
     [["--discovery-token=t"], /both --discovery-token and --discovery-endpoints must be set/],
     [["--discovery-endpoints=one:2379"], /both --discovery-token and --discovery-endpoints must be set/],
-    [["--discovery-srv-name=blue"], /needs --discovery-srv/],
+    [["--discovery-srv-name=blue"], /requires --discovery-srv/],
     [[...V3, "--discovery-cert=c"], /both --discovery-cert and --discovery-key/],
-    [[...V3, "--discovery-user=u"], /needs a password/],
-    [[...V3, "--discovery-password=p"], /needs --discovery-user/],
+    [[...V3, "--discovery-user=u"], /requires a password/],
+    [[...V3, "--discovery-password=p"], /requires --discovery-user/],
     [[...V3, "--discovery-dial-timeout=soon"], /expected a duration/],
     [["--discovery=one/t"], /Cannot use --discovery: expected a URL/],
     [["--discovery=http://one/t", "--discovery-proxy=socks5://p:1"], /Cannot use --discovery-proxy/],

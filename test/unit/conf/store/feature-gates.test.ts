@@ -29,7 +29,9 @@ test("--feature-gates warns about gates that have no effect here", () => {
   const command = loadStoreConfig([], { ETCD_FEATURE_GATES: "LeaseCheckpoint=true,CompactHashCheck=true" });
   assert.ok(command.kind === "run");
   const names = ["ETCD_FEATURE_GATES LeaseCheckpoint"];
-  assert.deepEqual(command.warnings, [{ message: "settings of etcd that have no effect here", names }]);
+  assert.deepEqual(command.warnings, [
+    { message: "ignored etcd settings that have no effect in logstore", names },
+  ]);
 });
 
 test("invalid --feature-gates and --compact-hash-check-time values get etcd's error messages", () => {

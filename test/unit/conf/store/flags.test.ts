@@ -156,16 +156,13 @@ test("loadStoreConfig() rejects a config file that is missing, not YAML or not a
 });
 
 test("loadStoreConfig() rejects an unknown flag and suggests the nearest", () => {
-  assert.equal(
-    refusal(["--dta-dir=x"]),
-    'Cannot read command line: unknown flag --dta-dir, did you mean "data-dir"?',
-  );
+  assert.equal(refusal(["--dta-dir=x"]), 'Unknown flag --dta-dir, did you mean "data-dir"?');
   assert.equal(
     refusal(["--qqqqqqqqqqqqqqqqqqqqqqqqqqqqq=x"]),
-    "Cannot read command line: unknown flag --qqqqqqqqqqqqqqqqqqqqqqqqqqqqq; --help lists the known ones",
+    "Unknown flag --qqqqqqqqqqqqqqqqqqqqqqqqqqqqq; see --help for the supported flags",
   );
-  assert.equal(refusal(["serve"]), 'Cannot read command line: "serve" is not a valid flag');
-  assert.equal(refusal(["--name"]), "Cannot read command line: flag --name needs a value");
+  assert.equal(refusal(["serve"]), 'Invalid command line: "serve" is not a valid flag');
+  assert.equal(refusal(["--name"]), "Flag --name requires a value");
 });
 
 test("loadStoreConfig() warns of unknown variables and of flags without effect", () => {
@@ -187,7 +184,7 @@ test("loadStoreConfig() accepts config keys of old etcd releases, unless they en
     },
   );
   withFile("proxy: 'on'\n", (path) =>
-    assert.match(refusal(["--config-file", path]), /is not in this release/),
+    assert.match(refusal(["--config-file", path]), /the v2 proxy is not supported/),
   );
 });
 
@@ -216,10 +213,10 @@ test("loadStoreConfig() rejects invalid or ineffective TLS flags", () => {
     "--auto-tls",
   ];
   const table = [
-    [["--cert-file=/c"], "Cannot use --cert-file alone: expected --key-file too"],
+    [["--cert-file=/c"], "--cert-file requires --key-file"],
     [
       ["--client-crl-file=/r"],
-      "Cannot use --client-crl-file: nobody is asked for a certificate, expected --trusted-ca-file too",
+      "--client-crl-file requires --trusted-ca-file, because certificates are not checked without it",
     ],
     [["--tls-min-version=TLS1.0"], 'Cannot use --tls-min-version "TLS1.0": expected TLS1.2 or TLS1.3'],
     [
@@ -234,7 +231,7 @@ test("loadStoreConfig() rejects invalid or ineffective TLS flags", () => {
   for (const [flags, message] of table) assert.equal(refusal([...secure, ...flags]), message);
   assert.deepEqual(load(["--cert-file=/c", "--key-file=/k"]).warnings, [
     {
-      message: "these URLs serve without TLS, because they begin with http:// or unix://",
+      message: "TLS flags are set, but these URLs do not use TLS because they start with http:// or unix://",
       names: ["http://localhost:2379"],
     },
   ]);
@@ -272,7 +269,7 @@ test("loadStoreConfig() rejects invalid values, naming the flag, the value and w
     ],
     [
       ["--auto-compaction-mode=revision", "--auto-compaction-retention=1h"],
-      'Cannot use --auto-compaction-retention "1h": expected a number of revisions, as --auto-compaction-mode is "revision"',
+      'Cannot use --auto-compaction-retention "1h": expected a number of revisions, because --auto-compaction-mode is "revision"',
     ],
     [
       ["--listen-client-urls=127.0.0.1:2379", "--advertise-client-urls=http://a:1"],
@@ -288,11 +285,11 @@ test("loadStoreConfig() rejects invalid values, naming the flag, the value and w
     ],
     [
       ["--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=http://a:1"],
-      "Cannot listen on https://127.0.0.1:1: expected --cert-file and --key-file, or --auto-tls",
+      "Cannot listen on https://127.0.0.1:1: TLS requires --cert-file and --key-file, or --auto-tls",
     ],
     [
       ["--listen-client-urls=http://example.com:1", "--advertise-client-urls=http://a:1"],
-      'Cannot use --listen-client-urls http://example.com:1: expected an IP address to listen on, not the name "example.com"',
+      'Cannot use --listen-client-urls http://example.com:1: expected an IP address to listen on, not the host name "example.com"',
     ],
     [
       ["--listen-client-urls=http://127.0.0.1:1"],
@@ -316,7 +313,7 @@ test("loadStoreConfig() rejects invalid values, naming the flag, the value and w
     ],
     [
       ["--listen-peer-urls=http://example.com:1"],
-      'Cannot use --listen-peer-urls http://example.com:1: expected an IP address to listen on, not the name "example.com"',
+      'Cannot use --listen-peer-urls http://example.com:1: expected an IP address to listen on, not the host name "example.com"',
     ],
     [["--version=maybe"], 'Cannot use --version "maybe": expected true or false'],
   ];
