@@ -6,10 +6,10 @@ import { INSTALL, namedBlocks } from "./doc-blocks.ts";
 import { NumberedLog } from "./numbered-log.ts";
 import { HOME, LONG_WAIT, type System } from "./system.ts";
 
-const START = namedBlocks(INSTALL, "Start it", ["store", "agent", "list"]);
+const START = namedBlocks(INSTALL, "Start the services", ["store", "agent", "list"]);
 export const BOTH = ["logagent", "logstore"] as const;
 
-/** Runs the "Start it" commands on a system with both programs, and checks that a line arrives. */
+/** Runs the "Start the services" commands on a system with both programs, and checks that a line arrives. */
 export async function startAsDocumented(system: System, kafka: KafkaServer): Promise<void> {
   const topic = "demo";
   if (!(await withAdmin(kafka.brokers, (admin) => admin.listTopics())).includes(topic))

@@ -43,7 +43,7 @@ inNamespace(
     after(() => harness.kafka.kill());
     suite("the image", () => testImage(() => harness));
     suite("the pods of deploy/kubernetes", () => testPods(() => harness));
-    suite('docs/getting-started/install.md, "A container"', () => testContainerSection(() => harness));
+    suite('docs/getting-started/install.md, "Docker"', () => testContainerSection(() => harness));
     suite('docs/getting-started/install.md, "Kubernetes"', () => testKubernetesSection(() => harness));
   },
   { hasUsers: true },

@@ -48,7 +48,7 @@ export function testContainerSection(harness: () => Harness): void {
     ];
     const command = ["logstore", "--data-dir=/var/lib/logstore", ...urls];
     store = await startContainer(docker.specOf("own-store", { command }));
-    const { run } = namedBlocks(INSTALL, "A container", ["run"]);
+    const { run } = namedBlocks(INSTALL, "Docker", ["run"]);
     block = replaced(run, { "10.0.1.10:2379": "own-store:2379", "10.0.2.10:9092": BROKER });
     // The mode and group that rsyslog uses on Debian.
     mustRun("install", "-D", "-m", "640", "-g", "adm", "/dev/null", logFile());
@@ -138,7 +138,7 @@ export function testKubernetesSection(harness: () => Harness): void {
   });
 
   test("the doctor in an agent's pod checks the config of that pod", async () => {
-    const { doctor } = namedBlocks(KUBERNETES_MANUAL, "If no line arrives", ["doctor"]);
+    const { doctor } = namedBlocks(KUBERNETES_MANUAL, "Troubleshooting", ["doctor"]);
     const report = await eventually(() => type(doctor), LONG_WAIT);
     assert.match(report, /^ok +config +\/etc\/logagent\/config\/agent.yaml /m);
     assert.match(report, /^ok +topics +kubernetes: /m);

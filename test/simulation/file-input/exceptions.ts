@@ -1,5 +1,5 @@
 // Pairs of histories that leave the same traces on disk. The invariants of the end excuse them. Each one that can cost a line has a row in
-// docs/concepts/delivery.md, under "Lost, and nobody knows".
+// docs/concepts/delivery.md, under "Lost without a loss record".
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import type { Content } from "./content.ts";
 import type { Facts } from "./facts.ts";

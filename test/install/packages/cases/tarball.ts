@@ -10,7 +10,7 @@ import { BOTH, processIds, restarts, startAsDocumented, startLoad, untilShown } 
 import { steps } from "../steps.ts";
 import { System } from "../system.ts";
 
-const manual = namedBlocks(INSTALL, "A tarball", ["install", "remove", "purge"]);
+const manual = namedBlocks(INSTALL, "Tarball", ["install", "remove", "purge"]);
 const SHARED_FOLDERS = [
   "lib/systemd",
   "share/bash-completion",
@@ -48,7 +48,7 @@ export function tarball(kafka: KafkaServer): void {
       await system.sh("mkdir /tmp/agent && tar -xf logagent-*.tar.gz -C /tmp/agent --strip-components=1");
       const asNobody = "runuser -u nobody -- /tmp/agent";
       assert.equal(await system.sh(`${asNobody}/bin/logagent --version`), packageVersion());
-      await refuses(`${asNobody}/install`, /needs root/);
+      await refuses(`${asNobody}/install`, /must be run as root/);
       await refuses("/tmp/agent/install --purge", /^Usage/);
       await refuses("/tmp/agent/install --remove", /is not installed/);
       assert.deepEqual(differences({ before: fresh, after: await fileTree(system) }), []);
@@ -106,7 +106,7 @@ export function tarball(kafka: KafkaServer): void {
       await system.sh(`${manual.remove}${DEBIAN_MANUAL.install}systemctl enable --now logstore logagent`);
       const { lost, twice } = await log.account();
       assert.deepEqual({ lost, twice }, { lost: 0, twice: 0 });
-      await refuses(manual.install, /because the package logagent is/);
+      await refuses(manual.install, /the logagent package is already installed/);
       await system.sh(`${DEBIAN_MANUAL.remove}systemctl disable logstore logagent`);
     });
 
@@ -114,7 +114,8 @@ export function tarball(kafka: KafkaServer): void {
       await install("new");
       await system.sh("systemctl enable --now logagent");
       const output = await system.sh(DEBIAN_MANUAL.install);
-      const [, advice] = output.match(/logagent in \/usr\/local is used.* To change that: (.*)/) ?? [];
+      const [, advice] =
+        output.match(/logagent in \/usr\/local overrides this package\. To use the package, run: (.*)/) ?? [];
       assert.ok(advice, output);
       await system.sh(advice);
       const [agent] = await processIds(system);
@@ -124,7 +125,7 @@ export function tarball(kafka: KafkaServer): void {
 
     step("a later purge of the package keeps the tarball's data, but deletes the config", async () => {
       await install("new");
-      assert.match(await system.sh(DEBIAN_MANUAL.purge), /\/var\/lib\/logagent stays/);
+      assert.match(await system.sh(DEBIAN_MANUAL.purge), /Keeping \/var\/lib\/logagent,/);
       await refuses("cat /etc/logagent/agent.yaml", /No such file/);
     });
 
