@@ -1,16 +1,16 @@
-# Alerts on a fleet of agents. alerts.test.yml tests them: promtool test rules alerts.test.yml
+# Alert rules for a fleet of agents. To test them, run: promtool test rules alerts.test.yml
 #
-# critical: lines are gone, or a tenth of the fleet ships nothing. Wake somebody up.
-# warning:  lines wait in their files, or a change does not arrive. It can wait for the working day.
+# critical: data was lost, or over 10% of the fleet is not shipping. Page someone.
+# warning:  lines are delayed, or config changes are not applied. Handle it during working hours.
 # info:     nothing is at risk.
 #
-# "runbook" is a path in the logagent package. An agent older than the metrics logagent_host_* has only those of its tasks,
-# so the rules on losses and on lines that wait read both.
+# "runbook" is a path in the logagent package. Agent 0.1.0 has no logagent_host_* metrics, so the rules for loss and
+# delivery also read the per-task metrics.
 groups:
   - name: logagent-critical
     rules:
       - alert: LogagentLostBytes
-        # A loss that the agent finds at its start is there before the first scrape, so no counter is seen to rise.
+        # A loss detected at startup is counted before the first scrape, so increase() would miss it.
         expr: |
           group by (job, instance) (
             increase(logagent_host_bytes_lost_total[15m]) > 0
@@ -22,10 +22,10 @@ groups:
           )
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has lost lines."
+          summary: "{{ $labels.instance }} has lost log data."
           description: >-
-            Bytes of a log were gone before the agent could ship them. Run "logagent audit" on the server: it names each
-            file, the bytes and the reason. If rotation was faster than the agent, keep more rotated files.
+            Data was deleted or truncated before the agent could ship it. Run "logagent audit" on the host to see the
+            files, byte ranges and reasons. If rotation outpaced the agent, keep more rotated files.
           runbook: docs/concepts/delivery.md#lost-with-a-loss-record
 
       - alert: LogagentFleetNotDelivering
@@ -37,28 +37,28 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the agents of {{ $labels.job }} cannot deliver."
+          summary: "{{ $value | humanizePercentage }} of the agents in job {{ $labels.job }} cannot deliver."
           description: >-
-            The destination has not acknowledged their lines for ten minutes. The lines wait in their files until rotation
-            removes them. Run "logctl agents" for the reason, and check the brokers and the topics.
-          runbook: docs/troubleshooting/kafka.md#the-agent-waits-for-you
+            The destination has not acknowledged their lines for ten minutes. The lines are safe until rotation deletes
+            their files. Run "logctl agents" for the reason, and check the brokers and topics.
+          runbook: docs/troubleshooting/kafka.md#delivery-is-blocked
 
       - alert: LogagentFleetDown
         expr: count by (job) (up{job=~".*logagent.*"} == 0) / count by (job) (up{job=~".*logagent.*"}) > 0.1
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the agents of {{ $labels.job }} do not answer."
+          summary: "{{ $value | humanizePercentage }} of the agents in job {{ $labels.job }} cannot be scraped."
           description: >-
-            Run "logctl agents". If it shows them alive, Prometheus cannot reach them, and their lines are shipped.
-            Otherwise read the log of one of them, and roll back the last change.
+            Run "logctl agents". If they are online, the problem is between Prometheus and the agents. Otherwise, check
+            the log of one agent, and roll back the last change.
           runbook: docs/troubleshooting/does-not-start.md#the-agent
 
   - name: logagent-warning
     rules:
       - alert: LogagentPossibleLoss
-        # Older agents have only a counter that also counts each copytruncate rotation. For them the alert fires only after
-        # a start, which is when an agent finds the files that were deleted while it was down.
+        # Agents before 0.3.0 have only a counter that includes copytruncate rotations. For them, the alert fires only after
+        # startup, when an agent detects files that were deleted while it was offline.
         expr: |
           group by (job, instance) (
             increase(logagent_host_unknown_loss_records_total[15m]) > 0
@@ -75,10 +75,10 @@ groups:
           )
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} may have lost lines."
+          summary: "{{ $labels.instance }} may have lost log data."
           description: >-
-            A log was deleted or replaced before the agent saw its end, for example while the agent was down. Anything
-            from nothing to whole files is lost. Run "logagent audit" on the server: it names each file and the reason.
+            A file was deleted or replaced before the agent read to its end, for example while the agent was offline.
+            The amount lost is unknown, and may be zero. Run "logagent audit" on the host to see the files and reasons.
           runbook: docs/concepts/delivery.md#lost-with-a-loss-record
 
       - alert: LogagentNotScraped
@@ -86,31 +86,31 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Prometheus knows of no agent.
+          summary: "Prometheus has no logagent targets."
           description: >-
-            No other alert on the agents can be trusted. Check the discovery of targets, and that the name of the job
-            has "logagent" in it.
-          runbook: docs/reference/metrics.md#what-to-alert-on
+            The other logagent alerts are unreliable until this is fixed. Check service discovery, and that the job name
+            contains "logagent".
+          runbook: docs/guides/monitoring.md#scrape-the-metrics
 
       - alert: LogagentDown
         expr: up{job=~".*logagent.*"} == 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not answer."
+          summary: "{{ $labels.instance }} cannot be scraped."
           description: >-
-            Run "systemctl status logagent" on the server, and start the agent. It goes on where it stopped, as long as
-            rotation has kept the files.
+            Run "systemctl status logagent" on the host, and start the agent if it has stopped. It resumes from its
+            checkpoints, unless rotation has deleted the files.
           runbook: docs/troubleshooting/does-not-start.md#the-agent
 
       - alert: LogagentRestarting
         expr: changes(process_start_time_seconds{job=~".*logagent.*"}[30m]) > 3
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has started {{ $value }} times in half an hour."
+          summary: "{{ $labels.instance }} has restarted {{ $value }} times in 30 minutes."
           description: >-
-            Each crash repeats the lines since the last checkpoint. Run "journalctl -u logagent" on the server. If the
-            kernel kills the agent, set memory.max below the limit of its unit.
+            Each crash can duplicate the lines sent since the last checkpoint. Run "journalctl -u logagent" on the host.
+            If the OOM killer stops the agent, set memory.max below the memory limit of its unit.
           runbook: docs/troubleshooting/disk-and-memory.md#memory
 
       - alert: LogagentNotDelivering
@@ -119,24 +119,24 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has had lines unacknowledged for {{ $value | humanizeDuration }}."
+          summary: "{{ $labels.instance }} has had unacknowledged lines for {{ $value | humanizeDuration }}."
           description: >-
-            The lines wait in their files until rotation removes them. Run "logctl agents" with the agent's identity:
-            it names the topic and the reason.
-          runbook: docs/troubleshooting/kafka.md#the-agent-waits-for-you
+            The lines are safe until rotation deletes their files. Run "logctl agents" with the agent ID to see the
+            topic and the reason.
+          runbook: docs/troubleshooting/kafka.md#delivery-is-blocked
 
       - alert: LogagentFallingBehind
-        # Minima, because the backlog of a log that is written in bursts goes up and down.
+        # Compare minimums, because the backlog of a bursty log fluctuates.
         expr: |
           min_over_time(logagent_host_bytes_behind[10m]) > 100e6
           and min_over_time(logagent_host_bytes_behind[10m]) > min_over_time(logagent_host_bytes_behind[10m] offset 10m)
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value | humanize1024 }}B behind, and does not catch up."
+          summary: "{{ $labels.instance }} has a growing backlog of {{ $value | humanize1024 }}B."
           description: >-
-            Its logs grow faster than it ships them. Find the entry on the agent's dashboard. Then check the entry's
-            rate limit, the agent's processor and memory, and the brokers.
+            Logs are written faster than the agent ships them. Find the entry on the agent dashboard. Then check its
+            rate limit, the agent's CPU and memory, and the brokers.
           runbook: docs/troubleshooting/lines-do-not-arrive.md
 
       - alert: LogagentNotReading
@@ -144,8 +144,10 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} reads nothing, because it is above its limit of memory."
-          description: The lines wait in their files. Raise memory.max, or give the agent fewer files.
+          summary: "{{ $labels.instance }} has stopped reading because it is over its memory limit."
+          description: >-
+            The lines are safe until rotation deletes their files. Raise memory.max, or collect fewer files on this
+            host.
           runbook: docs/troubleshooting/disk-and-memory.md#memory
 
       - alert: LogagentDeadLetters
@@ -160,11 +162,11 @@ groups:
           )
         labels: { severity: warning }
         annotations:
-          summary: "The destination permanently rejects lines of {{ $labels.instance }}."
+          summary: "The destination permanently rejected lines from {{ $labels.instance }}."
           description: >-
-            They are in dead-letters/ of the agent's data folder. Raise max.message.bytes of the topic, or lower
-            maxLineBytes of the entry.
-          runbook: docs/troubleshooting/kafka.md#a-line-is-set-aside
+            The lines are saved in dead-letters/ in the agent's data directory. Raise the topic's max.message.bytes, or
+            lower the entry's maxLineBytes.
+          runbook: docs/troubleshooting/kafka.md#lines-are-rejected
 
       - alert: LogagentTaskProblems
         # The second line is for agents that predate problem codes.
@@ -174,32 +176,34 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has {{ or $labels.code "problems" }} in {{ $value }} of its tasks.'
+          summary: '{{ $labels.instance }} reports {{ or $labels.code "problems" }} in {{ $value }} of its tasks.'
           description: >-
-            A file that the agent may not read is one such problem, and shows in no backlog. Run "logctl agents" with the
-            agent's identity: it says what to do about each.
+            Run "logctl agents" with the agent ID to see each problem and its fix. Some problems, such as an unreadable
+            file, do not show up as a backlog.
           runbook: docs/reference/problems.md
 
-      # The next rules count agents, because one cause mostly hits many of them.
+      # The following rules count agents, because one cause usually affects many of them.
       - alert: LogagentSinkErrors
         expr: count by (job, topic, code) (rate(logagent_sink_errors_total[5m]) > 0)
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "Deliveries to {{ $labels.topic }} keep failing with {{ $labels.code }}. Agents: {{ $value }}."
-          description: The agents try again, and nothing is lost so far. Look the code up in the runbook, and check the brokers.
+          summary: "Delivery to {{ $labels.topic }} keeps failing with {{ $labels.code }} on {{ $value }} agent(s)."
+          description: >-
+            The agents keep retrying, and these errors do not discard lines. Look up the error code in the runbook, and
+            check the brokers.
           runbook: docs/troubleshooting/kafka.md
 
       - alert: LogagentConfigRefused
-        # The applied revision says nothing here: it goes down when a rollout is rolled back, or a list is deleted.
+        # Don't use the applied revision: it decreases after a rollback, or when a collect config is deleted.
         expr: count by (job) (logagent_config_revision_failed > 0)
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Agents of {{ $labels.job }} refuse their config: {{ $value }}."
+          summary: "{{ $value }} agent(s) in job {{ $labels.job }} rejected their collect config."
           description: >-
-            They run their last good config, and take no other change until this one is fixed. Run "logctl agents" for the
-            entry and the field. Then correct the list, or take the change back.
+            They keep running their last good config, and apply no other change until this one is fixed. Run "logctl
+            agents" to see the entry and field. Then fix the config, or roll back the change.
           runbook: docs/troubleshooting/config.md
 
       - alert: LogagentStoreUnreachable
@@ -207,11 +211,11 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Agents of {{ $labels.job }} do not reach the store: {{ $value }}."
+          summary: "{{ $value }} agent(s) in job {{ $labels.job }} cannot reach the store."
           description: >-
-            They ship by their last good config, and no change arrives. Run "logctl endpoint health". If the store is well,
-            ask /readyz of one agent for the reason.
-          runbook: docs/troubleshooting/store.md#how-is-it
+            They keep shipping with their last good config, but receive no changes. Run "logctl endpoint health". If the
+            store is healthy, check /readyz on an affected agent for the reason.
+          runbook: docs/troubleshooting/store.md#check-the-cluster
 
       - alert: LogagentFlagged
         expr: |
@@ -221,8 +225,9 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Agents of {{ $labels.job }} have the flag {{ $labels.flag }}: {{ $value }}."
-          description: Run "logctl agents". It names the agents, and says what to do about the flag.
+          summary: "{{ $value }} agent(s) in job {{ $labels.job }} report {{ $labels.flag }}."
+          description: >-
+            Run "logctl agents" to see the affected agents and the fix.
           runbook: docs/reference/problems.md#the-agent-as-a-whole-flags
 
   - name: logagent-info
@@ -232,10 +237,10 @@ groups:
         for: 1h
         labels: { severity: info }
         annotations:
-          summary: "Agents of {{ $labels.job }} have groups that disagree on a path: {{ $value }}."
+          summary: "{{ $value }} agent(s) in job {{ $labels.job }} have groups with conflicting entries for a path."
           description: >-
-            The first group counts. Run "logctl agents" for the path and both groups. Then make the entries the same, or
-            remove one.
+            The entry of the first group applies. Run "logctl agents" to see the path and both groups. Then make the
+            entries identical, or remove one.
           runbook: docs/guides/check-agents.md
 
       - alert: LogagentRolloutUnfinished
@@ -243,8 +248,8 @@ groups:
         for: 6h
         labels: { severity: info }
         annotations:
-          summary: "Agents of {{ $labels.job }} have run the lists of a rollout for six hours: {{ $value }}."
+          summary: "{{ $value }} agent(s) in job {{ $labels.job }} have been in an unfinished rollout for six hours."
           description: >-
-            Perhaps it is paused, or its terminal has died. Run "logctl rollout status", and then "logctl rollout resume"
-            or "logctl rollout undo".
-          runbook: docs/reference/metrics.md#during-a-rollout
+            The rollout may be paused, or the process that drives it may have exited. Run "logctl rollout status", and
+            then "logctl rollout resume" or "logctl rollout undo".
+          runbook: docs/guides/rollouts.md

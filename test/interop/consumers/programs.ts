@@ -41,7 +41,7 @@ export const ZSTD_CLIENTS: typeof CLIENTS = {
 
 export const ONLY_ONCE = python(
   ["kafka-python"],
-  snippet("Python").replace(/^for .*/ms, snippet("Each line only once")),
+  snippet("Python").replace(/^for .*/ms, snippet("Deduplicate in Python")),
 );
 
 const FLINK_JOB = { main: "RunSql", files: { "read.sql": snippet("Flink") } };
