@@ -196,7 +196,7 @@ const AGENT = {
   "kafka-throttled": {
     severity: "warning",
     summary:
-      "Kafka [throttles the agent](../troubleshooting/kafka.md#quotas) because a quota is exceeded. Lines are delayed, not lost. This clears 30 s after the throttling ends.",
+      "Kafka [throttles the agent](../troubleshooting/kafka.md#delivery-is-slow) because a quota is exceeded. Lines are delayed, not lost. This clears 30 s after the throttling ends.",
     message: ({ clientId }: { clientId: string }) =>
       `Kafka is throttling client ID ${clientId}: a quota is exceeded`,
     advice: `raise the quota, or set sink.clientId to logagent-\${ip} in the agent config, because agents with the same client ID share one quota`,
