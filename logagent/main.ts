@@ -47,9 +47,11 @@ export async function main(argv: readonly string[]): Promise<number> {
 export async function createProgram(word: string): Promise<Command> {
   const program = new Command("logagent")
     .description("Ship log files, the systemd journal and syslog messages to Kafka")
-    .version(packageVersion());
+    .version(packageVersion(), "-V, --version", "print the version")
+    .helpCommand("help [command]", "Show the help for a command");
   for (const [name, load] of Object.entries(COMMANDS))
     if (name === word || !Object.hasOwn(COMMANDS, word)) program.addCommand(await load());
+  for (const command of [program, ...program.commands]) command.helpOption("-h, --help", "show this help");
   return program;
 }
 

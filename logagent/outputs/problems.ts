@@ -60,7 +60,12 @@ const BY_ERROR_CODE = new Map(
   ),
 );
 
-/** The problem to report while `error` blocks deliveries. `topic` is absent if all topics are blocked. */
+/**
+ * The problem to report while `error` blocks deliveries. `topic` is absent if all topics are blocked.
+ *
+ * logctl 0.2.0 classifies the error's message by phrases such as "no answer" and "cuts off a request". Keep those when you reword a
+ * sink's error: ctl/fleet/agents/legacy-problems.ts lists them.
+ */
 export function sinkProblem(error: unknown, topic?: string): Problem<SinkProblemCode> {
   const code = errorCode(error);
   const named = error instanceof DeliveryError ? error.problemCode : undefined;

@@ -26,7 +26,7 @@ export function doctorCommand(): Command {
     .addOption(
       new Option(
         "--config <file>",
-        `path to the agent config (default: the file that the agent or its systemd unit uses, otherwise ${PACKAGED.configFile})`,
+        `path to the agent config (default: the file that the systemd unit uses, otherwise ${PACKAGED.configFile})`,
       ).env("LOGAGENT_CONFIG"),
     )
     .option("--unit <name>", "name of the agent's systemd unit", PACKAGED.unit)

@@ -28,8 +28,7 @@ export async function messageBlocks(typed: string, agent: AgentOnDisk): Promise<
     }),
   ];
   if (blocks.length > 0) return blocks;
-  const others =
-    all.length === 0 ? "" : ` Its entries that do not read files: ${all.map(({ path }) => path).join(", ")}.`;
+  const others = all.length === 0 ? "" : ` Non-file entries: ${all.map(({ path }) => path).join(", ")}.`;
   return [`${typed} is not shipped: the collect config has no such entry.${others}`];
 }
 

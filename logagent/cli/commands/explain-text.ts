@@ -171,5 +171,5 @@ function whyLeft({ origin, verdict }: Relative): string {
   if (origin.kind === "unreadable") return origin.problem.message;
   if (origin.kind === "changing")
     return "this file or the active file has just changed; the agent's next scan evaluates it";
-  return verdict?.why ?? "not created during a period in which the agent could have missed a rotation";
+  return verdict?.why ?? "its creation time shows that it is not a rotated file that the agent missed";
 }

@@ -62,7 +62,7 @@ async function deadLetter(
   const runs = [...ledger.eachLine()];
   const letters = refused.map((line): DeadLetter => {
     const [run, bytes] = [runs[line], values[line]];
-    invariant(run !== undefined && bytes !== undefined, "a refused line is in its batch");
+    invariant(run !== undefined && bytes !== undefined, "a rejected line is in its batch");
     return {
       ...run,
       topic,

@@ -37,7 +37,7 @@ export class TopicInfoCache {
   }
 
   get info(): TopicInfo {
-    invariant(this.#info !== undefined, "a topic takes lines after it was described");
+    invariant(this.#info !== undefined, "topic metadata is loaded before lines are appended");
     return this.#info;
   }
 

@@ -31,7 +31,7 @@ export function takeSlot(use: Use, bytes: number): Buffer | undefined {
 export function returnSlot(buffer: Buffer): boolean {
   if (free === undefined || simdModule()?.slots.includes(buffer) !== true) return false;
   const use = lent.get(buffer);
-  invariant(use !== undefined, "a slot comes back once");
+  invariant(use !== undefined, "a slot is released only once");
   lent.delete(buffer);
   free[use].push(buffer);
   return true;

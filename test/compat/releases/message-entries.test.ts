@@ -86,8 +86,8 @@ suite("an agent with entries for a file, the journal and syslog", () => {
     );
     await eventually(async () => {
       const page = await ctl("agents", "one");
-      assert.match(page, /journal:cron │ +cron │/);
-      assert.match(page, /syslog:tcp:\S+ │ +net │.* net │/);
+      assert.match(page, /journal:cron +│ cron +│/);
+      assert.match(page, /syslog:tcp:\S+ +│ net +│.* net +│/);
     }, LONG_TIMEOUT);
     assert.match(
       await ctl("explain", "one"),
@@ -109,7 +109,7 @@ suite("an agent with entries for a file, the journal and syslog", () => {
       );
     assert.match(
       await command("explain", "journal:all"),
-      /no such entry\. Its entries that do not read files: journal:cron, syslog:/,
+      /no such entry\. Non-file entries: journal:cron, syslog:/,
     );
     assert.match(await command("explain", server.pathOf("a")), /a\.log is shipped to topic a/);
     await eventually(() => command("audit"), LONG_TIMEOUT);
@@ -156,5 +156,28 @@ suite("an agent with entries for a file, the journal and syslog", () => {
     await server.ships("a", ["a1", "a2"]);
     assert.match(server.output(), /unknown field \\"journal\\".*config refused/);
     await hasTasks([server.pathOf("a")]);
+  });
+
+  test("after a downgrade, a new field in a file entry stops all tasks until it is removed", async () => {
+    const put = (fields: object) =>
+      ctl(
+        "put",
+        "--force",
+        "/logagent/one/collect_config",
+        JSON.stringify([{ path: server.pathOf("a"), topic: "a", ...fields }]),
+      );
+    await server.stop();
+    await put({ lineTime: false });
+    server.write("a", "a3");
+    await server.start();
+    await server.ships("a", ["a1", "a2", "a3"]);
+    await server.stop();
+
+    server.write("a", "a4");
+    await server.start(await checkOutRelease());
+    await eventually(() => assert.match(server.output(), /last good config refused/), LONG_TIMEOUT);
+    await hasTasks([]);
+    await put({});
+    await server.ships("a", ["a1", "a2", "a3", "a4"]);
   });
 });

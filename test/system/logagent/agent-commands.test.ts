@@ -74,7 +74,7 @@ suite("logagent", () => {
       assert.deepEqual(result, {
         code: 1,
         stdout: "",
-        stderr: "Cannot read config file /nowhere.yaml: there is no such file\n",
+        stderr: "Cannot read config file /nowhere.yaml: no such file\n",
       });
     }
   });
@@ -120,12 +120,12 @@ suite("logagent check", () => {
     [
       "a PEM file for the store that is not there",
       "store: { tls: { ca: /nowhere.pem } }\n",
-      'bad.yaml: field "store.tls.ca" is "/nowhere.pem": there is no such file',
+      'bad.yaml: field "store.tls.ca" is "/nowhere.pem": no such file',
     ],
     [
       "a PEM file for the brokers that is not there",
       "sink: { tls: { enabled: true, key: /nowhere.pem } }\n",
-      'bad.yaml: field "sink.tls.key" is "/nowhere.pem": there is no such file',
+      'bad.yaml: field "sink.tls.key" is "/nowhere.pem": no such file',
     ],
   ] as const) {
     test(`exits 1 with ${what}`, async () => {
@@ -158,7 +158,7 @@ suite("logagent check", () => {
       stderr,
       /warning: entry 1 .*: a file with exactly this name exists, but the path is a glob that does not match it/,
     );
-    assert.ok(stderr.includes(`write "${folder}/\\\\[0-9\\\\] \\\\[a\\\\].log"`), stderr);
+    assert.ok(stderr.includes(`escape it as "${folder}/\\\\[0-9\\\\] \\\\[a\\\\].log"`), stderr);
   });
 
   test("exits 1 with a collect config that an agent would refuse, naming the file", async () => {
@@ -168,11 +168,11 @@ suite("logagent check", () => {
     assert.equal(code, 1);
     assert.equal(
       stderr,
-      `${collect}: Cannot use collect config: entry 1 ("/etc/passwd"): the path is not inside allow, ` +
+      `${collect}: Cannot use collect config: entry 1 ("/etc/passwd"): the path is not covered by the allow option, ` +
         "expected a path inside /var/log/**\n",
     );
     const missing = await runBin("logagent", ["check", "--config", config, "--collect", "/nowhere.json"]);
-    assert.equal(missing.stderr, "Cannot read collect config /nowhere.json: there is no such file\n");
+    assert.equal(missing.stderr, "Cannot read collect config /nowhere.json: no such file\n");
   });
 
   test("exits 1 with a folder in place of a file, and says so", async () => {
@@ -180,9 +180,9 @@ suite("logagent check", () => {
     const collect = await runBin("logagent", ["check", "--config", config, "--collect", folder]);
     assert.deepEqual(
       [collect.code, collect.stderr],
-      [1, `Cannot read collect config ${folder}: it is a folder, expected a file\n`],
+      [1, `Cannot read collect config ${folder}: it is a directory, expected a file\n`],
     );
     const agent = await runBin("logagent", ["check", "--config", folder]);
-    assert.equal(agent.stderr, `Cannot read config file ${folder}: it is a folder, expected a file\n`);
+    assert.equal(agent.stderr, `Cannot read config file ${folder}: it is a directory, expected a file\n`);
   });
 });

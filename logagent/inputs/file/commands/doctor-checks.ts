@@ -97,7 +97,7 @@ function checkDenial(
   const named = someOf(paths);
   const text = `${facts.pattern}: user ${user} cannot read ${named === facts.pattern ? "it" : named}: ${obstacleText(obstacle, named)}`;
   const advice =
-    "New files inherit the permission, unless they are created with mode 0600. Reading those requires CAP_DAC_READ_SEARCH.";
+    "The new permission also applies to future files, unless they are created with mode 0600. Reading those requires CAP_DAC_READ_SEARCH.";
   return failed(text, { advice, ...fix });
 }
 

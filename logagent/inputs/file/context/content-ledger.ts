@@ -92,7 +92,7 @@ export class ContentLedger implements ShippedFile {
   /** Takes back the delivery entered last, which the sink refused. */
   withdraw(): void {
     const pending = this.#pending.pop();
-    invariant(pending !== undefined, "a delivery that is withdrawn was entered");
+    invariant(pending !== undefined, "a withdrawn delivery was pending");
     this.record.account.framed -= pending.to - pending.from;
     this.#wakeWhenSettled();
   }

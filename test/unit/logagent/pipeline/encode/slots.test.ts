@@ -62,7 +62,7 @@ test("chunks and batches use separate slots, and all slots are returned", async 
 test("returnSlot() throws if a slot is returned twice", () => {
   const slot = takeSlot("chunk", SLOT_BYTES) ?? assert.fail("no slot");
   returnSlot(slot);
-  assert.throws(() => returnSlot(slot), /comes back once/);
+  assert.throws(() => returnSlot(slot), /is released only once/);
 });
 
 test("takeSlot() returns no slot under a small memory limit", (t) => {

@@ -196,6 +196,20 @@ test("reportText() orders the checks, collapses long lists, and escapes terminal
   });
 });
 
+test("reportText() labels checks with standard terms, and reportJson() keeps their IDs", () => {
+  const results = [
+    { check: "login", findings: [ok("a")] },
+    { check: "list", findings: [ok("b")] },
+  ] as const;
+  assert.equal(
+    reportText(results, (_, label) => label),
+    "ok    auth          a\nok    collect       b\n",
+  );
+  assert.partialDeepStrictEqual(JSON.parse(reportJson(results)), {
+    findings: [{ check: "login" }, { check: "list" }],
+  });
+});
+
 test("checkIdentity() advises a new identity only if the key's holder is known to be alive", () => {
   const context = { store: agentConfigSchema.parse({}).store, target: TARGET };
   const adviceAt = (flag: string) => {
