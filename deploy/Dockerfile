@@ -1,14 +1,14 @@
-# One image, three commands: logstore, logagent, logctl. They write only to their volumes, so the root may be read-only.
+# One image with logstore, logagent and logctl. They write only to volumes, so the root filesystem can be read-only.
 #   docker build -f deploy/Dockerfile -t logagent .
 FROM node:24-bookworm-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
-# No package needs its install script here: Node is there, and native parts come built.
+# No install scripts are needed: the base image has Node, and native modules are prebuilt.
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
-# The same programs as in the packages. The time of their files can't come from git, whose folder is not here.
+# Build the same programs as in the packages. .git is not in the build context, so set the file timestamps here.
 RUN SOURCE_DATE_EPOCH=$(date +%s) node scripts/package/main.ts --format tar --fast --arch "$(node -p process.arch)" --out tarballs
-# Both have the same Node, and the image needs it once. Health checks call it by its name.
+# Both tarballs bundle the same Node, so keep one copy. Health checks need it on the PATH.
 RUN mkdir local \
  && for tarball in tarballs/*.tar.gz; do tar -xzf "$tarball" -C local --strip-components=1 --no-same-owner || exit; done \
  && rm -r local/install local/etc local/lib/systemd \
@@ -16,19 +16,19 @@ RUN mkdir local \
  && ln -s ../lib/logagent/node local/bin/node
 
 FROM debian:bookworm-slim
-# Volumes of earlier images belong to 999.
+# Existing volumes are owned by UID 999, so it must not change.
 RUN groupadd --system --gid 999 logagent \
  && useradd --system --uid 999 --gid 999 --home-dir /var/lib/logagent logagent \
  && install -d -o 999 -g 999 -m 0700 /var/lib/logagent /var/lib/logstore
 COPY --from=build /src/local /usr/local
 COPY conf/examples/agent.docker.yaml /etc/logagent/agent.yaml
-# COPY keeps the rights of the clone, which may be for its owner alone.
+# COPY preserves the file mode of the clone, which may be 0600.
 RUN chmod 644 /etc/logagent/agent.yaml
 # For `docker exec … logagent explain` and the other commands.
 ENV LOGAGENT_CONFIG=/etc/logagent/agent.yaml
-# By its number, so that Kubernetes can tell that it is not root.
+# Numeric, so that Kubernetes can verify runAsNonRoot.
 USER 999:999
 VOLUME ["/var/lib/logagent", "/var/lib/logstore"]
-# Client API and peers of the store; health and metrics of the agent; the console.
+# 2379: store clients. 2380: store peers. 2381: agent health and metrics. 2382: console.
 EXPOSE 2379 2380 2381 2382
 CMD ["logagent", "run", "--config", "/etc/logagent/agent.yaml"]

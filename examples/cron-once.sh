@@ -1,11 +1,11 @@
 #!/bin/sh
-# Runs COMMAND once for each RUN, on just one of the servers that have this line in their crontab:
+# Runs COMMAND once for each RUN, on only one of the hosts that have this line in their crontab:
 #   0 3 * * * cron-once.sh /cron/report "$(date +\%F)" ./make-report --mail
-# A lock alone is not enough: the second server would wait for it, and then do the job again.
+# A lock alone is not enough: the second host would wait for it, and then repeat the job.
 set -u
 [ $# -ge 3 ] || { echo "usage: cron-once.sh JOB RUN COMMAND..." >&2; exit 2; }
 job=$1 run=$2
-case $job$run in *[!A-Za-z0-9/._:\ +-]*) echo "cron-once.sh: JOB and RUN may have letters, digits, blanks and / . _ : + -" >&2; exit 2 ;; esac
+case $job$run in *[!A-Za-z0-9/._:\ +-]*) echo "cron-once.sh: JOB and RUN may contain only letters, digits, spaces and / . _ : + -" >&2; exit 2 ;; esac
 
 # The script re-executes itself under the lock.
 case ${ETCD_LOCK_KEY:-} in
@@ -17,7 +17,7 @@ esac
 until last=$(logctl get --print-value-only "$job/done"); do sleep 1; done
 [ "$last" != "$run" ] || exit 0
 
-# SIGTERM means that the lock is lost. Another server will start the job, so stop the whole process group.
+# SIGTERM means that the lock is lost. Another host will start the job, so stop the whole process group.
 trap 'trap "" INT TERM; kill -TERM -$! 2> /dev/null || kill $!; wait; exit 1' INT TERM
 setsid "$@" &
 wait $! || exit

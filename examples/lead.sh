@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs COMMAND on just one of the servers that run this script. Another takes over when it exits or dies.
+# Runs COMMAND on only one of the hosts that run this script. Another takes over when it exits or crashes.
 #   lead.sh /elections/scheduler "$(hostname)" ./scheduler --verbose
 # `logctl elect --listen /elections/scheduler` shows each new leader.
 set -u
@@ -19,7 +19,7 @@ announce_and_run='
   wait $!'
 
 while true; do
-  # When the lease is lost, COMMAND gets SIGTERM. This server campaigns again only after COMMAND has exited.
+  # When the lease is lost, COMMAND gets SIGTERM. This host campaigns again only after COMMAND has exited.
   logctl lock --ttl "${TTL:-10}" "$election" -- sh -c "$announce_and_run" "$name" "$@"
   sleep 1
 done

@@ -16,7 +16,7 @@ if (command === undefined) throw new Error("usage: node work.js NAME COMMAND..."
 
 await keepRunning(async (client) => {
   const store = client.namespace("/workers/");
-  // If this worker dies, its claim expires with the lease and the job becomes available again.
+  // If this worker crashes, its claim expires with the lease and the job becomes available again.
   const lease = store.lease(TTL_SECONDS);
   const lost = new AbortController();
   lease.on("lost", (error) => lost.abort(error));

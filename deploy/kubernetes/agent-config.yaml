@@ -1,10 +1,10 @@
-# The file of each agent. conf/examples/agent.yaml has all options. The identity is the node's name: see agent.yaml here.
+# The agent config. See docs/reference/agent-config.md. The DaemonSet sets the agent ID to the node name.
 sink:
   type: kafka
   # Change this to your brokers.
   brokers: [kafka.kafka:9092]
 
-# The list under /logagent/groups/kubernetes/collect_config runs on all nodes. pods.json is a first one.
+# All nodes run the collect config in /logagent/groups/kubernetes/collect_config. pods.json is an example.
 groups: [kubernetes]
 
 store:
@@ -19,5 +19,5 @@ store:
 
 dataDir: /var/lib/logagent
 allow: [/var/log/pods/**, /var/log/containers/**]
-# The kubelet's probes come to the pod's address.
+# The kubelet sends its probes to the pod's IP address.
 http: 0.0.0.0:2381

@@ -1,10 +1,10 @@
-# On a full node the agent takes the place of an ordinary pod. Without it, that node's lines would be lost.
+# Lets the agent preempt ordinary pods on a full node, whose logs would otherwise be lost.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:
   name: logagent
 value: 1000000
-description: The log agent runs on each node, before ordinary pods.
+description: Schedules the log agent on every node ahead of ordinary pods.
 ---
 apiVersion: apps/v1
 kind: DaemonSet
@@ -19,7 +19,7 @@ spec:
   minReadySeconds: 10
   updateStrategy:
     type: RollingUpdate
-    # No surge: one agent owns the node's data folder, and a second one would be refused.
+    # No surge: the running agent locks the node's data directory, so a second one could not start.
     rollingUpdate: { maxSurge: 0, maxUnavailable: 10% }
   template:
     metadata:
@@ -29,25 +29,25 @@ spec:
       priorityClassName: logagent
       nodeSelector:
         kubernetes.io/os: linux
-      # A node with a taint has pods that log, too.
+      # Collect logs on tainted nodes too.
       tolerations:
         - operator: Exists
-      # The agent asks the API server nothing.
+      # The agent does not use the Kubernetes API.
       automountServiceAccountToken: false
-      # A Service named logagent-… would set variables that begin with LOGAGENT_, as the agent's options do.
+      # A Service named logagent-… would inject LOGAGENT_* variables, which the agent reads as options.
       enableServiceLinks: false
-      # More than shutdown.drainMs, in which the agent waits for the brokers' last acknowledgements.
+      # Must exceed shutdown.drainMs, the time that the agent waits for outstanding acknowledgments.
       terminationGracePeriodSeconds: 30
       securityContext:
-        # No user of the node has this number. The image's 999 often belongs to one.
+        # A UID that is unlikely to exist on the node. The image's UID 999 often does.
         runAsUser: 65532
         runAsGroup: 65532
         runAsNonRoot: true
-        # containerd's logs are root:root 0640. A capability would not help: Kubernetes gives none to a user who is not root.
+        # containerd's logs are root:root 0640. Capabilities would not help: they have no effect for non-root users here.
         supplementalGroups: [0]
         seccompProfile: { type: RuntimeDefault }
       initContainers:
-        # The kubelet makes a hostPath folder for root, and fsGroup does not apply to it.
+        # The kubelet creates hostPath directories owned by root, and fsGroup does not apply to them.
         - name: own-data
           image: logagent
           command: [chown, -R, "65532:65532", /var/lib/logagent]
@@ -67,18 +67,18 @@ spec:
           image: logagent
           command: [logagent, run]
           env:
-            # Not a flag, so that `kubectl exec … logagent doctor` reads this file too, and not the image's.
+            # A variable instead of a flag, so that `kubectl exec … logagent doctor` uses this config too.
             - { name: LOGAGENT_CONFIG, value: /etc/logagent/config/agent.yaml }
             - name: LOGAGENT_IP
               valueFrom:
                 fieldRef: { fieldPath: spec.nodeName }
-            # Without it, the host of each record would be the name of this pod.
+            # Otherwise, records would have the pod name as their host.
             - name: LOGAGENT_MACHINE_NAME
               valueFrom:
                 fieldRef: { fieldPath: spec.nodeName }
           ports:
             - { name: http, containerPort: 2381 }
-          # /healthz asks for neither store nor brokers, because a restart repairs neither.
+          # /healthz does not check the store or the brokers, because restarting the agent would not fix them.
           startupProbe:
             httpGet: { path: /healthz, port: http }
             periodSeconds: 2
@@ -91,7 +91,7 @@ spec:
           readinessProbe:
             httpGet: { path: /readyz, port: http }
             timeoutSeconds: 5
-          # Near its memory limit the agent reads less. A limit of CPU would make it fall behind the rotation.
+          # The agent throttles reading near its memory limit. A CPU limit could make it fall behind log rotation.
           resources:
             requests: { cpu: 50m, memory: 160Mi }
             limits: { memory: 512Mi }
@@ -101,19 +101,19 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: config, mountPath: /etc/logagent/config, readOnly: true }
-            # Without subPath, so that a renewed Secret arrives.
+            # No subPath, so that updates to the Secret reach the pod.
             - { name: tls, mountPath: /etc/logagent/tls, readOnly: true }
             - { name: data, mountPath: /var/lib/logagent }
-            # At the node's own paths, because the links in the second folder lead into the first.
+            # Mounted at the same paths as on the node, because /var/log/containers has symlinks into /var/log/pods.
             - { name: pods, mountPath: /var/log/pods, readOnly: true }
             - { name: containers, mountPath: /var/log/containers, readOnly: true }
       volumes:
         - name: config
           configMap: { name: logagent }
         - name: tls
-          # 0440: root and its group read it.
+          # Mode 0440: readable by root and its group.
           secret: { secretName: logagent-tls, defaultMode: 288 }
-        # Not /var/lib/logagent: that belongs to the package's agent, which may run on the node too.
+        # Not /var/lib/logagent, which an agent installed from a package may use on the same node.
         - name: data
           hostPath: { path: /var/lib/logagent-kubernetes, type: DirectoryOrCreate }
         - name: pods

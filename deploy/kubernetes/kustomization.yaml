@@ -1,4 +1,4 @@
-# An agent on each node, and a store of three members. docs/guides/kubernetes.md has the steps.
+# Deploys an agent on each node and a three-member store. See docs/guides/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: logagent
@@ -7,16 +7,16 @@ resources:
   - store.yaml
   - agent.yaml
 
-# Change newName to where you have pushed the image of deploy/Dockerfile.
+# Set newName to the repository where you pushed the image built from deploy/Dockerfile.
 images:
   - name: logagent
     newName: registry.example.com/logagent
-    newTag: 0.1.0
+    newTag: 0.3.0
 
-# The name gets a hash of the file. An agent reads its file only when it starts, and so a change replaces the pods.
+# Agents read their config only at startup. The generated name includes a hash, so a change replaces the pods.
 configMapGenerator:
   - name: logagent
     files: [agent.yaml=agent-config.yaml]
 
-# root-reader is for nodes with CRI-O, or others on which only root reads the logs. For Docker Engine, write docker-engine.
+# Enable root-reader if only root can read pod logs, as with CRI-O. For Docker Engine, use docker-engine instead.
 # components: [root-reader]

@@ -3,5 +3,5 @@ kind: Namespace
 metadata:
   name: logagent
   labels:
-    # Only this level of Pod Security admits the agent's folders of the node. The store's pods meet "restricted".
+    # The agent's hostPath volumes require this Pod Security level. The store's pods meet "restricted".
     pod-security.kubernetes.io/enforce: privileged

@@ -1,4 +1,4 @@
-# Gives each member its name: logstore-0.logstore and so on. Members and agents use these names.
+# Gives each member a stable DNS name, such as logstore-0.logstore.
 apiVersion: v1
 kind: Service
 metadata:
@@ -7,7 +7,7 @@ metadata:
     app.kubernetes.io/name: logstore
 spec:
   clusterIP: None
-  # A member is ready when there is a leader. To elect one, members must find each other before.
+  # Members become ready only after electing a leader, so they must resolve each other before they are ready.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: logstore
@@ -36,9 +36,9 @@ metadata:
     app.kubernetes.io/name: logstore
 spec:
   serviceName: logstore
-  # Another number needs `logctl member add`, and other names in ETCD_INITIAL_CLUSTER and the certificate.
+  # To change this, also run `logctl member add` and update ETCD_INITIAL_CLUSTER and the certificate.
   replicas: 3
-  # One after the other, the first member would wait for a majority for ever. Updates still replace one pod at a time.
+  # With OrderedReady, the first member would wait forever for a quorum. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   selector:
@@ -51,7 +51,7 @@ spec:
     spec:
       nodeSelector:
         kubernetes.io/os: linux
-      # Preferred, so that a cluster of one or two nodes runs it too.
+      # Preferred instead of required, so that the store also runs on one or two nodes.
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -68,7 +68,7 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: logstore
       automountServiceAccountToken: false
-      # A Service named etcd would set variables that begin with ETCD_, as the store's flags do.
+      # A Service named etcd would inject ETCD_* variables, which the store reads as flags.
       enableServiceLinks: false
       terminationGracePeriodSeconds: 30
       securityContext:
@@ -84,13 +84,13 @@ spec:
           command: [logstore]
           args:
             - --name=$(POD_NAME)
-            # A folder of its own: the volume's root belongs to root, and may have lost+found.
+            # A subdirectory, because the volume's top directory is owned by root and may contain lost+found.
             - --data-dir=/var/lib/logstore/data
             - --listen-client-urls=https://0.0.0.0:2379
             - --advertise-client-urls=https://$(POD_NAME).logstore:2379
             - --listen-peer-urls=https://0.0.0.0:2380
             - --initial-advertise-peer-urls=https://$(POD_NAME).logstore:2380
-            # The kubelet has no certificate for its probes.
+            # The kubelet has no client certificate for its probes.
             - --listen-metrics-urls=http://0.0.0.0:2382
             - --auto-compaction-mode=periodic
             - --auto-compaction-retention=1h
@@ -102,21 +102,21 @@ spec:
             - --peer-trusted-ca-file=/etc/logagent/tls/ca.crt
             - --peer-cert-file=/etc/logagent/tls/tls.crt
             - --peer-key-file=/etc/logagent/tls/tls.key
-            # The common name tells who is a member. The address cannot: DNS learns that of a new pod late.
+            # Identify peers by common name, not by address: DNS records lag behind new pods.
             - --peer-cert-allowed-cn=logstore-member
             - --peer-skip-client-san-verification
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
-            # These two count only for a member with an empty volume.
+            # These two variables apply only to a member with an empty volume.
             - name: ETCD_INITIAL_CLUSTER
               value: logstore-0=https://logstore-0.logstore:2380,logstore-1=https://logstore-1.logstore:2380,logstore-2=https://logstore-2.logstore:2380
-            # Absent, it is "new". The ConfigMap is made to replace a member that has lost its volume.
+            # Defaults to "new". Create this ConfigMap to replace a member that has lost its volume.
             - name: ETCD_INITIAL_CLUSTER_STATE
               valueFrom:
                 configMapKeyRef: { name: logstore-join, key: state, optional: true }
-            # Protects a console that you turn on, if you also turn off --client-cert-auth.
+            # Protects the console if you enable it and disable --client-cert-auth.
             - { name: ETCD_CONSOLE_REQUIRE_SECRET, value: "true" }
             # For `kubectl exec logstore-0 -- logctl …`.
             - name: ETCDCTL_ENDPOINTS
@@ -128,7 +128,7 @@ spec:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
             - { name: metrics, containerPort: 2382 }
-          # /livez needs no leader. A member without a majority must stay, or there would never be one again.
+          # /livez needs no leader. Restarting members that have no quorum could keep them from ever forming one.
           startupProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 2
@@ -138,7 +138,7 @@ spec:
             httpGet: { path: /livez, port: metrics }
             timeoutSeconds: 5
             failureThreshold: 6
-          # A full store stays ready, so that an update can give it a larger quota.
+          # A full store stays ready, so that a rolling update can raise its quota.
           readinessProbe:
             httpGet: { path: "/readyz?exclude=NOSPACE", port: metrics }
             periodSeconds: 5
@@ -152,13 +152,13 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/logstore }
-            # Without subPath, so that a renewed Secret arrives.
+            # No subPath, so that updates to the Secret reach the pod.
             - { name: tls, mountPath: /etc/logagent/tls, readOnly: true }
             # For `logctl snapshot`.
             - { name: tmp, mountPath: /tmp }
       volumes:
         - name: tls
-          # 0440: root and fsGroup read it.
+          # Mode 0440: readable by root and fsGroup.
           secret: { secretName: logstore-tls, defaultMode: 288 }
         - name: tmp
           emptyDir: {}
@@ -167,6 +167,6 @@ spec:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        # The quota of 2 GiB, a second copy for defrag or a snapshot, and the log.
+        # Space for the 2 GiB quota, a second copy during defrag or a snapshot, and the WAL.
         resources:
           requests: { storage: 8Gi }

@@ -1,10 +1,10 @@
 # promtool test rules alerts.test.yml
-# A sample stands for a minute: "0x9 5x9" is ten minutes of 0, then ten of 5. Each case says all alerts that fire.
+# Each sample is one minute: "0x9 5x9" is ten minutes of 0, then ten of 5. Each case lists all firing alerts.
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 
 tests:
-  - name: an idle agent with half a line in a file, and with losses and errors of long ago, is well
+  - name: an idle agent with a partial line and old losses and errors fires nothing
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="a"}', values: 1x60 }
@@ -25,7 +25,7 @@ tests:
     promql_expr_test:
       - { expr: "count_over_time(ALERTS[1h])", eval_time: 60m, exp_samples: [] }
 
-  - name: one restart fires nothing, although counters fall
+  - name: a single restart fires nothing, although counters reset
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="a"}', values: 1x9 0x2 1x17 }
@@ -41,12 +41,12 @@ tests:
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m, exp_samples: [] }
 
-  - name: a loss fires at once, also of an older agent, and ends after a quarter of an hour
+  - name: a loss fires immediately, also on agent 0.1.0, and resolves after 15 minutes
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="a"}', values: 1x30 }
       - { series: 'logagent_host_bytes_lost_total{job="logagent",instance="a"}', values: 0x9 70x20 }
-      # Its task is new, so this counter appears with its first increase.
+      # The task is new, so this counter first appears with a nonzero value.
       - {
           series: 'logagent_bytes_lost_total{job="logagent",instance="a",entry="/a",topic="t"}',
           values: _x10 70x20,
@@ -68,7 +68,7 @@ tests:
           - { labels: '{alertname="LogagentLostBytes",instance="old"}', value: 1 }
       - { expr: *firing, eval_time: 26m, exp_samples: [] }
 
-  - name: what is lost or refused before the first scrape fires, also if the run before had the same count
+  - name: a loss or dead letter before the first scrape fires, even if the previous process had the same count
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="a"}', values: 1x30 }
@@ -85,7 +85,7 @@ tests:
           - { labels: '{alertname="LogagentDeadLetters",instance="new"}', value: 1 }
       - { expr: *firing, eval_time: 26m, exp_samples: [] }
 
-  - name: a loss record of unknown extent fires, and hourly copytruncate rotations do not
+  - name: a loss record of unknown size fires, and hourly copytruncate rotations do not
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="a"}', values: 1x200 }
@@ -111,14 +111,14 @@ tests:
           - { labels: '{alertname="LogagentPossibleLoss",instance="a"}', value: 1 }
       - { expr: *firing, eval_time: 166m, exp_samples: [] }
 
-  - name: a loss of unknown extent that is there at the first scrape after a restart fires
+  - name: a loss of unknown size at the first scrape after a restart fires
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="same"}', values: 1x30 }
       # The previous run had the same count, so the counter neither rises nor resets.
       - { series: 'process_start_time_seconds{job="logagent",instance="same"}', values: -86400x9 590x20 }
       - { series: 'logagent_host_unknown_loss_records_total{job="logagent",instance="same"}', values: 2x30 }
-      # A new pod has a new address, and so new series.
+      # A new pod has a new address, and therefore new series.
       - { series: 'process_start_time_seconds{job="logagent",instance="new"}', values: _x10 590x20 }
       - {
           series: 'logagent_host_unknown_loss_records_total{job="logagent",instance="new"}',
@@ -139,7 +139,7 @@ tests:
           - { labels: '{alertname="LogagentPossibleLoss",instance="old"}', value: 1 }
       - { expr: *firing, eval_time: 26m, exp_samples: [] }
 
-  - name: one agent in ten that is down wakes nobody, and two do
+  - name: one offline agent in ten is a warning, and two are critical
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="0"}', values: 0x30 }
@@ -162,13 +162,13 @@ tests:
         exp_alerts:
           - exp_labels: { job: logagent, severity: critical }
             exp_annotations:
-              summary: 20% of the agents of logagent do not answer.
+              summary: "20% of the agents in job logagent cannot be scraped."
               description: >-
-                Run "logctl agents". If it shows them alive, Prometheus cannot reach them, and their lines are shipped.
-                Otherwise read the log of one of them, and roll back the last change.
+                Run "logctl agents". If they are online, the problem is between Prometheus and the agents. Otherwise,
+                check the log of one agent, and roll back the last change.
               runbook: docs/troubleshooting/does-not-start.md#the-agent
 
-  - name: one agent in ten that cannot deliver wakes nobody, and two do, an older one among them
+  - name: one agent in ten that cannot deliver is a warning, and two are critical, including agent 0.1.0
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="0"}', values: 1x35 }
@@ -200,7 +200,7 @@ tests:
           - { labels: '{alertname="LogagentNotDelivering",instance="0"}', value: 1 }
           - { labels: '{alertname="LogagentFleetNotDelivering"}', value: 1 }
 
-  - name: a backlog fires if it grows, and not if it shrinks or comes in bursts
+  - name: a growing backlog fires, and a shrinking or bursty one does not
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="grows"}', values: 1x60 }
@@ -216,7 +216,7 @@ tests:
         eval_time: 60m
         exp_samples: [{ labels: '{alertname="LogagentFallingBehind",instance="grows"}', value: 1 }]
 
-  - name: errors of the sink fire if they go on, and not if their counter only appears
+  - name: continuing sink errors fire, and a counter that only appears does not
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="a"}', values: 1x30 }
@@ -234,7 +234,7 @@ tests:
         eval_time: 22m
         exp_samples: [{ labels: '{alertname="LogagentSinkErrors",code="EIO"}', value: 1 }]
 
-  - name: a rollout that is refused and rolled back fires nothing, although the revision goes down
+  - name: a rejected and rolled-back rollout fires nothing, although the revision decreases
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="a"}', values: 1x30 }
@@ -244,7 +244,7 @@ tests:
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m, exp_samples: [] }
 
-  - name: trouble that lasts fires, and a cause that many agents share fires once
+  - name: persistent problems fire, and a cause shared by many agents fires once
     interval: 1m
     input_series:
       - { series: 'up{job="logagent",instance="a"}', values: 1x360 }
@@ -290,7 +290,7 @@ tests:
         exp_samples:
           - { labels: '{code="topic-not-found"}', value: 1 }
 
-  - name: a job with another name is noticed
+  - name: a job name without "logagent" fires LogagentNotScraped
     interval: 1m
     input_series:
       - { series: 'up{job="shipper",instance="a"}', values: 1x10 }

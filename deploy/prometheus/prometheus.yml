@@ -1,4 +1,4 @@
-# An example of a Prometheus that watches the agents and the store. docs/reference/metrics.md explains it.
+# An example Prometheus config for the agents and the store. See docs/guides/monitoring.md.
 global:
   scrape_interval: 30s
   evaluation_interval: 1m
@@ -6,18 +6,18 @@ global:
 rule_files: [alerts.yml]
 
 scrape_configs:
-  # The rules and the dashboards find the agents by a job whose name has "logagent" in it.
-  # An agent answers on 127.0.0.1 alone, unless its file says "http: 0.0.0.0:2381".
+  # The alert rules and dashboards require a job name that contains "logagent".
+  # Agents listen only on 127.0.0.1 by default. Set "http: 0.0.0.0:2381" in the agent config.
   - job_name: logagent
     static_configs:
       - targets: [web-1:2381, web-2:2381]
-    # No rule and no dashboard reads these. Leave this out in a small fleet.
+    # Optional, for large fleets: drop series that no rule or dashboard uses.
     metric_relabel_configs:
       - source_labels: [__name__]
         regex: nodejs_(active|gc|heap_space)_.*|logagent_(lines_truncated|bytes_truncated|bytes_read)_total
         action: drop
 
-  # etcd's own rules and dashboard work for the store, if the name of its job has "etcd" in it.
+  # etcd's alert rules and dashboard work for the store if the job name contains "etcd".
   - job_name: etcd
     static_configs:
       - targets: [store-1:2379, store-2:2379, store-3:2379]

@@ -1,4 +1,4 @@
-# With Docker Engine the files in /var/log/pods are links into Docker's own folder, which only root may list.
+# With Docker Engine, the files in /var/log/pods are symlinks into Docker's data directory, which only root can list.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 components: [../root-reader]
@@ -14,7 +14,7 @@ patches:
             containers:
               - name: logagent
                 env:
-                  # The folder also has each container's variables, in config.v2.json. Only the logs are allowed.
+                  # Allow only the logs: the directory also holds each container's environment variables, in config.v2.json.
                   - name: LOGAGENT_ALLOW
                     value: /var/log/pods/**,/var/log/containers/**,/var/lib/docker/containers/*/*-json.log*
                 volumeMounts:

@@ -1,4 +1,4 @@
-# CRI-O writes the logs of pods with mode 0600, so only their owner reads them. The agent then runs as root, still without any capability.
+# CRI-O writes pod logs with mode 0600, so the agent must run as root. It still has no capabilities.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
