@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { Wakeable } from "../../../base/async/wakeable.ts";
-import { entrySchema, schemaOf } from "../../../conf/collect/entry.ts";
+import { entrySchema, offField, schemaOf } from "../../../conf/collect/entry.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { keyOfSetting } from "../../../conf/fleet/keys.ts";
 import { fieldTree, type TreeField } from "../../../conf/schema/schema-fields.ts";
@@ -33,7 +33,7 @@ const TYPE_LABELS: Readonly<Record<TreeField["kind"], string>> = {
 const OFF: Field = {
   name: "off",
   takes: TYPE_LABELS.boolean,
-  description: "Disables the entry with exactly this path in configs of lower precedence.",
+  description: offField.description ?? "",
   usual: "false",
   isRequired: false,
   fields: [],

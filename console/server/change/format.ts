@@ -9,7 +9,8 @@ const LINES_MAX = 200;
 const LINE_CHARACTERS_MAX = 1_000;
 
 /** Matches only the engine's own durations: the rest of a reason may be user text or a path. */
-const TIME = /(?<=baking for |no word after |a line has waited for )(?:(\d+)h)?(?:(\d+)m)?(\d+)s\b/g;
+const TIME =
+  /(?<=baking for |not applied after |unacknowledged for |no word after |a line has waited for )(?:(\d+)h)?(?:(\d+)m)?(\d+)s\b/g;
 
 /** Describes what the rollout is doing. `waitsFor` is the driver's note and may be empty. */
 export function noteOf(

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { isActionable } from "../../../ctl/fleet/agents/findings.ts";
+import { readableFindings } from "../../../ctl/fleet/agents/readable-findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
 import type { HostRow } from "../../protocol/fleet.ts";
@@ -12,7 +13,7 @@ const WHY_CHARACTERS_MAX = 240;
 export const GONE_HOSTS_MAX = 10_000;
 
 const GONE = {
-  why: "the agent is offline: it has stopped or cannot reach the store",
+  why: "agent is offline: it has stopped or cannot reach the store",
   next: "start the agent and check its log; if the host was decommissioned, click this row to remove it",
 } as const;
 
@@ -87,7 +88,7 @@ function goneRow(row: HostRow): HostRow {
 
 export function hostRow(agent: AgentReport): HostRow {
   const { id, state, status, groups } = agent;
-  const findings = agent.findings.filter(isActionable);
+  const findings = readableFindings(agent.findings).filter(isActionable);
   const lag = status && lagOf(status);
   const health = healthOf(agent, { worst: findings[0], lags: lag !== undefined });
   const reasons = health === "behind" && lag ? [lag, ...findings] : findings;

@@ -45,7 +45,7 @@ export function slowDestination(topic: string | undefined, waitMs: number): Find
   return finding(problem("sink-slow", { topic, waited: formatSeconds(waitMs) }));
 }
 
-/** `limit` is a text like "5 lines a second". Older agents don't report whether the limit causes the backlog. */
+/** `limit` is a string such as "5 lines per second". Older agents don't report whether the limit causes the backlog. */
 export function heldByRate(
   { path, bytesBehind, isHeldByRate }: Pick<LagTask, "path" | "bytesBehind" | "isHeldByRate">,
   limit?: string,

@@ -3,6 +3,7 @@
 import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { definitionFor, type Finding, finding, worstFirst } from "../../../ctl/fleet/agents/findings.ts";
+import { readableFindings } from "../../../ctl/fleet/agents/readable-findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import type { Explanation } from "../../../ctl/fleet/explain/explanation.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
@@ -13,6 +14,15 @@ import { explainsLag, type KnownTask, knownTasks } from "./host-tasks.ts";
 
 const TASKS_SHOWN_MAX = 200;
 const CAUSES_SHOWN_MAX = 10;
+/** Loss reasons are stored names. Those that aren't self-explanatory are described. */
+const LOSS_REASONS: ReadonlyMap<string, string> = new Map([
+  ["truncated below what was read", "truncated below the read offset"],
+  ["shortened before it was read", "truncated before it was read"],
+  ["gone while nobody held it", "removed while the agent did not have it open"],
+  ["deleted, and held for longer than there was room", "deleted, and deletedFiles.maxHeldBytes was exceeded"],
+  ["deleted, and left by its entry", "deleted, and no longer collected by any entry"],
+  ["compressed, and damaged", "the compressed file is corrupt"],
+]);
 
 export function hostView(report: AgentReport, explanation: Explanation, lastPoll: TaskPoll): HostView {
   const { id, status, configState } = report;
@@ -46,7 +56,12 @@ export function hostView(report: AgentReport, explanation: Explanation, lastPoll
     moreTasks: Math.max(0, tasks.length - TASKS_SHOWN_MAX),
     unused: unused.slice(0, TASKS_SHOWN_MAX),
     losses: (status?.losses ?? []).map(({ path, from, to, reason, at }) => {
-      return { path, bytes: to === "unknown" ? undefined : to - from, reason, at };
+      return {
+        path,
+        bytes: to === "unknown" ? undefined : to - from,
+        reason: LOSS_REASONS.get(reason) ?? reason,
+        at,
+      };
     }),
     figures: poll.kind === "responded" ? "live" : "status",
     notes: [
@@ -122,7 +137,7 @@ function findingsOf(
       ...new Map(concerned.flatMap(({ shown: { list } }) => (list ? [[list.group, list]] : []))).values(),
     ];
   };
-  return worstFirst([...findings, ...causes.slice(0, CAUSES_SHOWN_MAX)]).map((one) => ({
+  return readableFindings(worstFirst([...findings, ...causes.slice(0, CAUSES_SHOWN_MAX)])).map((one) => ({
     ...consoleWording(one),
     lists: listsOf(one),
   }));

@@ -52,7 +52,9 @@ export function Fields({
 function About({ description, takes, usual, isRequired }: Field) {
   return (
     <>
-      {description}{" "}
+      {description
+        .split("`")
+        .map((part, index) => (index % 2 === 0 ? part : <code key={index}>{part}</code>))}{" "}
       <span class="muted small">
         {takes}
         {isRequired && ", required"}

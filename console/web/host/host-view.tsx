@@ -57,7 +57,7 @@ function Gone({ id }: { readonly id: string }) {
       <Title text={printable(id)}>
         <HealthBadge health="down" />
       </Title>
-      <Notice tone="bad" title="The agent is offline: it has stopped or cannot reach the store." isAlert>
+      <Notice tone="bad" title="Agent is offline: it has stopped or cannot reach the store." isAlert>
         <p>Start the agent and check its log. This page updates when the agent is back online.</p>
       </Notice>
     </>
@@ -169,14 +169,16 @@ function AgentStats({ agent }: { readonly agent: HostAgent }) {
   );
 }
 
-/** Informational findings. They need no action, so they come last. */
+/** Informational findings. They need no action, so they come last. Shared advice appears once. */
 function Notes({ notes }: { readonly notes: readonly HostFinding[] }) {
   return (
     <Card title="Notes">
       <dl class="host-notes">
-        {notes.map(({ problem, next }) => (
-          <div key={problem}>
-            <dt>{printable(sentence(problem))}</dt>
+        {[...Map.groupBy(notes, ({ next }) => next)].map(([next, same]) => (
+          <div key={next}>
+            {same.map(({ problem }) => (
+              <dt key={problem}>{printable(sentence(problem))}</dt>
+            ))}
             <dd class="muted">{printable(sentence(next))}</dd>
           </div>
         ))}

@@ -54,7 +54,7 @@ test("a rejected change shows line numbers, and can be fixed using only the page
   await editor(page).fill(`${TEXT}- path: /etc/<b>shadow\n  topik: audit\n`);
   await shows(page, /Line 4: .*did you mean "topic"/);
   await editor(page).fill(`${TEXT}- path: /etc/<b>shadow\n  topic: audit\n`);
-  await shows(page, /Line 3: .*3 hosts .*would refuse.*<b>shadow/);
+  await shows(page, /Line 3: .*3 hosts .*would reject.*<b>shadow/);
   assert.ok(await button(page, /^Apply/).isDisabled());
   await tab.assertAccessible();
   await tab.screenshots("change-refused");
@@ -66,7 +66,7 @@ test("a rejected change shows line numbers, and can be fixed using only the page
   };
   assert.match(
     (await post("apply", { ...forced, text: await editor(page).inputValue() })).message ?? "",
-    /would refuse/,
+    /would reject/,
   );
   assert.deepEqual(await listOf("web"), LIST);
 
@@ -131,7 +131,7 @@ test("a rollout survives its page and its console, and can be driven from both t
 
   await button(page, "Pause").click();
   await shows(page, "Paused by");
-  assert.match((await logctl("rollout", "resume")).stdout, /The pause is over/);
+  assert.match((await logctl("rollout", "resume")).stdout, /The rollout has resumed/);
   await button(page, "Pause").waitFor();
 
   await harness.startConsole();

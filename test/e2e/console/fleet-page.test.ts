@@ -65,7 +65,10 @@ test("Fleet lists the worst hosts first, each with a reason and advice", async (
   await hosts.update("10.0.0.4", { worst: task({ state: "waiting for file" }) });
 
   await listed(["10.0.0.5", "10.0.0.3", "10.0.0.4", "10.0.0.1", "10.0.0.2"]);
-  assert.match(await seenIn(rowOf("10.0.0.3")), /Lagging\s+Its rateLimit holds back 31 MB.*\s+Raise the/);
+  assert.match(
+    await seenIn(rowOf("10.0.0.3")),
+    /Lagging\s+The rateLimit is delaying 31 MB.*\s+Raise or remove the/,
+  );
   assert.ok((await seenIn(rowOf("10.0.0.5"))).includes("<img src=x onerror=alert(1)>\\u202e"));
   await page.getByRole("img", { name: "Lines per second, recent trend: peak 5,000" }).waitFor();
 });
@@ -75,7 +78,7 @@ test("a host whose only key was its status is shown as down when it dies, also a
   await page.getByRole("link", { name: "1 offline" }).waitFor();
   await page.reload();
   await listed(["10.0.0.2", "10.0.0.5", "10.0.0.3", "10.0.0.4", "10.0.0.1"]);
-  assert.match(await seenIn(rowOf("10.0.0.2")), /web-2\s+Offline\s+The agent is offline/);
+  assert.match(await seenIn(rowOf("10.0.0.2")), /web-2\s+Offline\s+Agent is offline/);
   await assertUsable();
 });
 

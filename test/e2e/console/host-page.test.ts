@@ -33,7 +33,7 @@ test("an operator finds out why a host is behind, and tails lines that contain H
   await using tab = await browser.open(`${harness.url}/#/host/10.0.0.7`);
   const { page } = tab;
 
-  await page.getByText("Its rateLimit of 20 lines per second holds back").waitFor();
+  await page.getByText("The rateLimit of 20 lines per second is delaying").waitFor();
   await page.locator(".host-heading").getByText("Lagging", { exact: true }).waitFor();
   await page.getByText("<b>&?#%.log: waiting for file").waitFor();
   const editor = page.getByRole("link", { name: "Edit group web", exact: true });

@@ -93,7 +93,7 @@ test("AgentQueryClient.send() refuses stats queries while half of the store's qu
   };
   for (let count = 0; count < 6; count++) await client.put("history", "x".repeat(QUOTA_BYTES / 10), call);
   await hasRoom(false);
-  await assert.rejects(firstResponse(TASKS_QUERY), /uses [56]\d% of its quota.*--auto-compaction-retention/);
+  await assert.rejects(firstResponse(TASKS_QUERY), /is at [56]\d% of its quota.*--auto-compaction-retention/);
   assert.deepEqual(await storedQueries("b"), []);
   assert.equal((await Promise.all([firstResponse("a live tail"), respond("b")]))[0], "an answer");
 

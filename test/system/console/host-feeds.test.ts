@@ -128,7 +128,7 @@ suite("hostFeed()", { concurrency: true }, () => {
         findings.map(({ problem, lists }) => [problem.replace(/[\d.]+ MB/, "SOME"), lists]).sort(),
         [
           [`${typo}: waiting for file`, [{ group: undefined }]],
-          [`its rateLimit of 2 lines per second holds back SOME of ${slow}`, [{ group: "shop" }]],
+          [`the rateLimit of 2 lines per second is delaying SOME of ${slow}`, [{ group: "shop" }]],
         ],
       );
       const { state, files: [file] = [], linesPerSecond = 0 } = tasks[0] ?? assert.fail();
@@ -140,7 +140,7 @@ suite("hostFeed()", { concurrency: true }, () => {
   test("reports an offline broker, without linking a list", async () => {
     await using viewer = host("db");
     await viewer.until(({ findings, tasks }) => {
-      assert.match(findings[0]?.next ?? "", /that the brokers run/);
+      assert.match(findings[0]?.next ?? "", /that the brokers are running/);
       assert.deepEqual([findings[0]?.lists, tasks[0]?.state], [[], "cannot deliver"]);
     });
   });
@@ -187,7 +187,7 @@ suite("hostFeed()", { concurrency: true }, () => {
     const crowded: Feed = (context, params) => (feeds.host ?? assert.fail())({ ...context, fleet }, params);
     await using viewer = new Viewer<HostView>(crowded, as(), "web");
     await viewer.until(({ figures }) => assert.equal(figures, "live"));
-    assert.doesNotMatch(JSON.stringify(viewer.messages), /clean stop|"rotated"/);
+    assert.doesNotMatch(JSON.stringify(viewer.messages), /stop cleanly|"rotated"/);
   });
 
   test("reports an unknown host, with a hint", async () => {
@@ -295,7 +295,7 @@ suite("tailFeed()", () => {
       const { rotated, moreFiles } = tasks.find((task) => task.path === app) ?? assert.fail();
       const shipped = rotated?.newest.map((file) => [file.path, file.bytesShipped]);
       assert.deepEqual([shipped, moreFiles], [[[app, statSync(`${app}.1`).size]], 0]);
-      assert.match(JSON.stringify(findings), /without a clean stop/);
+      assert.match(JSON.stringify(findings), /did not stop cleanly/);
     });
   });
 });

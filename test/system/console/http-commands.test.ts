@@ -102,7 +102,7 @@ test("logctl console explains invalid flags", async () => {
     ["--listen=unix:///run/console", /expected http:\/\/ or https:\/\//],
     ["--listen=https://127.0.0.1:0", /requires --listen-cert and --listen-key/],
     ["--listen-cert=a.pem", /must be used together/],
-    ["--advertise-url=http://0.0.0.0:2382", /expected a URL of this machine/],
+    ["--advertise-url=http://0.0.0.0:2382", /expected a URL at which other machines can reach this one/],
     ["--logins-only --user=a:b", /cannot be used with --user/],
   ] as const) {
     const { code, stderr } = await logctl(["console", ...flags.split(" ")]);

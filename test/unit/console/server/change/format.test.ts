@@ -27,7 +27,7 @@ test("noteOf() gives the rollback reason, or else describes the phase if no step
     noteOf({ phase: "sweeping", reaches, why: "a: no word after 1m0s" }, "old"),
     "a: no word after 1 min",
   );
-  assert.match(noteOf({ phase: "settling", reaches }, "old"), /^It counts for all hosts/);
+  assert.match(noteOf({ phase: "settling", reaches }, "old"), /^The change applies to all hosts/);
   assert.match(noteOf({ phase: "stepping", reaches: [] }, ""), /first step/);
   assert.equal(noteOf({ phase: "stepping", reaches }, ""), "");
 });

@@ -33,8 +33,8 @@ for (const [what, text, line, words] of [
   ["a nested field", `${A}  multiline:\n    preset: cobol\n`, 4, /multiline\.preset/],
   ["a missing field", `${A}\n- path: /var/log/b.log\n`, 4, /"topic"/],
   ["a path twice", `${A}${A}`, 3, /same path/],
-  ["broken YAML", `${A}- path: /b\n topic: b\n`, 4, /not YAML/],
-  ["a tab", "- path: /a\n\ttopic: a\n", 2, /^not YAML: a tab does not count/],
+  ["broken YAML", `${A}- path: /b\n topic: b\n`, 4, /invalid YAML/],
+  ["a tab", "- path: /a\n\ttopic: a\n", 2, /^invalid YAML: tabs are not allowed/],
   ["pasted JSON", '[\n  {"path": "/var/log/a.log",\n   "topic": "a b"}\n]', 3, /"topic"/],
   ["an entry without its dash", "path: /a\ntopic: a\n", 1, /start each entry with a dash/],
   ["a text of comments alone", "# nothing\n", null, /enter \[\] to collect nothing/],
@@ -73,7 +73,7 @@ test("a value that is not JSON is shown verbatim, and can be replaced", () => {
   const broken = '[{"path": "/var/log/a.log", "topic": "a"';
   assert.equal(draftText(WEB, broken), broken);
   const { checked, valid } = check(A, WEB, { "groups/web/collect_config": broken });
-  assert.match(checked.difference?.[0] ?? "", /a value that cannot be read/);
+  assert.match(checked.difference?.[0] ?? "", /an invalid value/);
   assert.equal(valid?.change.after, JSON.stringify([entry("a")]));
 });
 
@@ -91,7 +91,7 @@ test("reviewDraft() lists the affected hosts, and the line that a host would rej
     mistakes.map(({ line }) => line),
     [3],
   );
-  assert.match(mistakes[0]?.text ?? "", /10\.0\.0\.1.* would refuse/);
+  assert.match(mistakes[0]?.text ?? "", /10\.0\.0\.1.* would reject/);
 });
 
 test("a draft of a host's groups can remove and reorder them, and changes no other key", () => {
@@ -99,7 +99,7 @@ test("a draft of a host's groups can remove and reorder them, and changes no oth
   const written = (text: string) => check(text, target).valid?.change.after;
   assert.deepEqual(["db\nweb\n", "db", ""].map(written), ['["db","web"]', '["db"]', undefined]);
   assert.deepEqual(check("", target).checked.difference, ["- web", "- db"]);
-  assert.match(review("web\nbd", target).warnings[0]?.text ?? "", /group bd has no list/);
+  assert.match(review("web\nbd", target).warnings[0]?.text ?? "", /group bd has no collect config/);
 });
 
 test("entryFields() describes each field that a list may have", () => {

@@ -28,9 +28,9 @@ suite("hostRow()", () => {
     assert.deepEqual(
       rows.map(({ health, why }) => `${health}: ${why}`),
       [
-        "behind: its rateLimit holds back 5.0 MB of /a.log",
-        "behind: topic web is slow: a line has waited 40s for it",
-        "behind: 5.0 MB of /a.log are not read yet, and the destination keeps up",
+        "behind: the rateLimit is delaying 5.0 MB of /a.log",
+        "behind: topic web is slow: a line has been unacknowledged for 40s",
+        "behind: 5.0 MB of /a.log not read yet, although the sink keeps up",
       ],
     );
   });
@@ -62,9 +62,9 @@ suite("hostRow()", () => {
       "c/status": { ...statusOf(), losses: [loss] },
     }).map(hostRow);
     assert.deepEqual(rows.map(({ why }) => why).sort(), [
-      "lost 1.9 MB of /a.log: deleted, noticed 2999-01-02 03:04 UTC",
-      "no living agent: it has stopped, has never run, or cannot reach the store",
-      "revision 7 refused: entry 1 is bad",
+      "agent is offline: it has stopped, has never run, or cannot reach the store",
+      "lost 1.9 MB of /a.log: deleted, detected 2999-01-02 03:04 UTC",
+      "revision 7 rejected: entry 1 is bad",
     ]);
     assert.doesNotMatch(rows.map(({ next }) => next).join(), /logctl put/);
   });
