@@ -97,7 +97,7 @@ async function ready(child: ChildProcess, spec: SpawnSpec, log: () => string): P
   const fail = (what: string) =>
     reject(new Error(`${spec.installed ?? spec.script} ${what}. Last log lines:\n${log()}`));
   const timer = setTimeout(() => fail(`was not ready within ${READY_LIMIT_MS} ms`), READY_LIMIT_MS);
-  child.once("exit", (code, signal) => fail(`exited (${signal ?? `exit code ${code}`}) before it was ready`));
+  child.once("exit", (code, signal) => fail(`exited before it was ready (${signal ?? `exit code ${code}`})`));
   if (readyText !== undefined)
     for (const output of [child.stdout, child.stderr])
       output?.on("data", () => log().includes(readyText) && resolve());

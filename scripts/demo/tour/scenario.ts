@@ -182,7 +182,8 @@ function printAccount(accounts: readonly Account[]): number {
   showAccounts(accounts);
   const lost = accounts.reduce((sum, account) => sum + account.lost, 0);
   if (lost > 0) say(styleText("red", `${lost} lines were lost.`));
-  else say("No lines were lost. Any duplicates were delivered after the last checkpoint before the kill -9.");
+  else
+    say("No lines were lost. Duplicates are lines that were sent but not yet checkpointed at the kill -9.");
   return lost;
 }
 

@@ -51,9 +51,9 @@ suite("LocalCluster", () => {
     member.onUnexpectedEnd = ended.resolve;
     await assert.rejects(
       member.start(),
-      /the member exited before logging "ready to serve.*\n.*unknown flag --no-such-flag/,
+      /the member exited before logging "ready to serve.*\n.*Unknown flag --no-such-flag/,
     );
-    const lastLines = ["logstore: Cannot read command line: unknown flag --no-such-flag"];
+    const lastLines = ["logstore: Unknown flag --no-such-flag"];
     const reported = (await ended.promise) as { exit: unknown; lastLines: string[] };
     assert.deepEqual(reported.exit, { code: 2, signal: null });
     assert.ok(reported.lastLines.join("\n").startsWith(lastLines.join("\n")), reported.lastLines.join("\n"));
@@ -101,7 +101,7 @@ suite("npm run cluster", () => {
 
     await using second = new ClusterTool(["--folder", folder]);
     assert.deepEqual(await second.exited, { code: 1, signal: null });
-    assert.match(second.output, /Cannot use data folder .*: process \d+ is using it/);
+    assert.match(second.output, /Cannot use data directory .*: it is locked by process \d+/);
 
     tool.endInput();
     assert.deepEqual(await tool.exited, { code: 0, signal: null });
@@ -144,7 +144,7 @@ suite("npm run cluster", () => {
       failing.output,
       /The cluster did not start: .*the member exited before logging "ready to serve/,
     );
-    assert.match(failing.output, /unknown flag --no-such-flag/);
+    assert.match(failing.output, /Unknown flag --no-such-flag/);
     assert.deepEqual(processesOf(folder), []);
   });
 });

@@ -21,5 +21,5 @@ test("Tally.account() distinguishes lost, duplicated and out-of-order lines", ()
 });
 
 test("Tally.add() rejects a line that no writer wrote", () => {
-  assert.throws(() => new Tally().add("2026-01-01T00:00:00.000Z ap"), /nobody wrote/);
+  assert.throws(() => new Tally().add("2026-01-01T00:00:00.000Z ap"), /never written/);
 });
