@@ -25,6 +25,7 @@ export function configureHelp(program: Command): void {
         this.helpWidth = Math.min(helpWidth, LINE_COLUMNS_MAX);
       },
       optionDescription,
+      visibleOptions,
       formatHelp: (command, help) =>
         command === program
           ? programHelp(program, help)
@@ -99,6 +100,12 @@ function programHelp(program: Command, help: Help): string {
 function items(rows: readonly (readonly [term: string, description: string])[], help: Help): string[] {
   const width = Math.max(...rows.map(([term]) => term.length));
   return rows.map(([term, description]) => help.formatItem(term, width, description, help));
+}
+
+/** Adds the options of a parent other than the program, such as `--cluster` of `endpoint` for `endpoint health`. */
+function visibleOptions(command: Command): Option[] {
+  const inherited = command.parent?.parent ? command.parent.options.filter(({ hidden }) => !hidden) : [];
+  return [...inherited, ...new Help().visibleOptions(command)];
 }
 
 /** Like etcdctl's help, omits a default that is false, empty or 0. */
