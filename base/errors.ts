@@ -53,13 +53,13 @@ export function unlessSystemError<T>(action: () => T): T | undefined {
 export function fileProblem(error: unknown): string {
   switch (errorCode(error)) {
     case "ENOENT":
-      return "there is no such file";
+      return "no such file";
     case "EISDIR":
-      return "it is a folder, expected a file";
+      return "it is a directory, expected a file";
     case "ENOTDIR":
-      return "a part of its path is a file, expected a folder";
+      return "a component of the path is not a directory";
     case "EACCES":
-      return "this user may not read it";
+      return "permission denied";
     default:
       return errorMessage(error);
   }

@@ -25,7 +25,7 @@ export async function launch({ command, folder, linuxOnly = [] }) {
       ? oldNode(command, isClone)
       : isClone || existsSync(fileURLToPath(built))
         ? undefined
-        : `${command} is not complete: npm builds it when it installs from git, and was told to run no scripts. Install it again without --ignore-scripts.`);
+        : `${command} is not built: installing from git needs npm's install scripts. Install it again without --ignore-scripts.`);
   if (problem !== undefined) {
     process.stderr.write(`${problem}\n`);
     process.exitCode = 1;
@@ -45,7 +45,7 @@ function wrongSystem(command, linuxOnly) {
   const isHelpOrVersion = args.some((arg) => ["--help", "-h", "--version", "-V"].includes(arg));
   if (process.platform === "linux" || !linuxOnly.includes(subcommand) || isHelpOrVersion) return undefined;
   const system = SYSTEM_NAMES[process.platform] ?? process.platform;
-  return `${command} ${subcommand} needs Linux, and this is ${system}: run it in a Linux container or virtual machine.`;
+  return `${command} ${subcommand} requires Linux, but this is ${system}. Run it in a Linux container or virtual machine.`;
 }
 
 /** @param {string} version */
@@ -60,7 +60,7 @@ function isOld(version) {
  */
 function oldNode(command, isClone) {
   const how = isClone
-    ? `run \`npx ${command}\` in the clone, which takes the one that \`npm ci\` put there`
-    : "get it from https://nodejs.org/en/download";
-  return `${command} needs Node ${NODE_MIN.major}.${NODE_MIN.minor} or newer, and this is ${process.version}: ${how}.`;
+    ? `Run \`npx ${command}\` in the clone to use the Node that \`npm ci\` installed.`
+    : "Get it from https://nodejs.org/en/download.";
+  return `${command} requires Node ${NODE_MIN.major}.${NODE_MIN.minor} or later, but this is ${process.version}. ${how} The deb, rpm and tarball packages include their own Node.`;
 }

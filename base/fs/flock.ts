@@ -26,7 +26,7 @@ export async function tryFlock(fd: number, mode: "exclusive" | "shared"): Promis
     if (code === 0) return { kind: "locked" };
     // BusyBox exits with 1 on any failure, but prints nothing if the lock is taken.
     if (code === 1 && stderr === "") return { kind: "taken" };
-    return { kind: "unavailable", reason: stderr.trim() || `flock ended with ${code}` };
+    return { kind: "unavailable", reason: stderr.trim() || `flock exited with code ${code}` };
   } catch (error) {
     return { kind: "unavailable", reason: errorMessage(error) };
   }

@@ -84,10 +84,7 @@ export async function folderOwner(folder: string): Promise<{ pid: number; sinceM
 }
 
 function inUse(folder: string, { by }: { readonly by: string }): CodedError {
-  return new CodedError(
-    "ELOCKED",
-    `Cannot use data folder ${folder}: ${by} is using it, expected no other owner`,
-  );
+  return new CodedError("ELOCKED", `Cannot use data directory ${folder}: it is locked by ${by}`);
 }
 
 function socketName({ dev, ino }: { readonly dev: bigint; readonly ino: bigint }): string {

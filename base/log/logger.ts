@@ -19,8 +19,7 @@ export function createLogger(options: { readonly name: string; readonly level: L
   const { fd, isTTY } = process.stderr;
   const stderr = new LogOutput({
     write: (bytes) => writeSync(fd, bytes),
-    onDropped: (lines) =>
-      log.warn({ lines }, "lines of this log were dropped, because stderr did not take them"),
+    onDropped: (lines) => log.warn({ lines }, "dropped log lines because stderr was blocked"),
   });
   process.once("exit", () => stderr.flush());
   const log: Logger = pino(

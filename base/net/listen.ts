@@ -28,13 +28,13 @@ export function whyNotListening(error: unknown, address: SocketAddress): string 
 
 const PORT_PROBLEMS = {
   EADDRINUSE: "the port is in use by another process",
-  EACCES: "this user may not listen on that port",
-  EADDRNOTAVAIL: "this machine does not have that address",
+  EACCES: "permission denied for this port",
+  EADDRNOTAVAIL: "the address is not assigned to this machine",
 };
 const PATH_PROBLEMS = {
-  EADDRINUSE: "another process listens there, or a file that is no socket has that name",
+  EADDRINUSE: "the socket is in use by another process, or the path exists and is not a socket",
   // libuv also reports a missing folder as EACCES.
-  EACCES: "its folder is not there, or this user may not write to it",
+  EACCES: "its directory does not exist or is not writable",
 };
 
 async function isDeadSocket(path: string): Promise<boolean> {

@@ -87,14 +87,16 @@ function checkCertificates(bytes: Buffer): void {
   const text = pemText(bytes, "openssl x509 -inform der -in FILE -out FILE.pem");
   const blocks = text.match(CERTIFICATE);
   if (blocks === null) {
-    const found = PRIVATE_KEY.test(text) ? "it holds a private key" : "there is no certificate in it";
-    throw new Error(`${found}, expected PEM text with a line "-----BEGIN CERTIFICATE-----"`);
+    const found = PRIVATE_KEY.test(text) ? "it contains a private key" : "it contains no certificate";
+    throw new Error(`${found}, expected a PEM file with "-----BEGIN CERTIFICATE-----"`);
   }
   blocks.forEach((block, index) => {
     try {
       new X509Certificate(block);
     } catch (error) {
-      throw new Error(`certificate ${index + 1} in it is damaged (${errorMessage(error)})`, { cause: error });
+      throw new Error(`certificate ${index + 1} in the file is invalid (${errorMessage(error)})`, {
+        cause: error,
+      });
     }
   });
 }
@@ -108,18 +110,18 @@ function checkKey(bytes: Buffer, cert: Buffer | undefined, certPath: string | un
   }
   if (!PRIVATE_KEY.test(text)) {
     const found =
-      text.match(CERTIFICATE) === null ? "there is no private key in it" : "it holds a certificate";
-    throw new Error(`${found}, expected PEM text with a line "-----BEGIN PRIVATE KEY-----"`);
+      text.match(CERTIFICATE) === null ? "it contains no private key" : "it contains a certificate";
+    throw new Error(`${found}, expected a PEM file with "-----BEGIN PRIVATE KEY-----"`);
   }
   let key: KeyObject;
   try {
     key = createPrivateKey(bytes);
   } catch (error) {
-    throw new Error(`the key in it is damaged (${errorMessage(error)})`, { cause: error });
+    throw new Error(`the private key is invalid (${errorMessage(error)})`, { cause: error });
   }
   if (cert === undefined) return;
   if (!new X509Certificate(cert).checkPrivateKey(key)) {
-    throw new Error(`it is not the key of the certificate in ${certPath}`);
+    throw new Error(`the key does not match the certificate in ${certPath}`);
   }
   // Catches whatever else OpenSSL rejects, such as a key that is too short.
   createSecureContext({ cert, key: bytes });
@@ -128,7 +130,7 @@ function checkKey(bytes: Buffer, cert: Buffer | undefined, certPath: string | un
 /** Throws for DER, suggesting the command that converts it. */
 function pemText(bytes: Buffer, conversion: string): string {
   if (bytes[0] === DER_SEQUENCE && !bytes.includes("-----BEGIN")) {
-    throw new Error(`it is in DER, the binary form, expected PEM text (${conversion})`);
+    throw new Error(`it is in DER format, expected PEM (convert it with: ${conversion})`);
   }
   return bytes.toString("latin1");
 }

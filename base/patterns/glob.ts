@@ -54,7 +54,7 @@ function compilePlain(pattern: string, plain: string, dot: boolean): Glob {
   const segments: Segment[] = [];
   for (const part of plain.split("/").slice(1)) {
     if (part === "" || part === ".") continue;
-    if (part === "..") throw new GlobError(pattern, 'it has a ".." segment, expected none');
+    if (part === "..") throw new GlobError(pattern, 'it must not contain a ".." segment');
     if (part === "**") {
       if (segments.at(-1)?.kind !== "any-depth") segments.push({ kind: "any-depth" });
     } else segments.push(compileSegment(pattern, part, dot));
@@ -225,7 +225,7 @@ function expandBraces(pattern: string): readonly string[] {
     const after = one.slice(close + 1);
     const ends = [...commas, close];
     if (done.length + rest.length + ends.length > EXPANSIONS_MAX) {
-      throw new GlobError(pattern, `its braces stand for more than ${EXPANSIONS_MAX} patterns`);
+      throw new GlobError(pattern, `its braces expand to more than ${EXPANSIONS_MAX} patterns`);
     }
     const options = ends.map((end, index) => one.slice((ends[index - 1] ?? open) + 1, end));
     for (const option of options.reverse()) rest.push(before + option + after);
@@ -264,7 +264,7 @@ function refuseLoneBraces(pattern: string): void {
 }
 
 function loneBrace(pattern: string, at: number, brace: string, partner: string): GlobError {
-  const expected = `expected "{a,b}", or "\\${brace}" for a name with that character`;
+  const expected = `expected "{a,b}", or "\\${brace}" to match the character itself`;
   return new GlobError(
     pattern,
     `it has a "${brace}" without "${partner}" at character ${at + 1}, ${expected}`,
@@ -280,7 +280,7 @@ function loneBracket(pattern: string): GlobError {
       else if (part[at] === "[") {
         const end = classEnd(part, at);
         if (end === -1) {
-          const why = `it has a "[" without "]" at character ${from + at + 1}, expected "[a-z]", or "\\[" for a name with it`;
+          const why = `it has a "[" without "]" at character ${from + at + 1}, expected "[a-z]", or "\\[" to match the character itself`;
           return new GlobError(pattern, why);
         }
         at = end;

@@ -32,6 +32,6 @@ export async function openNotifySocket(socketPath: string): Promise<(message: st
 function addressOf(socketPath: string): Buffer {
   const name = Buffer.from(socketPath.replace(/^@/, "\0"));
   if (name.length >= PATH_BYTES_MAX)
-    throw new Error(`its name has ${name.length} bytes, expected fewer than ${PATH_BYTES_MAX}`);
+    throw new Error(`the socket path has ${name.length} bytes, expected fewer than ${PATH_BYTES_MAX}`);
   return Buffer.concat([Buffer.from(Uint16Array.of(AF_UNIX).buffer), name]);
 }

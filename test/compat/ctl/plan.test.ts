@@ -54,7 +54,7 @@ for (const [name, start] of Object.entries(STORES)) {
       const { code, stdout } = await run(["plan", "-f", "-", ...LONG_TIMEOUT], fileOf(AGENT_IP));
       assert.equal(code, 0);
       assert.ok(
-        stdout.includes(`on 1 of 1 living host\n        harness: 1 file, 8 B (${agent.logs}/a.log)\n`),
+        stdout.includes(`on 1 of 1 online host\n        harness: 1 file, 8 B (${agent.logs}/a.log)\n`),
         stdout,
       );
       assert.doesNotMatch(await agent.tasks(), /\.log/);
@@ -91,7 +91,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal(code, 0);
       assert.match(
         stdout,
-        /cannot be asked which files match: this login may not write .*\n\nWarning: .*\n\nPlan: 2 keys to add/,
+        /Cannot query the agents for matching files: this user has no permission to write .*\n\nWarning: .*\n\nPlan: 2 keys to add/,
       );
     });
 
@@ -100,7 +100,7 @@ for (const [name, start] of Object.entries(STORES)) {
       const args = ["plan", "-f", "-", "--prefix", "/mute/", "--ask-timeout", "50ms", "--exit-code"];
       const { code, stdout } = await run(args, fileOf("a", "/var/log/a"));
       assert.equal(code, 1);
-      assert.match(stdout, /No answer in time from 1 host \(a\)/);
+      assert.match(stdout, /No response in time from 1 host \(a\)/);
     });
 
     test("planning an exported file shows no changes", async () => {
@@ -121,15 +121,12 @@ test("logctl plan reports unreadable files and usage errors without a store", as
     const { code, stderr } = await logctl(["plan", ...args], { stdin });
     return `${code} ${stderr}`;
   };
-  assert.equal(
-    await errorOf(["-f", "/no/such.yaml"]),
-    "1 Error: Cannot use /no/such.yaml: there is no such file\n",
-  );
+  assert.equal(await errorOf(["-f", "/no/such.yaml"]), "1 Error: Cannot use /no/such.yaml: no such file\n");
   assert.match(
     await errorOf(["-f", "-", "--prune"]),
-    /^1 Error: Cannot use standard input: it names no group/,
+    /^1 Error: Cannot use standard input: it defines no groups/,
   );
   assert.match(await errorOf(["-f", "-"], Buffer.alloc(FILE_BYTES_MAX + 1)), /^1 .* it has more than 16 MiB/);
-  assert.match(await errorOf(["-f", "-", "--ask", "some"]), /^2 .* expected a number of hosts, or all/);
+  assert.match(await errorOf(["-f", "-", "--ask", "some"]), /^2 .* expected a number of hosts, or "all"/);
   assert.match(await errorOf([]), /^2 .*--file/);
 });

@@ -153,16 +153,16 @@ suite("logagent run, with etcd as its store", () => {
 
     const outside = { path: "/etc/passwd", topic: "t" };
     for (const [value, reason] of [
-      ["{", "not JSON at line 1, column 2: the text ends"],
+      ["{", "invalid JSON at line 1, column 2: unexpected end of input"],
       ["", "the value is empty"],
       ["{}", "the value is an object, expected a list of entries"],
       [[fixture.entry("a.log", "t"), { path: fixture.logs }], 'field "topic" is missing'],
       [[{ ...fixture.entry("b.log", "t"), form: "end" }], 'unknown field "form", did you mean "from"?'],
       [
         [fixture.entry("b.log", "t"), outside],
-        `the path is not inside allow, expected a path inside ${fixture.logs}/**`,
+        `the path is not covered by the allow option, expected a path inside ${fixture.logs}/**`,
       ],
-      [[fixture.entry("b.log", "t"), fixture.entry("b.log", "u")], "the same path is in entry 1"],
+      [[fixture.entry("b.log", "t"), fixture.entry("b.log", "u")], "entry 1 has the same path"],
     ] as const) {
       const revision = await putConfig(fixture, value);
       await eventually(async () => {
@@ -229,11 +229,11 @@ suite("logagent run, with etcd as its store", () => {
     const fixture = new AgentFixture("e2e-lock");
     await fixture.prepare(etcd.endpoint);
     await using agent = await fixture.start();
-    const refused = await fixture.start({ readyLine: /Cannot use data folder/ });
+    const refused = await fixture.start({ readyLine: /Cannot use data directory/ });
     assert.deepEqual(await refused.exited, { code: 1, signal: null });
     assert.match(
       refused.output(),
-      new RegExp(`Cannot use data folder .*: process ${agent.pid} is using it, expected no other owner`),
+      new RegExp(`Cannot use data directory .*: it is locked by process ${agent.pid}`),
     );
   });
 

@@ -77,14 +77,14 @@ suite("logagent and logctl, with an etcd that requires client certificates", () 
     await use({ cert: client.cert, key: server.key });
     const checked = await runBin("logagent", ["check", "--config", config]);
     assert.equal(checked.code, 1);
-    assert.match(checked.stderr, /field "store\.tls\.key" is ".*used\.key": it is not the key of/);
+    assert.match(checked.stderr, /field "store\.tls\.key" is ".*used\.key": the key does not match/);
 
     await using agent = await spawnBin("logagent", ["run", "--config", config], {
       readyLine: "agent started",
     });
     await appendFile(log, "2\n");
     await eventually(async () => assert.equal(await shipped(), "1\n2\n"));
-    await agent.waitForLine(/Cannot read store\.tls\.key .*it is not the key of/);
+    await agent.waitForLine(/Cannot read store\.tls\.key .*the key does not match/);
 
     await use(client);
     await put("repaired");
@@ -97,7 +97,7 @@ suite("logagent and logctl, with an etcd that requires client certificates", () 
     const flags = ["--endpoints", endpoint, "--cacert", certificates.ca.cert, "--cert", client.cert];
     const wrong = await runBin("logctl", ["get", KEY, ...flags, "--key", server.key]);
     assert.equal(wrong.code, 2);
-    assert.match(wrong.stderr, /^Error: cannot read --key .*server\.key: it is not the key of/);
+    assert.match(wrong.stderr, /^Error: cannot read --key .*server\.key: the key does not match/);
     const right = await runBin("logctl", ["get", KEY, "--print-value-only", ...flags, "--key", client.key]);
     assert.equal(right.code, 0, right.stderr);
     // Node warns if an IP address is used for SNI.

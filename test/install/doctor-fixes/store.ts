@@ -58,7 +58,7 @@ export function storeFixes(): void {
         (await withTls({ ca, ...old })).has("certificates", "failed", /CN=old expired/).commands,
       );
       const mixedUp = await withTls({ ca, cert: agent.cert, key: old.key });
-      mixedUp.has("config", "failed", /not the key of the certificate/);
+      mixedUp.has("config", "failed", /the key does not match the certificate/);
       mixedUp.all("skipped", "store", "login", "certificates");
       const healthy = await withTls({ ca, ...agent });
       healthy.all("ok", "store", "login", "certificates");

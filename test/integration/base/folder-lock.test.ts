@@ -87,12 +87,12 @@ suite("lockFolder()", () => {
       await owner.waitFor(/^locked\n/);
       await assert.rejects(lockFolder(folder), {
         code: "ELOCKED",
-        message: `Cannot use data folder ${folder}: process ${owner.pid} is using it, expected no other owner`,
+        message: `Cannot use data directory ${folder}: it is locked by process ${owner.pid}`,
       });
       await owner.kill();
       await using lock = await lockFolder(folder);
       await using second = new Locker(folder);
-      await second.waitFor(new RegExp(`^ELOCKED .*process ${process.pid} is using it`));
+      await second.waitFor(new RegExp(`^ELOCKED .*it is locked by process ${process.pid}`));
       assert.equal(lock.folder, folder);
     }));
 

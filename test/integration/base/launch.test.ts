@@ -30,14 +30,17 @@ suite("launch()", () => {
       assert.deepEqual({ code, stdout }, { code: 1, stdout: "" });
       assert.equal(
         stderr,
-        `${command} needs Node 24.12 or newer, and this is v20.20.2: get it from https://nodejs.org/en/download.\n`,
+        `${command} requires Node 24.12 or later, but this is v20.20.2. Get it from https://nodejs.org/en/download. The deb, rpm and tarball packages include their own Node.\n`,
       );
     });
   }
 
   test("in a clone, points to the clone's own Node", async () => {
     const args = ["--import", OLD_NODE, path.join(root, COMMANDS.logctl), "--version"];
-    assert.match((await run(process.execPath, args)).stderr, /: run `npx logctl` in the clone, .*\.\n$/);
+    assert.match(
+      (await run(process.execPath, args)).stderr,
+      /\. Run `npx logctl` in the clone .*include their own Node\.\n$/,
+    );
   });
 
   for (const [platform, system] of Object.entries({ darwin: "macOS", win32: "Windows" })) {
@@ -56,7 +59,7 @@ suite("launch()", () => {
         assert.equal(code, 1);
         assert.match(
           stderr,
-          new RegExp(`^logagent ${subcommand} needs Linux, and this is ${system}: .*\\n$`),
+          new RegExp(`^logagent ${subcommand} requires Linux, but this is ${system}\\. .*\\n$`),
         );
       }
     });
@@ -72,6 +75,6 @@ suite("launch()", () => {
   test("says that a package is not built", async () => {
     const { code, stderr } = await run(process.execPath, [path.join(packageWithoutDist(), COMMANDS.logctl)]);
     assert.equal(code, 1);
-    assert.match(stderr, /^logctl is not complete: .* without --ignore-scripts\.\n$/);
+    assert.match(stderr, /^logctl is not built: .* without --ignore-scripts\.\n$/);
   });
 });

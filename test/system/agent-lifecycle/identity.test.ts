@@ -144,8 +144,8 @@ inNamespace(import.meta.filename, () => {
       assert.equal(await isFolderLocked(fixture.path("data")), true);
       const second = await fixture.startAgent({ within });
       assert.match(
-        await second.waitForLine(/agent started|is using it/, LONG_WAIT),
-        /a process in another container is using it/,
+        await second.waitForLine(/agent started|it is locked by/, LONG_WAIT),
+        /it is locked by a process in another container/,
       );
       assert.equal((await second.exited).code, 1);
       await first.kill();

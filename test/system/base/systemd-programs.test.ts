@@ -39,7 +39,7 @@ for (const kind of ["path", "abstract name"]) {
     await using systemd = await startSystemd(kind === "path" ? "" : "@");
     await using store = await startStore(systemd.env);
     await systemd.waitForLine(`${store.pid} says READY=1`);
-    await systemd.waitForLine(/says STATUS=member \w+ leads$/);
+    await systemd.waitForLine(/says STATUS=member \w+ is the leader$/);
     assert.equal((await fetch(`${store.url}/readyz`)).status, 200);
     await systemd.waitForLine(`${store.pid} says WATCHDOG=1`);
     assert.equal((await store.stop()).code, 0);

@@ -59,26 +59,34 @@ suite("readTlsFiles()", () => {
     [
       "a key of another certificate",
       { cert: "client.pem", key: "ca.key" },
-      /^key ca\.key: it is not the key of/,
+      /^key ca\.key: the key does not match/,
     ],
     [
       "an encrypted key",
       { key: "encrypted.key" },
       /^key encrypted\.key: it is encrypted, expected a key without/,
     ],
-    ["a key in DER", { key: "binary.key" }, /^key binary\.key: it is in DER.*\(openssl pkey -inform der/],
+    [
+      "a key in DER",
+      { key: "binary.key" },
+      /^key binary\.key: it is in DER.*\(convert it with: openssl pkey -inform der/,
+    ],
     [
       "a certificate in DER",
       { ca: "binary.crt" },
-      /^ca binary\.crt: it is in DER.*\(openssl x509 -inform der/,
+      /^ca binary\.crt: it is in DER.*\(convert it with: openssl x509 -inform der/,
     ],
     [
       "an authority without a PEM block",
       { ca: "text" },
-      /^ca text: there is no certificate in it, expected PEM/,
+      /^ca text: it contains no certificate, expected a PEM file/,
     ],
-    ["a key in place of a certificate", { cert: "client.key" }, /^cert client\.key: it holds a private key/],
-    ["a certificate in place of a key", { key: "client.pem" }, /^key client\.pem: it holds a certificate/],
+    [
+      "a key in place of a certificate",
+      { cert: "client.key" },
+      /^cert client\.key: it contains a private key/,
+    ],
+    ["a certificate in place of a key", { key: "client.pem" }, /^key client\.pem: it contains a certificate/],
     ["a key that is too short", { cert: "short.pem", key: "short.key" }, /^key short\.key: .*key too small/],
   ] as const) {
     test(`rejects ${what}, naming the file`, async () => {

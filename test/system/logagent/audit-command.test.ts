@@ -152,7 +152,7 @@ suite("logagent audit", () => {
       [inFile.code, inFile.stderr],
       [
         1,
-        `Cannot read checkpoints ${folder}/file/checkpoints/checkpoints: a part of its path is a file, expected a folder\n`,
+        `Cannot read checkpoints ${folder}/file/checkpoints/checkpoints: a component of the path is not a directory\n`,
       ],
     );
     const wrong = await runBin("logagent", ["audit", "--config", config, "-o", "xml"]);

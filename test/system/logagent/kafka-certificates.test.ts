@@ -26,12 +26,12 @@ suite("a mismatched Kafka client certificate and key", () => {
 
       const checked = await runBin("logagent", ["check", "--config", agent.configFile]);
       assert.equal(checked.code, 1);
-      assert.match(checked.stderr, /field "sink\.tls\.key" is ".*other\.key": it is not the key of/);
+      assert.match(checked.stderr, /field "sink\.tls\.key" is ".*other\.key": the key does not match/);
 
       await eventually(
         async () => {
           const { stdout } = await logctl(["agents"], { endpoint: store.endpoint });
-          assert.match(stdout.toString(), /│ alive │.*Cannot read sink\.tls\.key .*it is not the key of/);
+          assert.match(stdout.toString(), /│ online │.*Cannot read sink\.tls\.key .*the key does not match/);
         },
         { timeoutMs: 60_000, intervalMs: 250 },
       );

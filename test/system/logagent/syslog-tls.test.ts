@@ -34,7 +34,7 @@ test("a TLS port loads renewed files without dropping connections, and keeps the
   await fixture.problem(/^$/);
   const old = await dial(fixture);
   copyFileSync(second.cert, tls.cert);
-  await fixture.problem(/not the key of the certificate.*earlier files stay in use/);
+  await fixture.problem(/the key does not match the certificate.*earlier files stay in use/);
   assert.equal((await dial(fixture)).getPeerCertificate().subject.CN, "first");
   copyFileSync(second.key, tls.key);
   await fixture.problem(/^$/);

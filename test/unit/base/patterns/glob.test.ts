@@ -53,16 +53,22 @@ suite("compileGlob()", () => {
   test("rejects an invalid pattern and names it", () => {
     const refused: [string, RegExp][] = [
       ["a/*.log", /Cannot use path pattern "a\/\*\.log": it does not start with \//],
-      ["/a/../b", /it has a "\.\." segment/],
+      ["/a/../b", /it must not contain a "\.\." segment/],
       ["/a/[b", /it has a "\[" without "\]"/],
-      ["/a/{b,c.log", /it has a "\{" without "\}" at character 4, expected "\{a,b\}", or "\\\{" for a name/],
+      [
+        "/a/{b,c.log",
+        /it has a "\{" without "\}" at character 4, expected "\{a,b\}", or "\\\{" to match the character itself/,
+      ],
       [
         "/a/[b]/[c.log",
-        /it has a "\[" without "\]" at character 8, expected "\[a-z\]", or "\\\[" for a name with it/,
+        /it has a "\[" without "\]" at character 8, expected "\[a-z\]", or "\\\[" to match the character itself/,
       ],
-      ["/a/b,c}.log", /it has a "\}" without "\{" at character 7, expected "\{a,b\}", or "\\\}" for a name/],
+      [
+        "/a/b,c}.log",
+        /it has a "\}" without "\{" at character 7, expected "\{a,b\}", or "\\\}" to match the character itself/,
+      ],
       ["/a/{b,{c,d}.log", /it has a "\{" without "\}" at character 4/],
-      ["/{a,b}{a,b}{a,b}{a,b}{a,b}{a,b}{a,b}", /its braces stand for more than 64 patterns/],
+      ["/{a,b}{a,b}{a,b}{a,b}{a,b}{a,b}{a,b}", /its braces expand to more than 64 patterns/],
     ];
     for (const [pattern, message] of refused) {
       assert.throws(() => compileGlob(pattern), { code: "EGLOB", message });

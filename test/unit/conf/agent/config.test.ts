@@ -33,11 +33,16 @@ suite("parseAgentConfig()", () => {
       "a path with NUL",
       'dataDir: "/var/lib/a\\0b"\n',
       {},
-      'line 1, column 1: field "dataDir" is "/var/lib/a\\u0000b", expected a path without NUL, which no file name has',
+      'line 1, column 1: field "dataDir" is "/var/lib/a\\u0000b", expected a path without NUL characters',
     ],
-    ["what is not YAML", "sink: [\nb", {}, "line 2, column 1: not YAML: "],
-    ["a list", "- a\n", {}, 'the file holds a list, expected fields such as "store:" and "sink:"'],
-    ["a word", "hello\n", {}, 'the file holds a single value, expected fields such as "store:" and "sink:"'],
+    ["what is not YAML", "sink: [\nb", {}, "line 2, column 1: invalid YAML: "],
+    ["a list", "- a\n", {}, 'the file contains a list, expected fields such as "store:" and "sink:"'],
+    [
+      "a word",
+      "hello\n",
+      {},
+      'the file contains a single value, expected fields such as "store:" and "sink:"',
+    ],
     [
       "an unknown field",
       "ip: auto\nsnik:\n  type: file\n",
@@ -81,7 +86,12 @@ suite("parseAgentConfig()", () => {
       "expected http://host:port or https://host:port",
     ],
     ["a path with ~", "dataDir: ~/data\n", {}, 'field "dataDir" is "~/data", expected a path without ~'],
-    ["a key without a place for the identity", "store: {key: /a}\n", {}, "expected a key with %s once"],
+    [
+      "a key without a place for the identity",
+      "store: {key: /a}\n",
+      {},
+      "expected a key that contains %s exactly once",
+    ],
     ["a section that is a value", "store: 3\n", {}, 'field "store" is 3, expected an object'],
     [
       "a limit of open files that would open none",
@@ -93,13 +103,13 @@ suite("parseAgentConfig()", () => {
       "an identity that could leave its key",
       "ip: a/b\n",
       {},
-      'field "ip" is "a/b", expected auto, an address',
+      'field "ip" is "a/b", expected auto, an IP address',
     ],
     [
       "a login without a user",
       "sink:\n  sasl: { mechanism: plain }\n",
       {},
-      'line 2, column 3: field "sink.sasl.username" is missing, expected a user to log in as, or mechanism: none',
+      'line 2, column 3: field "sink.sasl.username" is missing, expected a user name, or mechanism: none',
     ],
     [
       "a bad value of a variable, by the variable's name",
@@ -141,7 +151,7 @@ suite("parseAgentConfig()", () => {
 
   test("warns about a variable that matches no option, and continues", () => {
     assert.deepEqual(parse("", { LOGAGENT_PORT: "tcp://1", LOGAGENT_CONFIG: "a", HOME: "/" }).warnings, [
-      "Variable LOGAGENT_PORT is ignored: no option has it",
+      "Environment variable LOGAGENT_PORT is ignored: it matches no option",
     ]);
   });
 
@@ -182,7 +192,7 @@ suite("loadAgentConfig()", () => {
   test("reports a missing file", async () => {
     await assert.rejects(loadAgentConfig("/nowhere/agent.yaml", {}), {
       code: "EBADCONFIG",
-      message: "Cannot read config file /nowhere/agent.yaml: there is no such file",
+      message: "Cannot read config file /nowhere/agent.yaml: no such file",
     });
   });
 
@@ -191,7 +201,7 @@ suite("loadAgentConfig()", () => {
     try {
       await assert.rejects(
         loadAgentConfig(folder, {}),
-        /^CodedError: Cannot read config file .*: it is a folder, expected a file/,
+        /^CodedError: Cannot read config file .*: it is a directory, expected a file/,
       );
       const file = path.join(folder, "agent.yaml");
       await writeFile(file, Buffer.from([0x69, 0x70, 0x3a, 0xff]));

@@ -20,7 +20,7 @@ suite("excludePaths of a collect config", () => {
     assert.throws(() => parse("/x/*.log", "*.gz"), {
       message:
         'Cannot use collect config: entry 1 ("/x/*.log"): field "excludePaths[0]" is "*.gz", ' +
-        'expected a pattern of whole paths ("/**/*.gz" for all that end in .gz)',
+        'expected a glob for absolute paths (such as "/**/*.gz" for all .gz files)',
     });
   });
 
@@ -28,17 +28,17 @@ suite("excludePaths of a collect config", () => {
     assert.throws(() => parse("/x/*.log", "/x/a", "/x/[a"), {
       message:
         'Cannot use collect config: entry 1 ("/x/*.log"): excludePaths[1] is "/x/[a": it has a "[" without "]" at character 4, ' +
-        'expected "[a-z]", or "\\[" for a name with it',
+        'expected "[a-z]", or "\\[" to match the character itself',
     });
   });
 
   test("warns about a pattern that excludes nothing or everything", () => {
     const warningsOf = (path: string, excluded: string) => parse(path, excluded).warnings;
     assert.deepEqual(warningsOf("/x/*.log", "/y/debug.log"), [
-      'entry 1 ("/x/*.log"): excludePaths[0] is "/y/debug.log" and leaves out nothing, for the path leads elsewhere',
+      'entry 1 ("/x/*.log"): excludePaths[0] is "/y/debug.log", which excludes nothing because it does not overlap the path',
     ]);
     assert.deepEqual(warningsOf("/x/a.log", "/x/*"), [
-      'entry 1 ("/x/a.log"): excludePaths[0] is "/x/*" and leaves out the path itself: nothing is shipped',
+      'entry 1 ("/x/a.log"): excludePaths[0] is "/x/*", which excludes the path itself: nothing is shipped',
     ]);
   });
 });

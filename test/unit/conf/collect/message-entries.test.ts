@@ -67,7 +67,7 @@ suite("the derived path of an entry", () => {
   test("must be unique in a list", () => {
     assert.throws(() => run({ own: [journal({}), journal({}, { topic: "u" })] }), {
       message:
-        'Cannot use collect config: entry 2 ("journal:all"): the same path is in entry 1, expected each path once: give each its own "journal.name"',
+        'Cannot use collect config: entry 2 ("journal:all"): entry 1 has the same path, expected unique paths: give each entry its own "journal.name"',
     });
   });
 });
@@ -98,7 +98,7 @@ suite("journal and syslog entries in several lists", () => {
   test("an `off` entry that matches nothing is a warning, and a typo in it is an error", () => {
     assert.match(
       run({ own: [{ journal: {}, off: true }], web }).warnings.join(),
-      /"journal:all"\): it turns nothing off/,
+      /"journal:all"\): "off" has no effect/,
     );
     assert.equal(
       errorOf({ journal: { unit: ["a"] }, off: true }),
@@ -106,7 +106,7 @@ suite("journal and syslog entries in several lists", () => {
     );
     assert.equal(
       errorOf(journal({}, { off: "yes" })),
-      'field "off" has to be true or false, beside a "journal"',
+      'field "off" must be true or false, and requires a "journal" field',
     );
   });
 });
@@ -131,7 +131,7 @@ suite("two entries on one port", () => {
         [second, first],
       ].map((pair) => pair.map((one) => syslog(one)))) {
         if (isFine) assert.equal(run({ own }).entries.length, 2);
-        else assert.throws(() => run({ own }), /^[^;]*entry 2 [^;]* port 514 is taken by [^;]*$/);
+        else assert.throws(() => run({ own }), /^[^;]*entry 2 [^;]* port 514 is already used by [^;]*$/);
       }
     });
   }
@@ -140,7 +140,7 @@ suite("two entries on one port", () => {
     const lists = { web: [syslog("tcp://0.0.0.0:514")], db: [syslog("tls://10.0.0.7:514")] };
     assert.throws(() => run(lists), {
       message:
-        'Cannot use collect config: group db, entry 1 ("syslog:tls://10.0.0.7:514"): TCP port 514 is taken by group web, entry 1 ("syslog:tcp://0.0.0.0:514"), expected one entry on a port',
+        'Cannot use collect config: group db, entry 1 ("syslog:tls://10.0.0.7:514"): TCP port 514 is already used by group web, entry 1 ("syslog:tcp://0.0.0.0:514"), expected one entry per port',
     });
     const own = [syslog("tcp://0.0.0.0:514", { off: true })];
     assert.deepEqual(pathsOf({ own, ...lists }), ["syslog:tls://10.0.0.7:514"]);
@@ -172,13 +172,13 @@ suite("variables in journal and syslog", () => {
   test("a value that yields no address is rejected, even in the last good config", () => {
     assert.match(
       errorOf(syslog("tcp://${ip}:514"), { ip: "web-1" }),
-      /^with its variables, field "syslog.listen" is "tcp:\/\/web-1:514", expected .* an IP address/,
+      /^after variable expansion, field "syslog.listen" is "tcp:\/\/web-1:514", expected .* an IP address/,
     );
     assert.match(errorOf(syslog("tcp://${a}:514"), { variables: { a: "${b}" } }), /is "tcp:\/\/\$\{b\}:514"/);
     for (const isLastGood of [false, true])
       assert.match(
         errorOf(syslog("tcp://0.0.0.0:${port}"), { isLastGood }),
-        /^field "syslog" has the unknown variable \$\{port\}, known are \$\{hostname\}/,
+        /^field "syslog" has the unknown variable \$\{port\}, expected one of \$\{hostname\}/,
       );
   });
 });
@@ -190,12 +190,12 @@ suite("allow and the journal folder", () => {
     run({ own: [journal({ directory: "/srv/[j]/" })] }, { allow: ["/srv/**"] });
     assert.equal(
       errorOf(journal({}), { allow: ["/var/log/*"] }),
-      `the journal's folder "/var/log/journal" is not inside allow, which is /var/log/*: add "/var/log/journal/**" to allow in the agent's file`,
+      `the journal directory "/var/log/journal" is not covered by the allow option (/var/log/*): add "/var/log/journal/**" to allow in the agent config`,
     );
-    assert.match(errorOf(journal({ directory: "/run/log/journal" })), /is not inside allow/);
+    assert.match(errorOf(journal({ directory: "/run/log/journal" })), /is not covered by the allow option/);
     assert.match(
       errorOf(journal({ directory: "/var/log/../lib" })),
-      /cannot be used: it has a "\.\." segment/,
+      /is invalid: it must not contain a "\.\." segment/,
     );
   });
 
@@ -214,11 +214,11 @@ suite("an error in a journal or syslog entry suggests the fix", () => {
     [journal(["a", "b"]), 'write "journal": {"units":["a","b"]}'],
     [journal({ units: "nginx" }), 'expected a list: write ["nginx"]'],
     [journal({ units: "a, b" }), 'write ["a","b"]'],
-    [journal({ units: [] }), 'write no "units" to ship those of all'],
+    [journal({ units: [] }), 'write the entry without "units" to disable this filter'],
     [journal({ unit: "nginx" }), 'did you mean "units"?'],
     [journal({ include_units: ["a"] }), 'did you mean "units"?'],
     [journal({ path: "/var/log/journal" }), 'did you mean "directory"?'],
-    [journal({ from: "end" }), '"from" belongs beside "journal"'],
+    [journal({ from: "end" }), 'move "from" out of "journal"'],
     [journal({}, { units: ["a"] }), 'field "units" belongs inside "journal"'],
     [journal({ priority: 6 }), 'write "info"'],
     [journal({ priority: "3" }), 'write "err"'],
@@ -229,14 +229,17 @@ suite("an error in a journal or syslog entry suggests the fix", () => {
     [{ Syslog: {}, topic: "t" }, 'did you mean "syslog"?'],
     [{ type: "journald", topic: "t" }, 'unknown field "type": write "journal": {}'],
     [{ listen: ":514", topic: "t" }, 'write "syslog": {"listen"'],
-    [{ path: "journal", topic: "t" }, 'in place of it write "journal": {}'],
-    [{ path: "journal:nginx.service", topic: "t" }, 'in place of it write "journal": {}'],
-    [{ path: "udp://0.0.0.0:514", topic: "t" }, 'in place of it write "syslog": {'],
-    [journal({}, { path: "/var/log/journal" }), 'the folder of a journal is "journal.directory"'],
-    [journal({}, { syslog: {} }), 'it has "journal" and "syslog", expected one of'],
+    [{ path: "journal", topic: "t" }, 'replace the field with "journal": {}'],
+    [{ path: "journal:nginx.service", topic: "t" }, 'replace the field with "journal": {}'],
+    [{ path: "udp://0.0.0.0:514", topic: "t" }, 'replace the field with "syslog": {'],
+    [journal({}, { path: "/var/log/journal" }), 'use "journal.directory" to set the journal directory'],
+    [journal({}, { syslog: {} }), 'it has both "journal" and "syslog", expected only one of'],
     [{ syslog: {}, topic: "t" }, 'field "syslog.listen" is missing'],
     [{ syslog: "udp://0.0.0.0:514", topic: "t" }, 'write "syslog": {"listen":"udp://0.0.0.0:514"}'],
-    [{ syslog: { listen: "tls://0.0.0.0:6514", cert: "/a" }, topic: "t" }, "in the agent's own file"],
+    [
+      { syslog: { listen: "tls://0.0.0.0:6514", cert: "/a" }, topic: "t" },
+      "under syslog.tls in the agent config",
+    ],
     [{ syslog: { address: "0.0.0.0:514" }, topic: "t" }, 'did you mean "listen"?'],
     [syslog(514), BOTH],
     [syslog(":514"), BOTH],
@@ -247,7 +250,7 @@ suite("an error in a journal or syslog entry suggests the fix", () => {
     [syslog("tcp://::1:514"), 'write "tcp://[::1]:514"'],
     [syslog("tls://0.0.0.0"), 'write "tls://0.0.0.0:6514"'],
     [syslog("tcp://0.0.0.0:65536"), "with an IP address and a port"],
-    [syslog("udp://0.0.0.0:514", { from: "end" }), 'field "from" is only for files and the journal'],
+    [syslog("udp://0.0.0.0:514", { from: "end" }), 'field "from" applies only to files and the journal'],
   ];
   for (const [entry, hint] of CASES) {
     test(JSON.stringify(entry), () => {
@@ -269,22 +272,22 @@ suite("an error in a journal or syslog entry suggests the fix", () => {
     for (const name of names) {
       assert.equal(
         errorOf(journal({}, { [name]: 1 })),
-        `field "${name}" is only for files, expected none beside "journal"`,
+        `field "${name}" applies only to files, and cannot be used with "journal"`,
       );
-      assert.match(errorOf(syslog("udp://0.0.0.0:514", { [name]: 1 })), /only for files.*"syslog"/);
+      assert.match(errorOf(syslog("udp://0.0.0.0:514", { [name]: 1 })), /only to files.*"syslog"/);
     }
   });
 
   test("a valid entry that would not ship what was intended is a warning", () => {
     const warningsOf = (entry: object) => parseCollectConfig(json([entry])).warnings.join();
-    assert.match(
-      warningsOf({ path: "/var/log/journal/**", topic: "t" }),
-      /are binary.*write "journal": \{\}/,
-    );
+    assert.match(warningsOf({ path: "/var/log/journal/**", topic: "t" }), /are binary.*use "journal": \{\}/);
     assert.match(
       warningsOf(journal({ units: ["a.service, b.service"] })),
       /write \["a.service","b.service"\]/,
     );
-    assert.match(warningsOf(journal({}, { exclude: ["/debug/i"] })), /slashes are part of the pattern/);
+    assert.match(
+      warningsOf(journal({}, { exclude: ["/debug/i"] })),
+      /slashes and flags are matched literally/,
+    );
   });
 });

@@ -16,15 +16,15 @@ const PREFIX = "Cannot use collect config: ";
 const lineRulesRefused: readonly (readonly [fields: string, clause: string])[] = [
   [
     '"include": ["fine", "x("]',
-    'field "include[1]" is "x(", expected a pattern that compiles: missing closing ) for the ( at character 2',
+    'field "include[1]" is "x(", expected a valid regular expression: missing closing ) for the ( at character 2',
   ],
   [
     '"exclude": ["a{2}[z-b]"]',
-    'field "exclude[0]" is "a{2}[z-b]", expected a pattern that compiles: invalid character class range at character 6',
+    'field "exclude[0]" is "a{2}[z-b]", expected a valid regular expression: invalid character class range at character 6',
   ],
   [
     '"redact": [{"pattern": "(?=a)"}]',
-    'field "redact[0].pattern" is "(?=a)", expected a pattern that compiles: invalid or unsupported Perl syntax at character 1',
+    'field "redact[0].pattern" is "(?=a)", expected a valid regular expression: invalid or unsupported Perl syntax at character 1',
   ],
   [
     '"redact": [{"pattern": "a", "replacment": ""}]',
@@ -32,19 +32,19 @@ const lineRulesRefused: readonly (readonly [fields: string, clause: string])[] =
   ],
   [
     '"multiline": {"start": "(a|b"}',
-    'field "multiline.start" is "(a|b", expected a pattern that compiles: missing closing ) for the ( at character 1',
+    'field "multiline.start" is "(a|b", expected a valid regular expression: missing closing ) for the ( at character 1',
   ],
   [
     '"multiline": {"end": "[ab]{0,999}"}',
-    'field "multiline.end" is "[ab]{0,999}", expected a pattern that compiles: it compiles to 2000 steps, expected 500 or less',
+    'field "multiline.end" is "[ab]{0,999}", expected a valid regular expression: it compiles to 2000 steps, expected 500 or less',
   ],
   [
     '"multiline": {}',
-    'field "multiline" is an object, expected one of "preset", "start", "continuation" and "end" in it (0 are given)',
+    'field "multiline" is an object, expected exactly one of "preset", "start", "continuation" and "end" (found 0)',
   ],
   [
     '"multiline": {"preset": "java", "end": "x"}',
-    'field "multiline" is an object, expected one of "preset", "start", "continuation" and "end" in it (2 are given)',
+    'field "multiline" is an object, expected exactly one of "preset", "start", "continuation" and "end" (found 2)',
   ],
   [
     '"multiline": {"preset": "perl"}',
@@ -56,24 +56,24 @@ const lineRulesRefused: readonly (readonly [fields: string, clause: string])[] =
   ],
   [
     '"encoding": "klingon"',
-    'field "encoding" is "klingon", expected an encoding that is known, such as utf-16le, gbk, shift_jis, latin1',
+    'field "encoding" is "klingon", expected a supported encoding, such as utf-16le, gbk, shift_jis or latin1',
   ],
   [
     '"encoding": "iso-2022-jp"',
-    'field "encoding" is "iso-2022-jp", expected an encoding that is known, such as utf-16le, gbk, shift_jis, latin1',
+    'field "encoding" is "iso-2022-jp", expected a supported encoding, such as utf-16le, gbk, shift_jis or latin1',
   ],
   ['"longLines": "drop"', 'field "longLines" is "drop", expected one of "cut", "truncate"'],
   ['"partialLineTimeoutMs": 99', 'field "partialLineTimeoutMs" is 99, expected 100 or more'],
   ['"format": "xml"', 'field "format" is "xml", expected one of "raw", "json"'],
   [
     '"format": "raw", "schema": "ecs"',
-    'field "format" is "raw", expected "json" beside "schema", which makes JSON records: remove one of the two fields',
+    'field "format" is "raw", expected "json", because "schema" implies JSON records: remove one of the two fields',
   ],
   [
     '"format": "raw", "jsonField": "data"',
-    'field "format" is "raw", expected "json" beside "jsonField", which makes JSON records: remove one of the two fields',
+    'field "format" is "raw", expected "json", because "jsonField" implies JSON records: remove one of the two fields',
   ],
-  ['"fields": {"a": "b"}', 'field "fields" is an object, expected none without "format": "json"'],
+  ['"fields": {"a": "b"}', 'field "fields" is an object, expected "format": "json" to be set with it'],
   [
     '"format": "json", "fields": {"ip": "b"}',
     'field "fields.ip" is "b", expected a name other than time, ip, path, offset, line',
@@ -81,12 +81,12 @@ const lineRulesRefused: readonly (readonly [fields: string, clause: string])[] =
   ['"format": "json", "fields": {"a": 1}', 'field "fields.a" is 1, expected a string'],
   [
     '"key": "field:"',
-    'field "key" is "field:", expected "none", "path", "field:<name>", or a text with variables',
+    'field "key" is "field:", expected "none", "path", "field:<name>", or a string with variables',
   ],
   ['"ignoreOlderThanSeconds": 0', 'field "ignoreOlderThanSeconds" is 0, expected 1 or more'],
   [
     '"rateLimit": {}',
-    'field "rateLimit" is an object, expected "bytesPerSecond", "linesPerSecond" or both in it',
+    'field "rateLimit" is an object, expected "bytesPerSecond", "linesPerSecond" or both to be set',
   ],
   [
     '"rateLimit": {"bytesPerSecond": 1023}',
@@ -159,26 +159,26 @@ suite("parseCollectConfig()", () => {
   const refused: [what: string, value: string | Buffer, message: string][] = [
     ["an empty value", "", "the value is empty, expected a JSON list ([] for no entries)"],
     ["a blank value", " \n", "the value is empty, expected a JSON list ([] for no entries)"],
-    ["text", "hello", "not JSON at line 1, column 1: found hello, expected a value"],
+    ["text", "hello", "invalid JSON at line 1, column 1: found hello, expected a value"],
     [
       "a list that is cut short",
       '[{"path": "/a",\n  "topic": "t"}',
-      "not JSON at line 2, column 16: the text ends, expected a comma or the closing bracket",
+      "invalid JSON at line 2, column 16: unexpected end of input, expected a comma or the closing bracket",
     ],
     [
       "a comma too many",
       '[{"path": "/a", "topic": "t"},\n]',
-      "not JSON at line 2, column 1: found ], expected a value: the comma before it is one too many",
+      "invalid JSON at line 2, column 1: found ], expected a value: remove the trailing comma",
     ],
     [
       "single quotes",
       "[{'path': 1}]",
-      'not JSON at line 1, column 3: found "\'", expected a field name in double quotes or }',
+      'invalid JSON at line 1, column 3: found "\'", expected a field name in double quotes or }',
     ],
     [
       "a field that is there twice",
       '[{"path": "/a", "topic": "t", "path": "/b"}]',
-      'not JSON at line 1, column 31: the field "path" is there twice in one object',
+      'invalid JSON at line 1, column 31: duplicate field "path"',
     ],
     [
       "an object",
@@ -190,7 +190,7 @@ suite("parseCollectConfig()", () => {
     [
       "a path with NUL",
       '[{"path": "/var/log/a\\u0000b", "topic": "t"}]',
-      'entry 1 ("/var/log/a\\u0000b"): field "path" is "/var/log/a\\u0000b", expected a path without NUL, which no file name has',
+      'entry 1 ("/var/log/a\\u0000b"): field "path" is "/var/log/a\\u0000b", expected a path without NUL characters',
     ],
     ["an entry without a path", '[{"topic": "t"}]', 'entry 1: field "path" is missing, expected a string'],
     [
@@ -206,7 +206,7 @@ suite("parseCollectConfig()", () => {
     [
       "an unknown field that is near to none",
       '[{"path": "/a", "topic": "t", "zzzzzz": 1}]',
-      `entry 1 ("/a"): unknown field "zzzzzz", known are ${ENTRY_FIELDS.join(", ")}`,
+      `entry 1 ("/a"): unknown field "zzzzzz", expected one of ${ENTRY_FIELDS.join(", ")}`,
     ],
     [
       "a wrong type",
@@ -246,7 +246,7 @@ suite("parseCollectConfig()", () => {
     [
       "the same path twice",
       '[{"path": "/a", "topic": "t"}, {"path": "/b", "topic": "t"}, {"path": "/a", "topic": "u"}]',
-      'entry 3 ("/a"): the same path is in entry 1, expected each path once',
+      'entry 3 ("/a"): entry 1 has the same path, expected unique paths',
     ],
     [
       "several mistakes at once",
@@ -258,7 +258,7 @@ suite("parseCollectConfig()", () => {
       `[${Array(ENTRIES_MAX + 1)
         .fill("1")
         .join()}]`,
-      `the list has ${ENTRIES_MAX + 1} entries, expected at most ${ENTRIES_MAX}`,
+      `it has ${ENTRIES_MAX + 1} entries, expected at most ${ENTRIES_MAX}`,
     ],
     [
       "what is not UTF-8",
@@ -276,7 +276,7 @@ suite("parseCollectConfig()", () => {
   }
 
   test("lists ten issues and counts the rest", () => {
-    assert.throws(() => parse(`[${Array(25).fill("1").join()}]`), /entry 10: .*; and 15 more mistakes$/);
+    assert.throws(() => parse(`[${Array(25).fill("1").join()}]`), /entry 10: .*; and 15 more errors$/);
   });
 
   test("accepts thousands of entries", () => {
@@ -367,7 +367,7 @@ suite("insideAllow()", () => {
   ];
   for (const [allow, path, isInside] of cases) {
     test(`${isInside ? "accepts" : "rejects"} ${path} with allow ${allow.join(", ")}`, () => {
-      const message = `the path is not inside allow, expected a path inside ${allow.join(" or ")}`;
+      const message = `the path is not covered by the allow option, expected a path inside ${allow.join(" or ")}`;
       assert.equal(check(allow, path), isInside ? undefined : message);
     });
   }
@@ -375,15 +375,15 @@ suite("insideAllow()", () => {
   test("shows how to allow a whole folder", () => {
     assert.equal(
       check(["/srv/a.log", "/var/log/"], "/var/log/*.log"),
-      "the path is not inside allow, expected a path inside /srv/a.log or /var/log/ " +
-        '(for all that is in the folder, write "/var/log/**" in allow)',
+      "the path is not covered by the allow option, expected a path inside /srv/a.log or /var/log/ " +
+        '(to allow the whole directory, add "/var/log/**" to allow)',
     );
   });
 
   test("explains an invalid pattern without repeating the path", () => {
     assert.equal(
       check(["/var/log/**"], "/var/log/../../etc/passwd"),
-      'the path cannot be used: it has a ".." segment, expected none',
+      'the path is invalid: it must not contain a ".." segment',
     );
   });
 

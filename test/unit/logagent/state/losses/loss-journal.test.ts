@@ -108,7 +108,7 @@ suite("the loss journal on disk", () => {
       mkdirSync(current());
       await assert.rejects(open(), {
         code: "EUNREADABLE",
-        message: `Cannot read loss records ${current()}: it is a folder, expected a file`,
+        message: `Cannot read loss records ${current()}: it is a directory, expected a file`,
       });
       await assert.rejects(readAccounts(folder), { code: "ENOACCOUNTS" });
       rmSync(current(), { recursive: true });
@@ -116,7 +116,7 @@ suite("the loss journal on disk", () => {
       mkdirSync(newest);
       const expected = {
         code: "EUNREADABLE",
-        message: `Cannot read checkpoints ${newest}: it is a folder, expected a file`,
+        message: `Cannot read checkpoints ${newest}: it is a directory, expected a file`,
       };
       await assert.rejects(open(), expected);
       await assert.rejects(readAccounts(folder), expected);
