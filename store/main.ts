@@ -132,8 +132,10 @@ async function readyWithoutLeader(
 function statusLine({ replica }: StoreServer): string {
   const { leader } = replica.status;
   const member = `member ${idText(replica.memberId)}`;
-  if (leader === NONE) return `${member} waits for a leader`;
-  return leader === replica.memberId ? `${member} leads` : `${member} follows ${idText(leader)}`;
+  if (leader === NONE) return `${member} is waiting for a leader`;
+  return leader === replica.memberId
+    ? `${member} is the leader`
+    : `${member} is a follower of ${idText(leader)}`;
 }
 
 function logReady(logger: Logger, addresses: readonly BoundAddress[], { replica }: StoreServer): void {
@@ -164,7 +166,10 @@ function stopRequest(logger: Logger): Promise<void> {
 /** Exits without flushing: acknowledged writes are already durable, and the in-memory state can't be trusted. */
 function exitOnFatal(error: unknown, logger: Logger): never {
   const stack = error instanceof Error ? error.stack : undefined;
-  logger.fatal({ reason: errorMessage(error), stack }, "ending: a write to the disk failed, or a bug");
+  logger.fatal(
+    { reason: errorMessage(error), stack },
+    "exiting after a failed disk write or an internal error",
+  );
   process.exit(1);
 }
 

@@ -8,7 +8,7 @@ const LINE_COLUMNS_MAX = 100;
 const DESCRIPTION_INDENT = "      ";
 const MANUAL = 'For the manual, see docs/README.md or run "man logstore".';
 
-const PROXY_SUMMARIES = {
+export const PROXY_SUMMARIES = {
   gateway: "Forward TCP connections from clients to the members of a store.",
   "grpc-proxy": "Forward gRPC requests to the members of a store, and share watches between clients.",
 } as const;

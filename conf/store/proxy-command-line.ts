@@ -59,7 +59,7 @@ export function loadProxyConfig(
       : grpcProxySettings(parse(grpcProxyFlagsSchema, given));
   const variables = names.map((name) => `ETCD_${name.toUpperCase().replaceAll("-", "_")}`);
   const warnings = [
-    { message: "ignored etcd settings that have no effect in logstore", names: idleFlags(settings, given) },
+    { message: "ignored flags that have no effect in this configuration", names: idleFlags(settings, given) },
     {
       message: "ignored environment variables because a proxy reads only flags",
       names: variables.filter((variable) => environment[variable]),

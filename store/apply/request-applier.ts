@@ -42,7 +42,7 @@ export function applyData(entry: Entry, deps: ApplyDeps): Applied | Generator<un
   if (request === undefined) {
     throw new CodedError(
       "EUNKNOWNENTRY",
-      `Cannot apply entry ${entry.index}: it carries no request that this version knows; a newer one wrote it`,
+      `Cannot apply entry ${entry.index}: unknown request type. A newer version of logstore wrote it; upgrade this member`,
     );
   }
   const requestId = header?.ID ?? NO_REQUEST_ID;
@@ -240,7 +240,7 @@ function* write<T>(
     return result;
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
-    invariant(false, `a transaction that has begun is not refused, found "${error.message}"`);
+    invariant(false, `a transaction cannot fail after it has started, but got "${error.message}"`);
   }
 }
 

@@ -101,5 +101,5 @@ export class EntryBoundary {
 }
 
 function partialEntryError(): CodedError {
-  return new CodedError("EHALFENTRY", "Cannot go on with the state: an entry was applied in part");
+  return new CodedError("EHALFENTRY", "Cannot continue: a Raft entry was only partially applied");
 }

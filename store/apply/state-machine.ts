@@ -210,7 +210,10 @@ class MvccStateMachine implements StateMachine {
 
   install(path: string, run: RunSteps): Promise<void> {
     invariant(this.#installing === undefined, "one snapshot is installed at a time");
-    invariant(this.#boundary.isBetweenEntries, "no snapshot takes the place of an entry's half");
+    invariant(
+      this.#boundary.isBetweenEntries,
+      "a snapshot is not installed while an entry is partially applied",
+    );
     // Abort reads synchronously, before the file is replaced under them.
     this.#deps.store.abortReads();
     this.#installing = this.#install(path, run);

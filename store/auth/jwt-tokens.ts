@@ -126,16 +126,15 @@ export async function readJwtKeys(files: JwtKeyFiles): Promise<JwtKeys> {
 async function keysOf({ method, privateKeyFile, publicKeyFile }: JwtKeyFiles): Promise<JwtKeys> {
   const secret = privateKeyFile === undefined ? undefined : await readFile(privateKeyFile);
   if (method.startsWith("HS")) {
-    if (secret === undefined || secret.length === 0) throw new Error("priv-key has no secret");
+    if (secret === undefined || secret.length === 0) throw new Error("the priv-key file is empty");
     const key = createSecretKey(secret);
     return { method, signing: key, verifying: key };
   }
   const signing = secret && createPrivateKey(secret);
   const given = publicKeyFile === undefined ? undefined : createPublicKey(await readFile(publicKeyFile));
   const verifying = signing === undefined ? given : createPublicKey(signing);
-  if (verifying === undefined) throw new Error("there is no key");
-  if (given?.equals(verifying) === false)
-    throw new Error("the public key does not belong to the private one");
+  if (verifying === undefined) throw new Error("no key is configured");
+  if (given?.equals(verifying) === false) throw new Error("the public key does not match the private key");
   return { method, signing, verifying };
 }
 

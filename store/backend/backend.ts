@@ -97,6 +97,6 @@ export function* visitBucket(
 export function damagedBackend(path: string, reason: string): CodedError<"EDAMAGED"> {
   return new CodedError(
     "EDAMAGED",
-    `Cannot use backend ${path}: it is damaged: ${reason}. Replace the member that wrote it, or restore a backup`,
+    `Cannot use backend ${path}: the file is corrupt: ${reason}. Replace the member that wrote it, or restore a backup`,
   );
 }

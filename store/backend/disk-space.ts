@@ -40,7 +40,7 @@ export async function requireSpaceForFile(path: string, bytes: number): Promise<
   if (free >= needed) return;
   throw new CodedError(
     "ENOSPC",
-    `Cannot make ${path}: no space left on device: it needs ${needed} bytes, and ${free} are free`,
+    `Cannot create ${path}: no space left on device: ${needed} bytes are needed, and ${free} are free`,
   );
 }
 
@@ -117,8 +117,8 @@ export class ReservedFile {
       if (free - GROWTH_BYTES < this.#headroomBytes) {
         throw new CodedError(
           "ENOSPC",
-          `no space left on device: the new file has ${size} bytes and needs more, ` +
-            `${free} are free, and ${this.#headroomBytes} are left to the running member`,
+          `no space left on device: the new file must grow beyond ${size} bytes, but only ` +
+            `${free} bytes are free, and ${this.#headroomBytes} are reserved for the running member`,
         );
       }
       if (this.#unsyncedBytes >= SYNC_EVERY_BYTES) await this.sync();

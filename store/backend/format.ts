@@ -33,7 +33,7 @@ export function checkFormatVersion(backend: Pick<Backend, "get" | "put">, name: 
     throw new CodedError(
       "EFORMAT",
       `Cannot open backend ${name}: format version ${version}, expected ${AUTH_FORMAT_VERSION} or less; ` +
-        "a newer version of this program wrote it",
+        "a newer version of logstore wrote it",
     );
   }
 }

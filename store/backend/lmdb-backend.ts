@@ -19,7 +19,7 @@ import {
 import { checkLmdbFile, checkRecords, exists } from "./lmdb-file.ts";
 import { Overlay, WriteLayer } from "./overlay.ts";
 
-const REPLACED = "a snapshot takes its place";
+const REPLACED = "the database is being replaced by a snapshot";
 
 /**
  * A Backend in an LMDB file, with one sub-database per bucket. Writes are buffered in an overlay, where reads see them.
@@ -127,7 +127,7 @@ export class LmdbBackend implements Backend {
   async copy(path: string): Promise<void> {
     this.#requireOpen();
     if (await exists(path)) {
-      throw new CodedError("EEXIST", `Cannot copy backend to ${path}: it exists, expected a new file`);
+      throw new CodedError("EEXIST", `Cannot copy backend to ${path}: the file already exists`);
     }
     await requireSpaceForFile(path, this.#size.inUseBytes);
     this.#requireOpen();
@@ -138,8 +138,7 @@ export class LmdbBackend implements Backend {
   }
 
   async openCopy(path: string): Promise<Backend> {
-    if (!(await exists(path)))
-      throw new CodedError("ENOENT", `Cannot open backend ${path}: there is no file`);
+    if (!(await exists(path))) throw new CodedError("ENOENT", `Cannot open backend ${path}: no such file`);
     const copy = await LmdbBackend.open(path);
     copy.#isCopy = true;
     return copy;
@@ -194,7 +193,7 @@ export class LmdbBackend implements Backend {
 
   async #close(): Promise<void> {
     try {
-      await this.#cancelDefragment("the member stops");
+      await this.#cancelDefragment("the member is stopping");
       await this.#commits;
       await Promise.allSettled(this.#copies);
     } finally {

@@ -69,8 +69,9 @@ function* readMainTree(
     // The lmdb package NUL-terminates bucket names.
     const name = page.toString("latin1", keyStart, keyEnd).replace(/\0$/, "");
     if (isTree && value.length === TREE_BYTES) trees.set(name, readTree(value, 0));
-    else if (isTree || name !== SEAL_KEY) pages.fail(`${JSON.stringify(name)} is neither bucket nor seal`);
-    else seal = decodeSeal(value) ?? pages.fail("its seal has a wrong CRC32C");
+    else if (isTree || name !== SEAL_KEY)
+      pages.fail(`${JSON.stringify(name)} is neither a bucket nor the checksum record`);
+    else seal = decodeSeal(value) ?? pages.fail("the checksum record has an invalid CRC32C");
   };
   const name = "the list of buckets";
   requireFlags(pages, name, pages.mainTree.flags);
@@ -86,14 +87,14 @@ function requireFreshRoot(pages: LmdbPages): void {
   if (root !== undefined) pages.read(header, root, depth > 1 ? "branch" : "leaf");
   const txn = readNumber(header, PAGE.txn);
   if (txn !== (pages.isCopy ? 1 : pages.txn))
-    pages.fail(`the list of buckets is of transaction ${txn}, and the last one is ${pages.txn}`);
+    pages.fail(`the list of buckets is from transaction ${txn}, but the last transaction is ${pages.txn}`);
 }
 
 function* sumBucket(pages: LmdbPages, tree: Tree, name: string): Generator<undefined, BucketSummary> {
   requireFlags(pages, name, tree.flags);
   let sum = 0;
   const visit = (record: RecordView) => {
-    if (record.isTree) pages.fail(`a record of ${name} claims to be a bucket`);
+    if (record.isTree) pages.fail(`a record of ${name} is marked as a bucket`);
     sum = (sum + checksumInPage(record)) | 0;
   };
   const lastKey = yield* walkTree(pages, tree, { name, keys: "bytes", visit });
@@ -111,9 +112,10 @@ function* readFreeTree(pages: LmdbPages): Generator<undefined, void> {
     const numberAt = (index: number) =>
       (index + 1) * NUMBER_BYTES <= numbers.length
         ? readSigned(numbers, index * NUMBER_BYTES)
-        : pages.fail(`record ${txn} of ${name} is cut off`);
+        : pages.fail(`record ${txn} of ${name} is truncated`);
     const count = numberAt(0);
-    if (isTree || txn > pages.txn || count < 0) pages.fail(`record ${txn} of ${name} is no list of pages`);
+    if (isTree || txn > pages.txn || count < 0)
+      pages.fail(`record ${txn} of ${name} is not a valid page list`);
     for (let index = 1; index <= count; index += 1) {
       const number = numberAt(index);
       if (number > 0) pages.markFree(number, 1);
@@ -130,5 +132,5 @@ function bytesOfValue({ values, valueStart, valueEnd }: RecordView): Buffer {
 }
 
 function requireFlags(pages: LmdbPages, name: string, unexpected: number): void {
-  if (unexpected !== 0) pages.fail(`${name} has the wrong flags 0x${unexpected.toString(16)}`);
+  if (unexpected !== 0) pages.fail(`${name} has unexpected flags 0x${unexpected.toString(16)}`);
 }

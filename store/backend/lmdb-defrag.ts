@@ -122,7 +122,10 @@ export class LmdbDefrag {
     while (this.#writtenBytes < bytesMax) {
       signal.throwIfAborted();
       if (this.#isOverrun) {
-        throw new CodedError("EBUSY", `more than ${BACKLOG_BYTES_MAX} bytes of writes wait for the new file`);
+        throw new CodedError(
+          "EBUSY",
+          `more than ${BACKLOG_BYTES_MAX} bytes of writes are queued for the new file`,
+        );
       }
       if (this.#steps.length === 0) BUCKETS.some((bucket) => this.#read(bucket));
       const step = this.#steps.shift();

@@ -180,7 +180,7 @@ export async function renewSealOfCopy(path: string): Promise<void> {
   const copy = LmdbEnvironment.open(path, { noSync: true });
   try {
     const seal = decodeSeal(copy.root.getBinary(SEAL_KEY_BYTES) ?? Buffer.alloc(0));
-    if (seal === undefined) throw damagedBackend(path, "its seal has a wrong CRC32C");
+    if (seal === undefined) throw damagedBackend(path, "the checksum record has an invalid CRC32C");
     copy.sealSync(seal.sums);
   } finally {
     await copy.close();

@@ -58,7 +58,7 @@ async function checkFolder(path: string): Promise<void> {
     await access(folder, constants.W_OK | constants.X_OK);
   } catch (error) {
     const code = errorCode(error) ?? "EACCES";
-    throw new CodedError(code, `Cannot open backend ${path}: folder ${folder} is not writable (${code})`, {
+    throw new CodedError(code, `Cannot open backend ${path}: directory ${folder} is not writable (${code})`, {
       cause: error,
     });
   }

@@ -133,14 +133,14 @@ class TreeWalk {
     const lower = uint16(page, PAGE.lower);
     const first = PAGE.headerBytes + uint16(page, PAGE.upper);
     if (lower === 0 || lower % 2 !== 0 || PAGE.headerBytes + lower > first || first > page.length)
-      this.#fail(number, "has a wrong number of records");
+      this.#fail(number, "has an invalid record count");
     let filled = 0;
     for (let index = 0; index < lower / 2; index += 1) {
       const at = nodeAt(page, index);
       const isInside = at >= first && at % 2 === 0 && at + NODE.headerBytes <= page.length;
       const bytes = isInside ? nodeBytes(page, at, kind) : Number.POSITIVE_INFINITY;
       if (at + bytes > page.length)
-        this.#fail(number, `has a record ${index} of a wrong kind, place or size`);
+        this.#fail(number, `has an invalid type, offset or size in record ${index}`);
       filled += bytes + (bytes % 2);
     }
     if (first + filled !== page.length)
@@ -152,13 +152,14 @@ class TreeWalk {
     const number = readNumber(reference, OVERFLOW.page);
     const count = readNumber(reference, OVERFLOW.pages);
     const bytes = PAGE.headerBytes + size;
-    if (bytes > count * this.#pages.pageBytes) this.#fail(number, `begins ${count} pages for ${size} bytes`);
+    if (bytes > count * this.#pages.pageBytes)
+      this.#fail(number, `starts a run of ${count} pages, which does not fit a value of ${size} bytes`);
     this.#pages.markUsed(number, count);
     this.#pages.checkTxnId(readNumber(reference, OVERFLOW.txn), number);
     if (this.#large.length < bytes) this.#large = Buffer.alloc(bytes);
     this.#pages.read(this.#large.subarray(0, bytes), number, "overflow");
     const own = this.#large.readUInt32LE(PAGE.pages);
-    if (own !== count) this.#fail(number, `begins a value of ${own} pages, expected ${count}`);
+    if (own !== count) this.#fail(number, `starts a value of ${own} pages, expected ${count}`);
     this.#counted.overflowPages += count;
     this.#stepBytes += bytes;
     return viewOf(this.#large);

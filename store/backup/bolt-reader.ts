@@ -55,7 +55,7 @@ export async function openBolt(file: ReadOnlyFile): Promise<Content> {
 /** A crash can tear one meta page. Like bbolt, this falls back to the other. */
 async function readMeta(file: ReadOnlyFile): Promise<BoltMeta> {
   const { path, bytes } = file;
-  if (bytes < META_BYTES) throw damaged(path, `it has ${bytes} bytes, expected a database of etcd`);
+  if (bytes < META_BYTES) throw damaged(path, `it has only ${bytes} bytes, expected an etcd database`);
   const first = decodeMeta(await file.read(0, META_BYTES));
   let meta = typeof first === "string" ? undefined : first;
   for (const at of meta === undefined ? PAGE_SIZES : [meta.pageBytes]) {
@@ -64,12 +64,12 @@ async function readMeta(file: ReadOnlyFile): Promise<BoltMeta> {
     if (typeof second === "string" || second.pageBytes !== at) continue;
     if (meta === undefined || second.transaction > meta.transaction) meta = second;
   }
-  if (meta === undefined) throw damaged(path, `it is no database of etcd, or damaged: page 0 has ${first}`);
+  if (meta === undefined) throw damaged(path, `it is corrupt or not an etcd database: page 0 has ${first}`);
   if (!PAGE_SIZES.includes(meta.pageBytes)) {
     throw damaged(path, `its pages have ${meta.pageBytes} bytes, expected one of ${PAGE_SIZES.join(", ")}`);
   }
   if (meta.pages * meta.pageBytes > bytes) {
-    throw damaged(path, `it is cut off after ${bytes} bytes, expected ${meta.pages * meta.pageBytes}`);
+    throw damaged(path, `it is truncated at ${bytes} bytes, expected ${meta.pages * meta.pageBytes}`);
   }
   return meta;
 }
@@ -101,7 +101,7 @@ async function* bucketLeaves(
   const inline = value.subarray(BUCKET_HEADER_BYTES);
   const node = inline.length < PAGE_HEADER_BYTES ? undefined : decodeNode(inline, ALL_KEYS);
   if (typeof node === "object" && node.kind === "leaf") return yield node.elements;
-  const found = typeof node === "string" ? node : "no leaf in its value, expected one";
+  const found = typeof node === "string" ? node : "an inline page that is not a leaf";
   throw damaged(bolt.file.path, `bucket "${name}" has ${found}`);
 }
 
@@ -123,11 +123,11 @@ async function* leaves(
 
 async function readNode({ file, meta: { pages, pageBytes } }: Bolt, id: number): Promise<Buffer> {
   if (id < META_PAGES || id >= pages) {
-    throw damaged(file.path, `a tree leads to page ${id}, expected ${META_PAGES} to ${pages - 1}`);
+    throw damaged(file.path, `a tree refers to page ${id}, expected ${META_PAGES} to ${pages - 1}`);
   }
   const page = await file.read(id * pageBytes, pageBytes);
   const own = readNumber(page, 0);
-  if (own !== id) throw damaged(file.path, `page ${id} has the id ${own}, expected its own`);
+  if (own !== id) throw damaged(file.path, `page ${id} has ID ${own} in its header`);
   const count = 1 + page.readUInt32LE(12);
   const countMax = Math.min(pages - id, NODE_BYTES_MAX / pageBytes);
   if (count > countMax)
@@ -164,9 +164,9 @@ function decodeNode(bytes: Buffer, bounds: KeyBounds): BoltNode | string {
   const count = bytes.readUInt16LE(10);
   const isLeaf = kind === PAGE_KIND.leaf;
   if (!isLeaf && kind !== PAGE_KIND.branch) return `kind 0x${kind.toString(16)}, expected a leaf or a branch`;
-  if (!isLeaf && count === 0) return "a branch without a child, expected one or more";
+  if (!isLeaf && count === 0) return "a branch with no children";
   let dataAt = PAGE_HEADER_BYTES + count * ELEMENT_BYTES;
-  if (dataAt > bytes.length) return `${count} elements, expected what fits into ${bytes.length} bytes`;
+  if (dataAt > bytes.length) return `${count} elements, which do not fit into ${bytes.length} bytes`;
   const leaves: LeafElement[] = [];
   const branches: BranchElement[] = [];
   for (let i = 0; i < count; i += 1) {

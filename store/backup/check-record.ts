@@ -35,7 +35,7 @@ export function checkKeyRecord(source: Source, pair: BackendPair): KeyRecord {
   if (!tombstone && pair.value.byteLength > 0 && modRevision !== main) {
     throw damaged(
       source.path,
-      `the record of revision ${main} names revision ${modRevision}, expected its own`,
+      `the record of revision ${main} contains a different revision, ${modRevision}`,
     );
   }
   return { revision: main, key: asBuffer(key).toString("latin1"), isTombstone: tombstone, lease };
@@ -43,7 +43,7 @@ export function checkKeyRecord(source: Source, pair: BackendPair): KeyRecord {
 
 export function checkRevision(source: Source, bytes: Uint8Array): ReturnType<typeof decodeRevisionKey> {
   if (REVISION.test(asBuffer(bytes).toString("hex"))) return decodeRevisionKey(bytes);
-  throw damaged(source.path, `it has the bytes ${shown(bytes)}, expected a revision`);
+  throw damaged(source.path, `key ${shown(bytes)} is not a valid revision`);
 }
 
 /** Returns the lease ID. */
@@ -52,7 +52,7 @@ export function checkLease(source: Source, pair: BackendPair): bigint {
   if (encodeLeaseKey(id).equals(pair.key)) return id;
   throw damaged(
     source.path,
-    `the record of lease ${shown(pair.key)} names lease ${id.toString(16)}, expected its own`,
+    `the record of lease ${shown(pair.key)} contains a different lease ID, ${id.toString(16)}`,
   );
 }
 
@@ -72,7 +72,10 @@ export function checkRole(source: Source, pair: BackendPair): void {
 export function checkAuthSetting(source: Source, { key, value }: BackendPair): void {
   const expected = AUTH_SETTINGS.get(asBuffer(key).toString());
   if (expected === undefined || expected.test(asBuffer(value).toString("hex"))) return;
-  throw damaged(source.path, `the record ${asBuffer(key)} of bucket "auth" has the bytes ${shown(value)}`);
+  throw damaged(
+    source.path,
+    `record ${asBuffer(key)} of bucket "auth" has the invalid value ${shown(value)}`,
+  );
 }
 
 function decoded<Message>(
@@ -87,7 +90,7 @@ function decoded<Message>(
     if (errorCode(error) !== "PROTO_MALFORMED") throw error;
     throw damaged(
       source.path,
-      `record ${shown(key)} of bucket "${bucket}" is damaged: ${errorMessage(error)}`,
+      `record ${shown(key)} of bucket "${bucket}" is corrupt: ${errorMessage(error)}`,
     );
   }
 }

@@ -26,9 +26,9 @@ export async function convertEtcdFolder(
   await using database = await openReadOnly(join(dataFolder, MEMBER_FOLDER, "snap", "db"));
   // etcd holds a lock on its database while it runs.
   if ((await tryFlock(database.fd, "shared")).kind === "taken") {
-    throw new CodedError("ELOCKED", "etcd is running on it. Stop etcd first");
+    throw new CodedError("ELOCKED", "etcd is still using it. Stop etcd first");
   }
-  logger.info({ folder: dataFolder }, "taking over the data folder of etcd");
+  logger.info({ folder: dataFolder }, "converting etcd data directory");
   await rm(unfinished, { recursive: true, force: true });
   const member = await readMember(await openBolt(database), deps.walFolder, deps);
   const revision = await writeMemberFolder(unfinished, member, deps).catch(async (error: unknown) => {
@@ -40,7 +40,7 @@ export async function convertEtcdFolder(
   await rename(disk, dataFolder, [UNFINISHED_FOLDER, MEMBER_FOLDER]);
   logger.info(
     { revision, entriesFromLog: member.position.entries.length, kept: join(dataFolder, KEPT_FOLDER) },
-    "took over the data folder of etcd",
+    "converted etcd data directory",
   );
 }
 
@@ -52,7 +52,7 @@ async function readMember(content: Content, walFolder: string, deps: FolderDeps)
   if (findMember(membership.members, identity.memberId) === undefined) {
     throw new CodedError(
       "EETCDLOG",
-      `its log is of member ${idText(identity.memberId)}, which its database does not list`,
+      `its WAL belongs to member ${idText(identity.memberId)}, which is not listed in its database`,
     );
   }
   // The first leader has term 2, so at term 1 the folder is still as etcdutl restored it.
@@ -66,8 +66,8 @@ async function readLog(content: Content, folder: string, { disk, logger }: Folde
   if (names.length === 0) {
     throw new CodedError(
       "ENOENT",
-      `there is no log in ${folder}. If etcd ran with --wal-dir, give logstore the same flag. ` +
-        `If the log is lost, run \`logctl snapshot restore --skip-hash-check ${content.path}\` with a new --data-dir`,
+      `no WAL found in ${folder}. If etcd ran with --wal-dir, pass the same flag to logstore. ` +
+        `If the WAL is lost, run \`logctl snapshot restore --skip-hash-check ${content.path}\` with a new --data-dir`,
     );
   }
   const meta = await readBucket(content, "meta");
@@ -78,7 +78,7 @@ async function readLog(content: Content, folder: string, { disk, logger }: Folde
   if (![index, term].every((number) => number > 0 && Number.isSafeInteger(number))) {
     throw new CodedError(
       "EETCDLOG",
-      "its database does not say where it ends, as etcd 3.5 and newer do once they have run",
+      "its database does not record the last applied index and term, which etcd 3.5 and later write when they run",
     );
   }
   const log = new EtcdLog({ index, term });
@@ -87,10 +87,7 @@ async function readLog(content: Content, folder: string, { disk, logger }: Folde
     await using file = await openReadOnly(join(folder, name));
     for await (const record of reader.records(file, { isLast: name === names.at(-1) })) log.replay(record);
     if (reader.tornAt === undefined) continue;
-    logger.warn(
-      { path: file.path, offset: reader.tornAt },
-      "left out a torn record at the end of etcd's log",
-    );
+    logger.warn({ path: file.path, offset: reader.tornAt }, "ignored a torn record at the end of etcd's WAL");
   }
   return log;
 }

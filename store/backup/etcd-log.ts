@@ -49,7 +49,7 @@ export class EtcdLog {
   }
 
   get identity(): WalIdentity {
-    if (this.#identity === undefined) throw refusal("its log does not name its member");
+    if (this.#identity === undefined) throw refusal("its WAL has no member ID");
     return this.#identity;
   }
 
@@ -61,12 +61,14 @@ export class EtcdLog {
     const last = applied.index + (gap === -1 ? tail.length : gap);
     const { term, vote, commit } = this.#hardState;
     if (gap !== -1 || commit > last) {
-      throw refusal(`its database ends at entry ${applied.index}, and its log lacks entry ${last + 1}`);
+      throw refusal(
+        `its database ends at entry ${applied.index}, and entry ${last + 1} is missing from its WAL`,
+      );
     }
     // etcd writes the HardState after the entries, and may have crashed in between.
     const newest = Math.max(term, tail.at(-1)?.term ?? applied.term);
     if (!Number.isSafeInteger(newest) || tail.some((entry, i) => entry.term < (tail[i - 1]?.term ?? 0)))
-      throw refusal(`the terms of its log behind entry ${applied.index} are out of order or out of range`);
+      throw refusal(`the terms in its WAL after entry ${applied.index} are out of order or out of range`);
     return {
       applied,
       hardState: {
@@ -88,7 +90,7 @@ export class EtcdLog {
     this.#tail.push({ kind: fields.number(1) === 0 ? "normal" : "confChange", term, index, data });
     this.#tailBytes += data.length;
     if (this.#tailBytes > TAIL_BYTES_MAX) {
-      throw refusal(`its log has more than ${TAIL_BYTES_MAX} bytes beyond its database`);
+      throw refusal(`its WAL has more than ${TAIL_BYTES_MAX} bytes of unapplied entries`);
     }
   }
 
@@ -98,8 +100,8 @@ export class EtcdLog {
 }
 
 function convertEntry(entry: Entry, { isAuthEnabled }: { readonly isAuthEnabled: boolean }): Entry {
-  const beyond = `entry ${entry.index} of its log is not in its database yet`;
-  if (entry.kind === "confChange") throw refusal(`${beyond}, and changes the members`);
+  const beyond = `entry ${entry.index} of its WAL has not been applied yet`;
+  if (entry.kind === "confChange") throw refusal(`${beyond}, and is a membership change`);
   const requests = new ProtoFields(entry.data).present.filter((field) => !HEADER_FIELDS.includes(field));
   if (requests.every((field) => NO_OP_REQUESTS.includes(field))) return { ...entry, data: EMPTY_BYTES };
   if (requests.every((field) => MEMBER_REQUESTS.includes(field))) return entry;

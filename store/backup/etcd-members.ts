@@ -25,12 +25,12 @@ export function etcdMemberPair({ id, name, peerUrls, clientUrls, isLearner }: Me
 export async function readEtcdMembership(content: Content): Promise<Membership> {
   const idOf = (key: string): bigint => {
     if (/^[0-9a-f]{1,16}$/.test(key)) return BigInt(`0x${key}`);
-    throw damaged(content.path, `a member has the id ${JSON.stringify(key)}, expected hexadecimal digits`);
+    throw damaged(content.path, `a member has the ID ${JSON.stringify(key)}, expected hexadecimal digits`);
   };
   const members = Array.from(await readBucket(content, "members"), ([key, value]) => {
     const member = parseMember(idOf(key), value.toString());
     if (member !== undefined) return member;
-    throw damaged(content.path, `the record of member ${key} is not JSON with its name and URLs`);
+    throw damaged(content.path, `the record of member ${key} is invalid, expected JSON with a name and URLs`);
   });
   const removed = await readBucket(content, "members_removed");
   return { members: sortById(members), removed: new Set(Array.from(removed.keys(), idOf)) };

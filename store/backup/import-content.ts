@@ -90,7 +90,7 @@ async function refuseUnknown(content: Content): Promise<void> {
   const refusal = (why: string) => new CodedError("ESNAPSHOT", `Cannot use ${content.path}: ${why}`);
   if (!content.buckets.includes("key") || !content.buckets.includes("meta")) {
     throw refusal(
-      `it has the buckets [${content.buckets.join(" ")}], expected those of etcd with "key" and "meta"`,
+      `it has the buckets [${content.buckets.join(" ")}], expected an etcd database with "key" and "meta"`,
     );
   }
   const version = (await readBucket(content, "meta")).get("storageVersion")?.toString() ?? "";

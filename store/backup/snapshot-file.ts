@@ -36,7 +36,7 @@ export async function openSnapshotFile(path: string, options: SnapshotFileOption
   if (file === whole && options.hash === "required") {
     throw new CodedError(
       "ESNAPSHOT",
-      `snapshot missing hash but --skip-hash-check=false: ${path} is cut off, or was copied from a data folder`,
+      `snapshot missing hash but --skip-hash-check=false: ${path} is truncated, or was copied from a data directory`,
     );
   }
   if (file !== whole && options.hash !== "ignored") await checkHash(file, options);
@@ -52,7 +52,7 @@ async function checkHash(file: ReadOnlyFile, options: SnapshotFileOptions): Prom
   const found = hash.digest("hex");
   const expected = (await file.read(file.bytes, HASH_BYTES)).toString("hex");
   if (found !== expected)
-    throw damaged(file.path, `it is damaged: expected sha256 ${expected}, got ${found}`);
+    throw damaged(file.path, `it is corrupt: expected sha256 ${expected}, got ${found}`);
 }
 
 async function isLmdb(file: ReadOnlyFile): Promise<boolean> {
@@ -83,7 +83,7 @@ async function openLmdb(
   opened.defer(() => backend.close());
   const { mismatch } = backend.checked;
   if (mismatch !== undefined)
-    onDamage?.(`${file.path} is damaged: ${mismatch}. Its records are taken as they are`);
+    onDamage?.(`${file.path} is corrupt: ${mismatch}. Restoring its records anyway`);
   return {
     path: file.path,
     buckets: BUCKETS.toSorted(),

@@ -6,8 +6,8 @@ import { KEPT_FOLDER, MEMBER_FOLDER, namesIn, rename, UNFINISHED_FOLDER } from "
 import type { FolderDeps } from "./member-folder.ts";
 
 const LET_ETCD_FINISH =
-  "Start etcd on this folder, wait until it is healthy, stop it with SIGTERM, and start logstore again. " +
-  "Or restore a snapshot with `logctl snapshot restore`";
+  "Start etcd on this directory, wait until it is healthy, stop it with SIGTERM, and start logstore again. " +
+  "Alternatively, restore a snapshot with `logctl snapshot restore`";
 
 export interface TakeOverOptions extends FolderDeps {
   /** etcd's WAL folder, if it is outside the data folder. */
@@ -31,7 +31,7 @@ export async function takeOverFromEtcd(dataFolder: string, deps: TakeOverOptions
     if (names.includes(KEPT_FOLDER)) return rename(disk, dataFolder, [UNFINISHED_FOLDER, MEMBER_FOLDER]);
     throw new CodedError(
       "EFOLDER",
-      `Cannot use data folder ${dataFolder} (--data-dir): a restore into it did not end. Empty it, and restore again`,
+      `Cannot use data directory ${dataFolder} (--data-dir): it contains an incomplete restore. Empty the directory and restore again`,
     );
   }
   if (!(await isEtcdFolder(disk, join(dataFolder, MEMBER_FOLDER)))) return;
@@ -39,7 +39,7 @@ export async function takeOverFromEtcd(dataFolder: string, deps: TakeOverOptions
     if (names.includes(KEPT_FOLDER)) {
       throw new CodedError(
         "EEXIST",
-        `${KEPT_FOLDER} is there from an earlier time. Move it out of the folder`,
+        `${KEPT_FOLDER} already exists from an earlier conversion. Move it out of the data directory`,
       );
     }
     // Loaded lazily, so that a normal start doesn't pay for the etcd readers.
@@ -53,7 +53,7 @@ export async function takeOverFromEtcd(dataFolder: string, deps: TakeOverOptions
     const code = errorCode(error);
     if (code === undefined) throw error;
     const advice = ["EETCDLOG", "EDAMAGED", "PROTO_MALFORMED"].includes(code) ? `. ${LET_ETCD_FINISH}` : "";
-    const message = `Cannot take over etcd's data folder ${dataFolder}: ${errorMessage(error)}${advice}`;
+    const message = `Cannot convert etcd data directory ${dataFolder}: ${errorMessage(error)}${advice}`;
     throw new CodedError("ETAKEOVER", message, { cause: error });
   }
 }

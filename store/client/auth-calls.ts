@@ -103,15 +103,15 @@ export class AuthCalls {
 
   /** Fails unless the user root has the role root. */
   enable(options: CallOptions): Promise<AuthChangeResult> {
-    return this.#change(AUTH_METHODS.enable, {}, once("turn logins on", options));
+    return this.#change(AUTH_METHODS.enable, {}, once("enable authentication", options));
   }
 
   disable(options: CallOptions): Promise<AuthChangeResult> {
-    return this.#change(AUTH_METHODS.disable, {}, once("turn logins off", options));
+    return this.#change(AUTH_METHODS.disable, {}, once("disable authentication", options));
   }
 
   async status(options: CallOptions): Promise<AuthStatusResult> {
-    const plan = read("whether logins are on", options);
+    const plan = read("the authentication status", options);
     const response = await callUnary(this.#context, AUTH_METHODS.status, {}, plan);
     return { ...response, header: headerOf(response) };
   }

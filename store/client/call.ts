@@ -152,8 +152,8 @@ function clientError(options: {
   const others = [...tried].map(([name, reason]) => `${name} (${reason})`).join(", ");
   const message = (() => {
     if (!failure.transient) return `Cannot ${plan.what} at ${endpoint}: ${detail}`;
-    if (harmless) return `Cannot ${plan.what}: no endpoint answered; tried ${others}`;
-    return `Cannot tell whether it was carried out: ${plan.what} at ${endpoint}: ${detail}; not sent again`;
+    if (harmless) return `Cannot ${plan.what}: no endpoint responded; tried ${others}`;
+    return `The request to ${plan.what} at ${endpoint} may or may not have been applied, and was not retried: ${detail}`;
   })();
   return new ClientError(code, message, { detail, retryable, cause });
 }

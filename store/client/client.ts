@@ -208,7 +208,7 @@ export class StoreClient implements Disposable {
 
   /** The result lists the alarm, or is empty if it was not active. */
   async disarmAlarm(alarm: Alarm, options: CallOptions): Promise<AlarmsResult> {
-    const plan = { what: `end alarm ${alarm.type}`, repeatable: true, signal: options.signal };
+    const plan = { what: `disarm alarm ${alarm.type}`, repeatable: true, signal: options.signal };
     const request = {
       action: AlarmRequest_AlarmAction.DEACTIVATE,
       memberID: alarm.memberId,
@@ -284,7 +284,7 @@ function shown(key: Bytes): string {
 export function callContextOf(options: StoreClientOptions): CallContext {
   const { onConnectionState = () => undefined, clock = systemClock, random = systemRandom } = options;
   if (options.endpoints.length === 0) {
-    throw new CodedError("EINVAL", "Cannot use a store without endpoints: got none, expected at least one");
+    throw new CodedError("EINVAL", "Cannot connect to the store: no endpoints are configured");
   }
   const limits = clientLimits(options.limits ?? {});
   const connections = new Connections({
@@ -315,7 +315,7 @@ async function read(
   const cancel = () => call.cancel();
   signal.addEventListener("abort", cancel, { once: true });
   const timer = setTimeout(
-    () => call.destroy(new TransportError("no answer in time", { maybeSent: true })),
+    () => call.destroy(new TransportError("no response before the deadline", { maybeSent: true })),
     timeoutMs,
   );
   try {
@@ -326,7 +326,7 @@ async function read(
     }
     const last = chunks.at(-1);
     if (last?.header === undefined)
-      throw new TransportError("the store ended the stream before its last piece", { maybeSent: true });
+      throw new TransportError("the store closed the stream before the last chunk", { maybeSent: true });
     return { ...last, kvs: chunks.flatMap((chunk) => chunk.kvs) };
   } finally {
     clearTimeout(timer);

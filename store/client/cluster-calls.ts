@@ -49,7 +49,7 @@ export class ClusterCalls {
 
   /** Must be sent to the leader. */
   async moveLeader(to: bigint, options: CallOptions): Promise<void> {
-    const plan = once(`move the leader to ${to.toString(16)}`, options);
+    const plan = once(`transfer leadership to ${to.toString(16)}`, options);
     await callUnary(this.#context, METHODS.moveLeader, { targetID: to }, plan);
   }
 

@@ -96,7 +96,7 @@ export class Connections {
       setImmediate(() => {
         if (connection !== this.#current) return;
         this.#broken = connection;
-        this.#report({ kind: "disconnected", endpoint, reason: "the connection broke", retryInMs: 0 });
+        this.#report({ kind: "disconnected", endpoint, reason: "the connection was lost", retryInMs: 0 });
       });
     });
   }
@@ -127,7 +127,7 @@ export class Connections {
 
   /** Idempotent. */
   close(): void {
-    const message = "Cannot use the store's client: it was closed";
+    const message = "Cannot use the store client: it is closed";
     this.#closing.abort(new ClientError("Unreachable", message, { detail: "closed", retryable: false }));
     this.#current?.close();
     this.#current = undefined;

@@ -27,7 +27,7 @@ export interface EndpointDefaults {
 export function parseEndpoint(text: string, { tlsByDefault = false }: EndpointDefaults = {}): Endpoint {
   // `unix:2379` is a host named "unix" and a port.
   const [, socketScheme, path] = /^(unixs?):(?!\d+$)(?:\/\/)?(.*)$/s.exec(text.trim()) ?? [];
-  if (path === "") throw invalid(text, `no path, expected ${socketScheme}://path`);
+  if (path === "") throw invalid(text, `the path is missing, expected ${socketScheme}://path`);
   if (path !== undefined) {
     const socket = { path, serverName: path.slice(path.lastIndexOf("/") + 1).replace(/:\d*$/, "") };
     return { text, address: `unix:${path}`, tls: socketScheme === "unixs" || tlsByDefault, socket };
@@ -35,13 +35,14 @@ export function parseEndpoint(text: string, { tlsByDefault = false }: EndpointDe
   const [, scheme = "", rest = ""] = /^(?:([a-z+]+):\/\/)?(.*)$/is.exec(text.trim()) ?? [];
   const known = ["", "http", "https"];
   if (!known.includes(scheme.toLowerCase())) {
-    throw invalid(text, `scheme "${scheme}", expected http, https, unix or unixs`);
+    throw invalid(text, `unsupported scheme "${scheme}", expected http, https, unix or unixs`);
   }
-  if (rest.includes("@")) throw invalid(text, "it has credentials in it, expected only host:port");
+  if (rest.includes("@")) throw invalid(text, "it contains credentials, expected only host:port");
   const parts = /^(\[[0-9a-f:.%]+\]|[^:/[\]\s]+):(\d+)\/?$/i.exec(rest);
   const [, host, port] = parts ?? [];
   if (host === undefined) throw invalid(text, "expected host:port, http://host:port or https://host:port");
-  if (Number(port) < 1 || Number(port) > 65_535) throw invalid(text, `port ${port}, expected 1 to 65535`);
+  if (Number(port) < 1 || Number(port) > 65_535)
+    throw invalid(text, `invalid port ${port}, expected 1 to 65535`);
   const tls = scheme === "" ? tlsByDefault : scheme.toLowerCase() === "https";
   return { text, address: `${host}:${Number(port)}`, tls };
 }

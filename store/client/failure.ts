@@ -52,9 +52,9 @@ const SHUT_DOWN = "Channel has been shut down";
 const TLS_PROBLEMS = [
   [
     "alert certificate required",
-    "TLS: certificate required; give the client one (store.tls.cert, or --cert) and its key",
+    "TLS: certificate required; set a client certificate and key (store.tls.cert and store.tls.key, or --cert and --key)",
   ],
-  ["wrong version number", "TLS: wrong version number; the store speaks without TLS at this address"],
+  ["wrong version number", "TLS: wrong version number; the store does not use TLS at this address"],
 ] as const;
 
 /** grpc-js passes on only the text of a socket error. This maps it back to Node's error code. */
@@ -161,6 +161,6 @@ function readableDetail(details: string): string {
   const lastError = /Last error: (?:Error: )?(.*?)\.? Resolution note:/s.exec(details)?.[1];
   // Strip grpc-js's timestamp, so that repeated failures compare equal.
   if (lastError !== undefined) return withoutTlsNoise(lastError.replace(/ \(\d{4}-\d\d-\d\dT[^)]*\)$/, ""));
-  if (details.startsWith("Deadline exceeded")) return "no answer in time";
+  if (details.startsWith("Deadline exceeded")) return "no response before the deadline";
   return details;
 }

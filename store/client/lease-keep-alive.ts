@@ -59,7 +59,7 @@ class RenewalStream {
     this.#call = attempt.connection.stream(METHODS.leaseKeepAlive, attempt.metadata);
     this.#call.on("data", (response) => this.#response?.resolve(response));
     this.#call.on("error", (error) => this.#fail(error));
-    this.#call.on("end", () => this.#fail(noResponse("the store ended the stream without an answer")));
+    this.#call.on("end", () => this.#fail(noResponse("the store closed the stream without a response")));
     this.#closing.addEventListener("abort", this.#closeIfSpare);
   }
 
@@ -70,7 +70,7 @@ class RenewalStream {
   async renew(id: bigint, { signal, timeoutMs }: Attempt): Promise<LeaseKeepAliveResponse> {
     this.#response = Promise.withResolvers();
     const onAbort = () => this.#fail(signal.reason);
-    const onTime = () => this.#fail(noResponse(`no answer within ${Math.round(timeoutMs)} ms`));
+    const onTime = () => this.#fail(noResponse(`no response within ${Math.round(timeoutMs)} ms`));
     const timer = setTimeout(onTime, timeoutMs);
     signal.addEventListener("abort", onAbort, { once: true });
     try {

@@ -96,9 +96,7 @@ export class LeaseKeeper implements AsyncDisposable {
     try {
       await this.#options.client.leaseRevoke(id, options);
     } catch (error) {
-      this.#reportError(
-        `Cannot revoke lease ${id.toString(16)}: ${errorMessage(error)}; it runs out by itself`,
-      );
+      this.#reportError(`Cannot revoke lease ${id.toString(16)}: ${errorMessage(error)}; it will expire`);
     }
   }
 
@@ -150,10 +148,10 @@ export class LeaseKeeper implements AsyncDisposable {
           () => this.#options.client.leaseKeepAlive(lease.id, { signal: either, keepsStream }),
           thirdMs / RENEWAL_TRIES_MIN,
         );
-        if (response.ttlSeconds <= 0) return "the store has no such lease: it ran out or was revoked";
+        if (response.ttlSeconds <= 0) return "lease not found: it has expired or was revoked";
       }
     } catch (error) {
-      if (this.#gone.signal.aborted && !lease.signal.aborted) return "the store has no such lease";
+      if (this.#gone.signal.aborted && !lease.signal.aborted) return "lease not found";
       throw error;
     }
   }

@@ -38,11 +38,8 @@ export function clientLimits(given: Partial<ClientLimits>): ClientLimits {
   for (const [name, value] of Object.entries(given)) {
     const isValid = name === "retriesMax" ? Number.isSafeInteger(value) && value >= 0 : value > 0;
     if (isValid) continue;
-    const expected = name === "retriesMax" ? "a whole number from 0" : "above 0";
-    throw new CodedError(
-      "EINVAL",
-      `Cannot use limit ${name} of the store's client: ${value}, expected ${expected}`,
-    );
+    const expected = name === "retriesMax" ? "an integer of 0 or more" : "above 0";
+    throw new CodedError("EINVAL", `Invalid store client limit ${name}: ${value}, expected ${expected}`);
   }
   return { ...DEFAULTS, ...given };
 }

@@ -28,7 +28,7 @@ export async function* watch(context: CallContext, wanted: WatchOptions): AsyncG
   const hasMore = options.extraRanges !== undefined;
   invariant(
     !hasMore || (options.resumes === false && !options.startRevision),
-    "several ranges do not resume",
+    "a watch on several ranges cannot resume",
   );
   const cursor = new WatchCursor(options.startRevision);
   let mayResume = true;
@@ -90,7 +90,10 @@ async function* watchStream(context: CallContext, stream: StreamOptions): AsyncG
   const requestProgress = () => call.write({ requestUnion: { $case: "progressRequest", value: {} } });
   options.progressRequests?.addEventListener("request", requestProgress);
   const createTimer = setTimeout(
-    () => call.destroy(transportError(`no answer to the watch within ${context.limits.tryTimeoutMs} ms`)),
+    () =>
+      call.destroy(
+        transportError(`no response to the watch request within ${context.limits.tryTimeoutMs} ms`),
+      ),
     context.limits.tryTimeoutMs,
   );
   try {
@@ -102,7 +105,7 @@ async function* watchStream(context: CallContext, stream: StreamOptions): AsyncG
       if (ranges.areAllCreated) clearTimeout(createTimer);
       for await (const item of items) if (ranges.areAllCreated || item.kind === "compacted") yield item;
     }
-    throw transportError("the store ended the stream");
+    throw transportError("the store closed the stream");
   } finally {
     clearTimeout(createTimer);
     signal.removeEventListener("abort", onAbort);

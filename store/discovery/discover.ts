@@ -30,10 +30,7 @@ export async function discover(options: DiscoveryOptions, deps: DiscoveryDeps): 
     discovery.kind === "srv"
       ? await byDns(discovery, options, deps)
       : await byRegistry(discovery, config, deps);
-  deps.logger.info(
-    { peerUrls: [...found.initialCluster.values()].flat() },
-    "discovery has found the members",
-  );
+  deps.logger.info({ peerUrls: [...found.initialCluster.values()].flat() }, "discovered the initial members");
   return found;
 }
 
@@ -65,12 +62,14 @@ async function byRegistry(
   const { name, advertisePeerUrls } = config;
   if (!config.isNew) {
     throw discoveryError(
-      'discovery URL should not be set when joining existing initial cluster: use the --initial-cluster that "member add" has printed',
+      'discovery URL should not be set when joining existing initial cluster: use the --initial-cluster value that "logctl member add" printed',
     );
   }
   // Other members couldn't parse such a registration, but it would still occupy a slot.
   if (/[=,]|^\s/.test(name))
-    throw discoveryError(`Cannot register --name "${name}": expected no "=", "," or blank at its start`);
+    throw discoveryError(
+      `Cannot register --name "${name}": the name must not contain "=" or ",", or start with whitespace`,
+    );
   const id = idText(memberId(advertisePeerUrls, discovery.token));
   const text = advertisePeerUrls.map((url) => `${name}=${url}`).join(",");
   using registry = await openRegistry(discovery);
@@ -81,7 +80,7 @@ async function byRegistry(
   // has started before.
   if (discovery.kind === "v2" && result.wasComplete && !(await isAnyUp(others, deps))) {
     throw discoveryError(
-      `Cannot join the cluster at ${registry.location}: discovery: found duplicate id: "${name}" has registered before, and has no data. ` +
+      `Cannot join the cluster at ${registry.location}: discovery: found duplicate id: "${name}" is already registered, but has no data. ` +
         "Check --data-dir, start the other members first, or use a new token for a new cluster",
     );
   }

@@ -30,7 +30,7 @@ export async function retryUntilReachable<Result>(
       signal.throwIfAborted();
       if (!(error instanceof CodedError && error.code === "EUNREACHABLE")) throw error;
       const retryInMs = Math.round(backoffMs(failures, RETRY_LIMITS, random));
-      logger.warn({ reason: error.message, retryInMs }, "discovery service not reached, trying again");
+      logger.warn({ reason: error.message, retryInMs }, "cannot reach the discovery service, retrying");
       await clock.sleep(retryInMs, { signal });
     }
   }

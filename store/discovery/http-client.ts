@@ -100,8 +100,8 @@ export class HttpClient {
       return { status: response.statusCode ?? 0, headers: response.headers, body: await bodyOf(response) };
     } catch (error) {
       const isLate = deadline?.aborted === true || errorCode(error) === "ETIMEDOUT";
-      const reason = isLate ? `no answer within ${this.#timeoutMs} ms` : errorMessage(error);
-      throw unreachable(`Cannot ask ${url.origin}: ${reason}`, error);
+      const reason = isLate ? `no response within ${this.#timeoutMs} ms` : errorMessage(error);
+      throw unreachable(`Request to ${url.origin} failed: ${reason}`, error);
     } finally {
       socket?.destroy();
     }
@@ -118,7 +118,7 @@ async function openTunnel(
   const request = httpRequest(socket, new URL(url.origin), { method: "CONNECT", path, headers, signal });
   request.on("error", () => request.destroy()).end();
   const [{ statusCode }] = (await once(request, "connect", { signal })) as [IncomingMessage];
-  if (statusCode !== 200) throw new Error(`the proxy responds to CONNECT with status ${statusCode}`);
+  if (statusCode !== 200) throw new Error(`the proxy responded to CONNECT with status ${statusCode}`);
 }
 
 function proxyHeaders({ username, password }: URL): Readonly<Record<string, string>> {
@@ -132,7 +132,8 @@ async function bodyOf(response: IncomingMessage): Promise<string> {
   let bytes = 0;
   for await (const piece of response as AsyncIterable<Buffer>) {
     bytes += piece.length;
-    if (bytes > RESPONSE_BYTES_MAX) throw new Error(`its answer has more than ${RESPONSE_BYTES_MAX} bytes`);
+    if (bytes > RESPONSE_BYTES_MAX)
+      throw new Error(`the response is larger than ${RESPONSE_BYTES_MAX} bytes`);
     pieces.push(piece);
   }
   return Buffer.concat(pieces).toString();

@@ -28,14 +28,14 @@ export type RosterStep =
 /** Decides the next step. A conflicting member is rejected before it registers, so the token stays usable. */
 export function nextStep({ sizeText, registrations }: Roster, own: Omit<Registration, "order">): RosterStep {
   if (sizeText === undefined)
-    return refuse("size key not found: put the number of members into _config/size first");
+    return refuse("size key not found: set _config/size to the number of members first");
   const size = /^\+?\d+$/.test(sizeText.trim()) ? Number(sizeText) : 0;
   if (size === 0)
     return refuse(`size key is bad: _config/size is ${JSON.stringify(sizeText)}, expected a number above 0`);
   const holder = registrations.find(({ id }) => id === own.id);
   if (holder !== undefined && holder.text !== own.text) {
     return refuse(
-      `found duplicate id: ${own.id} is registered as "${holder.text}", and this member is "${own.text}". ` +
+      `found duplicate id: ${own.id} is registered as "${holder.text}", but this member is "${own.text}". ` +
         "Give each member its own --initial-advertise-peer-urls",
     );
   }
@@ -45,7 +45,7 @@ export function nextStep({ sizeText, registrations }: Roster, own: Omit<Registra
   const isAmongFirst = first.some(({ id }) => id === own.id);
   if (!isAmongFirst && first.length === size) {
     return refuse(
-      `cluster is full: ${size} others have registered. Use "member add" to join them, or a new token for a new cluster`,
+      `cluster is full: ${size} other members have registered. Use "logctl member add" to join them, or a new token for a new cluster`,
     );
   }
   const duplicates = sameName(isAmongFirst ? first : [...first, own]);

@@ -35,7 +35,7 @@ export async function membersBySrv(
   const [own, second] = await ownAmong(found, member, deps);
   if (own === undefined) {
     const summaries = responses.map(
-      ({ name, urls, failure }) => `${name} gives ${urls.join(",") || failure || "nothing"}`,
+      ({ name, urls, failure }) => `${name} returned ${urls.join(",") || failure || "no records"}`,
     );
     const message =
       `cannot find local etcd member "${member.name}" in SRV records: ` +
@@ -44,7 +44,7 @@ export async function membersBySrv(
   }
   if (second !== undefined)
     throw discoveryError(
-      `Cannot use the SRV records: ${own} and ${second} are both this member, expected one record for each`,
+      `Cannot use the SRV records: ${own} and ${second} both refer to this member, expected one record per member`,
     );
   // A port serves one scheme, so a host listed under both SRV names is one member.
   const [ownScheme] = own.split("://");
@@ -65,7 +65,7 @@ async function resolveScheme(query: SrvQuery, scheme: "http" | "https") {
     );
     return { name, urls, failure: undefined, isFinal: true };
   } catch (error) {
-    const failure = `the error ${errorCode(error) ?? errorMessage(error)}`;
+    const failure = `error ${errorCode(error) ?? errorMessage(error)}`;
     return { name, urls: [], failure, isFinal: FINAL_CODES.includes(errorCode(error)) };
   }
 }
@@ -89,6 +89,6 @@ function checkDomain(url: string, domain: string): void {
   const host = url.slice("https://".length, url.lastIndexOf(":"));
   if (!url.startsWith("https:") || `.${host}`.endsWith(`.${domain.toLowerCase().replace(/\.$/, "")}`)) return;
   throw discoveryError(
-    `Cannot use ${url} of the SRV records: expected a host in ${domain}. Hosts elsewhere need --peer-trusted-ca-file`,
+    `Cannot use ${url} from the SRV records: the host is not in ${domain}. Hosts in other domains require --peer-trusted-ca-file`,
   );
 }

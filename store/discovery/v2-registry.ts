@@ -43,8 +43,8 @@ export async function openV2Registry(discovery: V2Discovery): Promise<Registry> 
     const response = parseResponse(body);
     if (response === undefined) {
       throw discoveryError(
-        `Cannot use ${location}: discovery: bad discovery endpoint: its answer with status ${status} is not of the v2 keys API. ` +
-          "A store serves that only with --enable-v2, under /v2/keys",
+        `Cannot use ${location}: discovery: bad discovery endpoint: the response (status ${status}) is not from a v2 keys API. ` +
+          "A store serves that API under /v2/keys, and only with --enable-v2",
       );
     }
     if ("node" in response) return { node: response.node, position };

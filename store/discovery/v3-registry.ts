@@ -12,7 +12,7 @@ export async function openV3Registry(discovery: V3Discovery): Promise<Registry> 
   const folder = posix.join("/_etcd/registry", discovery.token, ".");
   const members = `${folder}/members/`;
   return {
-    location: `${folder} of ${discovery.endpoints.join(",")}`,
+    location: `${folder} on ${discovery.endpoints.join(",")}`,
     read: ({ signal }) =>
       translated(async () => {
         const size = await client.get(`${folder}/_config/size`, { signal });

@@ -100,7 +100,7 @@ export class Connection implements FrameHandler {
     this.#watchdog.markActivity();
     const frames = this.#reader.read(chunk, this);
     if (this.#sender.waitingControlFrames > HTTP2_LIMITS.controlFrames) {
-      throw new ConnectionError(ERROR.enhanceYourCalm, "The client does not read our control frames");
+      throw new ConnectionError(ERROR.enhanceYourCalm, "The client is not reading control frames");
     }
     return frames;
   }
@@ -114,7 +114,7 @@ export class Connection implements FrameHandler {
     if (this.#state === "greeting") {
       this.#handshakeMs += ms;
       if (this.#handshakeMs < HTTP2_LIMITS.handshakeMs) return false;
-      throw new ConnectionError(ERROR.none, "The client sent no settings");
+      throw new ConnectionError(ERROR.none, "The client sent no SETTINGS frame");
     }
     this.#lastOldId = this.#lastStreamId;
     this.#hpack.dropCache();
@@ -223,7 +223,7 @@ export class Connection implements FrameHandler {
   #onWindowUpdate(frame: Frame): void {
     const bytes = readUint31(frame.bytes, frame.start);
     if (frame.streamId === 0) {
-      if (bytes === 0) throw new ConnectionError(ERROR.protocol, "A window grows by 0 bytes");
+      if (bytes === 0) throw new ConnectionError(ERROR.protocol, "WINDOW_UPDATE has an increment of 0");
       this.#sender.growWindow(bytes);
       return;
     }

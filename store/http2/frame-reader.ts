@@ -55,7 +55,7 @@ export class FrameReader {
     let at = 0;
     while (this.#prefaceBytes < PREFACE.length && at < chunk.length) {
       if (chunk[at++] !== PREFACE[this.#prefaceBytes++])
-        throw new ConnectionError(ERROR.protocol, "The first bytes are not those of HTTP/2");
+        throw new ConnectionError(ERROR.protocol, "Invalid HTTP/2 connection preface");
     }
     return at;
   }
@@ -112,7 +112,10 @@ export class FrameReader {
 function frameBytes(bytes: Buffer, at: number): number {
   const length = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!;
   if (length <= PAYLOAD_BYTES_MAX) return FRAME_HEADER_BYTES + length;
-  throw new ConnectionError(ERROR.frameSize, `A frame has ${length} bytes, ${PAYLOAD_BYTES_MAX} at most`);
+  throw new ConnectionError(
+    ERROR.frameSize,
+    `A frame has ${length} bytes, the limit is ${PAYLOAD_BYTES_MAX}`,
+  );
 }
 
 function parseFrame(bytes: Buffer, at: number): Frame {

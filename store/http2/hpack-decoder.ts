@@ -66,7 +66,8 @@ export class HpackDecoder {
     // RFC 7541 §4.2: a block may start with two size updates, the minimum since the last block and the final size.
     for (let count = 0; count < 2 && reader.hasMore && reader.first >> 5 === 1; count += 1) {
       this.#tableBytesMax = reader.integer(5);
-      if (this.#tableBytesMax > TABLE_BYTES_MAX) throw compressionError("its table is too large");
+      if (this.#tableBytesMax > TABLE_BYTES_MAX)
+        throw compressionError("the dynamic table size is too large");
       this.#tableChanged();
     }
     const fields: Field[] = [];
@@ -77,7 +78,7 @@ export class HpackDecoder {
       if (bytes > HTTP2_LIMITS.headerBytes) {
         throw new ConnectionError(
           ERROR.enhanceYourCalm,
-          `The headers unpack to more than ${HTTP2_LIMITS.headerBytes} bytes`,
+          `The decoded headers are larger than ${HTTP2_LIMITS.headerBytes} bytes`,
         );
       }
       fields.push(field);
@@ -89,7 +90,7 @@ export class HpackDecoder {
   #field(reader: BlockReader): Field {
     const { first } = reader;
     if (first >= 0x80) return this.#lookUp(reader.integer(7));
-    if (first >> 5 === 1) throw compressionError("a table size is out of place");
+    if (first >> 5 === 1) throw compressionError("a table size update follows a header field");
     const isIndexed = first >= 0x40;
     const index = reader.integer(isIndexed ? 6 : 4);
     const field = sharedField(index === 0 ? reader.text() : this.#lookUp(index).name, reader.text());
@@ -135,7 +136,7 @@ class BlockReader {
 
   /** Peeks at the next byte. */
   get first(): number {
-    if (!this.hasMore) throw compressionError("it ends in a field");
+    if (!this.hasMore) throw compressionError("a field is truncated");
     return this.#bytes[this.#at]!;
   }
 
@@ -150,7 +151,7 @@ class BlockReader {
       value += (byte & 0x7f) << shift;
       if (byte < 0x80) return value;
     }
-    throw compressionError("a number is too long");
+    throw compressionError("an integer is too long");
   }
 
   text(): string {
@@ -158,7 +159,7 @@ class BlockReader {
     const length = this.integer(7);
     const start = this.#at;
     const end = start + length;
-    if (end > this.#end) throw compressionError("it ends in a text");
+    if (end > this.#end) throw compressionError("a string is truncated");
     this.#at = end;
     return isHuffman
       ? decodeHuffman({ bytes: this.#bytes, start, end })
@@ -179,7 +180,7 @@ function sizeOf({ name, value }: Field): number {
 }
 
 function compressionError(why: string): ConnectionError {
-  return new ConnectionError(ERROR.compression, `Cannot unpack a header block: ${why}`);
+  return new ConnectionError(ERROR.compression, `Cannot decode a header block: ${why}`);
 }
 
 /** Like `checkedField()`, but interns common headers across connections. */

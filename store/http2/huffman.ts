@@ -27,12 +27,12 @@ export function decodeHuffman({ bytes, start, end }: Span): string {
         code = 0;
         bits = 0;
       } else if (bits === BITS_MAX) {
-        throw new ConnectionError(ERROR.compression, "A header holds the end-of-string symbol");
+        throw new ConnectionError(ERROR.compression, "A header contains the Huffman end-of-string symbol");
       }
     }
   }
   if (bits > 7 || code !== (1 << bits) - 1)
-    throw new ConnectionError(ERROR.compression, "A header has wrong padding");
+    throw new ConnectionError(ERROR.compression, "A header has invalid Huffman padding");
   return text.toString("latin1", 0, length);
 }
 

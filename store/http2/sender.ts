@@ -260,5 +260,5 @@ function isFull(writer: FrameWriter): boolean {
 }
 
 function windowTooLarge(): ConnectionError {
-  return new ConnectionError(ERROR.flowControl, `A window has more than ${WINDOW_BYTES_MAX} bytes`);
+  return new ConnectionError(ERROR.flowControl, `A flow-control window exceeds ${WINDOW_BYTES_MAX} bytes`);
 }

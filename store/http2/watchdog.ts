@@ -51,7 +51,7 @@ export class Watchdog {
     if (this.#budget < 0)
       throw new ConnectionError(
         ERROR.enhanceYourCalm,
-        "The client sends too many frames that lead to no answer",
+        "The client sent too many frames that produce no response",
       );
   }
 
@@ -63,7 +63,7 @@ export class Watchdog {
     if (this.#stalledMs >= HTTP2_LIMITS.stalledCloseMs) {
       throw new ConnectionError(
         ERROR.enhanceYourCalm,
-        `The client takes none of ${unsentBytes} bytes of answers`,
+        `The client is not reading responses (${unsentBytes} bytes pending)`,
       );
     }
     return this.#keepalive.intervalMs > 0 && this.#isPingDue(ms);
@@ -79,7 +79,7 @@ export class Watchdog {
     if (this.#sincePingMs !== undefined) {
       this.#sincePingMs += ms;
       if (this.#sincePingMs < this.#keepalive.timeoutMs) return false;
-      throw new ConnectionError(ERROR.none, "The client did not answer a ping");
+      throw new ConnectionError(ERROR.none, "The client did not respond to a ping");
     }
     this.#silentMs += ms;
     if (this.#silentMs < this.#keepalive.intervalMs) return false;

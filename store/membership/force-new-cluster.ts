@@ -22,7 +22,7 @@ export function forceNewClusterChanges(
   if (own === undefined) {
     throw new CodedError(
       "EBOOTSTRAP",
-      `Cannot force a new cluster: member ${idText(memberId)} is not in the one that the data folder is of, ` +
+      `Cannot force a new cluster: member ${idText(memberId)} is not in the data directory's member list, ` +
         `expected one of ${[...roles.keys()].map(idText).join(", ")}`,
     );
   }

@@ -43,7 +43,7 @@ export function fromConfChange({
   const [found, ...more] = changes;
   if (found === undefined || more.length > 0 || found.kind !== expected.kind || found.id !== expected.id) {
     throw unknownEntryError(
-      `its change is ${JSON.stringify(changes, bigintText)}, its member's ${JSON.stringify(expected, bigintText)}`,
+      `the Raft change is ${JSON.stringify(changes, bigintText)}, but its member data implies ${JSON.stringify(expected, bigintText)}`,
     );
   }
   return { change, requestId: message.requestID };
@@ -82,7 +82,7 @@ function encodeContext(change: MemberChange, requestID: bigint): Uint8Array {
 }
 
 function memberChange({ kind, member: message, maxLearners }: MemberChangeMessage): MemberChange {
-  if (message === undefined) throw unknownEntryError("it names no member");
+  if (message === undefined) throw unknownEntryError("the entry has no member");
   const member = fromMessage(message);
   switch (kind) {
     case Kind.ADD:
@@ -99,7 +99,7 @@ function memberChange({ kind, member: message, maxLearners }: MemberChangeMessag
 }
 
 function unknownEntryError(why: string): CodedError {
-  return new CodedError("EUNKNOWNENTRY", `Cannot apply a change of the members: ${why}`);
+  return new CodedError("EUNKNOWNENTRY", `Cannot apply a membership change: ${why}`);
 }
 
 function bigintText(_: string, value: unknown): unknown {

@@ -17,10 +17,10 @@ export function offersDialBack(ping: Frame): boolean {
 
 /** Returns the kind of connection that the peer requests. Throws PeerError EPEERMESSAGE. */
 export function decodeDialBack(frame: Frame): ConnectionKind {
-  const source = new FieldReader(frame.body, "a peer's request to dial back");
+  const source = new FieldReader(frame.body, "a peer's dial-back request");
   const code = source.uint8();
   const kind = CONNECTION_KINDS[code];
-  if (kind === undefined) throw source.malformed(`no kind of connection has the code ${code}`);
+  if (kind === undefined) throw source.malformed(`unknown connection type ${code}`);
   source.end();
   return kind;
 }
@@ -78,13 +78,13 @@ export class DialBack {
   /** Asks the peer to open a connection. Rejects with a PeerError or the signal's reason. */
   async request(kind: ConnectionKind, { signal }: { readonly signal: AbortSignal }): Promise<FrameChannel> {
     const { dialMs: ms, dialBacksMax, unreadPongBytesMax } = this.#limits;
-    const cannot = `Cannot be dialled back by ${idText(this.#id)}`;
+    const cannot = `Cannot get a reverse connection from ${idText(this.#id)}`;
     const channel = this.#offered;
     if (channel === undefined || !this.isOffered) {
-      throw new PeerError("EPEERCLOSED", `${cannot}: it has no connection to this member`);
+      throw new PeerError("EPEERCLOSED", `${cannot}: it is not connected to this member`);
     }
     if (this.#requests.size >= dialBacksMax || channel.waitingBytes >= unreadPongBytesMax) {
-      throw new PeerError("EPEERCLOSED", `${cannot}: too many requests wait for it`);
+      throw new PeerError("EPEERCLOSED", `${cannot}: too many requests are pending`);
     }
     const request = (limit: AbortSignal) => this.#request(channel, kind, limit);
     return withDeadline(request, { ms, timeoutMessage: `${cannot}: no connection within ${ms} ms`, signal });
@@ -97,7 +97,8 @@ export class DialBack {
   /** Hands a dialled-back connection to the oldest request for its kind. */
   take(kind: ConnectionKind, channel: FrameChannel): void {
     const request = this.#oldest(kind);
-    if (request === undefined) channel.destroy(new PeerError("EPEERCLOSED", "Nobody waits for it"));
+    if (request === undefined)
+      channel.destroy(new PeerError("EPEERCLOSED", "No request is waiting for this connection"));
     else if (this.#requests.delete(request)) request.resolve(channel);
   }
 

@@ -64,7 +64,7 @@ export async function openChannel(
 ): Promise<FrameChannel> {
   const { limits, meter } = options;
   const { dialMs: ms } = limits;
-  const timeoutMessage = `Cannot reach ${url}: no answer within ${ms} ms`;
+  const timeoutMessage = `Cannot reach ${url}: no response within ${ms} ms`;
   const socket = await connectTo(url, { ...options, timeoutMs: ms });
   const attempt = async (signal: AbortSignal) => {
     const channel = new FrameChannel(await secureFor(url, socket, { ...options, signal }), options);

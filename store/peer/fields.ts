@@ -152,7 +152,7 @@ export class FieldReader {
 
   string(): string {
     const bytes = this.bytes(this.uint16());
-    if (!isUtf8(bytes)) throw this.malformed(`text that ends at byte ${this.#at} is not UTF-8`);
+    if (!isUtf8(bytes)) throw this.malformed(`the string that ends at byte ${this.#at} is not UTF-8`);
     return bytes.toString("utf8");
   }
 

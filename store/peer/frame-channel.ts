@@ -81,7 +81,7 @@ export class FrameChannel {
 
   /** Reads the next frame, one call at a time. Rejects with the channel's failure, or with EPEERFRAME, which is final. */
   read(): Promise<Frame> {
-    invariant(this.#reader === undefined && this.#sink === undefined, "one reader at a time has a channel");
+    invariant(this.#reader === undefined && this.#sink === undefined, "a channel has one reader at a time");
     const reader = Promise.withResolvers<Frame>();
     this.#reader = reader;
     this.#deliver();
@@ -90,7 +90,7 @@ export class FrameChannel {
 
   /** Passes every further frame to `sink`. A PeerError that it throws fails the channel. */
   consume(sink: (frame: Frame) => void): void {
-    invariant(this.#reader === undefined && this.#sink === undefined, "one reader at a time has a channel");
+    invariant(this.#reader === undefined && this.#sink === undefined, "a channel has one reader at a time");
     this.#sink = sink;
     this.#deliver();
   }
@@ -129,7 +129,9 @@ export class FrameChannel {
    * input would send a TCP reset, which can discard data that the remote side hasn't read yet.
    */
   end(): void {
-    this.#markFailed(new PeerError("EPEERCLOSED", `Connection with ${this.remote} was closed here`));
+    this.#markFailed(
+      new PeerError("EPEERCLOSED", `Connection with ${this.remote} was closed by this member`),
+    );
     if (this.#socket.destroyed || this.#socket.writableEnded) return;
     this.#socket.end();
     this.#socket.resume();

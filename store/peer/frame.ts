@@ -129,7 +129,9 @@ export class FrameDecoder {
     const expected = this.#front.readUInt32LE(this.#at + 4);
     const actual = crc32c(payload, payloadBytes);
     if (actual !== expected) {
-      throw notFrame(`expected a CRC of ${hex(expected)}, ${payloadBytes} bytes have ${hex(actual)}`);
+      throw notFrame(
+        `CRC mismatch over ${payloadBytes} bytes: expected ${hex(expected)}, got ${hex(actual)}`,
+      );
     }
     this.#at = start + payloadBytes;
     this.#needed = FRAME_HEADER_BYTES;

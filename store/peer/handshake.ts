@@ -74,12 +74,12 @@ export function decodeHello(frame: Frame): Hello {
   if (version > PEER_VERSION) {
     throw new PeerError(
       "EPEERVERSION",
-      `Cannot talk with peer: format version ${version}, expected ${PEER_VERSION} or less`,
+      `Incompatible peer: format version ${version}, expected ${PEER_VERSION} or less`,
     );
   }
   const kindCode = source.uint8();
   const kind = CONNECTION_KINDS[kindCode & ~DIAL_BACK_BIT];
-  if (kind === undefined) throw source.malformed(`no kind of connection has the code ${kindCode}`);
+  if (kind === undefined) throw source.malformed(`unknown connection type ${kindCode}`);
   const hello = { kind, clusterId: source.uint64(), from: source.uint64(), to: source.uint64() };
   const count = source.uint8();
   if (count > PEER_URLS_MAX) {
@@ -105,7 +105,7 @@ export function decodeHelloResponse(frame: Frame): HelloResponse {
   const version = source.uint16();
   const code = source.uint8();
   const refusal = code === 0 ? undefined : REFUSALS[code - 1];
-  if (code !== 0 && refusal === undefined) throw source.malformed(`expected a refusal's code, not ${code}`);
+  if (code !== 0 && refusal === undefined) throw source.malformed(`unknown rejection code ${code}`);
   const response = { refusal, clusterId: source.uint64(), memberId: source.uint64(), version };
   if (version <= PEER_VERSION) source.end();
   return response;
@@ -143,12 +143,12 @@ function refusalText(reason: Refusal, response: HelloResponse, hello: Hello): st
     case "target":
       return (
         `request sent was ignored (to field mismatch: ` +
-        `expected member ${peer}, member ${idText(response.memberId)} listens there)`
+        `expected member ${peer}, but found member ${idText(response.memberId)} at that URL)`
       );
     case "busy":
-      return `peer ${peer} is taking a snapshot from this member already`;
+      return `peer ${peer} is already receiving a snapshot from this member`;
     case "unasked":
-      return `peer ${peer} does not wait to be dialled back`;
+      return `peer ${peer} did not request a reverse connection`;
     default:
       return reason satisfies never;
   }
@@ -162,6 +162,6 @@ function writeStart(target: FieldWriter): void {
 function startOf(frame: Frame, type: number, what: string): FieldReader {
   const source = new FieldReader(frame.body, what);
   if (frame.type !== type) throw source.malformed(`expected frame type ${type}, not ${frame.type}`);
-  if (!source.bytes(MAGIC.length).equals(MAGIC)) throw source.malformed("its magic is another one");
+  if (!source.bytes(MAGIC.length).equals(MAGIC)) throw source.malformed("wrong magic number");
   return source;
 }

@@ -128,7 +128,7 @@ export function encodeHeader(message: Message, target: FieldWriter): void {
 
 /** Encodes the header of an append's entry. Indexes are consecutive, so they aren't written. */
 export function encodeEntryHeader(entry: Entry, index: number, target: FieldWriter): void {
-  invariant(entry.index === index, `entry ${entry.index} in an append is the one behind ${index - 1}`);
+  invariant(entry.index === index, `entry ${entry.index} in an append follows entry ${index - 1}`);
   target.uint8(ENTRY_KINDS.indexOf(entry.kind));
   target.uint32(entry.data.byteLength);
   target.safeUint64(entry.term);
@@ -214,7 +214,7 @@ function readAppend(envelope: Envelope, source: FieldReader): AppendMessage {
   const commit = source.safeUint64();
   const count = source.count({ max: ENTRIES_MAX, eachBytes: ENTRY_HEADER_BYTES });
   if (!Number.isSafeInteger(prev.index + count)) {
-    throw source.malformed(`${count} entries behind index ${prev.index} are too many`);
+    throw source.malformed(`too many entries (${count}) after index ${prev.index}`);
   }
   const entries: Entry[] = [];
   for (let index = prev.index + 1; index <= prev.index + count; index += 1) {

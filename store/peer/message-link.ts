@@ -77,10 +77,7 @@ export class MessageLink {
       return;
     }
     if (frame.type !== FRAME_TYPE.pong) {
-      throw new PeerError(
-        "EPEERFRAME",
-        `Cannot use frame of type ${frame.type}: expected an answer to a ping`,
-      );
+      throw new PeerError("EPEERFRAME", `Unexpected frame of type ${frame.type}: expected a ping response`);
     }
     if (this.#pingedAtMs !== undefined) {
       this.#counters.roundTripMs = this.#context.clock.monotonicMs() - this.#pingedAtMs;
@@ -92,7 +89,7 @@ export class MessageLink {
     const { pingIntervalMs, idleChecksMax } = this.#context.limits;
     return new PeerError(
       "EPEERTIMEOUT",
-      `Connection with ${this.channel.remote} was silent for ${pingIntervalMs * idleChecksMax} ms`,
+      `Connection with ${this.channel.remote} timed out: nothing received for ${pingIntervalMs * idleChecksMax} ms`,
     );
   }
 }
@@ -112,7 +109,7 @@ export async function receiveMessages(
     intervalMs: pingIntervalMs,
     idleChecksMax,
     onIdle: () => {
-      const reason = `Connection with ${channel.remote} was silent for ${pingIntervalMs * idleChecksMax} ms`;
+      const reason = `Connection with ${channel.remote} timed out: nothing received for ${pingIntervalMs * idleChecksMax} ms`;
       channel.destroy(new PeerError("EPEERTIMEOUT", reason));
     },
   });
@@ -135,7 +132,7 @@ export async function receiveMessages(
         default:
           throw new PeerError(
             "EPEERFRAME",
-            `Cannot use frame of type ${frame.type}: expected a message, a part of one, or a ping`,
+            `Unexpected frame of type ${frame.type}: expected a message, a message part or a ping`,
           );
       }
     });
@@ -156,7 +153,7 @@ function takeMessage(
   if (message.from !== from || message.to !== context.id || message.kind === "snapshot") {
     throw new PeerError(
       "EPEERMESSAGE",
-      `Cannot take message "${message.kind}" from ${idText(message.from)} to ${idText(message.to)}: ` +
+      `Unexpected message "${message.kind}" from ${idText(message.from)} to ${idText(message.to)}: ` +
         `expected messages from ${idText(from)} to ${idText(context.id)}, and snapshots on their own connection`,
     );
   }

@@ -129,10 +129,10 @@ export class MessageAssembler {
   }
 
   #messageOf(total: number, offset: number): Buffer {
-    if (offset !== this.#at) throw invalidPart(`expected the bytes at ${this.#at}, not at ${offset}`);
+    if (offset !== this.#at) throw invalidPart(`expected offset ${this.#at}, not ${offset}`);
     if (this.#message !== undefined) {
       if (total === this.#message.length) return this.#message;
-      throw invalidPart(`expected it to belong to ${this.#message.length} bytes, not ${total}`);
+      throw invalidPart(`expected a total size of ${this.#message.length} bytes, not ${total}`);
     }
     if (total > this.#messageBytesMax) {
       throw invalidPart(`expected a message of at most ${this.#messageBytesMax} bytes, not ${total}`);
@@ -143,5 +143,5 @@ export class MessageAssembler {
 }
 
 function invalidPart(reason: string): PeerError {
-  return new PeerError("EPEERFRAME", `Cannot use part of a message: ${reason}`);
+  return new PeerError("EPEERFRAME", `Invalid message part: ${reason}`);
 }

@@ -56,10 +56,10 @@ export async function callOver(callee: Callee, call: PeerCall, options: PeerCall
   if (requestBytes > REQUEST_BYTES_MAX) {
     throw new PeerError(
       "EPEERTOOLARGE",
-      `Cannot ask ${callee.name}: the question has ${requestBytes} bytes, expected at most ${REQUEST_BYTES_MAX}`,
+      `Cannot call ${callee.name}: the request has ${requestBytes} bytes, expected at most ${REQUEST_BYTES_MAX}`,
     );
   }
-  const timeoutMessage = `Cannot ask ${callee.name}: no answer within ${ms} ms`;
+  const timeoutMessage = `Cannot call ${callee.name}: no response within ${ms} ms`;
   return withDeadline((signal) => sendCall(callee, call, signal), { ...options, ms, timeoutMessage });
 }
 
@@ -104,7 +104,7 @@ function encodeCall({ method, body }: PeerCall): Buffer {
 /** Throws PeerError EPEERMESSAGE. */
 function decodeCall(frame: Frame): PeerCall {
   const source = new FieldReader(frame.body, "a peer's call");
-  if (frame.type !== FRAME_TYPE.call) throw source.malformed(`a frame of type ${frame.type} came`);
+  if (frame.type !== FRAME_TYPE.call) throw source.malformed(`unexpected frame of type ${frame.type}`);
   return { method: source.string(), body: source.bytes(source.remaining) };
 }
 
@@ -128,16 +128,17 @@ function limitResponse(response: Uint8Array): Uint8Array | CodedError {
   if (response.byteLength <= RESPONSE_BYTES_MAX) return response;
   return new PeerError(
     "EPEERTOOLARGE",
-    `Cannot answer call: the answer has ${response.byteLength} bytes, expected at most ${RESPONSE_BYTES_MAX}`,
+    `Cannot respond to a peer call: the response has ${response.byteLength} bytes, expected at most ${RESPONSE_BYTES_MAX}`,
   );
 }
 
 function decodeCallResponse(frame: Frame): Buffer {
-  const source = new FieldReader(frame.body, "a peer's answer to a call");
-  if (frame.type !== FRAME_TYPE.callResponse) throw source.malformed(`a frame of type ${frame.type} came`);
+  const source = new FieldReader(frame.body, "a peer's response");
+  if (frame.type !== FRAME_TYPE.callResponse)
+    throw source.malformed(`unexpected frame of type ${frame.type}`);
   const outcome = source.uint8();
   if (outcome === DONE) return source.bytes(source.remaining);
-  if (outcome !== REFUSED) throw source.malformed(`no outcome has the code ${outcome}`);
+  if (outcome !== REFUSED) throw source.malformed(`unknown result code ${outcome}`);
   throw new CodedError(source.string(), source.string());
 }
 
@@ -162,7 +163,9 @@ export class CallServer {
 
   serve(channel: FrameChannel): void {
     if (this.#channels.size >= CALLS_MAX) {
-      channel.destroy(new PeerError("EPEERCLOSED", `${CALLS_MAX} calls are being answered`));
+      channel.destroy(
+        new PeerError("EPEERCLOSED", `Too many concurrent peer calls, the limit is ${CALLS_MAX}`),
+      );
       return;
     }
     this.#channels.set(
@@ -173,7 +176,7 @@ export class CallServer {
 
   /** Idempotent. */
   async close(): Promise<void> {
-    const reason = new PeerError("EPEERCLOSED", "The member is closing");
+    const reason = new PeerError("EPEERCLOSED", "The member is stopping");
     for (const channel of this.#channels.keys()) channel.destroy(reason);
     await Promise.all(this.#channels.values());
   }
@@ -202,6 +205,6 @@ export class CallServer {
 
   #logFault(error: unknown): void {
     const stack = error instanceof Error ? error.stack : undefined;
-    this.#context.logger.error({ reason: errorMessage(error), stack }, "call of a peer failed");
+    this.#context.logger.error({ reason: errorMessage(error), stack }, "failed to handle a peer call");
   }
 }

@@ -91,7 +91,7 @@ export class PeerConnection {
     if (outcome === "taken") return;
     this.#counters.droppedMessages += 1;
     if (outcome === "tooLarge")
-      this.#log("error", "a message is larger than a peer takes", { kind: message.kind });
+      this.#log("error", "message exceeds the peer message size limit", { kind: message.kind });
     this.#reportUnreachable();
   }
 
@@ -116,7 +116,7 @@ export class PeerConnection {
     this.#stopping.abort();
     this.wake();
     const timer = setTimeout(
-      () => link?.channel.destroy(new PeerError("EPEERCLOSED", "Connection was closed here")),
+      () => link?.channel.destroy(new PeerError("EPEERCLOSED", "Connection was closed by this member")),
       this.#context.limits.closeMs,
     );
     await link?.outbox.flushed();
@@ -238,15 +238,15 @@ export class PeerConnection {
 }
 
 const DIALLED_BACK =
-  "cannot reach peer at its URLs, so it has dialled back; if it has moved, run member update";
+  "cannot reach peer at its URLs, using a reverse connection; if the peer has moved, run logctl member update";
 
 const REFUSED: Readonly<Record<Refusal, string>> = {
   cluster: "request sent was ignored by remote peer due to cluster ID mismatch",
   version: "request sent was ignored by remote peer due to server version incompatibility",
   removed: "request sent was ignored by remote peer because this member was removed",
   unknown: "remote peer failed to find this member",
-  target: "another member listens at the peer's URL",
+  target: "a different member is listening at the peer's URL",
   busy: "remote peer is busy",
-  unasked: "remote peer did not ask for the connection",
-  malformed: "remote peer did not understand this member",
+  unasked: "remote peer did not request the reverse connection",
+  malformed: "remote peer could not read this member's handshake",
 };

@@ -40,7 +40,7 @@ export class PeerListener {
     const { server, port } = await listen(address, (socket) => this.#accept(socket));
     // For example EMFILE. The server keeps listening.
     server.on("error", (error) =>
-      this.#warn("the peer port could not take a connection", { reason: errorMessage(error) }),
+      this.#warn("cannot accept a peer connection", { reason: errorMessage(error) }),
     );
     this.#servers.push(server);
     if (address.tls !== undefined) this.#acceptors.push(address.tls);
@@ -55,7 +55,7 @@ export class PeerListener {
       .map((server) => new Promise<void>((resolve) => server.close(() => resolve())));
     for (const acceptor of this.#acceptors) acceptor.close();
     for (const channel of this.#handshaking)
-      channel.destroy(new PeerError("EPEERCLOSED", "The member is closing"));
+      channel.destroy(new PeerError("EPEERCLOSED", "The member is stopping"));
     await Promise.all(closed);
   }
 
@@ -73,14 +73,14 @@ export class PeerListener {
       oldest.destroy(
         new PeerError(
           "EPEERTIMEOUT",
-          `more than ${limits.handshakesMax} connections have not said who they are`,
+          `more than ${limits.handshakesMax} connections have not completed the handshake`,
         ),
       );
     }
     const channel = new FrameChannel(socket, { later, limits });
     this.#handshaking.add(channel);
     const timer = setTimeout(() => {
-      channel.destroy(new PeerError("EPEERTIMEOUT", `no hello within ${limits.helloMs} ms`));
+      channel.destroy(new PeerError("EPEERTIMEOUT", `no handshake within ${limits.helloMs} ms`));
     }, limits.helloMs);
     channel
       .read()
@@ -113,10 +113,7 @@ export class PeerListener {
     if (this.#isClosed) return;
     if (error.code === "EPEERCLOSED" && head.length === 0) {
       // Usually a port probe.
-      this.#context.logger.debug(
-        { remote },
-        "connection on the peer port was closed before it said anything",
-      );
+      this.#context.logger.debug({ remote }, "connection on the peer port was closed before the handshake");
       return;
     }
     const sent = describeClient(head);
@@ -158,7 +155,7 @@ const REFUSING: Readonly<Record<Refusal, string>> = {
   unknown: "failed to find remote peer in cluster",
   target: "ignored connection; ID mismatch",
   busy: "rejected a second snapshot from remote peer",
-  unasked: "rejected a connection that remote peer dialled back too late",
+  unasked: "rejected a late reverse connection from remote peer",
   version: "failed version compatibility check",
   malformed: "could not read the handshake of remote peer",
 };
@@ -166,11 +163,10 @@ const REFUSING: Readonly<Record<Refusal, string>> = {
 /** Guesses from its first bytes what kind of client connected to the peer port. */
 function describeClient(head: Buffer): string {
   const text = head.toString("latin1");
-  if (text.startsWith("PRI * HTTP/2"))
-    return "an HTTP/2 client, as gRPC ones are: the client port is another one";
+  if (text.startsWith("PRI * HTTP/2")) return "an HTTP/2 or gRPC client; clients must use the client port";
   if (isHttp(head)) return "an HTTP request";
   if (head[0] === 0x16 && head[1] === 0x03)
-    return "a TLS client: this URL of --listen-peer-urls begins with http://";
+    return "a TLS client, but this URL in --listen-peer-urls starts with http://";
   return head.length === 0 ? "nothing" : `bytes 0x${head.toString("hex")}`;
 }
 
@@ -185,7 +181,7 @@ const HTTP_REFUSAL = Buffer.from(
     "content-type: text/plain",
     "connection: close",
     "",
-    "This port is for the members of the store. Clients use --listen-client-urls.",
+    "This is the store's peer port. Clients must connect to one of its --listen-client-urls.",
     "",
   ].join("\r\n"),
 );

@@ -15,7 +15,7 @@ import { receiveSnapshot, sendSnapshot } from "./snapshot-transfer.ts";
 import type { SnapshotContent } from "./transport.ts";
 
 const LOST = "closed connection from peer";
-const NOT_DIALLED_BACK = "cannot open a connection that a peer has asked for";
+const NOT_DIALLED_BACK = "cannot open the reverse connection that a peer requested";
 
 /** Serves a dialled-back connection as if the peer had dialled it. */
 type OnDialledBack = (kind: ConnectionKind, channel: FrameChannel) => void;
@@ -85,7 +85,7 @@ export class PeerState {
     const { counters } = this;
     channel.open(counters);
     // The peer redials only after it has given up on its previous connection.
-    this.#incoming.get(kind)?.destroy(new PeerError("EPEERCLOSED", "The peer has made a new connection"));
+    this.#incoming.get(kind)?.destroy(new PeerError("EPEERCLOSED", "The peer opened a new connection"));
     this.#incoming.set(kind, channel);
     this.connection.wake();
     const onOffer = () => {
@@ -171,7 +171,7 @@ export class PeerState {
 
   /** Idempotent. */
   async close(): Promise<void> {
-    const reason = new PeerError("EPEERCLOSED", "The peer is no longer talked with");
+    const reason = new PeerError("EPEERCLOSED", "The peer was removed, or this member is stopping");
     this.#closing.abort(reason);
     this.dialBack.close(reason);
     for (const channel of this.#incoming.values()) channel.destroy(reason);

@@ -44,7 +44,7 @@ export async function sendSnapshot(
     } finally {
       counters.activeConnections -= 1;
       release();
-      channel.destroy(new PeerError("EPEERCLOSED", "The snapshot's transfer is over"));
+      channel.destroy(new PeerError("EPEERCLOSED", "The snapshot transfer has finished"));
     }
     counters.snapshotsSent += 1;
   } catch (error) {
@@ -77,12 +77,12 @@ class SnapshotSender {
     const watchdog = new IdleWatchdog(activity, {
       intervalMs: snapshotStallMs / STALL_CHECKS,
       idleChecksMax: STALL_CHECKS,
-      onIdle: () => this.#giveUp(`nothing of it moved for ${snapshotStallMs} ms`),
+      onIdle: () => this.#giveUp(`the transfer stalled for ${snapshotStallMs} ms`),
     });
     let timer: NodeJS.Timeout | undefined;
     const result = this.#awaitResult();
     const sent = this.#send(message, bytes, body).then(() => {
-      const onLate = () => this.#giveUp(`the receiver did not take it within ${snapshotInstallMs} ms`);
+      const onLate = () => this.#giveUp(`the receiver did not install it within ${snapshotInstallMs} ms`);
       timer = setTimeout(onLate, snapshotInstallMs);
       return result;
     });
@@ -134,7 +134,7 @@ class SnapshotSender {
           return;
         case FRAME_TYPE.snapshotRefused: {
           const reason = new FieldReader(frame.body, "a snapshot's refusal").string();
-          throw new PeerError("EPEERSNAPSHOT", `the receiver refused it: ${reason}`);
+          throw new PeerError("EPEERSNAPSHOT", `the receiver rejected it: ${reason}`);
         }
         default:
           throw new PeerError("EPEERFRAME", `the receiver sent a frame of type ${frame.type}`);
@@ -171,7 +171,7 @@ export async function receiveSnapshot(
     idleChecksMax: STALL_CHECKS,
     onCheck: () => channel.write(PING),
     onIdle: () => {
-      const reason = `Cannot receive snapshot from ${idText(from)}: nothing of it came for ${snapshotStallMs} ms`;
+      const reason = `Cannot receive snapshot from ${idText(from)}: the transfer stalled for ${snapshotStallMs} ms`;
       channel.discard(new PeerError("EPEERTIMEOUT", reason));
     },
   });
@@ -184,7 +184,7 @@ export async function receiveSnapshot(
   } catch (error) {
     counters.snapshotReceiveFailures += 1;
     const reason = errorMessage(error);
-    context.logger.warn({ peer: idText(from), reason }, "could not take a snapshot from a peer");
+    context.logger.warn({ peer: idText(from), reason }, "failed to receive a snapshot from a peer");
     const text = reason.slice(0, REASON_LENGTH_MAX);
     channel.write(encodeFrame(FRAME_TYPE.snapshotRefused, (target) => target.string(text)));
   } finally {
@@ -196,7 +196,7 @@ export async function receiveSnapshot(
 
 /** Drains until the sender closes. Closing with unread input would reset the connection and lose the response. */
 async function linger(channel: FrameChannel, limitMs: number): Promise<void> {
-  channel.discard(new PeerError("EPEERCLOSED", "The snapshot's transfer is over"));
+  channel.discard(new PeerError("EPEERCLOSED", "The snapshot transfer has finished"));
   const timer = setTimeout(() => channel.end(), limitMs);
   await channel.closed;
   clearTimeout(timer);
@@ -229,7 +229,7 @@ class SnapshotReader {
     if (kind !== "snapshot" || from !== expected.from || to !== expected.to) {
       throw new PeerError(
         "EPEERMESSAGE",
-        `Cannot take message "${kind}" from ${idText(from)} to ${idText(to)}: ` +
+        `Unexpected message "${kind}" from ${idText(from)} to ${idText(to)}: ` +
           `expected a snapshot from ${idText(expected.from)} to ${idText(expected.to)}`,
       );
     }
@@ -257,7 +257,7 @@ class SnapshotReader {
   #wrongLength(received: number): PeerError {
     return new PeerError(
       "EPEERSNAPSHOT",
-      `Cannot receive snapshot: ${received} bytes came, expected ${this.#bytes}`,
+      `Cannot receive snapshot: got ${received} bytes, expected ${this.#bytes}`,
     );
   }
 
@@ -272,5 +272,5 @@ class SnapshotReader {
 }
 
 function unexpected(frame: Frame): PeerError {
-  return new PeerError("EPEERFRAME", `Cannot receive snapshot: a frame of type ${frame.type} came`);
+  return new PeerError("EPEERFRAME", `Cannot receive snapshot: unexpected frame of type ${frame.type}`);
 }

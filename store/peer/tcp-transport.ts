@@ -94,7 +94,8 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
   /** Calls a peer, by dial-back if necessary. Rejects like `callPeer`. */
   async call(id: bigint, call: PeerCall, options: PeerCallOptions): Promise<Buffer> {
     const peer = this.#peers.get(id);
-    if (peer === undefined) throw new PeerError("EPEERURL", `Cannot ask member ${idText(id)}: it is unknown`);
+    if (peer === undefined)
+      throw new PeerError("EPEERURL", `Cannot call member ${idText(id)}: unknown member`);
     return peer.call(call, options);
   }
 
@@ -179,7 +180,7 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
    */
   #admit(hello: Hello, channel: FrameChannel): void {
     if (this.#closed !== undefined) {
-      channel.destroy(new PeerError("EPEERCLOSED", "The member is closing"));
+      channel.destroy(new PeerError("EPEERCLOSED", "The member is stopping"));
       return;
     }
     const { from, kind } = hello;
@@ -206,4 +207,6 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
 }
 
 const refuseCall: CallHandler = ({ method }) =>
-  Promise.reject(new PeerError("EPEERREFUSED", `Cannot answer call "${method}": this member answers none`));
+  Promise.reject(
+    new PeerError("EPEERREFUSED", `Cannot handle peer call "${method}": this member does not accept calls`),
+  );

@@ -178,7 +178,7 @@ export class BinaryReader {
       high8 |= (byte & 0x7f) << shift;
     }
     if (byte >= 0x80) throw malformed(`varint at byte ${this.pos} is longer than 10 bytes`);
-    if (pos > this.len) throw malformed(`varint at byte ${this.pos} is cut off`);
+    if (pos > this.len) throw malformed(`varint at byte ${this.pos} is truncated`);
     this.pos = pos;
     this.#low = ((mid28 << 28) | low28) >>> 0;
     this.#high = ((high8 << 24) | (mid28 >>> 4)) >>> 0;

@@ -107,7 +107,7 @@ export const AUTH_ERRORS = {
   NoPasswordUser: [GRPC_CODE.unknown, "auth: authentication failed, password was given for no password user"],
   VerifyOnly: [GRPC_CODE.unknown, "auth: token signing attempted with verify-only key"],
   PasswordTooLong: [GRPC_CODE.unknown, "bcrypt: password length exceeds 72 bytes"],
-  NameTooLong: [GRPC_CODE.invalidArgument, "logstore: the name of a user or role has 1024 bytes at most"],
+  NameTooLong: [GRPC_CODE.invalidArgument, "logstore: user and role names are limited to 1024 bytes"],
 } as const satisfies Record<string, readonly [GrpcCode, string]>;
 
 export type AuthErrorCode = keyof typeof AUTH_ERRORS;

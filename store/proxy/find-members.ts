@@ -30,10 +30,10 @@ export async function findMembers(
 ): Promise<readonly Target[]> {
   const found = srv === undefined ? [] : await discover(srv, options);
   if (srv !== undefined && found.length === 0)
-    options.logger.warn({ endpoints }, "DNS names no member that can be used, so --endpoints counts");
+    options.logger.warn({ endpoints }, "no usable member in the SRV records, falling back to --endpoints");
   const targets =
     found.length > 0 ? found : endpoints.map((text) => ({ ...parseEndpoint(text), priority: 0, weight: 0 }));
-  if (targets.length === 0) throw new CodedError("EINVAL", "Cannot find a member: expected --endpoints");
+  if (targets.length === 0) throw new CodedError("EINVAL", "Cannot find a member: set --endpoints");
   for (const target of targets) {
     if (await isOwn(target, address))
       throw new CodedError(
@@ -67,11 +67,14 @@ async function discover(
     const target = { ...endpoint, priority, weight };
     if (takesPlain) return [target];
     try {
-      if (!target.tls) throw new Error("it has no TLS; --insecure-discovery takes it all the same");
+      if (!target.tls) throw new Error("it does not use TLS; set --insecure-discovery to accept it");
       await check?.(target);
       return [target];
     } catch (error) {
-      logger.warn({ endpoint: target.text, reason: errorMessage(error) }, "left out a member that DNS names");
+      logger.warn(
+        { endpoint: target.text, reason: errorMessage(error) },
+        "ignored a member from the SRV records",
+      );
       return [];
     }
   });

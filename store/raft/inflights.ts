@@ -18,7 +18,7 @@ export class Inflights {
   #bytes = 0;
 
   constructor(limits: InflightLimits) {
-    invariant(limits.messages > 0 && limits.bytes > 0, "something may be in flight");
+    invariant(limits.messages > 0 && limits.bytes > 0, "the inflight limits are positive");
     this.#limits = limits;
   }
 
@@ -42,7 +42,7 @@ export class Inflights {
   freeTo(index: number): void {
     while (this.#count > 0) {
       const oldest = this.#ring[this.#start];
-      invariant(oldest !== undefined, "a place in use holds a message");
+      invariant(oldest !== undefined, "an occupied slot holds a message");
       if (oldest.index > index) return;
       this.#start = (this.#start + 1) % this.#limits.messages;
       this.#count -= 1;

@@ -96,7 +96,10 @@ export class RaftLog {
       first.index <= this.lastIndex + 1,
       `entry ${first.index} follows the last one, ${this.lastIndex}`,
     );
-    invariant(first.index > this.#committed, `entry ${first.index} is behind the commit, ${this.#committed}`);
+    invariant(
+      first.index > this.#committed,
+      `entry ${first.index} is after the commit index, ${this.#committed}`,
+    );
     this.#unstableBytes -= this.dataBytes(Math.max(this.#stable, first.index - 1), this.lastIndex);
     this.#entries.length = first.index - 1 - this.#compacted.index;
     this.#stable = Math.min(this.#stable, first.index - 1);

@@ -163,7 +163,7 @@ async function forceNewCluster<State extends ReplicaState>(
   const forcedState = { term, vote: NONE, commit: next + added.length - 1 };
   logger.warn(
     { member: idText(identity.memberId), changes: added.length, known: hardState.commit, taken: next - 1 },
-    "forced a new cluster of this member alone",
+    "forced a new cluster with only this member",
   );
   await wal.append({ hardState: forcedState, entries: added });
   return { hardState: forcedState, entries: [...entries, ...added], compacted };
@@ -209,6 +209,6 @@ function warnIfIdentityDiffers(
       cluster: idText(identity.clusterId),
       member: idText(identity.memberId),
     },
-    "the data folder keeps the cluster and member ids it was made with",
+    "cluster and member IDs from the flags differ from those in the data directory, keeping the stored IDs",
   );
 }

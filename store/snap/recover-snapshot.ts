@@ -24,7 +24,7 @@ export async function recoverSnapshot(options: {
       if (path === undefined) {
         throw new CodedError(
           "ESNAPSHOT",
-          `Cannot open the store: the log begins behind entry ${after.index} of term ${after.term}, the backend has ` +
+          `Cannot open the store: the WAL starts after entry ${after.index} of term ${after.term}, the backend has ` +
             `applied entry ${applied.index}, and there is no snapshot up to that entry`,
         );
       }

@@ -95,13 +95,13 @@ export class SnapshotFolder {
     if (count >= RECEIVED_MAX) {
       throw new CodedError(
         "ESNAPSHOT",
-        `Cannot receive snapshot ${path}: there are ${count}, expected less than ${RECEIVED_MAX}`,
+        `Cannot receive snapshot ${path}: ${count} snapshots are already pending, the limit is ${RECEIVED_MAX}`,
       );
     }
     if (this.#changing.has(path)) {
       throw new CodedError(
         "ESNAPSHOT",
-        `Cannot receive snapshot ${path}: another sender's is being received`,
+        `Cannot receive snapshot ${path}: it is already being received from another member`,
       );
     }
     const part = path.replace(/db$/, `${this.#nextNumber++}.part`);
@@ -181,7 +181,7 @@ export class SnapshotFolder {
       if (describe(found) !== expected) {
         throw new CodedError(
           "ESNAPSHOT",
-          `Cannot receive snapshot ${path}: it holds ${describe(found)}, expected ${expected}`,
+          `Cannot receive snapshot ${path}: it contains ${describe(found)}, expected ${expected}`,
         );
       }
       removeLogId(copy);

@@ -66,14 +66,14 @@ export class CredentialFiles {
   async #reload(last: Credentials): Promise<Credentials> {
     try {
       const credentials = await readCredentials(this.settings);
-      this.#logger.info({ certificate: this.settings.own?.cert.path }, "changed TLS files are in use");
+      this.#logger.info({ certificate: this.settings.own?.cert.path }, "reloaded TLS files");
       return credentials;
     } catch (error) {
       const code = error instanceof Error ? errorCode(error.cause) : undefined;
       if (TRANSIENT_ERRORS.includes(code ?? "")) this.#retryAtMs = this.#clock.monotonicMs() + RETRY_MS;
       this.#logger.error(
         { reason: errorMessage(error) },
-        "changed TLS files cannot be used; the earlier ones stay",
+        "cannot reload TLS files, keeping the previous ones",
       );
       return last;
     }

@@ -21,7 +21,7 @@ export function tlsDialer(files: CredentialFiles, revocations: Revocations): Tls
 async function secure(plain: Socket, { files, revocations, host, signal }: Dialing): Promise<Socket> {
   plain.on("error", () => plain.destroy());
   const { dialing, crl: revoked } = await files.current();
-  if (plain.destroyed) throw new Error("it has closed the connection");
+  if (plain.destroyed) throw new Error("it closed the connection");
   const options = {
     host,
     secureContext: dialing,
@@ -29,7 +29,7 @@ async function secure(plain: Socket, { files, revocations, host, signal }: Diali
   };
   const socket = await startTls(plain, options, { signal }).catch((error: unknown) => {
     signal.throwIfAborted();
-    const reason = tlsFailureText(error)?.reason ?? "it has closed the connection during the TLS handshake";
+    const reason = tlsFailureText(error)?.reason ?? "it closed the connection during the TLS handshake";
     throw new Error(reason, { cause: error });
   });
   const remote = remoteCertificateOf(socket);

@@ -2,8 +2,8 @@ import type { TLSSocket } from "node:tls";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { isOwnCertificateRejected } from "../../base/net/tls-errors.ts";
 
-const PLAIN = "it speaks without TLS; its URL must begin with https://";
-const UNKNOWN_CA = "no trusted authority has signed its certificate";
+const PLAIN = "it does not use TLS; the URL must start with https://";
+const UNKNOWN_CA = "its certificate is not signed by a trusted CA";
 const DISTRUSTED = "it does not trust the certificate of this member";
 
 /** By OpenSSL error code. */
@@ -11,14 +11,14 @@ const REASONS: Readonly<Record<string, string>> = {
   ERR_SSL_WRONG_VERSION_NUMBER: PLAIN,
   ERR_SSL_HTTP_REQUEST: PLAIN,
   ERR_SSL_PACKET_LENGTH_TOO_LONG: PLAIN,
-  ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-    "it has shown no certificate, or has none from a trusted authority",
-  ERR_SSL_UNSUPPORTED_PROTOCOL: "its version of TLS is outside --tls-min-version and --tls-max-version",
-  ERR_SSL_NO_SHARED_CIPHER: "it has none of the cipher suites",
+  ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: "it sent no certificate, or has none from a trusted CA",
+  ERR_SSL_UNSUPPORTED_PROTOCOL:
+    "its TLS version is outside the range of --tls-min-version and --tls-max-version",
+  ERR_SSL_NO_SHARED_CIPHER: "it supports none of the allowed cipher suites",
   CERT_HAS_EXPIRED: "its certificate has expired",
-  CERT_NOT_YET_VALID: "its certificate is not valid yet; compare the clocks",
+  CERT_NOT_YET_VALID: "its certificate is not valid yet; check the clocks of both machines",
   INVALID_PURPOSE:
-    "its certificate is not meant for this; a member needs the usages serverAuth and clientAuth",
+    "its certificate has the wrong extended key usage; a member needs both serverAuth and clientAuth",
   CERT_SIGNATURE_FAILURE: UNKNOWN_CA,
   DEPTH_ZERO_SELF_SIGNED_CERT: UNKNOWN_CA,
   SELF_SIGNED_CERT_IN_CHAIN: UNKNOWN_CA,

@@ -64,7 +64,7 @@ export async function addressRefusalOf(
   }
   const reverse = names.length === 0 ? undefined : await lookupService(address, 0).catch(() => undefined);
   if (reverse !== undefined && isValidFor(certificate, reverse.hostname)) return undefined;
-  return `it connects from ${address}, and its certificate is for ${hosts.join(", ")}; behind NAT set --peer-skip-client-san-verification`;
+  return `it connects from ${address}, but its certificate is for ${hosts.join(", ")}; if it is behind NAT, set --peer-skip-client-san-verification`;
 }
 
 function isValidFor(certificate: X509Certificate, host: string): boolean {

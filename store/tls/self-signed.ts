@@ -24,7 +24,7 @@ export async function ensureSelfSigned({ own, selfSigned }: TlsSettings, nowMs: 
     await writeFile(`${cert.path}.tmp`, made.cert, { flush: true });
     await rename(`${cert.path}.tmp`, cert.path);
   } catch (error) {
-    const message = `Cannot make a certificate for --${cert.flag} in ${dirname(cert.path)}: ${errorMessage(error)}`;
+    const message = `Cannot generate a certificate for --${cert.flag} in ${dirname(cert.path)}: ${errorMessage(error)}`;
     throw new CodedError("ETLS", message, { cause: error });
   }
 }

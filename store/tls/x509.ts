@@ -21,11 +21,11 @@ export function revokedSerials(bytes: Buffer): ReadonlySet<bigint> {
     ? PemConverter.decode(bytes.toString("latin1"))
     : [new Uint8Array(bytes)];
   try {
-    if (lists.length === 0) throw new Error("it has no whole block");
+    if (lists.length === 0) throw new Error("no complete PEM block found");
     const entries = lists.flatMap((list) => new X509Crl(list).entries);
     return new Set(entries.map(({ serialNumber }) => BigInt(`0x${serialNumber}`)));
   } catch (error) {
-    throw new Error("it is damaged, expected a certificate revocation list in DER or PEM", { cause: error });
+    throw new Error("it is not a valid certificate revocation list in DER or PEM", { cause: error });
   }
 }
 

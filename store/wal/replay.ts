@@ -31,7 +31,7 @@ export class Replay {
     if (oldest.previous.index > after.index) {
       throw new WalError(
         "EWALMISMATCH",
-        `Cannot read WAL segment ${path}: the log begins behind entry ${oldest.previous.index}, the backend has applied entry ${after.index}`,
+        `Cannot read WAL segment ${path}: the log starts after entry ${oldest.previous.index}, but the backend has only applied entry ${after.index}`,
       );
     }
     this.#after = after;
@@ -52,7 +52,7 @@ export class Replay {
   ): void {
     if (header.firstFrame !== this.#nextFrame || header.chain !== this.#chain) {
       const found = `the segment ends before frame ${this.#nextFrame} with CRC32C ${hex32(this.#chain)}`;
-      const expected = `${path} goes on at frame ${header.firstFrame} after CRC32C ${hex32(header.chain)}`;
+      const expected = `${path} continues at frame ${header.firstFrame} after CRC32C ${hex32(header.chain)}`;
       throw corrupt(before.path, before.end, `${found}, but ${expected}`);
     }
     if (header.previous.index !== this.#last.index || header.previous.term !== this.#last.term) {
@@ -74,7 +74,7 @@ export class Replay {
       throw corrupt(
         location.path,
         location.offset,
-        `frame ${header.number} has a right CRC32C and nonsense in it, ${expected}`,
+        `frame ${header.number} has a valid CRC32C but invalid content, ${expected}`,
       );
     }
     for (const entry of entries) {
@@ -82,13 +82,13 @@ export class Replay {
         throw corrupt(
           location.path,
           location.offset,
-          `there is entry ${entry.index}, expected ${this.#last.index + 1}`,
+          `found entry ${entry.index}, expected ${this.#last.index + 1}`,
         );
       }
       const before = this.#terms.at(entry.index - 1);
       if (before !== undefined && entry.term < before) {
         const found = `entry ${entry.index} has term ${entry.term}, expected ${before} or more`;
-        throw corrupt(location.path, location.offset, `${found}, as the entry before it`);
+        throw corrupt(location.path, location.offset, `${found} (the term of the previous entry)`);
       }
       this.#append(entry);
     }
@@ -119,14 +119,14 @@ export class Replay {
     if (this.#last.index < index) {
       throw new WalError(
         "EWALMISMATCH",
-        `Cannot read WAL in ${folder}: it ends at entry ${this.#last.index}, the backend has applied entry ${index}`,
+        `Cannot read WAL in ${folder}: it ends at entry ${this.#last.index}, but the backend has applied entry ${index}`,
       );
     }
     const found = this.#terms.at(index);
     if (found !== term) {
       throw new WalError(
         "EWALMISMATCH",
-        `Cannot read WAL in ${folder}: entry ${index} has term ${found}, the backend has applied it with term ${term}`,
+        `Cannot read WAL in ${folder}: entry ${index} has term ${found}, but the backend applied it with term ${term}`,
       );
     }
     this.#dropOldest();

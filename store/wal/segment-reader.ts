@@ -48,11 +48,11 @@ export class SegmentReader {
     if (header === undefined) {
       return {
         kind: "damaged",
-        found: `there is no frame header with a right CRC32C, expected frame ${context.number}`,
+        found: `found no frame header with a valid CRC32C, expected frame ${context.number}`,
       };
     }
     if (header.number !== context.number) {
-      return { kind: "damaged", found: `there is frame ${header.number}, expected frame ${context.number}` };
+      return { kind: "damaged", found: `found frame ${header.number}, expected frame ${context.number}` };
     }
     return this.#checkPayload(position, header, context.chain);
   }

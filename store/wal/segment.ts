@@ -68,7 +68,11 @@ export function decodeSegmentHeader(bytes: Buffer, path: string): SegmentHeader 
     throw corrupt(path, 0, `the file ends after ${bytes.length} bytes, expected a header of ${SECTOR_BYTES}`);
   }
   if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) {
-    throw corrupt(path, 0, `the magic is ${bytes.toString("hex", 0, 8)}, expected ${MAGIC.toString("hex")}`);
+    throw corrupt(
+      path,
+      0,
+      `the magic number is ${bytes.toString("hex", 0, 8)}, expected ${MAGIC.toString("hex")}`,
+    );
   }
   requireKnownVersion(bytes.readUInt32LE(8), path);
   requireCrc(bytes.subarray(0, CRC_AT), bytes.readUInt32LE(CRC_AT), path);

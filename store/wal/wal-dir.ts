@@ -38,7 +38,7 @@ export async function setUpWalDir(path: string, options: WalDirOptions): Promise
     const target = await realpath(walDir);
     if (current === target || (current !== undefined && dirname(current) === target)) return;
     if (current !== undefined && target.startsWith(`${current}/`))
-      throw new CodedError("EINVAL", "it lies inside the folder of the log");
+      throw new CodedError("EINVAL", "it is inside the current WAL directory");
     const folder = await copyInto(target, current, options);
     await symlink(folder, `${path}.link`);
     await claimWal({ path, folder }, disk);
@@ -47,7 +47,7 @@ export async function setUpWalDir(path: string, options: WalDirOptions): Promise
     await finishMove(path, disk);
   } catch (error) {
     if (errorCode(error) === undefined) throw error;
-    const message = `Cannot put the log into ${walDir} (--wal-dir): ${errorMessage(error)}`;
+    const message = `Cannot move the WAL to ${walDir} (--wal-dir): ${errorMessage(error)}`;
     throw new CodedError("EFOLDER", message, { cause: error });
   }
 }
@@ -75,8 +75,8 @@ async function resolveWalFolder(path: string): Promise<string | undefined> {
   } catch (error) {
     throw new CodedError(
       "EFOLDER",
-      `Cannot find the log: ${path} leads to ${await readlink(path)}, which is not there. ` +
-        "Mount that disk, or name its new place with --wal-dir. If the log is lost, replace the member as one that has lost its disk",
+      `Cannot find the WAL: ${path} is a symlink to ${await readlink(path)}, which does not exist. ` +
+        "Mount that disk, or set --wal-dir to the new location. If the WAL is lost, remove this member from the cluster and add it again with an empty data directory",
       { cause: error },
     );
   }
@@ -153,8 +153,8 @@ async function claimWal(
   else if (owner !== inode) {
     throw new CodedError(
       "EFOLDER",
-      `Cannot use the log in ${folder}: it belongs to another data folder, and ${dirname(path)} is a copy. ` +
-        `Make copies with \`cp -aL\`, which takes the log along. If the original has not run since and never will, remove ${file}`,
+      `Cannot use the WAL in ${folder}: it belongs to another data directory, of which ${dirname(path)} is a copy. ` +
+        `Copy data directories with \`cp -aL\`, which includes the WAL. If the original has not run since the copy and will never run again, remove ${file}`,
     );
   }
 }

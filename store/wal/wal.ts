@@ -391,7 +391,7 @@ async function createLog(options: WalOptions): Promise<OpenedLog> {
   if (after.index > 0) {
     throw new WalError(
       "EWALMISMATCH",
-      `Cannot read WAL in ${folder}: there is no segment, the backend has applied entry ${after.index}`,
+      `Cannot read WAL in ${folder}: no segment found, but the backend has applied entry ${after.index}`,
     );
   }
   const hardState = { term: 0, vote: 0n, commit: 0 };
@@ -513,7 +513,7 @@ async function truncateTornWrite(
   { logger }: WalOptions,
 ): Promise<void> {
   const { file, path, position, found } = end;
-  logger.warn({ path, offset: position, found }, "cut a torn frame off the end of the WAL");
+  logger.warn({ path, offset: position, found }, "truncated a torn frame at the end of the WAL");
   const length = await file.size();
   await file.truncate(position);
   await file.truncate(length);
@@ -545,13 +545,13 @@ function requireLogId(header: SegmentHeader, path: string, expected: bigint | un
   if (expected === undefined || expected === header.logId) return;
   throw new WalError(
     "EWALMISMATCH",
-    `Cannot read WAL segment ${path}: it is of log ${header.logId.toString(16)}, the backend belongs to log ${expected.toString(16)}`,
+    `Cannot read WAL segment ${path}: it belongs to log ${header.logId.toString(16)}, but the backend belongs to log ${expected.toString(16)}`,
   );
 }
 
 /** Verifies that a segment's file name matches its header. */
 function requireName(header: SegmentHeader, name: SegmentName, path: string): void {
   if (header.sequence === name.sequence && header.previous.index + 1 === name.firstIndex) return;
-  const found = `the header is of segment ${header.sequence} from entry ${header.previous.index + 1}`;
+  const found = `the header is for segment ${header.sequence} from entry ${header.previous.index + 1}`;
   throw corrupt(path, 0, `${found}, expected segment ${name.sequence} from entry ${name.firstIndex}`);
 }

@@ -119,7 +119,7 @@ export class MvccWatchHub implements WatchHub {
     const { revision } = this.#history;
     invariant(
       revision >= this.#notifiedRevision,
-      `the new history, up to revision ${revision}, has what watchers were told of, up to ${this.#notifiedRevision}`,
+      `the new history (revision ${revision}) includes the last notified revision, ${this.#notifiedRevision}`,
     );
     this.#notifiedRevision = revision;
     this.#isSuspended = false;

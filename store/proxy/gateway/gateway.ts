@@ -101,12 +101,13 @@ export class Gateway implements AsyncDisposable {
       if (this.#failedAtMs.has(target)) this.#failedAtMs.set(target, clock.monotonicMs());
       try {
         const socket = await dial(target, { signal });
-        if (this.#failedAtMs.delete(target)) logger.info({ endpoint: target.text }, "a member is back");
+        if (this.#failedAtMs.delete(target))
+          logger.info({ endpoint: target.text }, "member is reachable again");
         return socket;
       } catch (error) {
         this.#failedAtMs.set(target, clock.monotonicMs());
         if (!signal.aborted && this.#logLimits.admit(target.address) !== undefined)
-          logger.warn({ endpoint: target.text, reason: errorMessage(error) }, "cannot use a member");
+          logger.warn({ endpoint: target.text, reason: errorMessage(error) }, "member is unavailable");
       }
     }
     return undefined;

@@ -63,7 +63,7 @@ export class ClientWatches implements WatchClient {
       respond: (message) => {
         const { responseBytesMax } = options;
         if (message.length <= responseBytesMax) return call.respond(message);
-        this.fail(tooLarge("answer", message.length, responseBytesMax));
+        this.fail(tooLarge("response", message.length, responseBytesMax));
         return Promise.resolve();
       },
       bytesMax: PROXY_LIMITS.clientQueueBytes,
@@ -152,7 +152,7 @@ export class ClientWatches implements WatchClient {
     const { watchKeyBytes } = PROXY_LIMITS;
     if (startRevision < 0) return STORE_ERRORS.Compacted[1];
     if (key.length + rangeEnd.length > watchKeyBytes)
-      return `logstore grpc-proxy: the keys of a watch have ${watchKeyBytes} bytes at most`;
+      return `logstore grpc-proxy: the keys of a watch are limited to ${watchKeyBytes} bytes`;
     return watchId !== 0 && this.#watches.has(watchId) ? DUPLICATE_ID : undefined;
   }
 
@@ -173,7 +173,7 @@ export class ClientWatches implements WatchClient {
   #watchEnded({ id }: Watch, response: WatchResponse): void {
     if (id === undefined) this.#finishCreate(response);
     // The token may have expired. Failing the stream makes the client log in again and resume.
-    else if (response.created) this.fail(unavailable(`cannot go on with a watch: ${response.cancelReason}`));
+    else if (response.created) this.fail(unavailable(`cannot resume a watch: ${response.cancelReason}`));
     else {
       this.#watches.delete(id);
       this.#send({ ...response, watchId: id });

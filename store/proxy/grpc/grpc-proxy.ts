@@ -132,7 +132,7 @@ export class GrpcProxy implements AsyncDisposable {
       onHandled: (path, _, code) => {
         metrics.handled(path, code);
         if (flags["experimental-enable-grpc-logging"])
-          logger.info({ path, code: codeName(code) }, "a call has ended");
+          logger.info({ path, code: codeName(code) }, "request finished");
       },
     };
   }
@@ -189,17 +189,17 @@ export class GrpcProxy implements AsyncDisposable {
     const { address, memberTls, clientTls, flags } = this.#settings;
     const { logger } = this.#deps;
     if (flags["insecure-skip-tls-verify"])
-      logger.warn("the proxy does not check who the members are, because of --insecure-skip-tls-verify");
+      logger.warn("member certificates are not verified because --insecure-skip-tls-verify is set");
     if (isLoopback(address.host)) return;
     if (memberTls.dialing !== undefined && clientTls?.requiresCertificate !== true)
       logger.warn(
         { address: address.url },
-        "other machines reach the members with the proxy's certificate and need none of their own; --trusted-ca-file changes that",
+        "remote clients can use the proxy's certificate to reach the members; set --trusted-ca-file to require client certificates",
       );
     else if (clientTls === undefined)
       logger.warn(
         { address: address.url },
-        "other machines can reach the proxy without TLS; --cert-file and --key-file change that",
+        "the proxy accepts remote connections without TLS; set --cert-file and --key-file",
       );
   }
 }

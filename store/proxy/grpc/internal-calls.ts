@@ -57,7 +57,7 @@ export async function internalCall<Request, Response>(
   const { ownCallMs: internalCallMs } = PROXY_LIMITS;
   const ended = new AbortController();
   const timer = setTimeout(
-    () => ended.abort(unavailable(`no answer within ${internalCallMs} ms`)),
+    () => ended.abort(unavailable(`no response within ${internalCallMs} ms`)),
     internalCallMs,
   );
   const onAbort = () => ended.abort(signal?.reason);

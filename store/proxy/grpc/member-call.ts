@@ -77,7 +77,7 @@ export class MemberCall {
     this.send(request);
     this.endRequests();
     for await (const response of this.responses()) last = response;
-    if (last === undefined) throw unavailable("the member has ended the call without an answer");
+    if (last === undefined) throw unavailable("the member closed the call without a response");
     return last;
   }
 
@@ -98,7 +98,7 @@ export class MemberCall {
           yield translation?.response(message) ?? message;
         }
         if (receiveBuffer.messageBytes > responseBytesMax)
-          throw tooLarge("answer", receiveBuffer.messageBytes, responseBytesMax);
+          throw tooLarge("response", receiveBuffer.messageBytes, responseBytesMax);
         receiveBuffer.keep();
       }
       const failure = this.#failure ?? failureOf(this.#status);
@@ -132,7 +132,7 @@ export function isUnavailable(error: unknown): boolean {
   return codes.includes(error.grpcCode) || error.message.endsWith("not supported for learner");
 }
 
-export function tooLarge(what: "request" | "answer", bytes: number, bytesMax: number): CallError {
+export function tooLarge(what: "request" | "response", bytes: number, bytesMax: number): CallError {
   const flag = what === "request" ? "--max-send-bytes" : "--max-recv-bytes";
   return new CallError(
     GRPC_CODE.resourceExhausted,
@@ -141,7 +141,7 @@ export function tooLarge(what: "request" | "answer", bytes: number, bytesMax: nu
 }
 
 function failureOf(status: IncomingHttpHeaders | undefined): CallError | undefined {
-  if (status === undefined) return unavailable("the member has ended the call without an answer");
+  if (status === undefined) return unavailable("the member closed the call without a response");
   const code = Number(status["grpc-status"]);
   if (code === GRPC_CODE.ok) return undefined;
   const known: GrpcCode = Object.values(GRPC_CODE).find((one) => one === code) ?? GRPC_CODE.unknown;

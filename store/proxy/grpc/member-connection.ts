@@ -77,8 +77,8 @@ export class MemberConnection {
         () => this.isUsable && this.#session.setLocalWindowSize(PROXY_LIMITS.connectionWindowBytes),
       )
       .on("error", (error) => this.destroy(errorMessage(error)))
-      .once("close", () => this.destroy("it has closed the connection"))
-      .once("goaway", () => options.onUnhealthy(this, "it is stopping"));
+      .once("close", () => this.destroy("the member closed the connection"))
+      .once("goaway", () => options.onUnhealthy(this, "the member is stopping"));
     this.#checkTimer = setInterval(() => void this.check(), options.checkEveryMs).unref();
   }
 
@@ -94,7 +94,7 @@ export class MemberConnection {
 
   /** Throws CallError. */
   open(spec: CallSpec): MemberCall {
-    if (!this.isUsable) throw unavailable("the member has closed the connection");
+    if (!this.isUsable) throw unavailable("the member closed the connection");
     // Thousands of shared streams retry during an outage. One health check probes for all of them.
     if (spec.followsFailover && this.#unhealthyReason !== undefined) {
       void this.check();
@@ -105,7 +105,7 @@ export class MemberConnection {
     if (spec !== CHECK && this.#clientCalls >= Math.max(1, streamsMax - 1))
       throw new CallError(
         GRPC_CODE.resourceExhausted,
-        `logstore grpc-proxy: the member takes only ${streamsMax} streams at once`,
+        `logstore grpc-proxy: the member allows only ${streamsMax} concurrent streams`,
       );
     const headers = {
       ...spec.headers,
@@ -143,11 +143,11 @@ export class MemberConnection {
       const onSilence = () => {
         if (!this.#options.hasOthers(this.endpoint)) return;
         this.#isSilent = true;
-        report(`no answer within ${PROXY_LIMITS.checkMs} ms`);
+        report(`no response within ${PROXY_LIMITS.checkMs} ms`);
       };
       this.#silenceTimers = [
         this.#afterSilence(PROXY_LIMITS.checkMs, onSilence),
-        this.#afterSilence(silenceMs, () => this.destroy(`no answer within ${silenceMs} ms`)),
+        this.#afterSilence(silenceMs, () => this.destroy(`no response within ${silenceMs} ms`)),
       ];
       void this.#probe().then((reason) => {
         for (const timer of this.#silenceTimers.splice(0)) clearTimeout(timer);
@@ -162,7 +162,7 @@ export class MemberConnection {
   retire(): void {
     this.#isRetired = true;
     for (const [call, { followsFailover }] of this.#calls)
-      if (followsFailover) call.cancel(unavailable("the proxy has moved to another member"));
+      if (followsFailover) call.cancel(unavailable("the proxy switched to another member"));
     this.#closeIfDone();
   }
 
@@ -191,7 +191,7 @@ export class MemberConnection {
   };
 
   #closeIfDone(): void {
-    if (this.#isRetired && this.#calls.size === 0) this.destroy("the proxy has moved on");
+    if (this.#isRetired && this.#calls.size === 0) this.destroy("the proxy switched to another member");
   }
 
   async #probe(): Promise<string | undefined> {

@@ -38,7 +38,7 @@ export class MemberPool {
 
   /** Rejects with CallError UNAVAILABLE if no member responds. */
   async connection(): Promise<MemberConnection> {
-    if (this.#current?.isUsable === false) this.failOver(this.#current, "it has closed the connection");
+    if (this.#current?.isUsable === false) this.failOver(this.#current, "the member closed the connection");
     if (this.#current !== undefined) return this.#current;
     this.#search ??= this.#find().finally(() => {
       this.#search = undefined;
@@ -108,19 +108,19 @@ export class MemberPool {
         connection !== undefined &&
         (isHealthy || chosen === undefined || endpoint.address === this.#lastAddress)
       ) {
-        chosen?.destroy("another member is better");
+        chosen?.destroy("the proxy selected another member");
         chosen = connection;
-      } else connection?.destroy("it is unfit");
+      } else connection?.destroy("the proxy did not select this member");
       if (reason === undefined) break;
       problem = `${endpoint.text}: ${reason}`;
       this.#warn(endpoint, reason);
     }
     this.#searchedAtMs = clock.monotonicMs();
-    if (chosen === undefined) throw unavailable(`no member answers (${problem})`);
+    if (chosen === undefined) throw unavailable(`no member is available (${problem})`);
     this.#nextIndex = endpoints.indexOf(chosen.endpoint) + 1;
     this.#current = chosen;
     const { address, text } = chosen.endpoint;
-    if (isHealthy || address !== this.#lastAddress) logger.info({ endpoint: text }, "using a member");
+    if (isHealthy || address !== this.#lastAddress) logger.info({ endpoint: text }, "connected to member");
     this.#lastAddress = address;
     return chosen;
   }
@@ -139,7 +139,7 @@ export class MemberPool {
       socket.once("close", () => this.#connections.delete(connection));
       const reason = signal.aborted ? "the proxy is stopping" : await connection.check();
       if (!connection.isSilent) return { connection, reason };
-      connection.destroy("it is silent");
+      connection.destroy("the member is not responding");
       return { reason };
     } catch (error) {
       return { reason: errorMessage(error) };
@@ -154,6 +154,6 @@ export class MemberPool {
 
   #warn({ text, address }: Endpoint, reason: string): void {
     if (!this.#closing.signal.aborted && this.#logLimits.admit(address) !== undefined)
-      this.#options.logger.warn({ endpoint: text, reason }, "cannot use a member");
+      this.#options.logger.warn({ endpoint: text, reason }, "member is unavailable");
   }
 }

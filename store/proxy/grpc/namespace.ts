@@ -68,7 +68,7 @@ export class Namespace {
     if (shapes === undefined)
       throw new CallError(
         GRPC_CODE.unimplemented,
-        `logstore grpc-proxy: cannot put the keys of ${path} into the namespace`,
+        `logstore grpc-proxy: ${path} is not supported with --namespace`,
       );
     const translate = (shape: Shape, isRequest: boolean) => (message: Uint8Array) =>
       decodeRequest({ decode: (bytes) => this.#rewrite(bytes, shape, { isRequest, depth: 0 }) }, message);

@@ -71,7 +71,7 @@ async function fetchMetrics({ members, dial }: ProxyHttpOptions): Promise<HttpRe
     for await (const piece of response.setEncoding("utf8")) {
       body += piece;
       if (body.length > PROXY_LIMITS.memberMetricsBytes)
-        throw new Error(`they have more than ${PROXY_LIMITS.memberMetricsBytes} bytes`);
+        throw new Error(`the response is larger than ${PROXY_LIMITS.memberMetricsBytes} bytes`);
     }
     return {
       status: response.statusCode ?? 502,

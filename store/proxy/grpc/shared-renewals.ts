@@ -124,7 +124,7 @@ export class SharedRenewals {
           stream.sent.shift()?.response.resolve(new Uint8Array(response));
           this.#sendWaiting();
         }
-        if (this.#streams.has(stream)) throw unavailable("the member has ended the stream of renewals");
+        if (this.#streams.has(stream)) throw unavailable("the member closed the lease keepalive stream");
       });
     } catch (error) {
       this.#streams.delete(stream);
@@ -163,6 +163,6 @@ export class SharedRenewals {
 
   #giveUp(renewal: Renewal): void {
     this.#take(renewal);
-    renewal.response.reject(this.#lastError ?? unavailable("no member has taken the renewal in time"));
+    renewal.response.reject(this.#lastError ?? unavailable("the lease keepalive timed out on all members"));
   }
 }

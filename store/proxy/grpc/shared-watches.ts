@@ -122,7 +122,7 @@ export class SharedWatches {
         isFirst = false;
         this.#accept(response);
       }
-      throw unavailable("the member has ended the watch stream");
+      throw unavailable("the member closed the watch stream");
     } finally {
       this.#isConnected = false;
       this.broadcasts.disconnect();
@@ -135,11 +135,15 @@ export class SharedWatches {
     if (header !== undefined && newest !== undefined) {
       const isOther = header.clusterId !== newest.clusterId;
       if (isOther || header.revision < newest.revision) {
-        const error = unavailable("the store does not have the history that was watched");
+        const error = unavailable("the store no longer has the revisions that were being watched");
         const nowMs = this.#options.clock.monotonicMs();
         this.#behindSinceMs ??= nowMs;
         if (isOther || nowMs - this.#behindSinceMs >= PROXY_LIMITS.outageMs) this.#failAll(error);
-        else this.#options.members.failOver(connection, "it is behind what watchers have seen");
+        else
+          this.#options.members.failOver(
+            connection,
+            "the member is behind the revision that watchers have already seen",
+          );
         throw error;
       }
     }

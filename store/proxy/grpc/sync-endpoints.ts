@@ -45,7 +45,10 @@ export async function syncEndpoints(
       logger.info({ endpoints: texts }, "the endpoints have changed");
     } catch (error) {
       if (!signal.aborted && logLimits.admit("list") !== undefined)
-        logger.warn({ reason: errorMessage(error) }, "cannot read the member list; the endpoints stay");
+        logger.warn(
+          { reason: errorMessage(error) },
+          "cannot read the member list, keeping the current endpoints",
+        );
     }
   }
 }

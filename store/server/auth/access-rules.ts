@@ -91,7 +91,7 @@ export function requirePermissions(table: ServiceTable, callers: Callers): Servi
 function ruleOf(path: string): Rule {
   const [, service = "", method = ""] = path.split("/");
   const rule = RULES[service]?.[method];
-  invariant(rule !== undefined, `access-rules.ts says who may call ${path}`);
+  invariant(rule !== undefined, `access-rules.ts has a rule for ${path}`);
   return rule;
 }
 

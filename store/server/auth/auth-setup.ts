@@ -25,7 +25,7 @@ export async function readAuthSetup(flags: StoreFlags, logger: Logger): Promise<
     logger.warn({ given: flags["bcrypt-cost"], used: setup.bcryptCost }, "--bcrypt-cost is out of range");
   if (token.kind === "simple") return setup;
   if (token.unknownOptions.length > 0)
-    logger.warn({ names: token.unknownOptions }, "these options of --auth-token are unknown");
+    logger.warn({ names: token.unknownOptions }, "ignored unknown options in --auth-token");
   return { ...setup, jwt: { keys: await readJwtKeys(token), ttlMs: token.ttlMs } };
 }
 

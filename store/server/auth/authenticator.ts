@@ -61,7 +61,7 @@ export class Authenticator {
     const { clock, logger } = this.#options;
     this.#refusals += 1;
     if (clock.monotonicMs() - this.#loggedMs < REFUSAL_LOG_INTERVAL_MS) return;
-    logger.warn({ user: user?.name.toString(), peer, refusals: this.#refusals }, "a login was refused");
+    logger.warn({ user: user?.name.toString(), peer, refusals: this.#refusals }, "authentication failed");
     this.#loggedMs = clock.monotonicMs();
     this.#refusals = 0;
   }

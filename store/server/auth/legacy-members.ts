@@ -49,6 +49,6 @@ export async function checkMembersSupportAuth(
   if (names.length === 0) return;
   throw new CallError(
     GRPC_CODE.failedPrecondition,
-    `logstore: users and roles need a newer release on these members: ${names.join(", ")}. Upgrade them first`,
+    `logstore: users and roles require logstore 0.2.0 or later. Upgrade these members first: ${names.join(", ")}`,
   );
 }

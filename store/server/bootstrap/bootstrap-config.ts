@@ -32,7 +32,7 @@ export async function memberPlan(
   const config = bootstrapConfig(settings);
   if (discovery === undefined) return bootstrapPlan(config, hasData, deps);
   if (hasData) {
-    deps.logger.info("discovery is not asked, because this member has data");
+    deps.logger.info("skipping discovery because this member already has data");
     return bootstrapPlan(config, hasData, deps);
   }
   const { discover } = await import("../../discovery/discover.ts");

@@ -97,8 +97,10 @@ async function openLocked(options: MemberOptions, lock: FolderLock): Promise<Ope
   const backend = await LmdbBackend.open(join(folder, "db"));
   const { buckets, sealedTxn, strayPages } = backend.checked;
   if (buckets.size > 0 && sealedTxn === undefined)
-    options.logger.info("an older release wrote the backend last, so only its pages were checked");
-  if (strayPages > 0) options.logger.warn({ strayPages }, "the backend had lost track of free pages");
+    options.logger.info(
+      "backend was last written by a version without checksums, so only its page structure was verified",
+    );
+  if (strayPages > 0) options.logger.warn({ strayPages }, "found leaked pages in the backend");
   try {
     const member = await startMember(options, { folder, backend });
     let closed: Promise<void> | undefined;
@@ -178,7 +180,7 @@ async function planOf(
     if (!(error instanceof CodedError)) throw error;
     logger.warn(
       { reason: error.message },
-      "cannot ask for the members of the cluster, waiting to hear from it",
+      "cannot fetch the member list, waiting for the cluster to contact this member",
     );
     return plan(true);
   }
@@ -201,8 +203,8 @@ function checkOwner(
   if (owner === undefined || named === undefined || named.id === memberId) return;
   throw new CodedError(
     "EFOLDER",
-    `Cannot use data folder ${dataFolder} (--data-dir): it is of member ${idText(memberId)}, "${owner.name}", ` +
-      `and --name is "${name}", which is member ${idText(named.id)}`,
+    `Cannot use data directory ${dataFolder} (--data-dir): it belongs to member ${idText(memberId)} ("${owner.name}"), ` +
+      `but --name "${name}" is member ${idText(named.id)}`,
   );
 }
 
@@ -213,7 +215,7 @@ async function lockDataFolder(folder: string): Promise<FolderLock> {
     if (errorCode(error) === "ELOCKED") throw error;
     throw new CodedError(
       "EFOLDER",
-      `Cannot use data folder ${folder} (--data-dir): expected a folder this user can write to: ${errorMessage(error)}`,
+      `Cannot use data directory ${folder} (--data-dir): it must be a directory that this user can write to: ${errorMessage(error)}`,
       { cause: error },
     );
   }

@@ -141,7 +141,7 @@ export function memberSnapshots(parts: {
       if (path === undefined) {
         throw new CodedError(
           "ESNAPSHOT",
-          `Cannot install the snapshot up to entry ${meta.index}: it is not there`,
+          `Cannot install the snapshot up to entry ${meta.index}: the snapshot file is missing`,
         );
       }
       await state.install(path, runInSlices(parts));

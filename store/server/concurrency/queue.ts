@@ -90,7 +90,7 @@ export async function acquire(
     await leave(new LocalCalls(table(), user), waiter).catch((failure: unknown) =>
       options.logger.warn(
         { key: waiter.key.toString(), error: errorMessage(failure) },
-        "the key of a waiter that has left may stay until its lease ends",
+        "cannot delete the key of a canceled lock or election request; it may remain until its lease expires",
       ),
     );
     throw error;
@@ -148,7 +148,7 @@ async function join(
     success: [{ request: { $case: "requestPut", value: { key, value, lease } } }, readFirst],
     failure: [{ request: { $case: "requestRange", value: { key } } }, readFirst],
   });
-  invariant(header !== undefined, "an answer has a header");
+  invariant(header !== undefined, "a response has a header");
   const [earlier, first] = responses.map(foundBy);
   const createRevision = earlier?.createRevision ?? header.revision;
   const isFirst = first?.createRevision === createRevision;
@@ -169,7 +169,7 @@ async function waitForEarlier(calls: LocalCalls, name: Buffer, waiter: Waiter): 
       success: [{ request: { $case: "requestRange", value: before } }],
     });
     if (!succeeded) return undefined;
-    invariant(header !== undefined, "an answer has a header");
+    invariant(header !== undefined, "a response has a header");
     const [last] = responses.map(foundBy);
     if (last === undefined) return header;
     // Watch only the predecessor and our own key, to avoid a thundering herd.

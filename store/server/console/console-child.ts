@@ -59,7 +59,7 @@ async function keepRunning(first: Promise<string>, options: ConsoleChildOptions)
     // Ctrl-C and systemd signal both processes, and the console may exit first. Warn only after the backoff.
     await sleepUnlessAborted(clock, doubledMs(failures, RESTART), { signal });
     if (signal.aborted) return;
-    logger.warn({ reason }, "the console has ended, and is started again");
+    logger.warn({ reason }, "console exited, restarting it");
   }
 }
 
@@ -94,9 +94,7 @@ function runOnce({ settings, bound, logger, signal }: ConsoleChildOptions) {
   signal.addEventListener("abort", stop);
   if (signal.aborted) stop();
   child.on("error", (error) => end(error.message));
-  child.on("close", (code, killedBy) =>
-    end(lastOutput ?? `it has ended with ${killedBy ?? `exit code ${code}`}`),
-  );
+  child.on("close", (code, killedBy) => end(lastOutput ?? `it exited with ${killedBy ?? `code ${code}`}`));
   // A spawn that fails for lack of file descriptors has no stdio streams.
   if (child.pid !== undefined) {
     // Make the OOM killer pick the console before the store.

@@ -29,10 +29,10 @@ export class CompactionHashCheck {
       const fields = { revision, compactRevision, members: compared.map(({ id }) => idText(id)) };
       if (compared.length === others.length + 1) {
         this.#checkedRevision = revision;
-        logger.info(fields, "members' compactions hashed the same data");
+        logger.info(fields, "compaction hashes match on all members");
         return;
       }
-      logger.warn(fields, "could not compare what every member's compaction hashed");
+      logger.warn(fields, "could not compare the compaction hashes of all members");
     }
   }
 }

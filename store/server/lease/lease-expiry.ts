@@ -85,7 +85,7 @@ export class LeaseExpiry implements AsyncDisposable {
       const nowMs = clock.monotonicMs();
       const lateMs = nowMs - beforeMs - TICK_MS;
       if (lateMs > pauseMs) {
-        logger.warn({ lateMs: Math.round(lateMs) }, "the process stood still, leases are extended");
+        logger.warn({ lateMs: Math.round(lateMs) }, "process was paused, extending all leases");
         lessor.promote(nowMs);
       }
       await this.#revokeExpired(term, signal);
@@ -102,7 +102,7 @@ export class LeaseExpiry implements AsyncDisposable {
       if (signal.aborted) return;
       logger.warn(
         { leases: ids.length, reason: errorMessage(error) },
-        "leases have expired, and it is not confirmed that this member leads, will retry",
+        "cannot confirm leadership to revoke expired leases, will retry",
       );
       return;
     }

@@ -54,7 +54,7 @@ export async function streamSnapshot(
   slotsBySource.set(source, slots);
   if (slots.waiting >= SNAPSHOT_LIMITS.waiting) {
     throw exhausted(
-      `too many snapshots at once: ${slots.heldBytes} are being sent, and ${slots.waiting} wait. Try again later`,
+      `too many concurrent snapshots: ${slots.heldBytes} in progress and ${slots.waiting} queued. Retry later`,
     );
   }
   await slots.acquire(1, { signal });
@@ -66,7 +66,7 @@ export async function streamSnapshot(
     );
   } catch (error) {
     if (errorCode(error) !== "ENOSPC") throw error;
-    throw exhausted("no space left on the member's disk for the copy from which a snapshot is sent");
+    throw exhausted("no space left on the member's disk for the temporary copy of the snapshot");
   } finally {
     slots.release(1);
   }
@@ -110,7 +110,7 @@ async function withStallTimeout(taken: Promise<void>, clock: Clock): Promise<voi
   const isStalled = await Promise.race([taken, stalled]).finally(() => done.abort("taken"));
   if (isStalled === true)
     throw exhausted(
-      `the client took nothing of the snapshot for ${SNAPSHOT_LIMITS.stalledMs / 1_000} seconds`,
+      `the client did not read from the snapshot stream for ${SNAPSHOT_LIMITS.stalledMs / 1_000} seconds`,
     );
 }
 

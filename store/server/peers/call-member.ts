@@ -15,7 +15,7 @@ export type CallMember = (
 
 /** Tries the member's peer URLs in order. Used at startup, before the transport exists. */
 export const callMember: CallMember = async ({ peerUrls }, call, options) => {
-  let failure = new CodedError("EPEERCALL", "Cannot ask a member that has no peer URL");
+  let failure = new CodedError("EPEERCALL", "Cannot call a member that has no peer URL");
   for (const url of peerUrls) {
     try {
       return await callPeer(url, call, options);

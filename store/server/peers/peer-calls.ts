@@ -75,10 +75,7 @@ export class PeerCalls {
         const { revision } = decodeRequest(HashKVRequest, body);
         const hash = hashes.ofCompaction(revision);
         if (hash !== undefined) return HashKVResponse.encode({ header: undefined, ...hash }).finish();
-        throw new CodedError(
-          "EPEERCALL",
-          `Cannot tell the hash of the compaction at ${revision}: there is none`,
-        );
+        throw new CodedError("EPEERCALL", `No compaction hash is available for revision ${revision}`);
       }
       default:
         throw new CodedError("EPEERCALL", `Cannot answer call "${method}": this version does not know it`);

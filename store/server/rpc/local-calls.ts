@@ -84,7 +84,7 @@ export class LocalCalls {
     const responses = this.#stream("Lease/LeaseKeepAlive", encode(LeaseKeepAliveRequest, request));
     const { value: response } = await responses.next();
     await responses.return();
-    invariant(response !== undefined, "each renewal has an answer");
+    invariant(response !== undefined, "each renewal has a response");
     return LeaseKeepAliveResponse.decode(response);
   }
 
@@ -157,7 +157,7 @@ export async function* responsesOf(
   }
 }
 
-const CONSUMER_GONE = new DOMException("Nobody takes the answers any more", "AbortError");
+const CONSUMER_GONE = new DOMException("The consumer stopped reading responses", "AbortError");
 
 /** A request stream with a single message. */
 export async function* only(request: Uint8Array): AsyncGenerator<Uint8Array, void> {

@@ -17,6 +17,6 @@ export function warnIfInsecure(
   if (urls.length === 0) return;
   logger.warn(
     { urls },
-    "other machines can reach the store without TLS or without a login; `deploy/certificates` and `logctl auth enable` change that",
+    "the store accepts remote connections without TLS or without authentication; see deploy/certificates and logctl auth enable",
   );
 }

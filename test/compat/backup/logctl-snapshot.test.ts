@@ -84,13 +84,13 @@ test("snapshot status and restore name a damaged file, and the folder stays empt
   );
   const cut = copyOf(file, (bytes) => bytes.subarray(0, 100_000));
   const bare = copyOf(file, (bytes) => bytes.subarray(0, -32));
-  await refused(["status", flipped], 1, /backup\.db: it is damaged: expected sha256 \w{64}, got \w{64}/);
-  await refused(["status", cut], 1, /it is cut off after 100000 bytes/);
+  await refused(["status", flipped], 1, /backup\.db: it is corrupt: expected sha256 \w{64}, got \w{64}/);
+  await refused(["status", cut], 1, /it is truncated at 100000 bytes/);
   await refused(["status", newFile()], 1, /no such file/);
   await refused(["status", dataFolder.replace(/data$/, "")], 1, /Cannot read/);
   await refused(["restore", flipped, ...flags], 1, /expected sha256/);
   await refused(["restore", bare, ...flags], 1, /snapshot missing hash but --skip-hash-check=false/);
-  await refused(["restore", cut, ...flags, "--skip-hash-check"], 1, /it is cut off/);
+  await refused(["restore", cut, ...flags, "--skip-hash-check"], 1, /it is truncated/);
   assert.deepEqual(readdirSync(dataFolder), []);
   await snapshot("restore", bare, ...flags, "--skip-hash-check");
 });
@@ -127,7 +127,7 @@ test("snapshot restore takes the file that the released store gave to etcdctl", 
   const { revision, totalKey } = JSON.parse(await snapshot("status", released, "-w", "json"));
   assert.deepEqual([revision, totalKey], [14, 305]);
   const cut = copyOf(released, (bytes) => bytes.subarray(0, 65_536));
-  await refused(["restore", cut, ...target.flags, "--skip-hash-check"], 1, /it is cut off after 65536 bytes/);
+  await refused(["restore", cut, ...target.flags, "--skip-hash-check"], 1, /it is truncated at 65536 bytes/);
   await snapshot("restore", released, ...target.flags);
   await using _store = await target.start("logstore");
   await assertStoreState("70310e8", target.endpoint);

@@ -95,12 +95,12 @@ test("logstore takes over etcd's data folder once, including WAL-only writes, an
   const here = [`--data-dir=${dataFolder}`];
   const files = hashesIn(path.join(dataFolder, "member"));
   await using first = await killed.start("logstore", here);
-  assert.match(first.output(), /"entriesFromLog":[1-9].*took over the data folder of etcd/);
+  assert.match(first.output(), /"entriesFromLog":[1-9].*converted etcd data directory/);
   assert.deepEqual(await stateAt(killed), expected);
   await putFive(killed);
   await first.kill();
   await using second = await killed.start("logstore", here);
-  assert.doesNotMatch(second.output(), /took over/);
+  assert.doesNotMatch(second.output(), /converted etcd data directory/);
   assert.equal((await stateAt(killed)).revision, expected.revision + 5);
   assert.deepEqual(hashesIn(path.join(dataFolder, "member.etcd")), files);
 });
@@ -140,18 +140,21 @@ test("a folder that cannot be taken over is rejected with advice and left unchan
       /If etcd ran with --wal-dir/,
       (folder) => renameSync(path.join(folder, "member/wal"), path.join(folder, "w")),
     ],
-    [/member\.etcd is there from an earlier time/, (folder) => mkdirSync(path.join(folder, "member.etcd"))],
+    [
+      /member\.etcd already exists from an earlier conversion/,
+      (folder) => mkdirSync(path.join(folder, "member.etcd")),
+    ],
     [
       /\.wal: the record at byte \d+ does not match its CRC\. Start etcd/,
       (folder) => writeFileSync(walOf(folder), readFileSync(walOf(folder)).fill("x", 100_000, 100_010)),
     ],
     [
-      /snap\/db: it is no database of etcd/,
+      /snap\/db: it is corrupt or not an etcd database/,
       (folder) => writeFileSync(path.join(folder, "member/snap/db"), "x".repeat(9_000)),
     ],
     [/WAL segment/, (folder) => writeFileSync(path.join(folder, "member/db"), "")],
     [
-      /a restore into it did not end/,
+      /it contains an incomplete restore/,
       (folder) => renameSync(path.join(folder, "member"), path.join(folder, "member.part")),
     ],
   ];
@@ -167,7 +170,7 @@ test("the take-over fails while etcd runs, and for a WAL-only auth change until 
   await using etcd = await at.start("etcd", QUICK);
   await putFive(at);
   const beside = await runBin("logstore", at.serverFlags);
-  assert.match(beside.stderr, /etcd is running on it/);
+  assert.match(beside.stderr, /etcd is still using it/);
   assert.equal(beside.code, 1);
   await etcd.stop();
   await killAhead(at, async () =>

@@ -91,7 +91,7 @@ for (const { name, start } of STORES) {
     });
 
     test("a prompt without input is a usage error", async () => {
-      const message = "Error: --user root has no password, expected --user root:PASSWORD or --password\n";
+      const message = "Error: --user root requires a password: use --user root:PASSWORD or --password\n";
       assert.equal(await outputOf("get", "a", "--user=root"), `2 Password: \n${message}`);
     });
 

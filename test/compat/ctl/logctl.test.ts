@@ -93,7 +93,7 @@ suite("logctl", () => {
     assert.equal(code, 1);
     assert.equal(
       stderr,
-      `Error: context deadline exceeded: Cannot read key "a": no endpoint answered; tried ${endpoint} (connect ECONNREFUSED ${endpoint})\n`,
+      `Error: context deadline exceeded: Cannot read key "a": no endpoint responded; tried ${endpoint} (connect ECONNREFUSED ${endpoint})\n`,
     );
   });
 
@@ -161,19 +161,19 @@ suite("logctl", () => {
       ["get", "a", "--command-timeout", "soon"],
       /^Error: invalid argument "soon" for "--command-timeout" flag: time: invalid duration "soon"\n$/,
     ],
-    [["get", "a", "--command-timeout", "0s"], /expected above 0s\n$/],
+    [["get", "a", "--command-timeout", "0s"], /0s is not a positive duration\n$/],
     [
       ["get", "a", "--endpoints", "localhost"],
       /^Error: Cannot use store endpoint "localhost": expected host:port/,
     ],
     [["get", "a", "--max-recv-bytes", "1k"], /"--max-recv-bytes" flag: expected a number of bytes\n$/],
-    [
-      ["get", "a", "--auth-jwt-token", "a\nb"],
-      /^Error: --auth-jwt-token has characters that no token has\n$/,
-    ],
-    [["get", "a", "--endpoints", "unix://"], /no path, expected unix:\/\/path\n$/],
+    [["get", "a", "--auth-jwt-token", "a\nb"], /^Error: --auth-jwt-token contains invalid characters\n$/],
+    [["get", "a", "--endpoints", "unix://"], /the path is missing, expected unix:\/\/path\n$/],
     [["get", "a", "--cacert", "/no/such/file"], /^Error: cannot read --cacert \/no\/such\/file: ENOENT/],
-    [["get", "a", "--key", "package.json"], /^Error: --cert and --key go together, got only --key\n$/],
+    [
+      ["get", "a", "--key", "package.json"],
+      /^Error: --cert and --key must be used together, but only --key is set\n$/,
+    ],
   ];
   for (const [args, message] of WRONG) {
     test(`a usage error exits with 2 and gives the reason: ${args.join(" ")}`, async () => {

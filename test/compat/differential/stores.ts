@@ -76,7 +76,7 @@ export class Stores implements AsyncDisposable {
   }
 
   /** logstore extends its leases after its process has stalled. */
-  readonly hasExtendedLeases = (): boolean => this.#ourLog().includes("leases are extended");
+  readonly hasExtendedLeases = (): boolean => this.#ourLog().includes("extending all leases");
 
   /** The start of etcd's panic output, or an empty string if it has not crashed. */
   etcdCrash(): string {

@@ -91,7 +91,7 @@ test("users and roles are rejected until every member of the previous release is
   }, LONG_TIMEOUT);
   await assert.rejects(callOnce(fresh.clientUrl, "RoleAdd", { name: "r" }), {
     code: 9,
-    details: "logstore: users and roles need a newer release on these members: m2. Upgrade them first",
+    details: "logstore: users and roles require logstore 0.2.0 or later. Upgrade these members first: m2",
   });
   await eventually(() => callOnce(fresh.clientUrl, "AuthDisable"), LONG_TIMEOUT);
   await eventually(() => callOnce(old.clientUrl, "Put", keys("a")), LONG_TIMEOUT);

@@ -36,7 +36,7 @@ suite("--force-new-cluster", () => {
     assert.equal(revisionOf(await ctl([one], "get", "k19", "-w", "json")), revision);
     assert.equal((await ctl([one], "get", "--prefix", "k", "--keys-only")).match(/^k\d+$/gm)?.length, 20);
     assert.deepEqual([...(await memberList([one])).keys()], [one.name]);
-    assert.match(one.output(), /forced a new cluster of this member alone/);
+    assert.match(one.output(), /forced a new cluster with only this member/);
     await ctl([one], "put", "after", "1");
   });
 

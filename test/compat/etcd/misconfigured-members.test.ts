@@ -71,14 +71,14 @@ suite("next to a running cluster", () => {
       ...flags(stranger, cluster),
       `--data-dir=${two.dataFolder}`,
     ]);
-    assert.match(running, /Cannot use data folder \S+: process \d+ is using it/);
+    assert.match(running, /Cannot use data directory \S+: it is locked by process \d+/);
     const members = await memberList(machines);
     await two.stop();
     cpSync(two.dataFolder, stranger.dataFolder, { recursive: true });
     const copy = [...flags(three, cluster), `--data-dir=${stranger.dataFolder}`];
     const output = await stranger.startExpectingFailure(copy);
     const [owner, named] = [members.get(two.name)?.id, members.get(three.name)?.id];
-    const reason = `it is of member ${owner}, \\"${two.name}\\", and --name is \\"${three.name}\\", which is member ${named}`;
+    const reason = `it belongs to member ${owner} (\\"${two.name}\\"), but --name \\"${three.name}\\" is member ${named}`;
     assert.ok(output.includes(reason), output);
     await two.start(flags(two, cluster));
     await healthy(machines);

@@ -62,9 +62,9 @@ suite("Unix sockets", () => {
 
     writeFileSync(join(cwd, "notes"), "kept");
     for (const [url, problem] of [
-      ["unix://client", /another process listens there/],
-      ["unix://notes", /a file that is no socket/],
-      ["unix://no/folder", /its folder is not there/],
+      ["unix://client", /the socket is in use by another process/],
+      ["unix://notes", /the path exists and is not a socket/],
+      ["unix://no/folder", /its directory does not exist/],
     ] as const) {
       const { code, stderr } = await runBin("logstore", flags("b", url), { cwd });
       assert.equal(code, 1);

@@ -46,7 +46,7 @@ test("loadProxyConfig() rejects invalid settings with a reason", () => {
     ["--tls-min-version=TLS1.3 --tls-max-version=TLS1.2", /greater than max/],
     ["--dial-keepalive-time=5", /expected a duration/],
     ["--endpoints=", /expected the address of a member/],
-    ["--namspace=a", /unknown flag --namspace.*namespace/],
+    ["--namspace=a", /Unknown flag --namspace.*namespace/],
   ];
   for (const [line, reason] of refusals) assert.throws(() => load("grpc-proxy", line), reason, line);
 });

@@ -36,7 +36,7 @@ test(
       true,
     );
     const inUse = () => {
-      const { endpoint } = proxy.lines.findLast(({ msg }) => msg === "using a member") ?? {};
+      const { endpoint } = proxy.lines.findLast(({ msg }) => msg === "connected to member") ?? {};
       return (
         cluster.members.find(({ clientUrl }) => clientUrl === endpoint) ?? assert.fail("no member in use")
       );
@@ -113,7 +113,7 @@ test(
 
     wire.target = older.endpoint;
     wire.cut();
-    assert.match(await stream.ended, /^14 .*does not have the history/);
+    assert.match(await stream.ended, /^14 .*no longer has the revisions/);
     await peer.call("Range", read);
     await peer.call("Txn", { success: [{ request: { $case: "requestRange", value: read } }] });
     await peer.put("/a");

@@ -235,7 +235,7 @@ for (const [kind, start] of Object.entries(STORES)) {
       ];
       await assert.rejects(peer.call("Range", { key: bytes("/f/"), ...range }), /8 .*--max-recv-bytes/);
       await assert.rejects(peer.put("/f/4", "x".repeat(400_000)), /8 .*--max-send-bytes/);
-      assert.match((await createOn(cut, "k".repeat(300_000))).cancelReason, /bytes at most/);
+      assert.match((await createOn(cut, "k".repeat(300_000))).cancelReason, /limited to \d+ bytes/);
       const { header } = await direct.call<RangeResponse>("DeleteRange", {
         key: bytes("/f/"),
         rangeEnd: range.rangeEnd,

@@ -74,7 +74,7 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
     const upstream = [`--endpoints=${store.url}`, `--cert=${cert}`, `--key=${key}`];
     await using wary = await startProxy("grpc-proxy", upstream);
     using peer = new Peer(wary.endpoint);
-    await assert.rejects(peer.put("/a"), /14 .*no trusted authority has signed its certificate/);
+    await assert.rejects(peer.put("/a"), /14 .*its certificate is not signed by a trusted CA/);
     const folder = temporaryFolder("proxy");
     await using trusting = await startProxy("grpc-proxy", [
       ...upstream,
@@ -103,9 +103,9 @@ suite("the proxies with TLS", { timeout: 300_000 }, () => {
     );
     const { address, endpoints } = JSON.parse(await gateway.waitForLine("ready to proxy", LONG_TIMEOUT));
     assert.deepEqual(endpoints, [`127.0.0.1:${store.port}`]);
-    assert.match(gateway.output(), /it has no TLS; --insecure-discovery/);
-    assert.match(gateway.output(), /no trusted authority/);
-    assert.doesNotMatch(gateway.output(), /--endpoints counts/);
+    assert.match(gateway.output(), /it does not use TLS; set --insecure-discovery/);
+    assert.match(gateway.output(), /not signed by a trusted CA/);
+    assert.doesNotMatch(gateway.output(), /falling back to --endpoints/);
     await becomes(() => put(`https://${address}`, ca.clientFlags("root")), "OK\n");
     assert.equal((await gateway.stop()).code, 0);
   });

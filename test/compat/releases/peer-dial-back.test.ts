@@ -18,7 +18,7 @@ import { PeerProxy } from "../../unit/store/server/peer-proxy.ts";
 const { signal } = new AbortController();
 const CALLING = { timeoutMs: 30_000, signal };
 const WHO = { method: "who", body: Buffer.alloc(0) };
-const DIALLED_BACK = "so it has dialled back";
+const DIALLED_BACK = "using a reverse connection";
 
 /** Starts a member that responds to calls with its ID. Generous limits keep connections up on a busy machine. */
 function start(
@@ -91,7 +91,7 @@ suite("TcpTransport, when only one of two members can dial", () => {
       Array.from({ length: 20 }, () => one.transport.call(2n, WHO, CALLING)),
     );
     assert.deepEqual(new Set(responses.map(String)), new Set(["2"]));
-    assert.match(one.logged(DIALLED_BACK)[0]?.msg ?? "", /run member update/);
+    assert.match(one.logged(DIALLED_BACK)[0]?.msg ?? "", /run logctl member update/);
     assert.match(String(one.logged(DIALLED_BACK)[0]?.reason), /ECONNREFUSED/);
     assert.deepEqual(moved.logged(DIALLED_BACK), []);
   });

@@ -164,8 +164,8 @@ test("logstore takes its settings from ETCD_ variables, or from a config file", 
   assert.deepEqual(
     warnings.map((line) => JSON.parse(line)).map(({ msg, names }) => [msg, names]),
     [
-      ["ignored flags and variables, because the config file alone counts", ["--name"]],
-      ["settings of etcd that have no effect here", [`key "enable-pprof" of ${file}`]],
+      ["ignored flags and environment variables because --config-file is set", ["--name"]],
+      ["ignored etcd settings that have no effect in logstore", [`key "enable-pprof" of ${file}`]],
     ],
   );
 });

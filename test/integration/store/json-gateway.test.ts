@@ -109,8 +109,8 @@ test("invalid bodies get a response that names the problem, and no error is logg
   for (const [path, body, status, problem] of [
     ["kv/put", '{"key":"my text"}', 400, /key is not base64/],
     ["kv/txn", deep, 400, /cannot read the JSON/],
-    ["kv/put", large, 429, /1050576 bytes at most/],
-    ["watch", large, 429, /1050576 bytes at most/],
+    ["kv/put", large, 429, /limited to 1050576 bytes/],
+    ["watch", large, 429, /limited to 1050576 bytes/],
     ["watch", '{"create_request":{"key":"!"}}', 400, /^\{"error":.*WatchCreateRequest.key/],
   ] as const) {
     const response = await send(at(path), body, { headers: { connection: "keep-alive" } });

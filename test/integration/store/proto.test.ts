@@ -369,11 +369,11 @@ describe("BinaryReader", () => {
     refuses("0c", /wire type 4 at byte 1/);
     refuses("0f", /wire type 7 at byte 1/);
     refuses("10ffffffffffffffffffff01", /varint at byte 1 is longer than 10 bytes/);
-    refuses("1080", /varint at byte 1 is cut off/);
+    refuses("1080", /varint at byte 1 is truncated/);
     refuses("3205616263", /5 bytes expected at byte 2, 3 left/);
     refuses("3202c328", /string at byte 2 is not UTF-8/);
     refuses("0a0118ff01", /a field ends at byte 5, its message at 3/);
-    refuses("0a7f", /cut off|ends at byte/);
+    refuses("0a7f", /truncated|ends at byte/);
     refuses("f302fc02", /group 46 is closed as 47/);
   });
 

@@ -56,11 +56,7 @@ function walSegment(folder: string): string {
 
 suite("logstore refuses, with exit code 2 and a message,", () => {
   const table: readonly (readonly [what: string, args: readonly string[], message: RegExp])[] = [
-    [
-      "an unknown flag",
-      ["--dta-dir=x"],
-      /^logstore: Cannot read command line: unknown flag --dta-dir, did you mean "data-dir"\?\n$/,
-    ],
+    ["an unknown flag", ["--dta-dir=x"], /^logstore: Unknown flag --dta-dir, did you mean "data-dir"\?\n$/],
     [
       "a bad URL",
       ["--listen-client-urls=nonsense", "--advertise-client-urls=http://a:1"],
@@ -69,7 +65,7 @@ suite("logstore refuses, with exit code 2 and a message,", () => {
     [
       "https",
       ["--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=http://a:1"],
-      /expected --cert-file and --key-file/,
+      /requires --cert-file and --key-file/,
     ],
     [
       "a bad retention",
@@ -143,7 +139,7 @@ suite("logstore refuses, with exit code 1 and a reason in its log,", () => {
     assert.equal(result.code, 1);
     assert.match(
       reason(result),
-      /^Cannot use data folder \S+ \(--data-dir\): expected a folder this user can write to: /,
+      /^Cannot use data directory \S+ \(--data-dir\): it must be a directory that this user can write to: /,
     );
     chmodSync(data, 0o700);
   });
@@ -155,7 +151,7 @@ suite("logstore refuses, with exit code 1 and a reason in its log,", () => {
     assert.equal(result.code, 1);
     assert.match(
       reason(result),
-      new RegExp(`^Cannot use data folder \\S+: process ${first.process.pid} is using it`),
+      new RegExp(`^Cannot use data directory \\S+: it is locked by process ${first.process.pid}`),
     );
   });
 
@@ -247,7 +243,7 @@ test("logstore truncates a torn WAL tail, and starts with everything before it",
   bytes.fill(0, sector, sector + SECTOR_BYTES);
   writeFileSync(segment, bytes);
   await using store = await startLogstore({ folder });
-  assert.match(store.process.output(), /cut/);
+  assert.match(store.process.output(), /truncated a torn frame/);
   using client = new RawClient(store.endpoint);
   const request = { key: Buffer.from("k"), rangeEnd: Buffer.from("l") };
   const { kvs } = await client.call("KV/Range", [RangeRequest, RangeResponse], request);

@@ -85,7 +85,7 @@ test("logstore responds to the wrong protocol with a descriptive status", async 
   const helloOfTls = Buffer.from("160301020001000200030300000000000000000000000000000000", "hex");
   const last = framesOf(await exchange(url, helloOfTls)).at(-1);
   assert.equal(last?.type, FRAME.goAway);
-  assert.match(String(last.payload), /The first bytes are not those of HTTP\/2/);
+  assert.match(String(last.payload), /Invalid HTTP\/2 connection preface/);
 });
 
 test("logstore rejects oversized headers and malformed requests in HTTP/1 and HTTP/2", async () => {
@@ -108,7 +108,7 @@ test("logstore keeps at most two copies for unread snapshots, rejects excess req
     const streams = Array.from({ length: count }, () => client.open("Maintenance/Snapshot").end());
     const { code, text } = await Promise.race(streams.map(statusOf));
     assert.equal(code, GRPC_CODE.resourceExhausted);
-    assert.match(text, /too many snapshots at once/);
+    assert.match(text, /too many concurrent snapshots/);
     await eventually(() => assert.equal(copies().length, SNAPSHOT_LIMITS.copies), TIMEOUT);
     await fixture.put([10]);
   }

@@ -99,7 +99,7 @@ export class MemBackend implements Backend {
     const disk = this.#copiesDisk();
     const content = encodeMemFile(this.file);
     if (await exists(disk, path)) {
-      throw new CodedError("EEXIST", `Cannot copy backend to ${path}: it exists, expected a new file`);
+      throw new CodedError("EEXIST", `Cannot copy backend to ${path}: the file already exists`);
     }
     const file = await disk.open(path, { create: true });
     try {

@@ -20,7 +20,7 @@ test("logstore names a flipped bit in a value, and both ways out of the manual w
   const damaged = readFileSync(fixture.db);
   await using refused = await fixture.start({ readyLine: "cannot run" });
   assert.deepEqual(await refused.exited, { code: 1, signal: null });
-  const reason = `backend ${fixture.db}: it is damaged: the records of bucket key have checksum \\d+, expected \\d+\\. Replace`;
+  const reason = `backend ${fixture.db}: the file is corrupt: the records of bucket key have checksum \\d+, expected \\d+\\. Replace`;
   assert.match(refused.output(), new RegExp(`"code":"EDAMAGED".*${reason}`));
   assert.ok(readFileSync(fixture.db).equals(damaged));
   assert.match((await runBin("logctl", ["snapshot", "status", fixture.db])).stderr, new RegExp(reason));
@@ -43,7 +43,7 @@ test("logstore names a flipped bit in a value, and both ways out of the manual w
   await assert.rejects(restoreSnapshot(restore), { code: "EDAMAGED" });
   const { revision } = await restoreSnapshot({ ...restore, onDamage: (sentence) => warnings.push(sentence) });
   assert.equal(revision, 4);
-  assert.match(warnings.join(), /member\/db is damaged: the records of bucket key/);
+  assert.match(warnings.join(), /member\/db is corrupt: the records of bucket key/);
 
   rmSync(fixture.db);
   await using _ = await fixture.start();

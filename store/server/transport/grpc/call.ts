@@ -121,7 +121,10 @@ export class Call extends Cancellation implements StreamListener, CallContext {
       this.refuse({ code: GRPC_CODE.resourceExhausted, details });
     } else if (receiveBuffer.hasMessage) return true;
     else if (stream.hasRequestEnded && receiveBuffer.length > 0) {
-      this.refuse({ code: GRPC_CODE.internal, details: "logstore: the request ends inside a message" });
+      this.refuse({
+        code: GRPC_CODE.internal,
+        details: "logstore: the last message of the request is truncated",
+      });
     } else stream.replenishWindow();
     return false;
   }
@@ -206,7 +209,7 @@ async function decompress(
   if (codec === undefined) {
     throw new CallError(
       GRPC_CODE.unimplemented,
-      `Cannot unpack a message: encoding "${encoding}", expected gzip or deflate`,
+      `Cannot decompress a message: unsupported encoding "${encoding}", expected gzip or deflate`,
     );
   }
   try {
@@ -215,8 +218,8 @@ async function decompress(
     throw errorCode(error) === "ERR_BUFFER_TOO_LARGE"
       ? new CallError(
           GRPC_CODE.resourceExhausted,
-          `Cannot unpack a message: it has more than ${bytesMax} bytes`,
+          `Cannot decompress a message: it is larger than ${bytesMax} bytes`,
         )
-      : new CallError(GRPC_CODE.internal, `Cannot unpack a message: it is not ${encoding}`);
+      : new CallError(GRPC_CODE.internal, `Cannot decompress a message: invalid ${encoding} data`);
   }
 }

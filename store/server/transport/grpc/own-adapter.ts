@@ -61,7 +61,7 @@ export class OwnAdapter implements GrpcAdapter {
         "client connection failed",
       );
     } else if (error.code === ERROR.enhanceYourCalm)
-      this.#logger.warn(fields, "closed a client connection at a limit");
+      this.#logger.warn(fields, "closed a client connection that exceeded a limit");
     else this.#logger.debug(fields, "closed a client connection");
   }
 }

@@ -27,7 +27,7 @@ export function withBrowserAccess(handle: HttpHandler, access: BrowserAccess): H
     const page = request.headers.get("origin") ?? "";
     const isProbe = READING_METHODS.includes(request.method) && !request.url.startsWith("/v2/");
     if (page !== "" && !isProbe && !origins.includes(page) && !origins.includes("*"))
-      return textResponse(403, `The web page at ${JSON.stringify(page)} is not in --cors. Add it there.`);
+      return textResponse(403, `The origin ${JSON.stringify(page)} is not allowed. Add it to --cors.`);
     const response = request.method === "OPTIONS" ? PREFLIGHT : await handle(request);
     const origin = allowsAll(origins) ? "*" : origins.find((name) => name === page);
     if (origin === undefined) return response;

@@ -75,7 +75,10 @@ export class Http2Exchange implements StreamListener {
     const head = encodeHeaders({ ":status": String(response.status), ...headersOf(response) });
     if (head.length > HEAD_BYTES_MAX)
       return this.#send(
-        textResponse(500, `The answer has ${head.length} bytes of headers, the limit is ${HEAD_BYTES_MAX}.`),
+        textResponse(
+          500,
+          `The response has ${head.length} bytes of headers, the limit is ${HEAD_BYTES_MAX}.`,
+        ),
       );
     if (typeof response.body === "string") await this.#skipRequest();
     stream.begin(head);

@@ -21,7 +21,7 @@ const JSON_SIZE_FACTOR = 2;
 /** Limit for one marshalled response, whose JSON must fit in a single string. */
 const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;
 
-const BODY_BROKEN = new DOMException("The client has left", "AbortError");
+const BODY_BROKEN = new DOMException("The client disconnected", "AbortError");
 
 export interface JsonGatewayOptions
   extends Pick<GrpcAdapterOptions, "table" | "logger" | "requestBytesMax" | "onHandled" | "traffic"> {
@@ -127,7 +127,7 @@ export class JsonCall {
       return this.#options.slicer.run(writeResponse(this.#method.output, response), context);
     throw new CallError(
       GRPC_CODE.resourceExhausted,
-      `logstore: the answer has ${response.length} bytes, and JSON carries ${RESPONSE_BYTES_MAX} at most. Ask for fewer keys, or use gRPC.`,
+      `logstore: the response has ${response.length} bytes, and the JSON API's limit is ${RESPONSE_BYTES_MAX}. Request fewer keys, or use gRPC.`,
     );
   }
 

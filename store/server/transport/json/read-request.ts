@@ -58,7 +58,7 @@ function checkValue({ name, scalar }: DescField, value: unknown): void {
     throw new Error(`${name} cannot be ${value}`);
   if (typeof value !== "string") return;
   if (scalar === ScalarType.BYTES && !isBase64(value)) throw new Error(`${name} is not base64`);
-  if (isLong && !INTEGER.test(value)) throw new Error(`${name} is not a whole number in decimal digits`);
+  if (isLong && !INTEGER.test(value)) throw new Error(`${name} is not a decimal integer`);
 }
 
 /** Standard or URL-safe base64. As in Go's protojson, the length including newlines decides whether it is padded. */

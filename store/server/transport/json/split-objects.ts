@@ -42,7 +42,7 @@ export async function* splitObjects(
 export function tooLarge(bytesMax: number): CallError {
   return new CallError(
     GRPC_CODE.resourceExhausted,
-    `logstore: a request in JSON has ${bytesMax} bytes at most`,
+    `logstore: a JSON request is limited to ${bytesMax} bytes`,
   );
 }
 
@@ -65,7 +65,7 @@ class Scanner {
     if (at === chunk.length || chunk[at] === OPEN) return at;
     throw new CallError(
       GRPC_CODE.invalidArgument,
-      'logstore: a request is a JSON object, and begins with "{"',
+      'logstore: a request must be a JSON object, starting with "{"',
     );
   }
 
@@ -88,7 +88,7 @@ class Scanner {
     if (this.#objects > NESTED_OBJECTS_MAX)
       throw new CallError(
         GRPC_CODE.resourceExhausted,
-        `logstore: a request in JSON has ${NESTED_OBJECTS_MAX} objects at most`,
+        `logstore: a JSON request is limited to ${NESTED_OBJECTS_MAX} objects`,
       );
   }
 }

@@ -23,7 +23,7 @@ export function* writeResponse(type: DescMessage, bytes: Uint8Array): Generator<
     const tag = reader.uint32();
     const index = type.fields.findIndex(({ number }) => number === tag >>> 3);
     const field = type.fields[index];
-    invariant(field !== undefined, "an answer has only the fields of its type");
+    invariant(field !== undefined, "a response has only the fields of its type");
     const text =
       field.message === undefined
         ? plainText(field, reader)
@@ -60,7 +60,7 @@ function plainText(field: DescField, reader: BinaryReader): string {
     case ScalarType.STRING:
       return JSON.stringify(reader.string());
     default:
-      invariant(field.scalar === ScalarType.BYTES, "an answer has only types that are known here");
+      invariant(field.scalar === ScalarType.BYTES, "a response has only supported field types");
       return `"${reader.bytes().toString("base64")}"`;
   }
 }

@@ -11,7 +11,7 @@ import { eventually } from "../../../support/process.ts";
 import type { MemberSlot } from "../member-slots.ts";
 
 export const WAITING = "waiting for the other members to register";
-export const NOT_REACHED = "discovery service not reached, trying again";
+export const NOT_REACHED = "cannot reach the discovery service, retrying";
 
 /** The bootstrap plan of a logstore without data. Computed in this process, which is much cheaper than a spawn. */
 export function planOf(

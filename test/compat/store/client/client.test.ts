@@ -218,7 +218,7 @@ suite("StoreClient", () => {
       assert.ok(error instanceof ClientError);
       assert.equal(error.code, "Unreachable");
       assert.equal(error.retryable, true);
-      assert.match(error.message, /^Cannot put key "a": no endpoint answered; tried /);
+      assert.match(error.message, /^Cannot put key "a": no endpoint responded; tried /);
       assert.match(error.message, /127\.0\.0\.1:1 \(connect ECONNREFUSED 127\.0\.0\.1:1\)/);
       assert.match(error.message, /no-such-host\.invalid:2379 \(/);
       return true;

@@ -97,8 +97,11 @@ for (const { name, start } of STORES) {
         assert.ok(error instanceof ClientError);
         assert.equal(error.code, "DeadlineExceeded");
         assert.equal(error.retryable, false);
-        assert.match(error.message, /^Cannot tell whether it was carried out: put key "once" at http/);
-        assert.match(error.message, /no answer in time; not sent again$/);
+        assert.match(
+          error.message,
+          /^The request to put key "once" at http\S+ may or may not have been applied/,
+        );
+        assert.match(error.message, /was not retried: no response before the deadline$/);
         return true;
       });
       const { kv } = await direct.get("once", { signal });
@@ -153,7 +156,7 @@ for (const { name, start } of STORES) {
       });
       await assert.rejects(client.get("a", { signal }), {
         code: "Unreachable",
-        message: /^Cannot read key "a": no endpoint answered; tried http.* \(no connection within \d+ ms\)$/,
+        message: /^Cannot read key "a": no endpoint responded; tried http.* \(no connection within \d+ ms\)$/,
       });
     });
   });

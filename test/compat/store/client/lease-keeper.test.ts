@@ -148,7 +148,7 @@ for (const { name, start } of STORES) {
         onError: (message) => errors.push(message),
       });
       await eventually(() => assert.ok(errors.length > 0));
-      assert.match(errors[0] ?? "", /^Cannot grant a lease of 60 s: no endpoint answered/);
+      assert.match(errors[0] ?? "", /^Cannot grant a lease of 60 s: no endpoint responded/);
       await assert.rejects(keeper.held({ signal: AbortSignal.abort(new Error("enough")) }), /enough/);
       proxy.heal();
       assert.ok((await keeper.held({ signal })) > 0n);

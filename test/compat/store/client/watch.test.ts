@@ -262,7 +262,7 @@ for (const { name, start } of STORES) {
       await other.next();
       const ending = other.next();
       client.close();
-      await assert.rejects(Promise.resolve(ending), /it was closed/);
+      await assert.rejects(Promise.resolve(ending), /it is closed/);
     });
   });
 }

@@ -105,18 +105,18 @@ suite("a client port with TLS", () => {
     ]);
     const good = ca.contents("root");
     const cases: readonly (readonly [ConnectionOptions, string])[] = [
-      [{ ca: good.ca }, "it has shown no certificate"],
-      [{ ...foreign.contents("root"), ca: good.ca }, "no trusted authority has signed its certificate"],
+      [{ ca: good.ca }, "it sent no certificate"],
+      [{ ...foreign.contents("root"), ca: good.ca }, "its certificate is not signed by a trusted CA"],
       [{ ...good, cert: readFileSync(join(ca.folder, "old.pem")) }, "its certificate has expired"],
       [ca.contents("agents/web1"), "its certificate has the common name"],
-      [{ ...good, maxVersion: "TLSv1.2" }, "its version of TLS is outside"],
+      [{ ...good, maxVersion: "TLSv1.2" }, "its TLS version is outside"],
     ];
     for (const [options, reason] of cases) {
       await assert.rejects(probe(member, options), reason);
       await member.process.waitForLine(reason);
     }
     await assert.rejects(fetch(`${member.clientUrl.replace("https", "http")}/health`));
-    await member.process.waitForLine("it speaks without TLS");
+    await member.process.waitForLine("it does not use TLS");
     (await probe(member, good)).destroy();
   });
 
@@ -146,7 +146,7 @@ suite("a client port with TLS", () => {
 
     copyFileSync(replacement.cert, own.cert);
     assert.equal(await serialSeenBy(member, oldClient), before);
-    await member.process.waitForLine("it is not the key of the certificate");
+    await member.process.waitForLine("the key does not match the certificate");
     copyFileSync(replacement.key, own.key);
     assert.equal(await serialSeenBy(member, oldClient), after);
 
@@ -187,10 +187,13 @@ suite("a client port with TLS", () => {
     const cases = [
       [
         `--key-file=${ca.pair("root").key}`,
-        /Cannot use --key-file \S+: it is not the key of the certificate/,
+        /Cannot use --key-file \S+: the key does not match the certificate/,
       ],
       ["--trusted-ca-file=/nowhere/ca.pem", /Cannot use --trusted-ca-file \/nowhere\/ca.pem: ENOENT/],
-      [`--client-crl-file=${list}`, /Cannot use --client-crl-file \S+: it is damaged/],
+      [
+        `--client-crl-file=${list}`,
+        /Cannot use --client-crl-file \S+: it is not a valid certificate revocation list/,
+      ],
     ] as const;
     for (const [flag, message] of cases) {
       await using process = await startMember(await memberSpec("m1", "http"), [

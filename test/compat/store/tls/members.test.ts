@@ -76,7 +76,7 @@ suite("members with TLS", () => {
       [ca.pair("agents/web1"), "its certificate has the common name"],
       [
         { ...ca.pair("root"), cert: join(ca.folder, "far.pem") },
-        "it connects from 127.0.0.1, and its certificate is for IP Address:192.0.2.7",
+        "it connects from 127.0.0.1, but its certificate is for IP Address:192.0.2.7",
       ],
     ] as const;
     for (const [{ cert, key }, reason] of cases) {
@@ -108,7 +108,7 @@ suite("members with TLS", () => {
     await using first = await startMember(m1, flagsOf(ours, "m1"));
     await using _second = await startMember(m2, flagsOf(foreign, "m2"));
     await first.waitForLine(
-      `Cannot connect to ${m2.peerUrl}: no trusted authority has signed its certificate`,
+      `Cannot connect to ${m2.peerUrl}: its certificate is not signed by a trusted CA`,
       PATIENCE,
     );
     assert.doesNotMatch(first.output(), new RegExp(READY));

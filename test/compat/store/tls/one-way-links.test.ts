@@ -18,7 +18,7 @@ test("members with TLS dial back, for messages and for lease renewals", async ()
     ...flagsOf("m2"),
     `--listen-peer-urls=https://127.0.0.1:${await freePort()}`,
   ]);
-  await first.waitForLine("so it has dialled back", PATIENCE);
+  await first.waitForLine("using a reverse connection", PATIENCE);
   const ctl = (place: typeof m1, ...args: string[]) =>
     eventually(async () => {
       const { code, stdout, stderr } = await ctlAt(place, ca.clientFlags("root"))(...args);

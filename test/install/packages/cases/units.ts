@@ -65,10 +65,10 @@ export function units(kafka: KafkaServer): void {
         `ETCD_NAME=m1\nETCD_INITIAL_CLUSTER=${members}\nETCD_INITIAL_ADVERTISE_PEER_URLS=http://127.0.0.1:2380\n`,
       );
       await system.sh("systemctl start logstore");
-      assert.match(await system.show("logstore", "StatusText"), /waits for a leader$/);
+      assert.match(await system.show("logstore", "StatusText"), /is waiting for a leader$/);
       system.write("/etc/logagent/logstore.env", "");
       await system.sh("systemctl stop logstore && rm -r /var/lib/logstore/* && systemctl start logstore");
-      assert.match(await system.show("logstore", "StatusText"), /leads$/);
+      assert.match(await system.show("logstore", "StatusText"), /is the leader$/);
     });
 
     test("the store serves its console, and keeps running when the console is killed", async () => {

@@ -15,7 +15,7 @@ import type {
 import type { History } from "./history.ts";
 import { WatchStream } from "./watch-stream.ts";
 
-const UNREACHABLE = new ClientError("Unreachable", "no endpoint answered", { detail: "", retryable: true });
+const UNREACHABLE = new ClientError("Unreachable", "no endpoint responded", { detail: "", retryable: true });
 const NO_RESPONSE = new ClientError("DeadlineExceeded", "no answer in time", {
   detail: "",
   retryable: false,

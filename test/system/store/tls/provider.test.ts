@@ -111,7 +111,7 @@ test("TlsAcceptor.accept() logs the address of a client whose certificate is not
   await eventually(() => assert.equal(serving.logs.length, 1));
   assert.partialDeepStrictEqual(serving.logs[0], {
     remote: HOST,
-    reason: "no trusted authority has signed its certificate",
+    reason: "its certificate is not signed by a trusted CA",
   });
 });
 

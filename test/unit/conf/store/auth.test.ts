@@ -46,8 +46,8 @@ test("an invalid --auth-token reports what was expected", () => {
     "jwt,priv-key=a": /expected a sign-method/,
     "jwt,sign-method=none,priv-key=a": /expected a sign-method/,
     "jwt,sign-method=HS256,pub-key=a": /expected priv-key=FILE/,
-    "jwt,sign-method=RS256,priv-key=a,ttl=5": /expected a ttl/,
-    "jwt,ttl=1m,ttl=2m": /each once, not "ttl=2m"/,
+    "jwt,sign-method=RS256,priv-key=a,ttl=5": /expected a positive ttl/,
+    "jwt,ttl=1m,ttl=2m": /expected unique options in the form name=value, not "ttl=2m"/,
   }))
     assert.throws(() => settings(`--auth-token=${text}`), expected);
 });

@@ -92,7 +92,7 @@ it("StateMachine.apply() fails on a request from a newer version", () => {
   }).finish();
   assert.throws(() => runAtOnce(state.apply({ term: 1, index: 1, kind: "normal", data }, noConfigure)), {
     code: "EUNKNOWNENTRY",
-    message: /^Cannot apply entry 1: it carries no request that this version knows/,
+    message: /^Cannot apply entry 1: unknown request type/,
   });
   assert.equal(state.appliedIndex, 0);
 });

@@ -149,10 +149,10 @@ suite("JwtTokens", () => {
     await assert.rejects(open("RS256", ec), { code: "EAUTHTOKEN" });
     await assert.rejects(open("ES384", ec), { code: "EAUTHTOKEN" });
     await assert.rejects(open("RS256", { privateKey: "no PEM" }), { code: "EAUTHTOKEN" });
-    await assert.rejects(open("HS256", { privateKey: "" }), /has no secret/);
+    await assert.rejects(open("HS256", { privateKey: "" }), /the priv-key file is empty/);
     await assert.rejects(
       open("RS256", { ...rsa, publicKey: ec.publicKey }),
-      /does not belong to the private one/,
+      /does not match the private key/,
     );
   });
 });

@@ -54,7 +54,7 @@ it("LmdbBackend.open() refuses a missing folder", () =>
       assert.equal(errorCode(error), "ENOENT");
       assert.equal(
         error.message,
-        `Cannot open backend ${path}: folder ${join(folder, "absent")} is not writable (ENOENT)`,
+        `Cannot open backend ${path}: directory ${join(folder, "absent")} is not writable (ENOENT)`,
       );
       return true;
     });

@@ -212,8 +212,8 @@ suite("LmdbBackend.defragment()", () => {
     backend.put("key", keyOf(0), Buffer.from("not in the snapshot"));
     await backend.commit();
     const ends = [
-      [() => backend.install(snapshot), /a snapshot takes its place$/],
-      [() => backend.close(), /the member stops$/],
+      [() => backend.install(snapshot), /the database is being replaced by a snapshot$/],
+      [() => backend.close(), /the member is stopping$/],
     ] as const;
     for (const [end, message] of ends) {
       let checks = 0;

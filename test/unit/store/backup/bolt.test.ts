@@ -66,12 +66,12 @@ test("openBolt() uses the newer meta page, or the intact one", async () => {
 test("openBolt() names the damage and its page", async () => {
   const cases: readonly [RegExp, (file: Buffer) => unknown][] = [
     [/page 0 has magic number 0x0, expected 0xed0cdaed/, (file) => file.fill(0, 0, 2 * PAGE)],
-    [/page 4 has the id 0, expected its own/, (file) => file.fill(0, 4 * PAGE, 5 * PAGE)],
+    [/page 4 has ID 0 in its header/, (file) => file.fill(0, 4 * PAGE, 5 * PAGE)],
     [/page 4 has kind 0x10, expected a leaf or a branch/, (file) => file.writeUInt16LE(0x10, 4 * PAGE + 8)],
     [/page 4 has element 0 at byte 64, expected it at 48/, (file) => file.writeUInt16LE(2, 4 * PAGE + 10)],
     [/page 4 spans 1001 pages, expected 4 at most/, (file) => file.writeUInt32LE(1000, 4 * PAGE + 12)],
     [/page 4 has the key of element 0 out of order/, (file) => file.write("000000", 4 * PAGE + 64)],
-    [/leads to page 99, expected 2 to 7/, (file) => file.writeUInt32LE(99, 6 * PAGE + 24)],
+    [/refers to page 99, expected 2 to 7/, (file) => file.writeUInt32LE(99, 6 * PAGE + 24)],
     [/page 6 has a key that belongs to the next page/, (file) => file.writeUInt32LE(6, 6 * PAGE + 24)],
     [/bucket "key" holds a bucket/, (file) => file.writeUInt32LE(1, 4 * PAGE + 16)],
   ];
@@ -82,9 +82,9 @@ test("openBolt() names the damage and its page", async () => {
   }
   await assert.rejects(
     readAll(small().subarray(0, 20_000)),
-    /the-file: it is cut off after 20000 bytes, expected 32768/,
+    /the-file: it is truncated at 20000 bytes, expected 32768/,
   );
-  await assert.rejects(readAll(Buffer.alloc(0)), /it has 0 bytes/);
+  await assert.rejects(readAll(Buffer.alloc(0)), /it has only 0 bytes/);
 });
 
 test("openBolt() terminates on a branch that is its own only child", async () => {

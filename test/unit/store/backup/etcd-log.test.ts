@@ -49,10 +49,13 @@ test("EtcdLog rejects entries that it cannot convert, and gaps", () => {
   assert.throws(() => positionOf(entry(6, 2, request(1100))), { code, message: /entry 6 .* changes users/ });
   assert.throws(() => positionOf(entry(6, 2, request(4), 1)), {
     code,
-    message: /entry 6 .* changes the members/,
+    message: /entry 6 .* is a membership change/,
   });
-  assert.throws(() => positionOf(entry(9, 2)), { code, message: /lacks entry 6/ });
-  assert.throws(() => positionOf(snapshot(80, 3), state(3, 80)), { code, message: /lacks entry 6/ });
+  assert.throws(() => positionOf(entry(9, 2)), { code, message: /entry 6 is missing from its WAL/ });
+  assert.throws(() => positionOf(snapshot(80, 3), state(3, 80)), {
+    code,
+    message: /entry 6 is missing from its WAL/,
+  });
 });
 
 test("EtcdLog rejects an unapplied client request if auth is enabled", () => {

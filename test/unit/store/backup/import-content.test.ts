@@ -94,11 +94,11 @@ test("importContent() creates a missing lease for a live key, but not for a supe
 // etcd panics on such records (etcd#13456, etcd#21879).
 test("importContent() names the damaged record", async () => {
   const cases: readonly [Buckets, RegExp][] = [
-    [{ key: [pair("short")] }, /the bytes 73686f7274, expected a revision/],
-    [{ key: [pair(revisionKey(2), "\0\0")] }, /of bucket "key" is damaged/],
-    [{ key: [{ ...put(7, "a"), key: revisionKey(2) }] }, /revision 2 names revision 7/],
-    [{ lease: [{ ...lease(1n), key: encodeLeaseKey(2n) }] }, /names lease 1/],
-    [{ meta: [pair("scheduledCompactRev", "x")] }, /expected a revision/],
+    [{ key: [pair("short")] }, /key 73686f7274 is not a valid revision/],
+    [{ key: [pair(revisionKey(2), "\0\0")] }, /of bucket "key" is corrupt/],
+    [{ key: [{ ...put(7, "a"), key: revisionKey(2) }] }, /revision 2 contains a different revision, 7/],
+    [{ lease: [{ ...lease(1n), key: encodeLeaseKey(2n) }] }, /contains a different lease ID, 1/],
+    [{ meta: [pair("scheduledCompactRev", "x")] }, /is not a valid revision/],
   ];
   for (const [buckets, message] of cases)
     await assert.rejects(imported(buckets), { code: "EDAMAGED", message });

@@ -56,7 +56,7 @@ test("membersBySrv() lists the records if none matches this member's port and sc
       code: "EDISCOVERY",
       message:
         `cannot find local etcd member "me" in SRV records: --initial-advertise-peer-urls is ${own}, ` +
-        `${SECURE} gives the error ENOTFOUND, and ${PLAIN} gives http://a.example.test:2380`,
+        `${SECURE} returned error ENOTFOUND, and ${PLAIN} returned http://a.example.test:2380`,
     });
   }
 });
@@ -70,7 +70,7 @@ test("membersBySrv() treats a DNS failure as retryable, unless the other name li
 
 test("membersBySrv() refuses two records of this member", async () => {
   const records = { [PLAIN]: ["a.example.test:2380", "10.0.0.1:2380"] };
-  await assert.rejects(find("http://alias.example.test:2380", records), /are both this member/);
+  await assert.rejects(find("http://alias.example.test:2380", records), /both refer to this member/);
 });
 
 test("membersBySrv() refuses a host outside the domain if any public CA is trusted", async () => {
@@ -78,6 +78,6 @@ test("membersBySrv() refuses a host outside the domain if any public CA is trust
   await find(own, { [SECURE]: ["a.example.test:2380", "example.test:2380"] }, true);
   await assert.rejects(find(own, { [SECURE]: ["a.example.test:2380", "not-example.test:2380"] }, true), {
     message:
-      /^Cannot use https:\/\/not-example.test:2380 of the SRV records: expected a host in example.test/,
+      /^Cannot use https:\/\/not-example.test:2380 from the SRV records: the host is not in example.test/,
   });
 });

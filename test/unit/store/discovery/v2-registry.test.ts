@@ -37,8 +37,12 @@ test("openV2Registry() distinguishes transient from permanent failures, and hide
   using registry = await open(`${server.url.replace("//", "//user:secret@")}/t`);
   const cases: readonly [RequestListener, string, RegExp][] = [
     [(_, response) => response.writeHead(502).end("<html>"), "EUNREACHABLE", /status 502/],
-    [(_, response) => response.write("{", () => response.destroy()), "EUNREACHABLE", /^Cannot ask/],
-    [(_, response) => response.end("x".repeat(2 * 1024 * 1024)), "EUNREACHABLE", /more than 1048576 bytes/],
+    [
+      (_, response) => response.write("{", () => response.destroy()),
+      "EUNREACHABLE",
+      /^Request to \S+ failed/,
+    ],
+    [(_, response) => response.end("x".repeat(2 * 1024 * 1024)), "EUNREACHABLE", /larger than 1048576 bytes/],
     [(_, response) => response.end("<html>"), "EDISCOVERY", /bad discovery endpoint/],
     [(_, response) => response.end("null"), "EDISCOVERY", /bad discovery endpoint/],
     [
@@ -60,7 +64,7 @@ test("openV2Registry() times out a request without a response", async () => {
   using registry = await open(`${server.url}/t`, { dialTimeoutMs: 10, requestTimeoutMs: 10 });
   await assert.rejects(registry.read({ signal }), {
     code: "EUNREACHABLE",
-    message: /no answer within 20 ms/,
+    message: /no response within 20 ms/,
   });
 });
 

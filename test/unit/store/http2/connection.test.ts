@@ -226,13 +226,13 @@ test("Connection pings an idle client, and closes only if it does not respond", 
   assert.deepEqual(await after(1), [FRAME.ping]);
   await send(frame(FRAME.ping, FLAG.ack, 0, Buffer.alloc(8)));
   assert.deepEqual(await after(5), [FRAME.ping]);
-  await assert.rejects(after(1), /did not answer a ping/);
+  await assert.rejects(after(1), /did not respond to a ping/);
 });
 
 test("Connection closes if the client never finishes its preface", () => {
   const { connection } = connectionFixture({}, Buffer.from("PRI"));
   connection.tick(LIMITS.handshakeMs - 1);
-  assert.throws(() => connection.tick(1), /sent no settings/);
+  assert.throws(() => connection.tick(1), /sent no SETTINGS frame/);
 });
 
 test("Connection.drain() finishes a response, and never runs a call that crosses the GOAWAY (grpc-go#1387)", async () => {

@@ -34,7 +34,7 @@ test("Http2Server pings an idle connection, and closes it if there is no ack", a
   await pass(190);
   assert.deepEqual(failures, []);
   await pass(25);
-  assert.match(failures.join(), /did not answer a ping/);
+  assert.match(failures.join(), /did not respond to a ping/);
   server.destroy();
 });
 

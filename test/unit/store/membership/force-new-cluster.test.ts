@@ -69,7 +69,7 @@ test("forceNewClusterChanges() refuses a member that was removed", () => {
     {
       code: "EBOOTSTRAP",
       message:
-        "Cannot force a new cluster: member 1 is not in the one that the data folder is of, expected one of 2",
+        "Cannot force a new cluster: member 1 is not in the data directory's member list, expected one of 2",
     },
   );
 });

@@ -41,7 +41,7 @@ test("fromConfChange() rejects a newer version's change, and a context that cont
     {
       code: "EUNKNOWNENTRY",
       message:
-        'Cannot apply a change of the members: its change is [{"kind":"remove","id":"6"}], its member\'s {"kind":"remove","id":"5"}',
+        'Cannot apply a membership change: the Raft change is [{"kind":"remove","id":"6"}], but its member data implies {"kind":"remove","id":"5"}',
     },
   );
   const newer = MemberChangeMessage.encode({
@@ -50,6 +50,6 @@ test("fromConfChange() rejects a newer version's change, and a context that cont
   }).finish();
   assert.throws(() => fromConfChange({ transition: "auto", changes: [], context: newer }), {
     code: "EUNKNOWNENTRY",
-    message: "Cannot apply a change of the members: kind 9, expected at most 3",
+    message: "Cannot apply a membership change: kind 9, expected at most 3",
   });
 });

@@ -64,7 +64,7 @@ suite("handshake", () => {
     frame.body.writeUInt16LE(7, 8);
     assert.throws(() => decodeHello({ type: frame.type, body: frame.body.subarray(0, 10) }), {
       code: "EPEERVERSION",
-      message: "Cannot talk with peer: format version 7, expected 1 or less",
+      message: "Incompatible peer: format version 7, expected 1 or less",
     });
   });
 
@@ -130,10 +130,13 @@ suite("refusals on both sides", () => {
     await using two = await TestMember.start(2n);
     one.setPeers([3n, two.url]);
     two.setPeers(one);
-    await until(() => one.logged("another member listens at the peer's URL").length > 0, "it was refused");
+    await until(
+      () => one.logged("a different member is listening at the peer's URL").length > 0,
+      "it was refused",
+    );
     assert.equal(
-      one.logged("another member listens at the peer's URL")[0]?.reason,
-      "request sent was ignored (to field mismatch: expected member 3, member 2 listens there)",
+      one.logged("a different member is listening at the peer's URL")[0]?.reason,
+      "request sent was ignored (to field mismatch: expected member 3, but found member 2 at that URL)",
     );
     assert.equal(two.logged("ID mismatch")[0]?.target, "3");
     assert.equal(one.transport.isActive(3n), false);
@@ -206,7 +209,7 @@ suite("refusals on both sides", () => {
     assert.deepEqual(response, { refusal: "version", clusterId: CLUSTER, memberId: 2n, version: 1 });
     assert.equal(
       two.logged("rejected connection on the peer port")[0]?.reason,
-      "Cannot talk with peer: format version 9, expected 1 or less",
+      "Incompatible peer: format version 9, expected 1 or less",
     );
   });
 });
@@ -218,14 +221,14 @@ suite("other clients on the peer port", () => {
     await using member = await TestMember.start(2n);
     const response = await exchange(member.port, Buffer.from("GET /version HTTP/1.1\r\nhost: here\r\n\r\n"));
     assert.match(response.toString(), /^HTTP\/1\.1 400 Bad Request\r\n/);
-    assert.match(response.toString(), /This port is for the members of the store/);
+    assert.match(response.toString(), /This is the store's peer port/);
     assert.equal(member.logged(LINE)[0]?.sent, "an HTTP request");
     assert.match(String(member.logged(LINE)[0]?.remote), /^127\.0\.0\.1:\d+$/);
   });
 
   test("another protocol's connection is closed, and the log names the protocol", async () => {
     const cases: [Buffer, RegExp][] = [
-      [Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), /^an HTTP\/2 client/],
+      [Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), /^an HTTP\/2 or gRPC client/],
       [Buffer.from("16030102000100fc0303", "hex"), /^a TLS client/],
       [Buffer.from("deadbeefdeadbeefdeadbeef", "hex"), /^bytes 0xdeadbeef/],
       [encodeHello(HELLO).fill(0xff, 40), /^bytes 0x/],
@@ -252,8 +255,8 @@ suite("other clients on the peer port", () => {
     assert.deepEqual(
       lines.map(({ reason, sent }) => [reason, sent]),
       [
-        ["no hello within 30 ms", "nothing"],
-        ["no hello within 30 ms", "bytes 0x68616c66"],
+        ["no handshake within 30 ms", "nothing"],
+        ["no handshake within 30 ms", "bytes 0x68616c66"],
       ],
     );
   });
@@ -283,7 +286,7 @@ suite("other clients on the peer port", () => {
     await until(() => other.transport.isActive(2n), "the member was let in");
     await lost;
     await until(() => member.logged(LINE).length === 1, "it was logged");
-    assert.equal(member.logged(LINE)[0]?.reason, "more than 2 connections have not said who they are");
+    assert.equal(member.logged(LINE)[0]?.reason, "more than 2 connections have not completed the handshake");
     for (const socket of held) socket.destroy();
   });
 

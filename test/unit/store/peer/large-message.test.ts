@@ -162,9 +162,9 @@ suite("TcpTransport and large messages", () => {
     const parts = new MessageParts(append(1n, 2n, 1, 100_000), { partBytes: 20_000 });
     const [first, second, third] = [parts.next(), parts.next(), parts.next()];
     const cases: [Buffer[], RegExp][] = [
-      [[second], /expected the bytes at 0, not at 20000/],
-      [[first, third], /expected the bytes at 20000, not at 40000/],
-      [[first, second, first], /expected the bytes at 40000, not at 0/],
+      [[second], /expected offset 0, not 20000/],
+      [[first, third], /expected offset 20000, not 40000/],
+      [[first, second, first], /expected offset 40000, not 0/],
     ];
     for (const [frames, reason] of cases) {
       const channel = await dialAs(1n, two);

@@ -121,17 +121,13 @@ suite("MessageAssembler", () => {
 
   const started = part({ total: 100, at: 0, bytes: 40 });
   const refused: [string, Buffer[], string][] = [
-    ["without a start", [part({ total: 100, at: 40, bytes: 10 })], "expected the bytes at 0, not at 40"],
-    ["with two starts", [started, started], "expected the bytes at 40, not at 0"],
-    [
-      "with a missing part",
-      [started, part({ total: 100, at: 50, bytes: 50 })],
-      "expected the bytes at 40, not at 50",
-    ],
+    ["without a start", [part({ total: 100, at: 40, bytes: 10 })], "expected offset 0, not 40"],
+    ["with two starts", [started, started], "expected offset 40, not 0"],
+    ["with a missing part", [started, part({ total: 100, at: 50, bytes: 50 })], "expected offset 40, not 50"],
     [
       "with a part of another message",
       [started, part({ total: 101, at: 40, bytes: 61 })],
-      "expected it to belong to 100 bytes, not 101",
+      "expected a total size of 100 bytes, not 101",
     ],
     [
       "that overruns its length",
@@ -154,7 +150,7 @@ suite("MessageAssembler", () => {
       const held = assembler.heldBytes;
       assert.throws(() => assembler.add(bodies.at(-1) ?? Buffer.alloc(0)), {
         code: "EPEERFRAME",
-        message: `Cannot use part of a message: ${reason}`,
+        message: `Invalid message part: ${reason}`,
       });
       assert.ok(assembler.heldBytes <= held, "nothing is taken for what is refused");
     });

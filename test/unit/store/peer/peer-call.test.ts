@@ -39,7 +39,9 @@ test("callPeer() gets no details of a bug in the handler, which the member logs"
     onCall: () => Promise.reject(new TypeError("a bug")),
   });
   await assert.rejects(callPeer(member.url, call("x"), within(5_000)), { code: "EPEERCLOSED" });
-  assert.ok(member.lines.some(({ msg, reason }) => msg === "call of a peer failed" && reason === "a bug"));
+  assert.ok(
+    member.lines.some(({ msg, reason }) => msg === "failed to handle a peer call" && reason === "a bug"),
+  );
 });
 
 test("callPeer() rejects on a refused connection, a timeout and an abort", async () => {
@@ -47,7 +49,7 @@ test("callPeer() rejects on a refused connection, a timeout and an abort", async
   await assert.rejects(callPeer("http://127.0.0.1:1", call("x"), within(5_000)), { code: "EPEERCLOSED" });
   await assert.rejects(callPeer(member.url, call("x"), within(50)), {
     code: "EPEERTIMEOUT",
-    message: `Cannot ask ${member.url}: no answer within 50 ms`,
+    message: `Cannot call ${member.url}: no response within 50 ms`,
   });
   const controller = new AbortController();
   const waiting = callPeer(member.url, call("x"), within(5_000, controller.signal));
@@ -67,11 +69,11 @@ test("callPeer() carries requests and responses up to the size limits, and rejec
   );
   await assert.rejects(callSized(REQUEST_BYTES_MAX + 1, 1), {
     code: "EPEERTOOLARGE",
-    message: `Cannot ask ${member.url}: the question has 16382 bytes, expected at most 16381`,
+    message: `Cannot call ${member.url}: the request has 16382 bytes, expected at most 16381`,
   });
   await assert.rejects(callSized(100, RESPONSE_BYTES_MAX + 1), {
     code: "EPEERTOOLARGE",
-    message: "Cannot answer call: the answer has 1048575 bytes, expected at most 1048574",
+    message: "Cannot respond to a peer call: the response has 1048575 bytes, expected at most 1048574",
   });
   assert.deepEqual(member.lines, []);
 });
@@ -109,6 +111,6 @@ test("a member without a handler rejects calls with EPEERREFUSED", async () => {
   await using member = await TestMember.start(7n);
   await assert.rejects(callPeer(member.url, call("x"), within(5_000)), {
     code: "EPEERREFUSED",
-    message: 'Cannot answer call "x": this member answers none',
+    message: 'Cannot handle peer call "x": this member does not accept calls',
   });
 });

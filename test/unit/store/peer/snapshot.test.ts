@@ -164,11 +164,11 @@ suite("sendSnapshot()", () => {
     await assert.rejects(one.transport.sendSnapshot(SNAPSHOT, content, { signal: never }), {
       code: "EPEERSNAPSHOT",
       message:
-        "Cannot send snapshot at index 1000 to 2: the receiver refused it: Cannot write snapshot: no space left on device",
+        "Cannot send snapshot at index 1000 to 2: the receiver rejected it: Cannot write snapshot: no space left on device",
     });
     assert.ok(content.pulledBytes < 50 * MIB, `${content.pulledBytes} bytes were read in vain`);
     assert.equal(content.isClosed, true);
-    assert.match(String(two.logged("could not take a snapshot")[0]?.reason), /no space left/);
+    assert.match(String(two.logged("failed to receive a snapshot")[0]?.reason), /no space left/);
   });
 
   test("rejects if the receiver fails after the last byte", async () => {
@@ -179,7 +179,7 @@ suite("sendSnapshot()", () => {
       throw new Error("its checksum is another one");
     };
     await assert.rejects(one.transport.sendSnapshot(SNAPSHOT, new GeneratedContent(MIB), { signal: never }), {
-      message: /the receiver refused it: its checksum is another one$/,
+      message: /the receiver rejected it: its checksum is another one$/,
     });
   });
 
@@ -200,7 +200,7 @@ suite("sendSnapshot()", () => {
     await using members = await fixture();
     const { one, taken } = members;
     const sent = one.transport.sendSnapshot(SNAPSHOT, new GeneratedContent(500 * MIB), { signal: never });
-    const rejected = assert.rejects(sent, { message: /no longer talked with/ });
+    const rejected = assert.rejects(sent, { message: /The peer was removed, or this member is stopping/ });
     await until(() => taken.bytes > 5 * MIB, "some of it has arrived");
     one.setPeers();
     await rejected;
@@ -259,7 +259,7 @@ suite("sendSnapshot()", () => {
     const first = one.transport.sendSnapshot(SNAPSHOT, new GeneratedContent(MIB), { signal: never });
     await until(() => two.countersOf(1n).activeConnections === 3, "the first has begun");
     const second = one.transport.sendSnapshot(SNAPSHOT, new GeneratedContent(MIB), { signal: never });
-    await assert.rejects(second, { message: /peer 2 is taking a snapshot from this member already$/ });
+    await assert.rejects(second, { message: /peer 2 is already receiving a snapshot from this member$/ });
     go.resolve();
     await first;
     assert.deepEqual([taken.messages, taken.bytes], [[SNAPSHOT], MIB]);
@@ -273,7 +273,7 @@ suite("a stalled snapshot", () => {
     const end = Promise.withResolvers<void>();
     two.onSnapshot = () => end.promise;
     const sent = one.transport.sendSnapshot(SNAPSHOT, new GeneratedContent(100 * MIB), { signal: never });
-    await assert.rejects(sent, { message: /to 2: nothing of it moved for 100 ms$/ });
+    await assert.rejects(sent, { message: /to 2: the transfer stalled for 100 ms$/ });
     end.reject(new Error("the test is over"));
   });
 
@@ -286,7 +286,7 @@ suite("a stalled snapshot", () => {
       await end.promise;
     })();
     const sent = one.transport.sendSnapshot(SNAPSHOT, { bytes: 2_000, body }, { signal: never });
-    await assert.rejects(sent, { code: "EPEERSNAPSHOT", message: /nothing of it (?:moved|came) for 100 ms/ });
+    await assert.rejects(sent, { code: "EPEERSNAPSHOT", message: /the transfer stalled for 100 ms/ });
     await until(() => taken.errors.length === 1, "the receiver knows");
     end.resolve();
   });
@@ -316,7 +316,7 @@ suite("a stalled snapshot", () => {
       await end.promise;
     };
     const sent = one.transport.sendSnapshot(SNAPSHOT, new GeneratedContent(MIB), { signal: never });
-    await assert.rejects(sent, { message: /the receiver did not take it within 150 ms$/ });
+    await assert.rejects(sent, { message: /the receiver did not install it within 150 ms$/ });
     end.reject(new Error("the test is over"));
   });
 });
@@ -336,11 +336,11 @@ suite("receiving a snapshot", () => {
   damaged[500]! ^= 4;
 
   const cases: [string, Buffer[], RegExp][] = [
-    ["one that is corrupted in transit", [START, CHUNK, damaged, END], /Cannot read frame: expected a CRC/],
-    ["one that ends too early", [START, CHUNK, END], /1000 bytes came, expected 2000/],
-    ["one that overruns its length", [START, CHUNK, CHUNK, CHUNK], /3000 bytes came, expected 2000/],
-    ["one without a start", [CHUNK], /a frame of type 7 came/],
-    ["one with two starts", [START, CHUNK, START], /a frame of type 6 came/],
+    ["one that is corrupted in transit", [START, CHUNK, damaged, END], /Cannot read frame: CRC mismatch/],
+    ["one that ends too early", [START, CHUNK, END], /got 1000 bytes, expected 2000/],
+    ["one that overruns its length", [START, CHUNK, CHUNK, CHUNK], /got 3000 bytes, expected 2000/],
+    ["one without a start", [CHUNK], /unexpected frame of type 7/],
+    ["one with two starts", [START, CHUNK, START], /unexpected frame of type 6/],
     ["one from another member", [other], /from 3 to 2: expected a snapshot from 1 to 2/],
     [
       "one with a malformed start",

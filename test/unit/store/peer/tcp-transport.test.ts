@@ -238,7 +238,7 @@ suite("TcpTransport under pressure", () => {
     one.transport.send([heartbeat(1n, 2n, 1), append(1n, 2n, 1, 1_000), heartbeat(1n, 2n, 2)]);
     await until(() => two.received.length === 2, "the others arrived");
     assert.deepEqual(two.received, [heartbeat(1n, 2n, 1), heartbeat(1n, 2n, 2)]);
-    assert.equal(one.logged("larger than a peer takes")[0]?.level, "error");
+    assert.equal(one.logged("exceeds the peer message size limit")[0]?.level, "error");
     assert.deepEqual(one.unreachables, [2n]);
   });
 
@@ -288,7 +288,7 @@ suite("TcpTransport idle detection", () => {
     await until(() => two.countersOf(1n).activeConnections === 0, "the receiver has noticed");
     // The side that notices first closes the connection for both.
     const reasons = [one.logged("lost connection")[0]?.reason, two.logged("closed connection")[0]?.reason];
-    assert.match(reasons.join("\n"), /was silent for 50 ms$/m);
+    assert.match(reasons.join("\n"), /timed out: nothing received for 50 ms$/m);
     await until(() => one.unreachables.length > 0, "it was reported");
     assert.deepEqual(one.unreachables, [2n]);
     proxy.heal();
@@ -304,7 +304,7 @@ suite("TcpTransport idle detection", () => {
     await using one = await TestMember.start(1n, { limits: { dialMs: 250 } });
     one.setPeers([2n, proxy.endpoint]);
     await until(() => proxy.accepted > 2, "it has tried again");
-    assert.match(String(one.logged("cannot reach peer")[0]?.reason), /no answer within 250 ms$/);
+    assert.match(String(one.logged("cannot reach peer")[0]?.reason), /no response within 250 ms$/);
   });
 });
 
@@ -328,12 +328,9 @@ suite("TcpTransport and peers that misbehave", () => {
         }),
         /"snapshot" from 1 to 2: .* snapshots on their own connection/,
       ],
-      [encodeFrame(FRAME_TYPE.snapshotEnd), /Cannot use frame of type 8/],
+      [encodeFrame(FRAME_TYPE.snapshotEnd), /Unexpected frame of type 8/],
       [encodeFrame(FRAME_TYPE.message), /Cannot decode a peer's message/],
-      [
-        encodeFrame(FRAME_TYPE.messagePart),
-        /Cannot use part of a message: expected more than 16 bytes, not 0/,
-      ],
+      [encodeFrame(FRAME_TYPE.messagePart), /Invalid message part: expected more than 16 bytes, not 0/],
       [
         encodeFrame(FRAME_TYPE.messagePart, (target) => target.bytes(Buffer.alloc(100, 1))),
         /Cannot decode a part/,

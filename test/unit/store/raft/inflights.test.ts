@@ -61,8 +61,8 @@ suite("Inflights", () => {
   });
 
   test("rejects a limit of zero", () => {
-    assert.throws(() => new Inflights({ messages: 0, bytes: 1 }), /something may be in flight/);
-    assert.throws(() => new Inflights({ messages: 1, bytes: 0 }), /something may be in flight/);
+    assert.throws(() => new Inflights({ messages: 0, bytes: 1 }), /the inflight limits are positive/);
+    assert.throws(() => new Inflights({ messages: 1, bytes: 0 }), /the inflight limits are positive/);
   });
 
   test("add(), freeTo() and reset() in any order match a list model", () => {

@@ -130,7 +130,7 @@ suite("RaftLog: persistence", () => {
     log.append(entries(1, 3, 1));
     log.commitTo(2);
     assert.throws(() => log.append([entry(5, 1)]), /entry 5 follows the last one, 3/);
-    assert.throws(() => log.append([entry(2, 2)]), /entry 2 is behind the commit, 2/);
+    assert.throws(() => log.append([entry(2, 2)]), /entry 2 is after the commit index, 2/);
   });
 });
 

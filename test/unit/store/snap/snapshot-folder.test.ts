@@ -106,7 +106,7 @@ suite("SnapshotFolder", () => {
         assert.equal(errorCode(error), "ESNAPSHOT");
         assert.match(
           error.message,
-          /: it holds entry 100 of term 2 with members 1 f+0 .+, expected entry 10/,
+          /: it contains entry 100 of term 2 with members 1 f+0 .+, expected entry 10/,
         );
         return true;
       });
@@ -141,7 +141,7 @@ suite("SnapshotFolder", () => {
     const third = await foreignSnapshot(new MemoryDisk(), { index: 300, term: 2 }, "third");
     await assert.rejects(
       snapshots.receive(third.meta, inChunks(third.content)),
-      /there are 2, expected less than 2$/,
+      /2 snapshots are already pending, the limit is 2$/,
     );
     await snapshots.removeUpTo(150);
     assert.equal(snapshots.find(SENT), undefined);
@@ -161,7 +161,7 @@ suite("SnapshotFolder", () => {
     await snapshots.discard(SENT);
     await assert.rejects(
       snapshots.receive(sent.meta, inChunks(sent.content)),
-      /another sender's is being received$/,
+      /it is already being received from another member$/,
     );
     await again;
     assert.notEqual(snapshots.find(SENT), undefined);
@@ -216,7 +216,7 @@ suite("recoverSnapshot()", () => {
     await assert.rejects(recoverSnapshot({ snapshots, walStart, backend, readMeta: readSnapshotMeta }), {
       code: "ESNAPSHOT",
       message:
-        "Cannot open the store: the log begins behind entry 100 of term 2, the backend has applied entry 5, and " +
+        "Cannot open the store: the WAL starts after entry 100 of term 2, the backend has applied entry 5, and " +
         "there is no snapshot up to that entry",
     });
   });

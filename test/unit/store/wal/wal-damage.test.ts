@@ -54,7 +54,7 @@ async function truncates(written: Written, found: RegExp): Promise<void> {
   );
   assert.deepEqual(
     [fixture.logged[0]?.msg, fixture.logged[0]?.offset],
-    ["cut a torn frame off the end of the WAL", offsets[2]],
+    ["truncated a torn frame at the end of the WAL", offsets[2]],
   );
   assert.match(String(fixture.logged[0]?.found), found);
   for (let i = 3; i <= 9; i += 1) await wal.append({ hardState: undefined, entries: [entry(i, 2, "new")] });
@@ -123,7 +123,7 @@ suite("Wal.open() refuses damage that no crash explains", () => {
   test("a changed byte in the last frame's header", async () => {
     const written = await threeFrames();
     damage(written, (bytes) => bytes.writeUInt8(0xff, 4608 + 17));
-    await refuses(written, /at offset 4608 there is no frame header with a right CRC32C, expected frame 2/);
+    await refuses(written, /at offset 4608 found no frame header with a valid CRC32C, expected frame 2/);
   });
 
   for (const sector of [0, 1, 2, 3]) {
@@ -137,16 +137,16 @@ suite("Wal.open() refuses damage that no crash explains", () => {
   test("a missing frame, and a duplicate frame", async () => {
     const without = await threeFrames();
     damage(without, (bytes) => Buffer.concat([bytes.subarray(0, 2560), bytes.subarray(4608)]));
-    await refuses(without, /at offset 2560 there is frame 2, expected frame 1/);
+    await refuses(without, /at offset 2560 found frame 2, expected frame 1/);
     const twice = await threeFrames();
     damage(twice, (bytes) => void bytes.copy(bytes, 6656, 4608, 6656));
-    await refuses(twice, /at offset 6656 there is frame 2, expected frame 3/);
+    await refuses(twice, /at offset 6656 found frame 2, expected frame 3/);
   });
 
   test("a wrong magic, an unknown old version, a wrong header CRC, a file that is too short", async () => {
     const magic = await threeFrames();
     damage(magic, (bytes) => bytes.write("NOTAWAL!", 0));
-    await refuses(magic, /at offset 0 the magic is 4e4f544157414c21, expected 6c6f67737477616c/);
+    await refuses(magic, /at offset 0 the magic number is 4e4f544157414c21, expected 6c6f67737477616c/);
     const old = await threeFrames();
     damage(old, (bytes) => bytes.writeUInt32LE(0, 8));
     await refuses(old, /at offset 8 the format version is 0, expected 1/);
@@ -223,7 +223,7 @@ suite("Wal.open() refuses damage to a segment that is followed by another", () =
     await fixture.disk.remove(second);
     await assert.rejects(fixture.open(), {
       code: "EWALCORRUPT",
-      message: new RegExp(`${third} goes on at frame`),
+      message: new RegExp(`${third} continues at frame`),
     });
   });
 
@@ -233,7 +233,7 @@ suite("Wal.open() refuses damage to a segment that is followed by another", () =
     await fixture.disk.rename(last, last.replace("/data/wal/00000000000000", "/data/wal/00000000000001"));
     await assert.rejects(fixture.open(), {
       code: "EWALCORRUPT",
-      message: /at offset 0 the header is of segment 6 from entry 19, expected segment 262 from entry 19/,
+      message: /at offset 0 the header is for segment 6 from entry 19, expected segment 262 from entry 19/,
     });
   });
 });
@@ -266,7 +266,7 @@ test("Wal.open() does not truncate a torn frame if it refuses the log", async ()
   const before = Buffer.from(written.fixture.disk.bytes(written.path));
   await assert.rejects(written.fixture.open({ after: { index: 3, term: 1 } }), {
     code: "EWALMISMATCH",
-    message: "Cannot read WAL in /data/wal: it ends at entry 2, the backend has applied entry 3",
+    message: "Cannot read WAL in /data/wal: it ends at entry 2, but the backend has applied entry 3",
   });
   assert.ok(before.equals(written.fixture.disk.bytes(written.path)));
   assert.deepEqual(written.fixture.logged, []);

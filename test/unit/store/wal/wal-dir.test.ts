@@ -70,12 +70,12 @@ test("setUpWalDir() fails if the log's disk is missing", async () => {
   await setUp("a");
   rmSync(join(root, "a"), { recursive: true });
   for (const walDir of ["a", "b", undefined])
-    await assert.rejects(setUp(walDir), /which is not there. Mount that disk/);
+    await assert.rejects(setUp(walDir), /which does not exist. Mount that disk/);
 });
 
 test("setUpWalDir() refuses to move a log into itself", async () => {
   const { setUp, segment } = fixture();
-  await assert.rejects(setUp("member/wal/below"), /it lies inside the folder of the log/);
+  await assert.rejects(setUp("member/wal/below"), /it is inside the current WAL directory/);
   assert.equal(readFileSync(segment, "utf8"), "first");
 });
 
@@ -114,12 +114,12 @@ test("setUpWalDir() prevents a copied data folder from using or moving the origi
       random: systemRandom,
     });
   for (const walDir of ["a", "b", undefined])
-    await assert.rejects(setUpCopy(walDir), /belongs to another data folder/);
+    await assert.rejects(setUpCopy(walDir), /belongs to another data directory/);
   await setUp("a");
 
   rmSync(`${realpathSync(path)}.owner`);
   await setUpCopy("a");
-  await assert.rejects(setUp("a"), /belongs to another data folder/);
+  await assert.rejects(setUp("a"), /belongs to another data directory/);
 });
 
 test("setUpWalDir() finds the log when both folders have new paths", async () => {

@@ -86,11 +86,11 @@ suite("Wal.reset()", () => {
     await wal.close();
     await assert.rejects(
       fixture.open({ after: { index: 30, term: 2 } }),
-      /the log begins behind entry 100, the backend has applied entry 30$/,
+      /the log starts after entry 100, but the backend has only applied entry 30$/,
     );
     await assert.rejects(
       fixture.open({ after: { index: 100, term: 2 } }),
-      /entry 100 has term 3, the backend has applied it with term 2$/,
+      /entry 100 has term 3, but the backend applied it with term 2$/,
     );
   });
 
@@ -212,7 +212,10 @@ suite("Wal.open()", () => {
     await wal.close();
     await assert.rejects(fixture.open(), (error: Error) => {
       assert.equal(errorCode(error), "EWALCORRUPT");
-      assert.match(error.message, /entry 3 has term 2, expected 3 or more, as the entry before it$/);
+      assert.match(
+        error.message,
+        /entry 3 has term 2, expected 3 or more \(the term of the previous entry\)$/,
+      );
       return true;
     });
   });

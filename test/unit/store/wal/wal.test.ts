@@ -156,7 +156,7 @@ suite("Wal", () => {
     await again.wal.close();
     await assert.rejects(fixture.open({ after: { index: 2, term: 2 } }), {
       code: "EWALMISMATCH",
-      message: /entry 2 has term 3, the backend has applied it with term 2/,
+      message: /entry 2 has term 3, but the backend applied it with term 2/,
     });
   });
 
@@ -177,7 +177,7 @@ suite("Wal", () => {
     await wal.close();
     await assert.rejects(fixture.open({ after: { index: 5, term: 1 } }), {
       code: "EWALMISMATCH",
-      message: "Cannot read WAL in /data/wal: it ends at entry 1, the backend has applied entry 5",
+      message: "Cannot read WAL in /data/wal: it ends at entry 1, but the backend has applied entry 5",
     });
   });
 
@@ -194,7 +194,7 @@ suite("Wal", () => {
     const after = { index: 9, term: 1 };
     const [own, other] = ids;
     const message = new RegExp(
-      `it is of log ${own?.toString(16)}, the backend belongs to log ${other?.toString(16)}$`,
+      `it belongs to log ${own?.toString(16)}, but the backend belongs to log ${other?.toString(16)}$`,
     );
     await assert.rejects(fixtures[0].open({ after, logId: other }), { code: "EWALMISMATCH", message });
     const { wal, logId } = await fixtures[0].open({ after, logId: own });
@@ -205,7 +205,7 @@ suite("Wal", () => {
   test("open() refuses a folder without a segment when the backend has applied entries", async () => {
     await assert.rejects(new WalFixture().open({ after: { index: 5, term: 1 } }), {
       code: "EWALMISMATCH",
-      message: "Cannot read WAL in /data/wal: there is no segment, the backend has applied entry 5",
+      message: "Cannot read WAL in /data/wal: no segment found, but the backend has applied entry 5",
     });
   });
 
@@ -219,7 +219,7 @@ suite("Wal", () => {
     await wal.close();
     await assert.rejects(fixture.open({ after: { index: 3, term: 1 } }), {
       code: "EWALMISMATCH",
-      message: /the log begins behind entry \d+, the backend has applied entry 3/,
+      message: /the log starts after entry \d+, but the backend has only applied entry 3/,
     });
   });
 

@@ -36,7 +36,7 @@ test("Namespace prefixes election names, even an empty one", () => {
 
 test("Namespace refuses unknown methods, and messages that are malformed or nested too deeply", () => {
   assert.equal(namespace.translationOf("/etcdserverpb.Auth/Authenticate"), undefined);
-  assert.throws(() => namespace.translationOf("/etcdserverpb.KV/Newer"), /cannot put the keys/);
+  assert.throws(() => namespace.translationOf("/etcdserverpb.KV/Newer"), /is not supported with --namespace/);
   const { request } = of("/etcdserverpb.KV/Txn");
   assert.throws(() => request(Buffer.of(10, 200)), /error unmarshalling request/);
   let deep = field(1, "");

@@ -84,7 +84,7 @@ test("requirePermissions() refuses a table with a method that has no rule", () =
   const handler: Handler = { kind: "unary", call: () => assert.fail() };
   assert.throws(
     () => requirePermissions(new Map([["/etcdserverpb.KV/New", handler]]), {} as Callers),
-    /who may call \/etcdserverpb.KV\/New/,
+    /has a rule for \/etcdserverpb.KV\/New/,
   );
 });
 
@@ -212,7 +212,7 @@ test("a failed login is logged without the password or an unknown user name", as
     code: "AuthFailed",
   });
   await logIn(fixture);
-  assert.match(JSON.stringify(lines), /a login was refused/);
+  assert.match(JSON.stringify(lines), /authentication failed/);
   assert.doesNotMatch(JSON.stringify(lines), /hunter|secret/);
 });
 

@@ -36,7 +36,7 @@ test("openMember() refuses a backend from another WAL, even with the same member
   rmSync(join(own, "member/db-lock"));
   await assert.rejects(open(own), {
     code: "EWALMISMATCH",
-    message: /is of log [0-9a-f]+, the backend belongs to log [0-9a-f]+$/,
+    message: /belongs to log [0-9a-f]+, but the backend belongs to log [0-9a-f]+$/,
   });
 });
 
@@ -100,7 +100,10 @@ test("openMember() starts and logs the error if it joined, received no entries, 
   const found = await openJoining(folder, nobody, { ...singleMemberOptions(folder), logger: log });
   assert.deepEqual(found, { known: [], requests: [false, true] });
   assert.ok(
-    lines.some(({ msg, reason }) => reason === "nobody is there" && /waiting to hear/.test(`${msg}`)),
+    lines.some(
+      ({ msg, reason }) =>
+        reason === "nobody is there" && /waiting for the cluster to contact/.test(`${msg}`),
+    ),
   );
   // On the first start it is an error, because the member has no identity yet.
   await assert.rejects(openJoining(temporaryFolder("join"), nobody), { code: "EBOOTSTRAP" });

@@ -31,10 +31,10 @@ test("consoleArguments() prefers the store's TLS endpoint, and keeps its minimum
 });
 
 test("logstore rejects inconsistent console flags before it opens its data", () => {
-  assert.throws(() => commandOf("--listen-console-urls=https://127.0.0.1:2382"), /expected --cert-file/);
+  assert.throws(() => commandOf("--listen-console-urls=https://127.0.0.1:2382"), /requires --cert-file/);
   assert.throws(() => commandOf("--listen-console-urls=http://store1:2382"), /an IP address/);
   assert.throws(
     () => commandOf("--advertise-console-url=http://store1:2382"),
-    /expected --listen-console-urls too/,
+    /requires --listen-console-urls/,
   );
 });

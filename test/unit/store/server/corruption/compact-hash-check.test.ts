@@ -137,7 +137,7 @@ test("the compaction hash check detects a member with a corrupted file", async (
   const compact = async (revision: number) =>
     (await fixture.leader()).call("KV/Compact", [CompactionRequest, CompactionResponse], { revision });
   await compact(3);
-  await eventually(() => assert.ok(leader.logged.includes("members' compactions hashed the same data")));
+  await eventually(() => assert.ok(leader.logged.includes("compaction hashes match on all members")));
   const [victim] = (await fixture.followers()) as [FixtureMember];
   const { id } = victim;
   await victim.stop();

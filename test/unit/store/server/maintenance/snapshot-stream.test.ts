@@ -29,7 +29,7 @@ test("streamSnapshot() limits copies and waiting calls, and a stalled client los
   const exhausted = (message: RegExp) => ({ grpcCode: GRPC_CODE.resourceExhausted, message });
 
   const stalled = Array.from({ length: copies }, () =>
-    assert.rejects(call(neverReads), exhausted(/took nothing/)),
+    assert.rejects(call(neverReads), exhausted(/did not read from the snapshot stream/)),
   );
   const leaving = Array.from({ length: waiting - 1 }, () => new AbortController());
   const left = leaving.map(({ signal }) => assert.rejects(call(neverReads, signal), { name: "AbortError" }));
@@ -39,7 +39,7 @@ test("streamSnapshot() limits copies and waiting calls, and a stalled client los
   });
   await assert.rejects(
     call(neverReads),
-    exhausted(/too many snapshots at once: 2 are being sent, and 16 wait/),
+    exhausted(/too many concurrent snapshots: 2 in progress and 16 queued/),
   );
   await eventually(() => assert.equal(stuck, copies), { timeoutMs: 60_000 });
   assert.deepEqual([readdirSync(source.folder).length, pieces], [copies, 0]);

@@ -17,7 +17,10 @@ test("a leader that cannot be dialled still serves its followers' puts and lease
   const [follower] = (await fixture.followers()) as [FixtureMember];
   const { ID } = await leader.call("Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL: 600 });
   leader.peerProxy.allow(() => false);
-  await eventually(() => assert.match(follower.logged.join("\n"), /so it has dialled back/), LONG_TIMEOUT);
+  await eventually(
+    () => assert.match(follower.logged.join("\n"), /using a reverse connection/),
+    LONG_TIMEOUT,
+  );
   await eventually(async () => {
     // A busy machine may have caused an election.
     const present = await fixture.leader();

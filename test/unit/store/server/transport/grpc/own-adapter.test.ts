@@ -57,7 +57,7 @@ for (const [name, flood] of Object.entries(FLOODS)) {
       assert.ok(handled.length <= (name === "rapid resets" ? RESETS_MAX : HTTP2_LIMITS.wastedFrames));
       assert.deepEqual(
         logs.map((line) => JSON.parse(line).msg),
-        ["closed a client connection at a limit"],
+        ["closed a client connection that exceeded a limit"],
       );
       assert.equal(String(await unary(client, "/echo", Buffer.from("next"))), "next");
     });

@@ -39,16 +39,16 @@ test("splitObjects() limits each object, and not the body", async () => {
   function* endless(): Generator<Buffer> {
     for (;;) yield Buffer.from('{"a":');
   }
-  await assert.rejects(split(endless(), 100), /100 bytes at most/);
+  await assert.rejects(split(endless(), 100), /limited to 100 bytes/);
 });
 
 test("splitObjects() limits the objects in each request", async () => {
   const request = (objects: number) => Buffer.from(`{"compare":[${Array(objects - 1).fill("{}")}]}`);
   assert.equal((await split([request(NESTED_OBJECTS_MAX), request(2)])).length, 2);
-  await assert.rejects(split([request(NESTED_OBJECTS_MAX + 1)]), /100000 objects at most/);
+  await assert.rejects(split([request(NESTED_OBJECTS_MAX + 1)]), /limited to 100000 objects/);
 });
 
 test("splitObjects() rejects non-objects and a truncated object", async () => {
-  await assert.rejects(split(inPieces("{},{}", 9)), /begins with "\{"/);
+  await assert.rejects(split(inPieces("{},{}", 9)), /must be a JSON object, starting with "\{"/);
   await assert.rejects(split(inPieces('{}{"a":"}', 9)), /unexpected EOF/);
 });
