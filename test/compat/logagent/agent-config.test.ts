@@ -220,7 +220,7 @@ suite("logagent run, with etcd as its store", () => {
     assert.equal((JSON.parse(line) as { level: number }).level, 50);
     const ready = await fetch(`http://127.0.0.1:${twin.httpPort}/readyz`);
     assert.equal(ready.status, 503);
-    assert.match(await ready.text(), /identity e2e-twice is in use by another agent/);
+    assert.match(await ready.text(), /agent ID e2e-twice is in use by another agent/);
     await agent.stop();
     await second.waitForLine("agent ID conflict resolved");
   });

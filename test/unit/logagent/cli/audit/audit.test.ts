@@ -176,7 +176,7 @@ suite("audit()", () => {
       lines[0] ?? "",
       /^PATH +ID +SIZE +SEEN +READ +FRAMED +ACKED +PENDING +LOST +UNKNOWN +DROPPED +TRUNCATED +REJECTED +STATE$/,
     );
-    assert.match(lines.at(-2) ?? "", / present$/);
+    assert.match(lines[1] ?? "", / present$/);
     assert.match(lines.at(-1) ?? "", /^total \(2 files\) +- +22 +\d+ +\d+ +12 +4 +6 +1 +1 +0 +0$/);
   });
 
@@ -225,7 +225,7 @@ suite("audit()", () => {
     [
       "a file whose counters do not add up to the bytes seen",
       (written, last) => withCheckpoints(written, [change(last, { acked: last.account.acked + 1 })]),
-      /a\.log \(\w+\): seen \d+, but acked \d+ \+ lost \d+ \+ held \d+ = \d+/,
+      /a\.log \(\w+\): seen \d+, but acked \d+ \+ lost \d+ \+ pending \d+ = \d+/,
     ],
     [
       "more framed than read",
@@ -263,7 +263,7 @@ suite("audit()", () => {
         assert.ok(first !== undefined);
         return withLoss(written, { ...first, number: loss.number, after: first.number, totals: loss.totals });
       },
-      /loss record 2 of \[12, 18\) overlaps loss record 1 of \[12, 18\)/,
+      /loss record 2 for \[12, 18\) overlaps loss record 1 for \[12, 18\)/,
     ],
     ["damage", (written) => ({ ...written, damaged: ["Cannot read line 3"] }), /^Cannot read line 3$/],
   ];

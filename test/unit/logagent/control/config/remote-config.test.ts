@@ -230,7 +230,8 @@ suite("RemoteConfig", () => {
       assert.match(mistakesDigest ?? "", /^[0-9a-f]{16}$/);
       assert.deepEqual(failed, {
         revision: 6,
-        reason: "Cannot use collect config: not JSON at line 1, column 1: found nonsense, expected a value",
+        reason:
+          "Cannot use collect config: invalid JSON at line 1, column 1: found nonsense, expected a value",
         digest: digestOfOwn("nonsense"),
       });
       assert.equal((file.content as LastGood).revision, 5);
@@ -278,7 +279,7 @@ suite("RemoteConfig", () => {
         assert.deepEqual(applied, [["/a"], ["/b"]]);
         assert.deepEqual(remote.state.applied, applies(OTHER, 9, "store"));
         assert.deepEqual(
-          messages().filter((line) => /store (not )?reached/.test(line)),
+          messages().filter((line) => /store (not reached|is reachable)/.test(line)),
           ["warn store not reached, trying again", "info store is reachable again"],
         );
       },

@@ -304,7 +304,7 @@ suite("unreadyReasons()", () => {
       "checkpoints not writable: disk full",
     ]);
     assert.deepEqual(unreadyReasons(agentView({ hasIdentityConflict: () => true })), [
-      "identity 10.0.0.1 is in use by another agent",
+      "agent ID 10.0.0.1 is in use by another agent",
     ]);
   });
 
