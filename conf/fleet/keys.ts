@@ -13,7 +13,7 @@ const STAGED_SUFFIX = ".next";
  */
 export function reservedIdentity(ip: string): string | undefined {
   if (ip !== GROUPS_NAME) return undefined;
-  return `the identity "${ip}" is reserved: its keys would be among those of the groups, and its login could change their lists`;
+  return `the agent ID "${ip}" is reserved: its keys would overlap the group keys, so its store user could change every group's collect config`;
 }
 
 /** The keys of one agent, and its fleet's prefix ("/logagent"). */

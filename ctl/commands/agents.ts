@@ -29,16 +29,14 @@ interface AgentsRequest extends AgentsOptions {
 /** `agents [ip] [options]` */
 export function addAgents(program: Command, session: Session): void {
   const command = addAgentsOptions(program.command("agents [ip]")).description(
-    "Shows the agents: who is alive, what config each runs, how far behind it is; of one agent, its tasks and what to do",
+    "Show the status of all agents, or the tasks and problems of one agent",
   );
   command.action(async (ip: string | undefined) => {
     const options = command.opts<AgentsOptions>();
     const request = { ...options, ip };
     const ofFleet = FLEET_OPTIONS.find((name) => options[name] !== undefined);
     if (ip !== undefined && ofFleet !== undefined)
-      throw new UsageError(
-        `--${ofFleet} is for all agents, and ${oneLine(ip)} is one: leave one of them out`,
-      );
+      throw new UsageError(`--${ofFleet} cannot be used with a single agent (${oneLine(ip)})`);
     if (options.check) await check(session, request);
     else if (options.watch) await watch(session, request);
     else if (ip === undefined) await showFleet(session, request);
@@ -59,7 +57,7 @@ async function showFleet(session: Session, request: AgentsRequest): Promise<void
   if (!io.isTerminal || overview !== undefined) return;
   // A single row needs no summary.
   if (agents.length > 1) io.err(`${countsLine(shown, agents.length)}\n`);
-  if (shown.some(hasProblem)) io.err("What to do about it: logctl agents AGENT\n");
+  if (shown.some(hasProblem)) io.err("For details and advice, run logctl agents AGENT\n");
 }
 
 async function showAgent(session: Session, request: AgentsRequest & { readonly ip: string }): Promise<void> {
@@ -156,5 +154,5 @@ async function read(session: Session, { prefix, ip }: AgentsRequest): Promise<re
 
 function nothingFound({ prefix, ip }: AgentsRequest): CommandFailed {
   if (ip !== undefined) return noSuchAgent({ prefix, ip });
-  return new CommandFailed(`no agents under ${prefix}/: neither a config nor a status is there`);
+  return new CommandFailed(`no agents under ${prefix}/: no collect config or status found`);
 }

@@ -31,17 +31,15 @@ interface Flags extends FileFlags, WaitFlags, PaceFlags {
 export function addApply(program: Command, session: Session): void {
   const command = program
     .command("apply")
-    .description(
-      "Changes the fleet to what a fleet.yaml says: all or nothing, at once or in steps that stop by themselves",
-    );
+    .description("Apply a fleet file atomically, at once or in steps with automatic rollback");
   addFileOptions(command)
-    .option("--force", "go on although the plan would be refused", false)
+    .option("--force", "apply even if the plan has errors", false)
     .addOption(new Option("--dry-run [how]").hideHelp());
   for (const add of [addMessageOption, addWaitOptions, addPaceOptions]) add(command);
   command.action(() => {
     const flags = command.opts<Flags>();
     if (flags.dryRun !== undefined)
-      throw new UsageError("apply has no --dry-run: logctl plan -f FILE shows what it would do");
+      throw new UsageError("apply has no --dry-run: use logctl plan -f FILE to preview the changes");
     return changingVerb(session, flags, apply);
   });
 }
@@ -64,9 +62,9 @@ async function apply(run: Run, flags: Flags): Promise<void> {
   run.io.out(planText(plan));
   if (plan.refusals.length > 0 && !flags.force)
     throw new CommandFailed(
-      "nothing is changed, because the plan is refused. Fix the file, or go on with --force",
+      "nothing was changed, because the plan has errors. Fix the file, or use --force to apply it anyway",
     );
-  if (obstacle !== undefined) throw new CommandFailed(printable(`nothing is changed: ${obstacle}`));
+  if (obstacle !== undefined) throw new CommandFailed(printable(`nothing was changed: ${obstacle}`));
   const request = { fleet, changes, message, pace, seenRevision, overwrite };
   const { revision } = changes.length > 0 ? await makeChange(run, request) : fleet;
   const written = pace === undefined ? { before: fleet, revision } : undefined;

@@ -5,22 +5,22 @@ import type { Session } from "../cli/session.ts";
 export function addConsole(program: Command, session: Session): void {
   const command = program
     .command("console")
-    .description("Serves the console, a page that shows the fleet and changes it")
-    .option("--listen <urls>", "where it listens, separated by commas", "http://127.0.0.1:2382")
-    .option("--listen-cert <file>", "the certificate that browsers and agents see at https://")
-    .option("--listen-key <file>", "its private key")
-    .option("--advertise-url <url>", "where agents reach it to send a live tail")
+    .description("Serve the web console for viewing and changing the fleet")
+    .option("--listen <urls>", "comma-separated URLs to listen on", "http://127.0.0.1:2382")
+    .option("--listen-cert <file>", "TLS certificate for https:// listeners")
+    .option("--listen-key <file>", "private key for --listen-cert")
+    .option("--advertise-url <url>", "URL at which agents reach the console to send a live tail")
     .option(
       "--logins-only",
-      "--cert only opens connections; each person logs in, and no secret is printed",
+      "use --cert only to connect to the store, require each person to log in, and print no secret link",
       false,
     )
     .option(
       "--require-secret",
-      "while the store has no users, let in only those who open the secret link, also on this machine",
+      "require the secret link even on localhost, as long as the store has no users",
       false,
     )
-    .option("--link-file <file>", "write the secret link to this file, and do not print it")
+    .option("--link-file <file>", "write the secret link to this file instead of printing it")
     .addOption(new Option("--of-store <log-level>").hideHelp());
   addNegations(command);
   addPrefixOption(command).action(async (flags) =>

@@ -11,9 +11,7 @@ import { readRunningLists } from "../fleet/running-lists.ts";
 export function addExplain(program: Command, session: Session): void {
   const command = program
     .command("explain <ip>")
-    .description(
-      "Shows the list that an agent runs, and for each entry the key and revision that it comes from",
-    );
+    .description("Show the entries that an agent runs, and the key and revision that each comes from");
   addPrefixOption(command);
   command.action(async (ip: string) => {
     const { formatName, signal, io } = session;

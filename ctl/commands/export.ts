@@ -11,7 +11,7 @@ import { FILE_BYTES_MAX } from "../fleet/plan/fleet-file.ts";
 export function addExport(program: Command, session: Session): void {
   const command = program
     .command("export")
-    .description("Prints the groups, members and lists of the fleet as a fleet.yaml");
+    .description("Print the fleet's groups, members and collect configs as a fleet file");
   addPrefixOption(command);
   command.action(async () => {
     const { io, formatName, signal } = session;
@@ -23,7 +23,8 @@ export function addExport(program: Command, session: Session): void {
     const text = formatName === "json" ? exportJson(exported) : exportText(exported);
     io.out(text);
     for (const warning of exported.warnings) io.err(`Warning: ${printable(warning)}\n`);
-    if (exported.groups.size + exported.hosts.size === 0) io.err(`No groups and no lists under ${prefix}/\n`);
+    if (exported.groups.size + exported.hosts.size === 0)
+      io.err(`No groups or collect configs under ${prefix}/\n`);
     if (Buffer.byteLength(text) > FILE_BYTES_MAX)
       io.err(`Warning: plan and apply read at most ${FILE_BYTES_MAX / 2 ** 20} MiB: split this file\n`);
   });

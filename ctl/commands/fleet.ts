@@ -27,17 +27,20 @@ const PASSWORD_BYTES = 24;
 export function addFleet(program: Command, session: Session): void {
   const command = program
     .command("fleet")
-    .description("Sets up the agents' logins")
+    .description("Manage the agents' credentials")
     .command("enroll")
     .description(
-      "Makes a user and a role with the minimal permissions for one agent, and prints what goes into its agent.yaml",
+      "Create a store user and role with minimal permissions for one agent, and print the settings for its agent.yaml",
     )
-    .requiredOption("--ip <identity>", "the agent's address or name")
-    .option("--name <user>", "the user's name, if it is not logagent-<identity>")
+    .requiredOption("--ip <identity>", "agent ID: the agent's IP address or name")
+    .option("--name <user>", "user name (default: logagent-<identity>)")
     .addOption(
-      literalNoFlag("--no-password", "the agent logs in by a certificate whose common name is the user's"),
+      literalNoFlag(
+        "--no-password",
+        "authenticate with a client certificate whose common name is the user name",
+      ),
     )
-    .option("--new-password", "replace the password of an agent that is enrolled already", false);
+    .option("--new-password", "replace the password of an agent that is already enrolled", false);
   addPrefixOption(command).action(async () => {
     const flags = command.opts<EnrollFlags>();
     check(flags, session);
@@ -73,15 +76,15 @@ export function addFleet(program: Command, session: Session): void {
 function check({ ip, name, noPassword, newPassword }: EnrollFlags, { formatName }: Session): void {
   if (!IDENTITY.test(ip) || ip.toLowerCase() === "auto") {
     throw new UsageError(
-      `--ip ${JSON.stringify(ip)} is no identity, expected the agent's address, or a name of a-z A-Z 0-9 . _ : -`,
+      `--ip ${JSON.stringify(ip)} is not a valid agent ID, expected an IP address or a name made of a-z A-Z 0-9 . _ : -`,
     );
   }
   const reserved = reservedIdentity(ip);
-  if (reserved !== undefined) throw new UsageError(`${reserved}. Give the agent another ip`);
+  if (reserved !== undefined) throw new UsageError(`${reserved}. Choose another agent ID`);
   if (name === "" || name === "root")
-    throw new UsageError(`--name "${name}" is no name for an agent's user, expected one of its own`);
+    throw new UsageError(`--name "${name}" cannot be used for an agent, expected a dedicated user name`);
   if (noPassword && newPassword)
-    throw new UsageError("--no-password and --new-password exclude each other, choose one");
+    throw new UsageError("--no-password and --new-password cannot be used together");
   if (formatName !== "simple" && formatName !== "json")
     throw new UsageError(`${formatName} not supported as output format`);
 }
@@ -120,13 +123,13 @@ function* notes(
   if (flags.noPassword)
     yield `Note: set store.tls.cert and store.tls.key to a certificate with the common name ${user}`;
   else if (facts.showsCertificate)
-    yield "Note: if the store asks for certificates, set store.tls.cert and store.tls.key too; deploy/certificates --agent makes them";
+    yield "Note: if the store requires client certificates, also set store.tls.cert and store.tls.key; deploy/certificates --agent creates them";
   if (!facts.isUserNew)
-    yield `Note: user ${user} was there already, and logs in as before; --new-password gives it a new password`;
+    yield `Note: user ${user} already exists, and its credentials are unchanged; use --new-password to replace the password`;
   if (facts.hasOtherPermissions)
     yield `Warning: role ${role} has more permissions than the agent needs; logctl role get ${role} shows them`;
   if (facts.otherRoles.length > 0)
-    yield `Warning: user ${user} has other roles too: ${facts.otherRoles.join(", ")}`;
+    yield `Warning: user ${user} also has other roles: ${facts.otherRoles.join(", ")}`;
   if (!facts.enabled)
-    yield "Warning: the store asks nobody for a login; logctl user add root, then logctl auth enable, change that";
+    yield "Warning: authentication is disabled in the store; to enable it, run logctl user add root and then logctl auth enable";
 }

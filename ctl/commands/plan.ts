@@ -24,19 +24,17 @@ const ASK_TIMEOUT_MAX_MS = 600_000;
 export function addPlan(program: Command, session: Session): void {
   const command = program
     .command("plan")
-    .description(
-      "Shows what a fleet.yaml would change, on which hosts, which files match there, and what would be refused",
-    );
+    .description("Preview a fleet file: its changes, the affected hosts, the matching files and any errors");
   addFileOptions(command)
     .option("--exit-code", "exit with 1 if there are changes, as git diff does", false)
     .option(
       "--ask <hosts>",
-      `how many hosts tell for each changed entry which files match: a number, or all (default: ${DEFAULT_SAMPLE.hostsPerEntry})`,
+      `number of hosts to query for the files that match each changed entry, or "all" (default: ${DEFAULT_SAMPLE.hostsPerEntry})`,
       sampleOption,
     )
     .option(
       "--ask-timeout <duration>",
-      `how long to wait for their answers (default: ${ASK_TIMEOUT_DEFAULT_MS / 1000}s)`,
+      `how long to wait for the hosts to respond (default: ${ASK_TIMEOUT_DEFAULT_MS / 1000}s)`,
       timeoutOption,
     );
   command.action(() => fleetVerb(session, command.opts<Options>(), showPlan));
@@ -66,7 +64,7 @@ async function showPlan({ session, context }: Run, options: Options): Promise<vo
 
 /** An explicit number applies to each entry, with no limit on the total number of hosts. */
 function sampleOption(text: string): Sample {
-  if (!/^(?:\d+|all)$/.test(text)) throw new InvalidArgumentError("expected a number of hosts, or all");
+  if (!/^(?:\d+|all)$/.test(text)) throw new InvalidArgumentError('expected a number of hosts, or "all"');
   const every = Number.POSITIVE_INFINITY;
   return { hostsPerEntry: text === "all" ? every : Number(text), hostsMax: every };
 }

@@ -55,10 +55,10 @@ type Verb = (run: Run, flags: Flags) => Promise<void>;
 export function addRollout(program: Command, session: Session): void {
   const rollout = program
     .command("rollout")
-    .description("Controls the running rollout, and shows or undoes earlier changes");
+    .description("Control the running rollout, and show or undo earlier changes");
   const add = (usage: string, description: string, verb: Verb): Command => {
     const command = addPrefixOption(rollout.command(usage).description(description));
-    command.option("--host <ip>", "a host's own list and groups, in place of a group");
+    command.option("--host <ip>", "select a host's own collect config and groups instead of a group");
     return command.action(() => {
       const { host, ...flags } = command.opts<Flags & { readonly host?: string }>();
       const owner = ownerOf({ group: command.args[0], host });
@@ -69,22 +69,34 @@ export function addRollout(program: Command, session: Session): void {
       );
     });
   };
-  add("status [group]", "Shows where the running rollout stands, and who drives it", status);
-  add("pause [group]", "Lets the running rollout take no further step", pause);
+  add("status [group]", "Show the progress of the running rollout, and which process drives it", status);
+  add("pause [group]", "Pause the running rollout before its next step", pause);
   addWaitOptions(
-    add("resume [group]", "Ends a pause, and drives the rollout to its end if nobody else does", resume),
+    add(
+      "resume [group]",
+      "Resume a paused rollout, and drive it to completion if no other process does",
+      resume,
+    ),
   );
-  const undoing = add("undo [group]", "Rolls back the running rollout; with a group, its last change", undo);
-  undoing.option("--to <revision>", "go back to this revision of the group's history", countOption);
-  undoing.option("--force", "go back also to a value that no agent can use");
+  const undoing = add(
+    "undo [group]",
+    "Roll back the running rollout, or the last change to a group or host",
+    undo,
+  );
+  undoing.option("--to <revision>", "roll back to this revision from the history", countOption);
+  undoing.option("--force", "roll back even if the old value is invalid");
   for (const addOptions of [addMessageOption, addWaitOptions, addPaceOptions]) addOptions(undoing);
-  add(
-    "history [group]",
-    "Lists the changes of the fleet or of a group: revision, time, user, outcome, reason",
-    history,
-  ).option("--to <revision>", "leave out what is later than this revision", countOption);
-  const diffing = add("diff [group]", "Shows what the last change of a group has changed", diff);
-  diffing.option("--to <revision>", "compare to this revision of the group's history", countOption);
+  add("history [group]", "List the changes to the fleet, a group or a host", history).option(
+    "--to <revision>",
+    "omit changes after this revision",
+    countOption,
+  );
+  const diffing = add("diff [group]", "Show the last change to a group or host as a diff", diff);
+  diffing.option(
+    "--to <revision>",
+    "compare the current state with this revision from the history",
+    countOption,
+  );
 }
 
 async function status({ session, context }: Run, { owner }: Flags): Promise<void> {
@@ -105,7 +117,7 @@ async function pause(run: Run, { owner }: Flags): Promise<void> {
   const { change } = await trackWrites(run, pauseRollout);
   Object.assign(run.result, { outcome: "paused", id: change.id });
   run.context.report(
-    `Rollout ${change.id} is paused. The hosts that it has reached keep the new lists; logctl rollout resume goes on`,
+    `Rollout ${change.id} is paused. Hosts that are already updated keep the new config. To continue, run logctl rollout resume`,
   );
 }
 
@@ -115,8 +127,8 @@ async function resume(run: Run, flags: Flags): Promise<void> {
   const finished = await trackWrites(run, resumeRollout);
   if (finished !== undefined) return waitIfRequested(run, flags, { finished: expectApplied(run, finished) });
   run.result.outcome = "resumed";
-  run.context.report("The pause is over, and the terminal that drives the rollout goes on");
-  if (flags.wait) throw new CommandFailed("--wait cannot wait for a rollout that another terminal drives");
+  run.context.report("The rollout has resumed in the process that drives it");
+  if (flags.wait) throw new CommandFailed("--wait cannot wait for a rollout that another process drives");
 }
 
 async function undo(run: Run, flags: Flags): Promise<void> {
@@ -126,15 +138,15 @@ async function undo(run: Run, flags: Flags): Promise<void> {
   checkWaitFlags(flags);
   if (owner === undefined) {
     if (to !== undefined || pace !== undefined)
-      throw new UsageError("--to and --steps need a group, or --host");
+      throw new UsageError("--to and --steps require a group or --host");
     return undoRunning(run, flags);
   }
   await cleanUpAbandonedRollout(context);
   // The user probably means the running rollout, but this would undo the change before it.
   const running = await rolloutOf(context, owner);
   if (running !== undefined) {
-    const next = `logctl rollout undo, without ${"group" in owner ? "a group" : "--host"}, rolls it back`;
-    throw new CommandFailed(printable(`nothing is changed: ${runningText(running, owner)}. ${next}`));
+    const next = `To roll it back, run logctl rollout undo without ${"group" in owner ? "a group" : "--host"}`;
+    throw new CommandFailed(printable(`nothing was changed: ${runningText(running, owner)}. ${next}`));
   }
   const { fleet, items } = await readTimeline(context, owner);
   const { goal, changes } = planUndo(items, { owner, to }, fleet);
@@ -142,7 +154,7 @@ async function undo(run: Run, flags: Flags): Promise<void> {
     return context.report(
       `Nothing to undo: ${ownerName(owner)} is the same as ${to === undefined ? goal : `at ${goal}`}`,
     );
-  context.report(`Going back to ${goal}:`);
+  context.report(`Rolling back to ${goal}:`);
   run.io.out(differenceText(context.prefix, changes.map(editOf)));
   if (!flags.force) refuseUnusable(context.prefix, changes);
   const message = `undo to ${goal}${flags.message && `: ${flags.message}`}`;
@@ -156,7 +168,9 @@ async function undoRunning(run: Run, flags: Flags): Promise<void> {
   recordOutcome(run, finished);
   run.context.report(outcomeLine(finished));
   if (finished.outcome === "applied")
-    throw new CommandFailed("it was too late to roll back. logctl rollout undo GROUP makes a new change");
+    throw new CommandFailed(
+      "it was too late to roll back. Run logctl rollout undo GROUP to revert it with a new change",
+    );
   await waitIfRequested(run, flags, { finished });
 }
 
@@ -170,13 +184,15 @@ async function history(run: Run, { owner, to }: Flags): Promise<void> {
   else if (items.length > 0) session.io.out(historyText(context.prefix, items));
   else {
     const whose = owner ? ownerName(owner) : `${context.prefix}/`;
-    context.report(`The history has no change of ${whose}${to === undefined ? "" : ` up to revision ${to}`}`);
+    context.report(
+      `The history has no changes to ${whose}${to === undefined ? "" : ` up to revision ${to}`}`,
+    );
   }
 }
 
 async function diff(run: Run, { owner, to }: Flags): Promise<void> {
   const { session, context } = run;
-  if (owner === undefined) throw new UsageError("rollout diff needs a group, or --host");
+  if (owner === undefined) throw new UsageError("rollout diff requires a group or --host");
   const show = (title: string, differences: readonly Difference[]) => {
     if (session.formatName === "json")
       return session.io.out(`${JSON.stringify(differenceJson(differences))}\n`);
@@ -221,7 +237,7 @@ async function readTimeline(context: RolloutContext, owner: Owner | undefined) {
 
 function ownerOf({ group, host }: Record<"group" | "host", string | undefined>): Owner | undefined {
   if (group !== undefined && host !== undefined)
-    throw new UsageError("a group and --host exclude each other, choose one");
+    throw new UsageError("a group and --host cannot be used together");
   if (group !== undefined) return { group };
   return host === undefined ? undefined : { host };
 }

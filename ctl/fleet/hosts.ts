@@ -146,7 +146,7 @@ function withSharedFields(status: AgentStatus): AgentStatus {
 /** Explains why an agent whose status has no `groups` doesn't run the lists of these groups. */
 export function unfollowedGroups(status: AgentStatus, groups: readonly string[]): string {
   return status.flags.includes("groups-not-readable")
-    ? `it does not follow ${groups.length === 1 ? "group" : "groups"} ${groups.join(", ")}: its login may not read groups`
+    ? `the agent ignores ${groups.length === 1 ? "group" : "groups"} ${groups.join(", ")}: its store user has no permission to read groups`
     : unfollowedProblem(status, groups).message;
 }
 

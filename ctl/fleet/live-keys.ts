@@ -61,7 +61,7 @@ export class LiveKeys implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#closing.abort(new Error("the keys are no longer followed"));
+    this.#closing.abort(new Error("the watch on the keys was closed"));
     await this.#following;
   }
 

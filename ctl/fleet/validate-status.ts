@@ -15,16 +15,16 @@ const VARIABLE_CHARACTERS_MAX = 255;
 export function statusProblem(status: AgentStatus): string | undefined {
   const { startedAt, asOf = startedAt, losses = [], groups = [], accepts } = status;
   const { sources = [] } = status.config;
-  if (!isTime(startedAt)) return "startedAt: it is not a time";
-  if (!isTime(asOf)) return "asOf: it is not a time";
-  if (!losses.every(({ at }) => isTime(at))) return "losses: at is not a time";
+  if (!isTime(startedAt)) return "startedAt: not a valid timestamp";
+  if (!isTime(asOf)) return "asOf: not a valid timestamp";
+  if (!losses.every(({ at }) => isTime(at))) return "losses: at is not a valid timestamp";
   if (groups.length > GROUPS_MAX || !groups.every(isGroupName))
-    return `groups: expected at most ${GROUPS_MAX} names of groups`;
+    return `groups: expected at most ${GROUPS_MAX} valid group names`;
   if (
     sources.length > SOURCES_MAX ||
     !sources.every(({ group }) => group === undefined || isGroupName(group))
   )
-    return `config.sources: expected at most ${SOURCES_MAX} lists, with valid names of groups`;
+    return `config.sources: expected at most ${SOURCES_MAX} sources, with valid group names`;
   return accepts && acceptsProblem(accepts);
 }
 

@@ -38,7 +38,7 @@ test("npm start -- --keep ends with the URL of a console that matches the tour's
         .waitFor();
       assert.deepEqual([await rotated.count(), await files.getByRole("listitem").count()], [1, 2]);
     }
-    await page.getByText("last run ended without a clean stop").waitFor();
+    await page.getByText("previous run did not stop cleanly").waitFor();
     await tab.screenshots("tour-2-host");
 
     await page.getByRole("link", { name: /^Live tail of .*app\.log$/ }).click();

@@ -6,10 +6,13 @@ import type { FormatName, FormatOptions } from "../../format/format.ts";
 import { goJson, type Json, omitEmpty } from "../../format/go-json.ts";
 import { formatBytes, formatDuration, formatSeconds } from "../../format/go-text.ts";
 import type { Rows } from "../../format/rows.ts";
-import { drawTable } from "../../format/table.ts";
+import { drawTextTable } from "../../format/table.ts";
 import { oneLine } from "../../format/text.ts";
+import { machineNameOf } from "../hosts.ts";
 import { isActionable } from "./findings.ts";
+import { readableFindings } from "./readable-findings.ts";
 import type { AgentReport } from "./report.ts";
+import { shownState } from "./state-names.ts";
 
 type AgentsWriter = (list: readonly AgentReport[]) => void;
 
@@ -18,7 +21,7 @@ export function agentsWriter(name: FormatName, options: FormatOptions): AgentsWr
   switch (name) {
     case "simple":
     case "table":
-      return (list) => options.out(drawTable(agentRows(list, options)));
+      return (list) => options.out(drawTextTable(agentRows(list, options), NUMERIC_COLUMNS));
     case "json":
       return (list) => options.out(`${goJson(list.map(agentJson))}\n`);
     case "fields":
@@ -45,12 +48,14 @@ function writeFields(options: FormatOptions): AgentsWriter {
 
 /** Width of the problems column on a terminal. `logctl agents IP` shows the full text. */
 const PROBLEM_CHARACTERS_MAX = 100;
+const NUMERIC_COLUMNS = ["tasks", "files", "behind", "oldest unacked", "lost", "age"];
 
 export function agentRows(list: readonly AgentReport[], options: { readonly isTerminal: boolean }): Rows {
   const hasGroups = list.some(({ groups }) => groups.length > 0);
   return {
     header: [
       "agent",
+      "host",
       "state",
       "version",
       "config",
@@ -67,7 +72,8 @@ export function agentRows(list: readonly AgentReport[], options: { readonly isTe
       const totals = agent.status?.totals;
       return [
         printable(agent.id),
-        agent.state,
+        oneLine(machineNameOf(agent.status) ?? ""),
+        shownState(agent.state),
         printable(agent.status?.version ?? ""),
         configText(agent),
         String(totals?.tasks ?? ""),
@@ -141,8 +147,8 @@ export function agentFields(agent: AgentReport): [name: string, value: string | 
 }
 
 /**
- * "12 applied", "13 refused, 12 runs", "14 waiting, 12 runs" or "none". An agent that restarts with stricter rules can
- * refuse the revision that it was running: "12 refused, the last good config runs".
+ * "revision 12 applied", "revision 13 rejected, running 12", "revision 14 waiting, running 12" or "none". An agent that restarts
+ * with stricter rules can reject the revision that it was running: "revision 12 rejected, running the last good config".
  */
 export function configText(agent: AgentReport): string {
   const { configRevision, configState, status } = agent;
@@ -150,17 +156,17 @@ export function configText(agent: AgentReport): string {
   // After a list is deleted, the newest remaining revision can equal the applied one.
   const same = configState === "waiting" ? "an earlier config" : "the last good config";
   const running = applied === configRevision ? same : applied;
-  const runs = applied > 0 ? `, ${running} runs` : "";
+  const runs = applied > 0 ? `, running ${running}` : "";
   switch (configState) {
     case "none":
       return "none";
     case "unknown":
-      return configRevision === undefined ? "" : String(configRevision);
+      return configRevision === undefined ? "" : `revision ${configRevision}`;
     case "applied":
-      return `${configRevision} applied`;
+      return `revision ${configRevision} applied`;
     case "waiting":
     case "refused":
-      return `${configRevision} ${configState}${runs}`;
+      return `revision ${configRevision} ${shownState(configState)}${runs}`;
     default:
       return configState satisfies never;
   }
@@ -174,8 +180,7 @@ function lostCell({ bytesLost, lossesUnknown = 0 }: AgentStatus["totals"]): stri
 
 /** The actionable findings, most severe first. */
 export function problemsText({ findings }: AgentReport): string {
-  return findings
-    .filter(isActionable)
+  return readableFindings(findings.filter(isActionable))
     .map(({ problem }) => oneLine(problem))
     .join("; ");
 }

@@ -2,9 +2,10 @@ import { counted } from "../../../base/text/format.ts";
 import { printable } from "../../../base/text/printable.ts";
 import { oneLine } from "../../format/text.ts";
 import type { Finding } from "./findings.ts";
+import { readableFindings } from "./readable-findings.ts";
 import type { AgentReport } from "./report.ts";
 
-/** The agents that are offline or refused their config. */
+/** The agents that are offline or rejected their config. */
 export function failingAgents(agents: readonly AgentReport[]): readonly AgentReport[] {
   return agents.filter((agent) => reasonsOf(agent).length > 0);
 }
@@ -19,12 +20,14 @@ export function checkText(agents: readonly AgentReport[]): string {
   const isSecondRow = ({ status, configState }: AgentReport) =>
     status === undefined && configState === "none";
   const all = counted(Math.max(1, agents.filter((agent) => !isSecondRow(agent)).length), "agent");
-  if (failing.length === 0) return `OK: ${all}, none is dead or has refused its config\n`;
+  if (failing.length === 0) return `OK: ${all}, none offline or with a rejected config\n`;
   const lines = failing.map((agent) => {
-    const reasons = reasonsOf(agent).map(({ problem, next }) => `${oneLine(problem)} (${next})`);
+    const reasons = readableFindings(reasonsOf(agent)).map(
+      ({ problem, next }) => `${oneLine(problem)} (${next})`,
+    );
     return `${printable(`${agent.id}: ${reasons.join("; ")}`)}\n`;
   });
-  const summary = `FAILED: ${failing.length} of ${all} dead, or with a refused config\n`;
+  const summary = `FAILED: ${failing.length} of ${all} offline or with a rejected config\n`;
   return `${agents.length > 1 ? summary : ""}${lines.join("")}`;
 }
 

@@ -1,9 +1,10 @@
 import { counted } from "../../../base/text/format.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
-import { drawTable } from "../../format/table.ts";
+import { drawTextTable } from "../../format/table.ts";
 import { oneLine } from "../../format/text.ts";
 import type { AgentReport } from "./report.ts";
 import { hasProblem, STATES } from "./selection.ts";
+import { shownState } from "./state-names.ts";
 
 const COLUMNS = ["agents", ...STATES, "problems"] as const;
 
@@ -35,14 +36,17 @@ export function groupsTable(agents: readonly AgentReport[]): string {
     oneLine(counts.group),
     ...COLUMNS.map((column) => String(counts[column])),
   ]);
-  return drawTable({ header: ["group", ...COLUMNS], rows });
+  const numeric = COLUMNS.map((column) => (column === "none" ? "no config" : shownState(column)));
+  return drawTextTable({ header: ["group", ...numeric], rows }, numeric);
 }
 
-/** "12 of 200 agents: 11 alive, 1 absent; 10 applied, 1 refused; 2 with problems" */
+/** "12 of 200 agents: 11 online, 1 offline; 10 applied, 1 rejected; 2 with problems" */
 export function countsLine(shown: readonly AgentReport[], all: number): string {
   const counts = countAgents(shown);
   const some = (...words: readonly (keyof Counts)[]) =>
-    words.flatMap((word) => (counts[word] === 0 ? [] : `${counts[word]} ${WORDS[word] ?? word}`)).join(", ");
+    words
+      .flatMap((word) => (counts[word] === 0 ? [] : `${counts[word]} ${WORDS[word] ?? shownState(word)}`))
+      .join(", ");
   const parts = [
     some("alive", "absent", "duplicate"),
     some("applied", "waiting", "refused", "none"),

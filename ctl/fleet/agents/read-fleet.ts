@@ -77,7 +77,7 @@ export function noSuchAgent({
   readonly hint?: string | undefined;
 }): CommandFailed {
   return new CommandFailed(
-    printable(`no agent ${ip} under ${prefix}/: it has neither a config nor a status${hint}`),
+    printable(`no agent ${ip} under ${prefix}/: it has no collect config and no status${hint}`),
   );
 }
 

@@ -40,7 +40,9 @@ const TOPIC_SENTENCES = new Map<string, (has: string) => string>([
 const RELEASED_PHRASES: readonly (readonly [RegExp, string])[] = [
   // These only repeat the advice of their code.
   [/; the agent's user must be able to read it$/, ""],
-  [/: create it, or correct the name in the collect config$/, ""],
+  [/: create it, or (?:correct|fix) the name in the collect config$/, ""],
+  [/, or networkMounts: true in the agent's config$/, ""],
+  [/ \(see sink\.tls\)$/, ""],
   [/: take the file away, and it goes on$/, ""],
   [/\. To give it up, stop the agent and remove (.+)$/, ": $1"],
 
@@ -62,16 +64,16 @@ const VERBS =
   "add|change|check|choose|correct|create|delete|enable|escape|free|give|grant|install|lower|move|name another|raise|remove|rename|report|run|send|set|spread|start|stop|turn|upgrade|use";
 const INSTRUCTION = `(?:(?:if|to) [^,;:]+, )?(?:${VERBS}) `;
 const OWN_ADVICE = new RegExp(
-  String.raw`(?:[.;:]|,(?= set ")) (${INSTRUCTION}.+)$| \((${INSTRUCTION}[^()]+)\)$`,
+  String.raw`(?:[.;:]|,(?: so)?(?= set ")) (${INSTRUCTION}.+)$| \((${INSTRUCTION}[^()]+)\)$`,
   "i",
 );
 
-/** Their messages quote the collect config, whose text may look like an instruction. */
+/** Their messages quote the collect config, whose text may look like an instruction. A console text is just shorter. */
 const CONFIG_CODES = ["config-refused", "config-warning", "address-changed"];
 
 /** Advice in the message has the actual names and values, so it replaces the general advice of the code. */
 function withAdviceOnce(found: Finding): Finding {
-  if (CONFIG_CODES.includes(found.code)) return found;
+  if (CONFIG_CODES.includes(found.code)) return { ...found, problem: found.consoleText ?? found.problem };
   const problem = RELEASED_PHRASES.reduce((text, [phrase, to]) => text.replace(phrase, to), found.problem);
   const match = OWN_ADVICE.exec(problem);
   const advice = match?.[1] ?? match?.[2];

@@ -6,6 +6,7 @@ import { readNumber } from "../../../conf/schema/coerce.ts";
 import { parseGoDuration } from "../../../conf/schema/go-parse.ts";
 import { byName } from "../../format/text.ts";
 import { isActionable } from "./findings.ts";
+import { readableFindings } from "./readable-findings.ts";
 import type { AgentReport } from "./report.ts";
 
 /** An agent must pass every filter. */
@@ -87,7 +88,10 @@ function passes(agent: AgentReport, { group, state, problem, behind }: Filters):
 
 function matchesProblem({ problems, findings }: AgentReport, text: string): boolean {
   if (findings.some(({ code }) => code === text)) return true;
-  const sentences = [...problems, ...findings.map(({ problem }) => problem)];
+  const sentences = [
+    ...problems,
+    ...[...findings, ...readableFindings(findings)].map(({ problem }) => problem),
+  ];
   return sentences.some((sentence) => sentence.toLowerCase().includes(text.toLowerCase()));
 }
 

@@ -5,9 +5,11 @@ import { Screen, type ScreenIo } from "../../cli/screen.ts";
 import { goJson } from "../../format/go-json.ts";
 import { formatBytes } from "../../format/go-text.ts";
 import { oneLine } from "../../format/text.ts";
+import { machineNameOf } from "../hosts.ts";
 import { agentJson, configText, problemsText } from "./agent-format.ts";
 import { countsLine } from "./counts.ts";
 import type { AgentReport } from "./report.ts";
+import { shownState } from "./state-names.ts";
 import type { FleetSample } from "./watch-agents.ts";
 
 /** `shown` is the filtered and sorted subset of the agents. */
@@ -65,21 +67,21 @@ export function changesView(io: Pick<Io, "out" | "err">, { isJson }: { readonly 
   });
 }
 
-const EVENT_WORDS = { added: "", changed: "", left: " (no longer matches)", gone: "is gone" };
+const EVENT_WORDS = { added: "", changed: "", left: " (no longer matches)", gone: "was removed" };
 
 function withStoreNotes(io: Pick<Io, "err">, view: View): View {
   let wasUnavailable = false;
   return (sample, shown) => {
     const { storeError } = sample;
     if (storeError !== undefined && !wasUnavailable) io.err(`Warning: ${unavailableText(storeError)}\n`);
-    if (storeError === undefined && wasUnavailable) io.err("The store answers again\n");
+    if (storeError === undefined && wasUnavailable) io.err("The store is available again\n");
     wasUnavailable = storeError !== undefined;
     view(sample, shown);
   };
 }
 
 function unavailableText(reason: string): string {
-  return `The store is away, so this may be out of date: ${oneLine(reason)}`;
+  return `The store is unavailable, so this may be out of date: ${oneLine(reason)}`;
 }
 
 function rowKey({ id, state, status }: AgentReport): string {
@@ -89,7 +91,7 @@ function rowKey({ id, state, status }: AgentReport): string {
 function stateText(agent: AgentReport): string {
   const named = { config: configText(agent), groups: agent.groups.join(", "), problems: problemsText(agent) };
   const parts = Object.entries(named).flatMap(([name, text]) => (text === "" ? [] : `${name}: ${text}`));
-  return oneLine([agent.state, ...parts].join("; "));
+  return oneLine([shownState(agent.state), ...parts].join("; "));
 }
 
 /** Ignores digits, so that a changing duration or byte count doesn't make a problem look new. */
@@ -102,11 +104,18 @@ function signatureOf(agent: AgentReport): string {
 function agentLines(agents: readonly AgentReport[], rowsMax: number): string[] {
   const rows = agents.slice(0, rowsMax).map((agent) => {
     const behind = agent.status === undefined ? "" : formatBytes(agent.status.totals.bytesBehind);
-    return [agent.id, agent.state, configText(agent), behind, agent.groups.join(), problemsText(agent)].map(
-      oneLine,
-    );
+    const host = machineNameOf(agent.status) ?? "";
+    return [
+      agent.id,
+      host,
+      shownState(agent.state),
+      configText(agent),
+      behind,
+      agent.groups.join(),
+      problemsText(agent),
+    ].map(oneLine);
   });
-  const header = ["AGENT", "STATE", "CONFIG", "BEHIND", "GROUPS", "PROBLEMS"];
+  const header = ["AGENT", "HOST", "STATE", "CONFIG", "BEHIND", "GROUPS", "PROBLEMS"];
   const widths = header.map((head, column) =>
     Math.max(head.length, ...rows.map((row) => row[column]?.length ?? 0)),
   );

@@ -2,9 +2,10 @@ import { printable } from "../../../base/text/printable.ts";
 import { isSection } from "../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
-import { drawTable } from "../../format/table.ts";
+import { drawTextTable } from "../../format/table.ts";
 import { refusal as refusalText } from "../agents/findings.ts";
 import { conflictProblem } from "../agents/group-findings.ts";
+import { shownState } from "../agents/state-names.ts";
 import { diffEntries } from "../lists/diff-entries.ts";
 import type {
   ExplainedEntry,
@@ -18,11 +19,11 @@ import type {
 const SIGNS = { add: "+", change: "~", remove: "-" };
 
 const NEXT_TITLES = {
-  applied: "the keys say",
-  waiting: "next, when it has caught up",
-  refused: "next, if it did not refuse",
-  none: "the keys say",
-  unknown: "the keys say",
+  applied: "configured in the store",
+  waiting: "pending changes",
+  refused: "rejected changes",
+  none: "configured in the store",
+  unknown: "configured in the store",
 };
 
 /** Renders an explanation as paragraphs, omitting empty ones. */
@@ -31,17 +32,20 @@ export function explanationText(explanation: Explanation): string {
     explanation;
   const parts = [
     [
-      `agent ${agent}: ${state}${configState === "unknown" ? "" : `, config ${configState}`}`,
+      `agent ${agent}: ${shownState(state)}${configState === "unknown" ? "" : `, ${configState === "none" ? "no config" : `config ${shownState(configState)}`}`}`,
       ...(refusal === undefined ? [] : [refusalText(refusal)]),
       ...(rollout === undefined ? [] : [rolloutLine(rollout)]),
       ...notes.map((note) => `note: ${note}`),
     ],
-    section("groups, in the order in which they count", groups.map(groupLine)),
-    ...(running === undefined ? [] : listParts("runs", running)),
+    section("groups, in order of precedence", groups.map(groupLine)),
+    ...(running === undefined ? [] : listParts("running", running)),
     ...(next === undefined ? [] : changeParts(NEXT_TITLES[configState], { from: running, to: next })),
     ...(afterRollout === undefined
       ? []
-      : changeParts("when the rollout comes to it", { from: next ?? running, to: afterRollout })),
+      : changeParts("changes when the rollout reaches this host", {
+          from: next ?? running,
+          to: afterRollout,
+        })),
   ];
   return parts
     .flatMap((lines) => (lines.length === 0 ? [] : `${lines.map(printable).join("\n")}\n`))
@@ -53,21 +57,21 @@ function section(title: string, lines: readonly string[]): string[] {
 }
 
 function rolloutLine({ id, percent, place, isReached, changesHost }: ExplainedRollout): string {
-  const lead = `rollout ${id} is at ${Number(percent.toFixed(4))} %`;
-  if (!changesHost) return `${lead}, and changes nothing on this host`;
-  if (place === 100) return `${lead}, and reaches this host at its end`;
+  const lead = `rollout ${id} is at ${Number(percent.toFixed(4))}%`;
+  if (!changesHost) return `${lead}, and does not affect this host`;
+  if (place === 100) return `${lead}, and updates this host only when it completes`;
   return isReached
-    ? `${lead}, and has reached this host`
-    : `${lead}, and reaches this host above ${Math.floor(place * 100) / 100} %`;
+    ? `${lead}, and has updated this host`
+    : `${lead}, and updates this host above ${Math.floor(place * 100) / 100}%`;
 }
 
 function groupLine({ name, inFile, namedBy, hasList }: ExplainedGroup): string {
   const places = [
-    ...(inFile ? ["the agent's file"] : []),
+    ...(inFile ? ["the agent config"] : []),
     ...(namedBy === undefined ? [] : [originText(namedBy)]),
   ];
-  const where = name === ALL ? "every agent is in it" : `named in ${places.join(" and in ")}`;
-  return `${name}: ${where}${hasList === false ? "; it has no list" : ""}`;
+  const where = name === ALL ? "includes every host" : `assigned in ${places.join(" and in ")}`;
+  return `${name}: ${where}${hasList === false ? "; it has no collect config" : ""}`;
 }
 
 function listParts(title: string, list: ExplainedList): string[][] {
@@ -81,15 +85,15 @@ function listParts(title: string, list: ExplainedList): string[][] {
   const { entries, off, hidden, conflicts } = list;
   const hiddenLines = hidden.map(
     ({ by, ...entry }) =>
-      `${entry.path} of ${originText(entry)}: ${by.off ? "turned off" : "replaced"} by ${originText(by)}`,
+      `${entry.path} in ${originText(entry)}: ${by.off ? "disabled" : "overridden"} by ${originText(by)}`,
   );
   return [
     entries.length === 0 ? [`${title}: no entries`] : [`${title}:`, ...tableLines(entries)],
     section(
-      "off",
+      "disabled",
       off.map((entry) => `${entry.path}, by ${originText(entry)}`),
     ),
-    section("hidden", hiddenLines),
+    section("overridden", hiddenLines),
     section("conflicts", messagesOf(conflicts.map(conflictProblem))),
   ];
 }
@@ -110,7 +114,7 @@ function changeParts(
       return `    ${field}: ${was}${JSON.stringify(after) ?? "not set"}`;
     }),
   ]);
-  const same = diff.isReordered ? "the same entries in another order" : "the same entries";
+  const same = diff.isReordered ? "the same entries in a different order" : "the same entries";
   return [section(title, lines.length === 0 ? [same] : lines)];
 }
 
@@ -122,7 +126,7 @@ function tableLines(entries: readonly ExplainedEntry[]): string[] {
   });
   const hasFields = rows.some((row) => row.at(-1) !== "");
   const header = ["entry", "path", "topic", "key", "revision", ...(hasFields ? ["other fields"] : [])];
-  return drawTable({ header, rows }).trimEnd().split("\n");
+  return drawTextTable({ header, rows }, ["entry", "revision"]).trimEnd().split("\n");
 }
 
 function originText({ key, revision }: Origin): string {

@@ -87,8 +87,8 @@ export interface Explanation {
 }
 
 const UNKNOWN_BECAUSE = {
-  gone: "the store no longer has these revisions. They are compacted, or it has another history",
-  hidden: "this login may not read the lists of groups",
+  gone: "the store no longer has these revisions, because it was compacted or has a different history",
+  hidden: "this user has no permission to read the groups' collect configs",
 };
 
 export function explain(
@@ -190,14 +190,19 @@ function notesOf(
   { status, state, problems }: AgentReport,
   { assigned, fleet }: { readonly assigned: HostLists; readonly fleet: KnownKeys },
 ): string[] {
-  const hidden = fleet.areGroupsHidden ? ["this login may not read the groups, nor see a rollout"] : [];
+  const hidden = fleet.areGroupsHidden ? ["this user has no permission to read groups or rollouts"] : [];
   if (state === "absent")
-    return ["it is away: nobody tells what it runs, nor which groups its own file names", ...hidden];
+    return [
+      "the agent is offline, so its running config and the groups in its agent config are unknown",
+      ...hidden,
+    ];
   if (status === undefined) return [...problems, ...hidden];
   const missed = status.groups === undefined ? assigned.lists.flatMap(({ group }) => group ?? []) : [];
   return [
     ...(missed.length > 0 ? [unfollowedGroups(status, missed)] : []),
-    ...(status.flags.includes("config-from-disk") ? ["it runs the last good config from its disk"] : []),
+    ...(status.flags.includes("config-from-disk")
+      ? ["the agent runs the last good collect config from its disk"]
+      : []),
     ...hidden,
   ];
 }

@@ -16,7 +16,7 @@ export async function guardKey(guarded: Guarded, key: string): Promise<void> {
   await guardMissed(guarded, key, nearMiss(key));
   if (MEMBERS_KEY.test(key))
     guarded.session.io.err(
-      `Warning: no agent reads this key: a host joins a group by ${USUAL_PREFIX}/<ip>/groups\n`,
+      `Warning: no agent reads this key: to add a host to a group, put ${USUAL_PREFIX}/<ip>/groups\n`,
     );
 }
 
@@ -84,5 +84,5 @@ async function isFormInUse(
 }
 
 function refused(key: string, reason: string): CommandFailed {
-  return new CommandFailed(`refused to put ${key}: ${reason} (--force puts it all the same)`);
+  return new CommandFailed(`cannot put ${key}: ${reason} (use --force to put it anyway)`);
 }

@@ -40,7 +40,9 @@ export async function guardList(guarded: Guarded, put: Put): Promise<void> {
   if (status !== undefined) checkKnownFields(put.value, status);
   if (exists === undefined)
     warn(guarded, [
-      printable(`not checked against the agent, because this login may not read ${statusKeyOf(put.key)}`),
+      printable(
+        `not validated against the agent, because this user has no permission to read ${statusKeyOf(put.key)}`,
+      ),
     ]);
   else if (!exists) await warnIfOffline(guarded, put.key);
   if (place !== undefined && !isGroup && status?.groups !== undefined)
@@ -77,7 +79,7 @@ async function guardGroupList(
 ): Promise<void> {
   const name = "group" in put.setting ? put.setting.group : "";
   const expected = groupNameField.safeParse(name).error?.issues[0]?.message;
-  if (expected !== undefined) throw new CommandFailed(`no agent can be in this group, expected ${expected}`);
+  if (expected !== undefined) throw new CommandFailed(`invalid group name, expected ${expected}`);
   warn(guarded, put.listWarnings);
   await checkAgainstHosts(guarded, put);
 }
@@ -90,7 +92,9 @@ async function checkAgainstHosts(guarded: Guarded, put: Put & Place): Promise<vo
   );
   if (fleet === undefined || fleet.areGroupsHidden) {
     if (setting.kind === "group list")
-      warn(guarded, ["this login may not read the fleet, so the list is not held against the members"]);
+      warn(guarded, [
+        "not validated against the group's members, because this user has no permission to read the fleet",
+      ]);
     return;
   }
   const { refusals, warnings } = validatePut(put, fleet);
@@ -107,7 +111,9 @@ async function readStatusBeside(
   const read = kv && readStatus(kv);
   if (read !== undefined && "unreadable" in read)
     warn(guarded, [
-      printable(`not checked against the agent, because ${statusKeyOf(key)} is invalid: ${read.unreadable}`),
+      printable(
+        `not validated against the agent, because ${statusKeyOf(key)} is invalid: ${read.unreadable}`,
+      ),
     ]);
   return { exists: kv !== undefined, status: read === undefined || "unreadable" in read ? undefined : read };
 }
@@ -120,10 +126,10 @@ async function warnIfOffline(guarded: Guarded, key: string): Promise<void> {
     const meant = groupListKey(prefix, setting.ip);
     const isGroup =
       setting.ip === ALL || (await unlessDenied(client.get(meant, { signal: session.signal })))?.kv;
-    if (isGroup) warn(guarded, [`${setting.ip} is a group, and no living agent, did you mean ${meant}?`]);
+    if (isGroup) warn(guarded, [`${setting.ip} is a group, not an online agent, did you mean ${meant}?`]);
   }
   if (session.io.isTerminal)
-    session.io.err(`Note: no agent is alive that reads ${key}; one that starts takes the config\n`);
+    session.io.err(`Note: no online agent reads ${key}; an agent that starts later will apply it\n`);
 }
 
 function warn({ session }: Guarded, warnings: readonly string[]): void {

@@ -124,7 +124,7 @@ export function suggestNearMiss(
   }: { readonly key: string; readonly options: { readonly prefix?: boolean; readonly fromKey?: boolean } },
 ): void {
   const missed = options.prefix || options.fromKey ? undefined : nearMiss(key);
-  if (missed !== undefined) session.io.err(`Warning: nothing is there, did you mean ${missed.meant}?\n`);
+  if (missed !== undefined) session.io.err(`Warning: key not found, did you mean ${missed.meant}?\n`);
 }
 
 function isFleet(name: string): boolean {

@@ -54,7 +54,7 @@ export function validatePut(
     warnings.push(...warningsOf(verdict).map(forHost));
   }
   return {
-    refusals: sentences(refusals, " would refuse it"),
+    refusals: sentences(refusals, " would reject it"),
     warnings: [
       ...sentences(warnings, ""),
       ...rolloutWarnings(key, fleet),
@@ -75,13 +75,14 @@ function groupsOfSetting(setting: Setting, ofHost: readonly string[]): readonly 
 
 function warningsOf({ oldRefusals, conflicts, noLongerOnce, idleOff }: Verdict): readonly string[] {
   return [
-    ...oldRefusals.map((reason) => `no change applies until this is fixed: ${reason}`),
+    ...oldRefusals.map((reason) => `no change can be applied until this is fixed: ${reason}`),
     ...messagesOf(conflicts.map(conflictProblem)),
     ...noLongerOnce.map(
-      (path) => `${shownValue(path)} is no longer shipped exactly once, so its lines may come twice`,
+      (path) => `${shownValue(path)} is no longer shipped exactly once, so its lines may be duplicated`,
     ),
     ...idleOff.map(
-      (path) => `${shownValue(path)} turns nothing off, because no group there has just this path`,
+      (path) =>
+        `${shownValue(path)} disables nothing, because none of the host's groups has exactly this path`,
     ),
   ];
 }
@@ -111,6 +112,6 @@ function rolloutWarnings(key: string, { prefix, keys }: KnownKeys): string[] {
   const rollout = readSwitch(keys.get(switchKey(prefix))?.value)?.id;
   const isStaged = sourceOf(key, { snapshot: keys, rollout })?.isStaged === true;
   return isStaged
-    ? [`rollout ${rollout} is changing this key; another value counts at once, on all its hosts`]
+    ? [`rollout ${rollout} is changing this key; a different value takes effect immediately on all its hosts`]
     : [];
 }

@@ -35,9 +35,9 @@ export function checkKnownFields(
     const unknown = Object.keys(entry).find((field) => !agent.knownFields.includes(field));
     if (unknown === undefined) continue;
     throw new CommandFailed(
-      `entry ${index + 1} has the field "${unknown}", which agent ${agent.ip} (version ${agent.version}) does not know` +
+      `entry ${index + 1} has the field "${unknown}", which agent ${agent.ip} (version ${agent.version}) does not support` +
         (unknown === messageSourceOf(entry)
-          ? ": update the agent first"
+          ? ": upgrade the agent first"
           : nearestHint(unknown, agent.knownFields)),
     );
   }

@@ -101,7 +101,10 @@ export class HostValidator {
     const sentences = (isOld: boolean) =>
       problems
         .filter(({ reason }) => today.has(reason) === isOld)
-        .map(({ group, reason }) => `${group === undefined ? "own list" : `group ${group}`}, ${reason}`);
+        .map(
+          ({ group, reason }) =>
+            `${group === undefined ? "own collect config" : `group ${group}`}, ${reason}`,
+        );
     const running = new Set(before.entries.map(({ written }) => this.#entry(written).id));
     const known = new Set(before.conflicts.map(conflictName));
     const idle = new Set(idleOff(before));
@@ -130,7 +133,7 @@ export class HostValidator {
     note(undefined, refusal);
     for (const { group, value } of lists) note(group, this.#read(value).problem);
     if (merged.entries.length > ENTRIES_MAX)
-      note(undefined, `with those of its groups there are more than ${ENTRIES_MAX} entries`);
+      note(undefined, `the host would have more than ${ENTRIES_MAX} entries, including those of its groups`);
     const noteOf = (entry: PlacedEntry, reason: string | undefined) =>
       note(entry.group, reason && `entry ${shownValue(entry.path ?? entry.number)}: ${reason}`);
     const [paths, taken] = [new Set<string>(), listConflicts()];
@@ -200,7 +203,7 @@ export class HostValidator {
   }
 }
 
-const PATH_TWICE = "another entry of the list has the same path";
+const PATH_TWICE = "another entry in the collect config has the same path";
 
 /** A cache key. It includes only the variables in use, because `hostname` and `ip` differ on every host. */
 function inputsOf({ kind, variables }: Rules, used: readonly string[]): string {
@@ -229,14 +232,14 @@ function conflictRefusal(
   const parsed = parseEntry(placed.written);
   if (parsed.kind === "invalid" || isFileEntry(parsed.value)) return undefined;
   const filled = interpolateSource(parsed.value, variables);
-  const name = `${shownValue(placed.path)} of ${placed.group === undefined ? "the own list" : `group ${placed.group}`}`;
+  const name = `${shownValue(placed.path)} of ${placed.group === undefined ? "the host's own collect config" : `group ${placed.group}`}`;
   return "entry" in filled ? taken.claim(filled.entry, name) : undefined;
 }
 
 function unknownField(written: unknown, status: FleetHost["status"]): string | undefined {
   if (status === undefined || !isSection(written)) return undefined;
   const field = Object.keys(written).find((name) => !status.knownFields.includes(name));
-  return field && `an agent of version ${status.version} does not know the field "${field}"`;
+  return field && `agent version ${status.version} does not support the field "${field}"`;
 }
 
 /** Returns a clause without the entry's number, which shifts when other entries are added or removed. */

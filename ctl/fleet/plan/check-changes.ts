@@ -40,7 +40,7 @@ export function checkChanges(
   const crowded = changes.filter(({ diff }) => "groupsAfter" in diff && diff.groupsAfter.length > GROUPS_MAX);
   return {
     refusals: [
-      ...firstOf(bad, "mistakes", (list) => errorsOf(list, file)),
+      ...firstOf(bad, "errors", (list) => errorsOf(list, file)),
       ...(crowded.length === 0
         ? []
         : [`${namedHosts(crowded.map(nameOf))} would have more than ${GROUPS_MAX} groups`]),
@@ -62,7 +62,7 @@ function checkList(text: string) {
   const bytes = Buffer.byteLength(JSON.stringify(text));
   if (bytes <= VALUE_BYTES_MAX) return orProblem(() => checkConfig(Buffer.from(text)));
   return {
-    problem: `the list takes ${bytes} bytes in the store, expected at most ${VALUE_BYTES_MAX}: split it into several groups`,
+    problem: `the collect config takes ${bytes} bytes in the store, expected at most ${VALUE_BYTES_MAX}: split it into several groups`,
   };
 }
 
@@ -72,7 +72,7 @@ function firstOf<List>(
   sentencesOf: (list: List) => readonly string[],
 ): readonly string[] {
   const more = lists.length - SHOWN_LISTS_MAX;
-  const rest = more > 0 ? [`there are ${what} in ${counted(more, "more list")}`] : [];
+  const rest = more > 0 ? [`there are ${what} in ${counted(more, "more collect config")}`] : [];
   return [...lists.slice(0, SHOWN_LISTS_MAX).flatMap(sentencesOf), ...rest];
 }
 
@@ -109,7 +109,7 @@ function issuesOf(written: unknown) {
 /** `group web`, or `host a and 2 more with the same list` */
 function ownerOf([first, ...others]: readonly Change[]): string {
   const owner = first && `${first.setting.kind === "group list" ? "group" : "host"} ${nameOf(first)}`;
-  return others.length === 0 ? `${owner}` : `${owner} and ${others.length} more with the same list`;
+  return others.length === 0 ? `${owner}` : `${owner} and ${others.length} more with the same collect config`;
 }
 
 /** A truncated file ends in a group with a missing field, so a missing field must not empty anything. */
@@ -125,10 +125,14 @@ function missingFields(changes: readonly Change[], file: FleetFile): readonly st
           lacking.set(`${group} members`, { group, field: "members", loss: "members" });
       }
     } else if (setting.kind === "group list" && after === undefined && diff.entries.length > 0)
-      lacking.set(`${setting.group} collect`, { group: setting.group, field: "collect", loss: "its list" });
+      lacking.set(`${setting.group} collect`, {
+        group: setting.group,
+        field: "collect",
+        loss: "its collect config",
+      });
   }
   return firstOf([...lacking.values()], "missing fields", ({ group, field, loss }) => [
     `${file.placeOf(["groups", group])}: group ${group} has no field "${field}", and would lose ${loss}. ` +
-      `The file may be cut short. If that is meant, write "${field}: []"`,
+      `The file may be truncated. If this is intended, write "${field}: []"`,
   ]);
 }

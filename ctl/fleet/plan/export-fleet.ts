@@ -29,7 +29,7 @@ export function exportFleet(fleet: FleetKeys): Exported {
   const warnings = rolloutNote === undefined ? [] : [rolloutNote];
   for (const [key, stored] of [...settings].sort(([a], [b]) => byName(a, b))) {
     const problem = take(stored, found);
-    if (problem !== undefined) warnings.push(`${key} is left out: ${problem}`);
+    if (problem !== undefined) warnings.push(`${key} is skipped: ${problem}`);
   }
   const { groupLists, hostLists, memberships } = found;
   const order = groupOrder([...groupLists.keys()], [...memberships.values()]);

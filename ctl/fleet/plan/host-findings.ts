@@ -21,42 +21,48 @@ export function hostFindings({ affected, total, unknown, unreadable, hostsWithLi
   return {
     refusals: [
       ...unknown.flatMap((ip) => reservedIdentity(ip) ?? []),
-      ...shared(validated, ({ refusals }) => refusals.map((reason) => `would refuse: ${reason}`)),
+      ...shared(validated, ({ refusals }) => refusals.map((reason) => `would reject the config: ${reason}`)),
       ...about(isWipe ? wiped.map(({ ip }) => ip) : [], WIPE),
     ],
     warnings: [
-      ...about(unknown, "of the file: no agent has been heard of there. Look for a typo"),
+      ...about(unknown, "in the file, but unknown to the store. Check for a typo"),
       ...about(
         unreadable.map(({ ip }) => ip),
-        `cannot be checked, because the status is invalid (${unreadable[0]?.ip}: ${unreadable[0]?.unreadable})`,
+        `cannot be validated, because the status is invalid (${unreadable[0]?.ip}: ${unreadable[0]?.unreadable})`,
       ),
-      ...about(total.tooOld, "will not follow groups until the agent is updated, or its login may read them"),
-      ...about(isWipe ? [] : emptied.map(({ ip }) => ip), "would be left without any entry"),
+      ...about(
+        total.tooOld,
+        "will ignore groups until the agent is upgraded, or has permission to read them",
+      ),
+      ...about(isWipe ? [] : emptied.map(({ ip }) => ip), "would be left with no entries"),
       ...shared(validated, ({ oldRefusals }) =>
-        oldRefusals.map((reason) => `cannot take any change until this is fixed: ${reason}`),
+        oldRefusals.map((reason) => `cannot apply any change until this is fixed: ${reason}`),
       ),
       ...shared(validated, ({ conflicts }) =>
         conflicts.map(
           ({ path, groups: [first, second] }) =>
-            `would have a conflict: the groups ${first} and ${second} disagree on ${shownValue(path)}, and ${first} counts`,
+            `would have a conflict: groups ${first} and ${second} have different entries for ${shownValue(path)}, and the one in ${first} is used`,
         ),
       ),
       ...shared(validated, ({ noLongerOnce }) =>
         noLongerOnce.map(
           (path) =>
-            `would no longer ship ${shownValue(path)} exactly once, so its lines may come twice. To prevent that, keep "delivery: exactly-once"`,
+            `would no longer ship ${shownValue(path)} exactly once, so its lines may be duplicated. To prevent that, keep "delivery: exactly-once"`,
         ),
       ),
       ...shared(validated, ({ idleOff }) =>
-        idleOff.map((path) => `would turn ${shownValue(path)} off, but no group there has just this path`),
+        idleOff.map(
+          (path) =>
+            `would disable nothing with ${shownValue(path)}, because none of the host's groups has exactly this path`,
+        ),
       ),
     ],
   };
 }
 
 const WIPE =
-  "would be left without any entry by --prune, which is most of the fleet. The file may be cut short. " +
-  'If that is meant, first empty the lists by name, with "collect: []"';
+  "would be left with no entries by --prune, and that is most of the fleet. The file may be truncated. " +
+  'If this is intended, first empty the collect configs explicitly with "collect: []"';
 
 function about(ips: readonly string[], predicate: string): readonly string[] {
   return ips.length === 0 ? [] : [`${namedHosts(ips)} ${predicate}`];

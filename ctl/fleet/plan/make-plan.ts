@@ -41,7 +41,7 @@ export function makePlan(file: FleetFile, fleet: FleetKeys, { prune }: { readonl
   const effects = effectsOf(changes, { ...comparison, badKeys });
   const ofHosts = hostFindings(effects);
   const isAhead = (file.revision ?? 0) > fleet.revision;
-  const ahead = `the file has "revision: ${file.revision}", and the store is only at ${fleet.revision}, so it does not count. Is it the export of another store?`;
+  const ahead = `"revision: ${file.revision}" in the file is ignored, because the store is only at revision ${fleet.revision}. Was the file exported from another store?`;
   const isEmpty = file.groups.size + file.hosts.size === 0;
   return {
     fleet,
@@ -64,7 +64,7 @@ export function makePlan(file: FleetFile, fleet: FleetKeys, { prune }: { readonl
 }
 
 const EMPTY =
-  "the file names no group and no host, so --prune would delete all. Is it the export of another store?";
+  "the file has no groups and no hosts, so --prune would delete everything. Was the file exported from another store?";
 
 /** Identities are compared as strings, so another spelling of the same address is another host. */
 function misspelled(unknown: readonly string[], fleet: FleetKeys): readonly string[] {
@@ -74,13 +74,17 @@ function misspelled(unknown: readonly string[], fleet: FleetKeys): readonly stri
     const known = spelled(ip);
     return known === undefined ? [] : `${known} for ${ip}`;
   });
-  return pairs.length === 0 ? [] : [`a host counts only as its agent spells it: write ${someOf(pairs)}`];
+  return pairs.length === 0
+    ? []
+    : [`a host must be spelled exactly like its agent ID: write ${someOf(pairs)}`];
 }
 
 function groupsOfNoList(comparison: Comparison): readonly string[] {
   const unknown = namedWithoutList(comparison);
   if (unknown.length === 0) return [];
-  return [`hosts of the file name ${counted(unknown.length, "group")} without a list: ${someOf(unknown)}`];
+  return [
+    `hosts in the file belong to ${counted(unknown.length, "group")} without a collect config: ${someOf(unknown)}`,
+  ];
 }
 
 /** Groups that hosts name but that have no list, which suggests a typo. */

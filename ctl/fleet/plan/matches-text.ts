@@ -8,30 +8,30 @@ const HOST_LINES_MAX = 5;
 
 /** Renders the agents' responses about which files match. */
 export function matchLines({ entries, silent, failure }: QueryResults): readonly string[] {
-  if (failure !== undefined) return [`The agents cannot be asked which files match: ${failure}.`];
+  if (failure !== undefined) return [`Cannot query the agents for matching files: ${failure}.`];
   const responded = entries.filter(({ responses }) => responses.length > 0);
   const unqueried = entries.filter(({ asked }) => asked.length === 0).length;
   const ordered = responded.sort((a, b) => byName(titleOf(a), titleOf(b)));
   return [
-    ...(responded.length === 0 ? [] : ["Files that match today:", ...ordered.flatMap(entryLines)]),
-    ...(silent.length === 0 ? [] : [`No answer in time from ${namedHosts(silent)}: see --ask-timeout.`]),
+    ...(responded.length === 0 ? [] : ["Files that currently match:", ...ordered.flatMap(entryLines)]),
+    ...(silent.length === 0 ? [] : [`No response in time from ${namedHosts(silent)}: see --ask-timeout.`]),
     ...(unqueried === 0
       ? []
       : [
-          `No agent was asked about ${counted(unqueried, "entry", "entries")}: see --ask. An older agent cannot be asked.`,
+          `No agent was queried for ${counted(unqueried, "entry", "entries")}: see --ask. Queries need agent 0.2.0 or later.`,
         ]),
   ];
 }
 
 function titleOf({ group, entry }: EntryMatches): string {
-  return `${group === undefined ? "own list" : `group ${group}`}, ${entry.path}`;
+  return `${group === undefined ? "own collect config" : `group ${group}`}, ${entry.path}`;
 }
 
 function entryLines(queried: EntryMatches): readonly string[] {
   const { responses, hosts } = queried;
   const lines = responses.length <= HOST_LINES_MAX ? responses.map(hostLine) : summedLines(responses);
   return [
-    `    ${titleOf(queried)}, on ${responses.length} of ${counted(hosts, "living host")}`,
+    `    ${titleOf(queried)}, on ${responses.length} of ${counted(hosts, "online host")}`,
     ...lines.map((line) => `        ${line}`),
   ];
 }
@@ -46,12 +46,12 @@ function summedLines(responses: EntryMatches["responses"]): readonly string[] {
   const sum = (field: "files" | "bytes") => responses.reduce((total, response) => total + response[field], 0);
   const most = responses.reduce((a, b) => (b.bytes > a.bytes || (a.files === 0 && b.files > 0) ? b : a));
   const remarks = responses.flatMap(({ ip, files, notes }) =>
-    [...(files === 0 ? ["no file"] : []), ...notes].map((remark) => ({ ip, remark })),
+    [...(files === 0 ? ["no files"] : []), ...notes].map((remark) => ({ ip, remark })),
   );
   return [
     ...(most.files === 0
       ? []
-      : [`in all: ${amount({ files: sum("files"), bytes: sum("bytes") })}`, `most on ${hostLine(most)}`]),
+      : [`total: ${amount({ files: sum("files"), bytes: sum("bytes") })}`, `largest on ${hostLine(most)}`]),
     ...[...Map.groupBy(remarks, ({ remark }) => remark)].map(
       ([remark, same]) => `${namedHosts(same.map(({ ip }) => ip))}: ${remark}`,
     ),
@@ -59,5 +59,5 @@ function summedLines(responses: EntryMatches["responses"]): readonly string[] {
 }
 
 function amount({ files, bytes }: { readonly files: number; readonly bytes: number }): string {
-  return files === 0 ? "no file" : `${counted(files, "file")}, ${formatBytes(bytes)}`;
+  return files === 0 ? "no files" : `${counted(files, "file")}, ${formatBytes(bytes)}`;
 }

@@ -49,8 +49,8 @@ export function evaluateSetting(
   const effects = effectsOf([change], { ...comparison, badKeys: new Set() });
   const { refusals, warnings } = hostFindings({ ...effects, unknown: [] });
   const typos = [
-    ...effects.unknown.map((ip) => `no agent has been heard of at ${ip}. Look for a typo`),
-    ...namedWithoutList(comparison).map((name) => `group ${name} has no list. Look for a typo`),
+    ...effects.unknown.map((ip) => `host ${ip} is unknown to the store. Check for a typo`),
+    ...namedWithoutList(comparison).map((name) => `group ${name} has no collect config. Check for a typo`),
   ];
   return { ...effects, refusals, warnings: [...typos, ...warnings] };
 }

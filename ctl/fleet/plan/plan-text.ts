@@ -14,7 +14,7 @@ export function planText(plan: Plan, more: readonly string[] = []): string {
     ...changeParagraphs(plan.changes),
     more,
     plan.warnings.map((warning) => `Warning: ${warning}`),
-    plan.refusals.map((refusal) => `Refused: ${refusal}`),
+    plan.refusals.map((refusal) => `Error: ${refusal}`),
     [...offlineLines(plan), ...unnamedLines(plan), summary(plan)],
   ];
   return paragraphs
@@ -44,7 +44,7 @@ function changeParagraphs(changes: readonly PlannedChange[]): readonly (readonly
 }
 
 function heading(first: PlannedChange, same: readonly PlannedChange[]): string {
-  const queried = { "group list": "group", "host list": "own list of", "host groups": "groups of" };
+  const queried = { "group list": "group", "host list": "collect config of", "host groups": "groups of" };
   const all = (state: keyof Reach) => same.flatMap(({ reach }) => reach[state]);
   const reach = reachText({ alive: all("alive"), away: all("away"), tooOld: all("tooOld") });
   const keys = same.length === 1 ? first.key : `${same.length} keys`;
@@ -52,11 +52,11 @@ function heading(first: PlannedChange, same: readonly PlannedChange[]): string {
 }
 
 export function diffLines({ diff, unreadable }: Pick<Change, "diff" | "unreadable">): readonly string[] {
-  const lost = unreadable === undefined ? [] : [`- a value that cannot be read: ${unreadable}`];
+  const lost = unreadable === undefined ? [] : [`- an invalid value: ${unreadable}`];
   if ("groupsAfter" in diff) return [...lost, ...groupLines(diff)];
   const order = diff.isReordered ? ["~ the order of the entries"] : [];
   const lines = [...lost, ...diff.entries.flatMap(entryLines), ...order];
-  return lines.length === 0 ? ["an empty list"] : lines;
+  return lines.length === 0 ? ["an empty collect config"] : lines;
 }
 
 function groupLines({ groupsBefore, groupsAfter }: GroupsDiff): readonly string[] {
@@ -81,30 +81,32 @@ function fieldLine({ field, before, after }: FieldDiff): string {
   return `~ ${field}: ${JSON.stringify(before)} → ${JSON.stringify(after)}`;
 }
 
-/** `5 hosts: 3 alive, 2 away` */
+/** `5 hosts: 3 online, 2 offline` */
 function reachText({ alive, away, tooOld }: Reach): string {
-  const states = Object.entries({ alive, away, "too old for groups": tooOld })
+  const states = Object.entries({ online: alive, offline: away, "without group support": tooOld })
     .filter(([, ips]) => ips.length > 0)
     .map(([state, ips]) => `${ips.length} ${state}`);
   const count = alive.length + away.length + tooOld.length;
-  return count === 0 ? "no host" : `${counted(count, "host")}: ${states.join(", ")}`;
+  return count === 0 ? "no hosts" : `${counted(count, "host")}: ${states.join(", ")}`;
 }
 
 /** Names offline hosts, because a mistyped member that was applied once shows up as one. */
 function offlineLines({ reach: { away } }: Plan): readonly string[] {
-  return away.length === 0 ? [] : [`Away, so their own rules are not checked: ${someOf(away)}.`];
+  return away.length === 0 ? [] : [`Offline, so not validated against their agent configs: ${someOf(away)}.`];
 }
 
 function unnamedLines({ unnamed: { groups, hostLists } }: Plan): readonly string[] {
   const parts = [
     groups.length === 0 ? [] : `${counted(groups.length, "group")} (${someOf(groups)})`,
-    hostLists.length === 0 ? [] : `${counted(hostLists.length, "own list")} (${someOf(hostLists)})`,
+    hostLists.length === 0
+      ? []
+      : `${counted(hostLists.length, "host collect config")} (${someOf(hostLists)})`,
   ].flat();
-  return parts.length === 0 ? [] : [`Not in the file, and kept without --prune: ${parts.join(", ")}.`];
+  return parts.length === 0 ? [] : [`Not in the file, and kept unless you use --prune: ${parts.join(", ")}.`];
 }
 
 function summary({ changes, reach, refusals }: Plan): string {
-  const refused = refusals.length > 0 ? " It would be refused." : "";
+  const refused = refusals.length > 0 ? " The plan has errors." : "";
   if (changes.length === 0) return `Plan: no changes.${refused}`;
   const count = (action: string) => changes.filter((change) => actionOf(change) === action).length;
   const keys = `${counted(count("add"), "key")} to add, ${count("change")} to change, ${count("remove")} to delete`;

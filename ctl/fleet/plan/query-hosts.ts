@@ -44,7 +44,7 @@ export async function queryHosts({ entries, byHost }: Queries, options: QueryOpt
     if (byHost.size > 0) await collect(byHost, responses, options);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    failure = isDenied(error) ? "this login may not write their questions" : printedError(error);
+    failure = isDenied(error) ? "this user has no permission to write their query keys" : printedError(error);
   }
   const responsesFor = (queried: QueriedEntry) =>
     queried.asked.toSorted(byName).flatMap((ip) => {

@@ -39,6 +39,6 @@ async function readBytes(name: string, { file, io, signal }: PlanSource): Promis
   }
   if (bytes <= FILE_BYTES_MAX) return Buffer.concat(chunks);
   throw badFile(name, [
-    `it has more than ${FILE_BYTES_MAX / 2 ** 20} MiB: split it, or let hosts share groups`,
+    `it is larger than ${FILE_BYTES_MAX / 2 ** 20} MiB: split it, or use groups to share entries between hosts`,
   ]);
 }

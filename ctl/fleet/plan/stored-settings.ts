@@ -51,6 +51,6 @@ export function validEntriesIn(value: Uint8Array) {
 }
 
 function noteOf({ id, percent }: Switch): string {
-  const taken = percent === 100 ? "its values" : "the values from before it";
-  return `rollout ${id} is at ${Number(percent.toPrecision(3))}%, and ${taken} count here: see logctl rollout status`;
+  const taken = percent === 100 ? "its new values" : "the values from before the rollout";
+  return `rollout ${id} is at ${Number(percent.toPrecision(3))}%, and this output is based on ${taken}: see logctl rollout status`;
 }

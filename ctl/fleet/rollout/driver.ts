@@ -89,13 +89,13 @@ function advance(drive: Drive, state: RolloutState): Promise<unknown> {
 async function stage({ context, lock, id, staging }: Drive, state: RolloutState): Promise<unknown> {
   const rollBack = (why: string) => lock.write(beginRollback(context.prefix, state, why));
   if (staging === undefined)
-    return rollBack("its terminal ended while the values were staged; no host has run them");
+    return rollBack("the driver exited while the values were being staged; no host has run them");
   const { edits, batches } = staging;
   try {
     while (batches[0] !== undefined && (await lock.write(batches[0]))) batches.shift();
   } catch (error) {
     if (!(error instanceof ClientError) || isTransient(error)) throw error;
-    return rollBack(`the store refused a write: ${error.detail}`);
+    return rollBack(`the store rejected a write: ${error.detail}`);
   }
   const { keys } = await readFleetKeys(context);
   const changed = conflictingEdits(edits, keys);
@@ -115,7 +115,10 @@ async function settle(drive: Drive, { change }: RolloutState): Promise<void> {
     const digest = digestOrNull(fleet.keys.get(key)?.value);
     return digest === beforeDigest || digest === digestOrNull(after) ? [] : keyWithRevision(key, fleet.keys);
   });
-  const why = kept.length === 0 ? undefined : `what somebody wrote at its very end stays: ${someOf(kept)}`;
+  const why =
+    kept.length === 0
+      ? undefined
+      : `values that were written while the rollout completed are kept: ${someOf(kept)}`;
   await end(drive, settlingWrites(id, fleet), { ...change, outcome: "applied", why });
 }
 
@@ -203,7 +206,7 @@ class Stepper {
     const before = this.#read?.revision === revision ? this.#read : await readFleetAt(context, revision);
     if (before === undefined)
       context.report(
-        "The statuses from before this step are compacted: the gates count errors and deaths from now on",
+        "The statuses from before this step have been compacted, so the gates count errors and restarts only from now on",
       );
     this.#tracker.beginStep(before);
     this.#baseRevision = revision;
@@ -258,12 +261,14 @@ class Stepper {
       ? beginStep(prefix, state, { ...reach, at: timeNow(context) })
       : beginSettling(prefix, state);
     if (!(await lock.write(write))) return;
-    for (const problem of toleratedProblems(hosts, pace.gates)) report(`Passed over, ${problem}`);
+    for (const problem of toleratedProblems(hosts, pace.gates)) report(`Tolerated, ${problem}`);
     if (!reach) return;
     const old = hosts.flatMap(({ ip, kind }) => (kind === "at the end" ? ip : []));
     if (state.reaches.length === 0 && old.length > 0)
-      report(`Too old for steps, so they get their own list only at the end, past the gates: ${someOf(old)}`);
-    report(`${stepName(pace, reach.step)}: reaches ${reachText(hosts, reach.percent)}`);
+      report(
+        `These agents do not support steps, so their own collect config changes only at the end, without gate checks: ${someOf(old)}`,
+      );
+    report(`${stepName(pace, reach.step)}: updating ${reachText(hosts, reach.percent)}`);
   }
 }
 
@@ -279,7 +284,7 @@ function switchInterference(
   const reach = reaches.at(-1);
   const found = readSwitch(keys.get(switchKey(prefix))?.value);
   if (reach === undefined || (found?.id === change.id && found.percent === reach.percent)) return undefined;
-  return `somebody deleted or replaced ${switchKey(prefix)}`;
+  return `another client deleted or replaced ${switchKey(prefix)}`;
 }
 
 /** Once a watch reaches this revision, it has seen every put of these keys. */

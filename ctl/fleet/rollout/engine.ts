@@ -80,7 +80,7 @@ export async function applyChanges(given: RolloutContext, request: ChangeRequest
   await using lock = new RolloutLock(context, { id, seen });
   const state: RolloutState = { change, phase: "staging", pace, reaches: [] };
   const begun = await lock.write({ state, compare: [unchanged(recordKey(prefix, id), 0)] });
-  if (begun) context.report(`Rollout ${id} begins: ${change.what}`);
+  if (begun) context.report(`Rollout ${id} started: ${change.what}`);
   const batches = [...inBatches([...parts.map(unguarded), ...stagingWrites(id, edits)])];
   return await driveRollout({ context, lock, id, staging: { edits, batches } });
 }
@@ -108,7 +108,7 @@ export async function pauseRollout(given: RolloutContext, expectedId?: string): 
   return rewriteState(withRetries(given), id, (state) => {
     if (state.pace !== undefined && (state.phase === "staging" || state.phase === "stepping"))
       return { ...state, paused: state.paused ?? paused };
-    throw new CodedError("ETOOLATE", `rollout ${id} cannot be paused: it has no step left`);
+    throw new CodedError("ETOOLATE", `rollout ${id} cannot be paused: it has no steps left`);
   });
 }
 
@@ -127,8 +127,8 @@ export async function undoRollout(
     if (state?.change.id !== id) return readFinished(context, id);
     if (state.phase === "settling" && seen.driver !== undefined) {
       if ((await waitForLock(context, seen)).driver === undefined) continue;
-      const next = "logctl rollout undo GROUP makes a new change when it has ended";
-      throw new CodedError("ETOOLATE", `rollout ${id} counts for all hosts already. ${next}`);
+      const next = "When it has completed, run logctl rollout undo GROUP to revert it with a new change";
+      throw new CodedError("ETOOLATE", `rollout ${id} already applies to all hosts. ${next}`);
     }
     await using lock = new RolloutLock(context, { id, seen });
     const isOpen = state.phase === "staging" || state.phase === "stepping";
@@ -150,10 +150,10 @@ async function deleteSwitchIfFull(
   if (errorCode(error) !== "NoSpace" || seen.state?.phase !== "stepping") throw error;
   const compare = [unchanged(rolloutKeys(prefix).state, seen.stateRevision)];
   if (!(await client.txn({ compare, success: [setSwitch(prefix, null)] }, { signal })).succeeded) throw error;
-  const next = "Run logctl rollout undo again when it has room";
+  const next = "Free space in the store, then run logctl rollout undo again";
   throw new CodedError(
     "EFULL",
-    `all hosts go back to the old lists, but the store is full and cannot record that. ${next}`,
+    `all hosts are reverting to their previous config, but the store is full and cannot record the rollback. ${next}`,
   );
 }
 
@@ -171,7 +171,7 @@ async function waitForLock(context: RolloutContext, first: RolloutSnapshot): Pro
       return seen;
     if (polls === 4)
       report(
-        `${seen.driver.user} holds the lock. If that terminal is dead, it is free within ${LOCK_TTL_SECONDS}s`,
+        `${seen.driver.user} holds the rollout lock. If that process has died, the lock expires within ${LOCK_TTL_SECONDS}s`,
       );
     await clock.sleep(LOCK_POLL_MS, context);
   }
@@ -196,7 +196,10 @@ async function rewriteState(
   for (let tries = 1; ; tries += 1) {
     const seen = await readRolloutSnapshot(context);
     if (seen.state?.change.id !== id)
-      throw new CodedError("ETOOLATE", `rollout ${id} has just ended: logctl rollout history says how`);
+      throw new CodedError(
+        "ETOOLATE",
+        `rollout ${id} has just finished: see logctl rollout history for its outcome`,
+      );
     if (tries > TRIES_MAX) throw busyError(seen);
     const state = rewrite(seen.state);
     const transaction = {
@@ -210,18 +213,15 @@ async function rewriteState(
 async function readFinished(context: RolloutContext, id: string): Promise<FinishedChange> {
   const record = await readRecord(context, id);
   if (record === undefined)
-    throw new CodedError("ENOROLLOUT", `rollout ${id} is gone, and the history does not have it`);
+    throw new CodedError("ENOROLLOUT", `rollout ${id} is not running and is not in the history`);
   return record;
 }
 
 /** `expectedId` is the rollout that the user saw. A console page may still show one that has since been replaced. */
 function activeRollout({ state }: RolloutSnapshot, expectedId: string | undefined): RolloutState {
   if (expectedId !== undefined && state?.change.id !== expectedId)
-    throw new CodedError("ETOOLATE", `rollout ${expectedId} has ended: the history says how`);
+    throw new CodedError("ETOOLATE", `rollout ${expectedId} has finished: see the history for its outcome`);
   if (state === undefined)
-    throw new CodedError(
-      "ENOROLLOUT",
-      "no rollout is running: logctl rollout history shows those that have ended",
-    );
+    throw new CodedError("ENOROLLOUT", "no rollout is running: see logctl rollout history for finished ones");
   return state;
 }

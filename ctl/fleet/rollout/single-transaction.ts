@@ -79,7 +79,7 @@ export async function applyDirectly(
     if (changed.length > 0)
       throw new CodedError(
         "ECHANGED",
-        `nothing is changed: ${conflictMessage(changed, keys)}. Look at the plan again`,
+        `nothing was changed: ${conflictMessage(changed, keys)}. Review the plan again`,
       );
   }
   throw busyError(seen);

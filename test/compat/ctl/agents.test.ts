@@ -66,15 +66,18 @@ for (const [name, start] of Object.entries(STORES)) {
         assert.equal(own.status.totals.tasks, 1);
       });
       const { stdout } = await logctl(["agents"], { endpoint });
-      assert.match(stdout.toString(), new RegExp(`│ ${AGENT_IP} │ alive │ .* │ +${revision} applied │`));
+      assert.match(
+        stdout.toString(),
+        new RegExp(`│ ${AGENT_IP} │ \\S+ +│ online │ .* │ revision ${revision} applied │`),
+      );
     });
 
     test("agents AGENT shows the tasks, and --check passes", async () => {
       const page = await logctl(["agents", AGENT_IP], { endpoint });
       assert.deepEqual([page.code, page.stderr], [0, ""]);
       const text = page.stdout.toString();
-      assert.match(text, /^agent harness: alive, host /);
-      assert.match(text, new RegExp(`│ +1 │ ${agent.logs}/\\*\\.log │ +t │ +\\w+ │`));
+      assert.match(text, /^agent harness: online, host /);
+      assert.match(text, new RegExp(`│ +1 │ ${agent.logs}/\\*\\.log │ t +│ (healthy|running) │`));
       const check = await logctl(["agents", "--check"], { endpoint });
       assert.deepEqual([check.code, check.stdout.toString().split(":")[0]], [0, "OK"]);
     });
@@ -99,28 +102,28 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal(refused.code, 1);
       assert.match(
         refused.stderr,
-        /^Error: refused to put \/logagent\/harness\/collect_config: Cannot use collect config: /,
+        /^Error: cannot put \/logagent\/harness\/collect_config: Cannot use collect config: /,
       );
       assert.match(refused.stderr, /unknown field "topik", did you mean "topic"\?/);
-      assert.match(refused.stderr, /\(--force puts it all the same\)\n$/);
+      assert.match(refused.stderr, /\(use --force to put it anyway\)\n$/);
       const noJson = await logctl(["put", CONFIG_KEY], { endpoint, stdin: "[{" });
-      assert.match(noJson.stderr, /not JSON at line 1, column 3/);
+      assert.match(noJson.stderr, /invalid JSON at line 1, column 3/);
       assert.equal((await client.get(CONFIG_KEY, { signal })).kv?.modRevision, before);
       const forced = await logctl(["put", CONFIG_KEY, "not JSON", "--force"], { endpoint });
       assert.equal(forced.code, 0);
       await eventually(async () => {
         const [own] = await agents();
         assert.equal(own.configState, "refused");
-        assert.match(own.problems[0], /^revision \d+ refused: .*not JSON/);
+        assert.match(own.problems[0], /^revision \d+ rejected: .*invalid JSON/);
         assert.equal(own.status.config.applied, before);
       });
       for (const which of [[], [AGENT_IP]]) {
         const check = await logctl(["agents", ...which, "--check"], { endpoint });
         assert.equal(check.code, 1);
-        assert.match(check.stdout.toString(), /^harness: revision \d+ refused: .*not JSON.*\n$/);
+        assert.match(check.stdout.toString(), /^harness: revision \d+ rejected: .*invalid JSON.*\n$/);
       }
       const page = await logctl(["agents", AGENT_IP], { endpoint });
-      assert.match(page.stdout.toString(), /^ {2}critical: revision \d+ refused: /m);
+      assert.match(page.stdout.toString(), /^ {2}critical: revision \d+ rejected: /m);
       assert.ok(page.stdout.toString().includes(`${agent.logs}/*.log`), "the list that runs is shown");
     });
 

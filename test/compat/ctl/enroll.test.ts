@@ -36,7 +36,7 @@ for (const { name, start } of STORES) {
         credentials: { user: "root", password: "secret" },
       });
       const early = await enroll("--ip=early");
-      assert.match(early.stderr, /^Warning: the store asks nobody for a login; .*auth enable/);
+      assert.match(early.stderr, /^Warning: authentication is disabled in the store; .*auth enable/);
       await asRoot("user", "add", "root:secret");
       await asRoot("auth", "enable");
     });
@@ -108,7 +108,7 @@ for (const { name, start } of STORES) {
       const second = await enroll("--ip=twice");
       assert.equal((await root.auth.status({ signal })).authRevision, authRevision);
       assert.equal(second.stdout, first.stdout.replace(/ {2}password: .*\n/, ""));
-      assert.match(second.stderr, /^Note: user logagent-twice was there already/);
+      assert.match(second.stderr, /^Note: user logagent-twice already exists/);
       using agent = clientOf(first.stdout);
       await agent.get("/logagent/twice/collect_config", { signal });
     });
@@ -141,7 +141,7 @@ for (const { name, start } of STORES) {
       await asRoot("user", "grant-role", "logagent-repaired", "logagent-early");
       assert.match(
         (await enroll("--ip=repaired")).stderr,
-        /has more permissions.*\n.*other roles too: logagent-early\n$/,
+        /has more permissions.*\n.*also has other roles: logagent-early\n$/,
       );
     });
 

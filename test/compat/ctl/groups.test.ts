@@ -75,27 +75,30 @@ for (const [name, start] of Object.entries(STORES)) {
             "alive",
             "applied",
             ["eu", "web"],
-            ["groups eu and web disagree on /var/log/one.log: the entry of eu counts"],
+            ["groups eu and web have different entries for /var/log/one.log: the one in eu is used"],
           ],
-          ["away", "absent", "unknown", ["wbe"], ["group wbe has no list, did you mean web?"]],
+          ["away", "absent", "unknown", ["wbe"], ["group wbe has no collect config, did you mean web?"]],
           ["b", "alive", "applied", ["web"], []],
           [
             "old",
             "alive",
             "none",
             ["web"],
-            ["it does not follow group web: version 1.2.3 is too old for groups"],
+            ["the agent ignores group web: version 1.2.3 does not support groups"],
           ],
         ],
       );
-      assert.match(await fleet.text("agents"), /│ +GROUPS +│ +PROBLEMS +│\n.*\n│ +a │.* eu, web │/);
+      assert.match(await fleet.text("agents"), /│ +GROUPS +│ +PROBLEMS +│\n.*\n│ a +│.* eu, web │/);
       assert.match(
         await fleet.text("agents", "old"),
-        /too old for groups \[groups-unsupported\]\n +→ upgrade it/,
+        /does not support groups \[groups-unsupported\]\n +→ upgrade the agent/,
       );
       const page = await fleet.text("agents", "a");
-      assert.match(page, /^groups: eu, web\n.*disagree.*\n +→ make the two entries the same/ms);
-      assert.match(page, /│ +3 │ \/var\/log\/three\.log │ three │ +well │.* web │/);
+      assert.match(
+        page,
+        /^groups: eu, web\n.*have different entries.*\n +→ make the two entries identical/ms,
+      );
+      assert.match(page, /│ +3 │ \/var\/log\/three\.log │ three │ healthy │.* web +│/);
     });
 
     test("agents filters, sorts and counts", async () => {
@@ -140,13 +143,13 @@ for (const [name, start] of Object.entries(STORES)) {
       const args = ["agents", "--watch", "--group", "web", "--prefix", fleet.prefix];
       await using watching = startLogctl(args, store.endpoint);
       const sees = (line: RegExp) => eventually(() => assert.match(watching.output(), line));
-      await sees(/Z b alive; config: \d+ applied; groups: web\n/);
+      await sees(/Z b online; config: revision \d+ applied; groups: web\n/);
       await fleet.remove("b/groups");
       await fleet.put("c/groups", "web");
-      await sees(/Z b alive; config: none \(no longer matches\)\n/);
-      await sees(/Z c absent; /);
+      await sees(/Z b online; config: none \(no longer matches\)\n/);
+      await sees(/Z c offline; /);
       await fleet.remove("c/groups");
-      await sees(/Z c is gone\n/);
+      await sees(/Z c was removed\n/);
       assert.equal(watching.output().match(/Z a /g)?.length, 1);
       assert.equal(await watching.stop(), 0);
     });
@@ -184,10 +187,10 @@ for (const [name, start] of Object.entries(STORES)) {
       await fleet.put(WEB, [...listOf("one", "two"), { path: "/etc/\x1b[2J", topic: "t" }]);
       const revision = await fleet.refuse("b", "not inside allow");
       const page = await fleet.text("explain", "b");
-      assert.match(page, /^revision \d+ refused: not inside allow\n.*^runs:\n.*three\.log/ms);
+      assert.match(page, /^revision \d+ rejected: not inside allow\n.*^running:\n.*three\.log/ms);
       assert.match(
         page,
-        /^next, if it did not refuse:\n {2}\+ \/etc\/\\u001b\[2J .*\n.*\n {2}- \/var\/log\/three\.log\n$/m,
+        /^rejected changes:\n {2}\+ \/etc\/\\u001b\[2J .*\n.*\n {2}- \/var\/log\/three\.log\n$/m,
       );
       await client.compact(revision, { signal });
       assert.match(
@@ -195,7 +198,10 @@ for (const [name, start] of Object.entries(STORES)) {
         /^runs: cannot be shown: .*compacted.*\n {2}\/groups\/web\//m,
       );
       await fleet.remove("b/status");
-      assert.match(await fleet.text("explain", "b"), /^note: it is away.*^the keys say:\n.*one\.log/ms);
+      assert.match(
+        await fleet.text("explain", "b"),
+        /^note: the agent is offline.*^configured in the store:\n.*one\.log/ms,
+      );
       assert.equal((await fleet.exec("explain", "nobody")).code, 1);
     });
 
@@ -210,7 +216,7 @@ for (const [name, start] of Object.entries(STORES)) {
       });
       assert.match(
         await fleet.text("explain", "b"),
-        /reaches this host above .*comes to it:\n {2}- \/var\/log\/two/s,
+        /updates this host above .*reaches this host:\n {2}- \/var\/log\/two/s,
       );
       await fleet.put("groups/all/rollout", { id: "r1", percent: 100 });
       await fleet.apply("b");
@@ -227,13 +233,10 @@ for (const [name, start] of Object.entries(STORES)) {
       const outside = [{ path: "/etc/passwd", topic: "t" }];
       assert.match(
         (await fleet.set(WEB, outside)).stderr,
-        /^Error: .*: 2 hosts \(a, b\) would refuse it: .*not inside allow/,
+        /^Error: .*: 2 hosts \(a, b\) would reject it: .*not covered by the allow option/,
       );
       assert.match((await fleet.set(WEB, [{ path: "/a" }])).stderr, /^Error: .*"topic"/);
-      assert.match(
-        (await fleet.set("groups/a b/collect_config", [])).stderr,
-        /^Error: .*no agent can be in this group/,
-      );
+      assert.match((await fleet.set("groups/a b/collect_config", [])).stderr, /^Error: .*invalid group name/);
       assert.deepEqual(await fleet.set("groups/db/collect_config", outside), {
         code: 0,
         stdout: "OK\n",
@@ -241,13 +244,13 @@ for (const [name, start] of Object.entries(STORES)) {
       });
       assert.match(
         (await fleet.set("b/groups", "db")).stderr,
-        /^Error: .*1 host \(b\) would refuse it: group db/,
+        /^Error: .*1 host \(b\) would reject it: group db/,
       );
       await fleet.apply("b", { knownFields: ["path", "topic"] });
       const newer = [{ path: "/var/log/x", topic: "t", from: "end" }];
       assert.match(
         (await fleet.set(WEB, newer)).stderr,
-        /^Error: .*1 host \(b\) .*does not know the field "from"/,
+        /^Error: .*1 host \(b\) .*does not support the field "from"/,
       );
       await fleet.putStatus("b", {});
       assert.match(
@@ -256,21 +259,18 @@ for (const [name, start] of Object.entries(STORES)) {
       );
       const put = await fleet.set(WEB, newer);
       assert.deepEqual(
-        [put.code, /^Warning: 1 host \(b\): .*too old for groups$/m.test(put.stderr)],
+        [put.code, /^Warning: 1 host \(b\): .*does not support groups$/m.test(put.stderr)],
         [0, true],
       );
     });
 
     test("put validates a host's group names, and ignores unrelated keys named groups", async () => {
       const fleet = await harness();
-      assert.match(
-        (await fleet.set("b/groups", '["web"')).stderr,
-        /^Error: .*Cannot use the names of groups/,
-      );
+      assert.match((await fleet.set("b/groups", '["web"')).stderr, /^Error: .*Cannot use the group names/);
       assert.equal((await run("put", "/logagent/b/groups", "web/eu")).code, 1);
       assert.match(
         (await fleet.set("b/groups", "wbe")).stderr,
-        /^Warning: .*group wbe has no list, did you mean web/,
+        /^Warning: .*group wbe has no collect config, did you mean web/,
       );
       assert.match(
         (await fleet.set("web/collect_config", [])).stderr,
@@ -297,12 +297,12 @@ for (const [name, start] of Object.entries(STORES)) {
         eventually(() => assert.match(output.slice(output.lastIndexOf("\x1b[?7l")), text), {
           timeoutMs: 120_000,
         });
-      await sees(/2 agents: 2 alive; 2 applied; 1 with problems\n/);
+      await sees(/2 agents: 2 online; 2 applied; 1 with problems\n/);
       await store.kill();
-      await sees(/The store is away/);
+      await sees(/The store is unavailable/);
       await store.restart();
       await eventually(() => fleet.remove("b/status"), { timeoutMs: 120_000 });
-      await sees(/^(?!.*away).*1 alive, 1 absent.*\n.*AGENT.*\n.*b +absent/s);
+      await sees(/^(?!.*unavailable).*1 online, 1 offline.*\n.*AGENT.*\n.*b +offline/s);
       ending.abort(new Interrupted("SIGINT"));
       assert.equal((await watching).code, 0);
     });
@@ -319,11 +319,14 @@ for (const [name, start] of Object.entries(STORES)) {
       ])
         assert.equal((await run(...line.split(" "))).code, 0, line);
       const page = await fleet.text("agents", "a", "--user=one:secret");
-      assert.match(page, /^config: revision \d+ applied .*^This login may not read the lists of groups/ms);
-      assert.doesNotMatch(page, /has no list/);
+      assert.match(
+        page,
+        /^config: revision \d+ applied .*^Healthy tasks are not shown: this user has no permission to read/ms,
+      );
+      assert.doesNotMatch(page, /has no collect config/);
       assert.match(
         await fleet.text("explain", "a", "--user=one:secret"),
-        /^runs: cannot be shown: this login/m,
+        /^running: cannot be shown: this user has no permission/m,
       );
       const put = await run("put", `${fleet.prefix}/a/collect_config`, "[]", "--user=one:secret");
       assert.deepEqual(put, { code: 0, stdout: "OK\n", stderr: "" });

@@ -140,7 +140,10 @@ suite("a near miss of an agent's key", () => {
     const key = "logagent/10.0.0.7/collect_config";
     const refused = await run(["put", key, VALUE]);
     assert.deepEqual([refused.code, refused.stdout], [1, ""]);
-    assert.match(refused.stderr, /did you mean \/logagent\/10\.0\.0\.7\/collect_config\? \(--force puts it/);
+    assert.match(
+      refused.stderr,
+      /did you mean \/logagent\/10\.0\.0\.7\/collect_config\? \(use --force to put it/,
+    );
     assert.equal((await run(["get", key])).stdout, "");
     assert.deepEqual(await run(["put", "--force", key, VALUE]), { code: 0, stdout: "OK\n", stderr: "" });
   });
@@ -148,7 +151,7 @@ suite("a near miss of an agent's key", () => {
   test("put and txn reject a collect config at an agent's key prefix", async () => {
     const key = "/logagent/10.0.0.7";
     const message =
-      /^Error: refused to put \/logagent\/10\.0\.0\.7: .* did you mean \/logagent\/10\.0\.0\.7\/collect_config\?/;
+      /^Error: cannot put \/logagent\/10\.0\.0\.7: .* did you mean \/logagent\/10\.0\.0\.7\/collect_config\?/;
     for (const refused of [
       await run(["put", key], VALUE),
       await run(["txn"], `\nput ${key} '${VALUE}'\n\n\n`),
@@ -171,14 +174,14 @@ suite("a near miss of an agent's key", () => {
     const value = JSON.stringify([{ path: "/logs\new.log", topic: "t" }]);
     const { code, stdout, stderr } = await run(["put", KEY, value]);
     assert.deepEqual([code, stdout], [0, "OK\n"]);
-    assert.match(stderr, /^Warning: entry 1 .*"path" has a control character.*\n$/);
+    assert.match(stderr, /^Warning: entry 1 .*"path" contains a control character.*\n$/);
   });
 
   test("txn rejects it, unless --force is given", async () => {
     const stdin = "\nput /logagnt/10.0.0.7/collect_config x\n\n\n";
     const refused = await run(["txn"], stdin);
     assert.deepEqual([refused.code, refused.stdout], [1, ""]);
-    assert.match(refused.stderr, /^Error: refused to put \/logagnt\/10\.0\.0\.7\/collect_config: /);
+    assert.match(refused.stderr, /^Error: cannot put \/logagnt\/10\.0\.0\.7\/collect_config: /);
     assert.deepEqual(await run(["txn", "--force"], stdin), {
       code: 0,
       stdout: "SUCCESS\n\nOK\n",
@@ -191,7 +194,7 @@ suite("a near miss of an agent's key", () => {
       ["get", ""],
       ["del", "0\n"],
     ] as const) {
-      const stderr = `Warning: nothing is there, did you mean ${KEY}?\n`;
+      const stderr = `Warning: key not found, did you mean ${KEY}?\n`;
       assert.deepEqual(await run([verb, "/logagent/10.0.0.7/collect-config"]), { code: 0, stdout, stderr });
     }
   });

@@ -44,7 +44,7 @@ for (const [name, start] of Object.entries(STORES)) {
         await fixture.request({ [ALL]: list("new") }, { pace }),
       );
       ending.catch(() => undefined);
-      await fixture.waitForOutput(/reaches 1 of 1 living host: one/);
+      await fixture.waitForOutput(/updating 1 of 1 online host: one/);
       await fixture.reportApplied("one");
       await fixture.waitForOutput(/baking/);
       const interrupt = async () => {
@@ -89,7 +89,7 @@ for (const [name, start] of Object.entries(STORES)) {
         fixture.context(),
         await fixture.request({ [ALL]: list("a"), [WEB]: "x".repeat(1_700_000) }),
       );
-      assert.match(ending.why ?? "", /the store refused a write: .*too large/);
+      assert.match(ending.why ?? "", /the store rejected a write: .*too large/);
       assert.deepEqual(await fixture.values(), large);
       await fixture.assertOnlyHistoryIsLeft();
     });
@@ -121,7 +121,7 @@ for (const [name, start] of Object.entries(STORES)) {
         assert.equal(running.size, 1);
         assert.match(
           statusText(await readRolloutStatus(fixture.context())),
-          /Nobody drives it\. The next logctl apply/,
+          /No process is driving the rollout\. The next logctl apply/,
         );
         const ending = await [
           finishAbandonedRollout,
@@ -183,7 +183,7 @@ for (const [name, start] of Object.entries(STORES)) {
         if ((await readRolloutSnapshot(fixture.context())).state?.phase !== "settling") return send();
         if (undo !== undefined) return undo.then(send);
         undo = undoRollout(fixture.context({ user: "bob" }), "").catch(errorCode);
-        await fixture.waitForOutput(/ann holds the lock/);
+        await fixture.waitForOutput(/ann holds the rollout lock/);
         return send();
       });
       const ending = await applyChanges(
@@ -199,17 +199,19 @@ for (const [name, start] of Object.entries(STORES)) {
       const apply = async (topic: string, more = {}) =>
         applyChanges(fixture.context(), await fixture.request({ [WEB]: list(topic) }, more));
       const first = await fixture.put(WEB, list("before any history"));
-      await assert.rejects(apply("a", { seenRevision: first - 1 }), /by hand/);
+      await assert.rejects(apply("a", { seenRevision: first - 1 }), /manual change to/);
       const { revision } = await apply("a");
       await apply("b", { seenRevision: first });
       const put = await fixture.put(WEB, list("hand"));
-      const message = new RegExp(`web/collect_config \\(revision ${put}\\) by hand.*--overwrite`);
+      const message = new RegExp(
+        `manual change to \\S+web/collect_config \\(revision ${put}\\).*--overwrite`,
+      );
       await assert.rejects(apply("c"), { code: "ECHANGED", message });
       await assert.rejects(apply("c", { seenRevision: revision }), { message });
       await apply("c", { seenRevision: put });
       const stillThere = await fixture.put("other", "");
       const deleted = await fixture.delete(WEB);
-      await assert.rejects(apply("d", { seenRevision: stillThere }), /\(deleted\) by hand/);
+      await assert.rejects(apply("d", { seenRevision: stillThere }), /manual change to \S+ \(deleted\)/);
       await apply("d", { seenRevision: deleted });
       await fixture.put(WEB, list("hand"));
       await apply("e", { overwrite: true });
@@ -239,10 +241,10 @@ for (const [name, start] of Object.entries(STORES)) {
         fixture.context(),
         await fixture.request(ownLists(2, "new"), { pace: paceOf([0.0001, 100]) }),
       );
-      await fixture.waitForOutput(/waiting for a living host/);
+      await fixture.waitForOutput(/waiting for an online host/);
       await fixture.reportApplied("h1");
       await fixture.waitForOutput(
-        /Too old for steps.*h0\n.*reaches 1 of 1 living host: h1\n.*waiting for the reached hosts/,
+        /do not support steps.*h0\n.*updating 1 of 1 online host: h1\n.*waiting for the hosts to apply/,
       );
       await fixture.reportApplied("h1");
       assert.equal((await ending).outcome, "applied");
@@ -291,7 +293,10 @@ for (const [name, start] of Object.entries(STORES)) {
     test("a second operator may change other keys, pause, resume and undo", async () => {
       const { fixture, ending } = await baking();
       const bob = fixture.context({ user: "bob" });
-      const busy = { code: "EBUSY", message: /of ann runs since 20.*group all.*ann drives it/ };
+      const busy = {
+        code: "EBUSY",
+        message: /by ann has been running since 20.*group all.*ann is driving it/,
+      };
       await assert.rejects(applyChanges(bob, await fixture.request({ [ALL]: list("bob") })), busy);
       await assert.rejects(
         applyChanges(bob, await fixture.request({ [WEB]: list("bob") }, { pace: paceOf([100]) })),
@@ -336,7 +341,7 @@ for (const [name, start] of Object.entries(STORES)) {
       const stop = new AbortController();
       const request = await fixture.request({ [ALL]: list("new") }, { pace: paceOf([100]) });
       const ending = applyChanges(fixture.context({ signal: stop.signal }), request);
-      await fixture.waitForOutput(/waiting for the reached hosts/);
+      await fixture.waitForOutput(/waiting for the hosts to apply/);
       stop.abort(new Error("Ctrl-C"));
       await assert.rejects(ending, /Ctrl-C/);
       return fixture;
@@ -347,7 +352,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.reportApplied("one", { totals: { ...statusOf().totals, bytesLost: 5_000 } });
       assert.match(
         (await resumeRollout(fixture.context()))?.why ?? "",
-        /at 100%, 1 of 1 reached host lost bytes: one\. one: 5\.0 kB/,
+        /at 100%, 1 of 1 updated host lost data: one\. one: 5\.0 kB/,
       );
       assert.deepEqual(await fixture.values(), {});
       await fixture.assertOnlyHistoryIsLeft();
@@ -357,7 +362,7 @@ for (const [name, start] of Object.entries(STORES)) {
       const fixture = await abandoned();
       await fixture.reportApplied("one", { flags: ["topic-waiting:new"] });
       await client.compact(await fixture.put("other", ""), { signal });
-      assert.match((await resumeRollout(fixture.context()))?.why ?? "", /topic new takes nothing/);
+      assert.match((await resumeRollout(fixture.context()))?.why ?? "", /topic new is blocked/);
       await fixture.waitForOutput(/compacted/);
     });
   });

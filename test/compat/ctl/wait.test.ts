@@ -61,7 +61,7 @@ for (const [name, start] of Object.entries(STORES)) {
       });
       assert.equal(
         fleet.lines.at(-1),
-        "2 of 5 hosts applied, 1 refused, 2 away (0s)\n  refused: b: not inside allow\n  away: dies, gone\n",
+        "2 of 5 hosts applied, 1 rejected, 2 offline (0s)\n  rejected: b: not inside allow\n  offline: dies, gone\n",
       );
     });
 
@@ -85,7 +85,7 @@ for (const [name, start] of Object.entries(STORES)) {
       const revision = await fleet.putStatus("old", {
         config: { applied: await fleet.put("old/collect_config", []) },
       });
-      const reason = "it does not follow group web: version 1.2.3 is too old for groups";
+      const reason = "the agent ignores group web: version 1.2.3 does not support groups";
       assert.deepEqual(await fleet.wait(["old"], revision), {
         ...NOBODY,
         refused: [{ ip: "old", reason, followsNoGroups: true }],
@@ -110,5 +110,5 @@ test("WaitView redraws its table on a terminal, and truncates long host lists", 
   assert.match(chunks.join(""), /│ +0 │ +10000 │ +0 │ +0 │.*waiting: h0, .* h9 and 9990 more\n/s);
   view.end({ ...NOBODY, refused: ips.map((ip) => ({ ip, reason: `of ${ip}` })) }, 0);
   assert.ok(chunks[1]?.startsWith("\x1b[6F"));
-  assert.match(chunks[2] ?? "", /h4: of h4\n {2}refused for other reasons: h5, .* and 9985 more\n$/);
+  assert.match(chunks[2] ?? "", /h4: of h4\n {2}rejected for other reasons: h5, .* and 9985 more\n$/);
 });

@@ -149,7 +149,7 @@ for (const { name, start } of STORES) {
       await beginWith({ [WEB]: server.list({ a: "t" }) }, { a: "t" });
       for (const [keys, reason] of [
         [{ [WEB]: "[]", [ALL]: '[{"path": "/x"}]' }, /group all, entry 1/],
-        [{ [ALL]: null, [MEMBER]: "e/u" }, /names of groups/],
+        [{ [ALL]: null, [MEMBER]: "e/u" }, /the group names/],
       ] as const) {
         await change(root, keys);
         const refusal = async () =>

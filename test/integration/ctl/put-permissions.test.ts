@@ -23,7 +23,7 @@ test("logctl put validates and writes a list for a user who may access only that
   const list = '[{"path":"/var/log/a.log","topic":"a"}]';
   const accepted = await asAuthor("put", key, list);
   assert.equal(accepted.code, 0, accepted.stderr);
-  assert.match(accepted.stderr, /^Warning: .*may not read \/logagent\/web1\/status/);
+  assert.match(accepted.stderr, /^Warning: .*no permission to read \/logagent\/web1\/status/);
 
   assert.equal((await asAuthor("put", key, '[{"path":"/var/log/a.log"}]')).code, 1);
   assert.equal((await asAuthor("get", "--print-value-only", key)).stdout.toString(), `${list}\n`);

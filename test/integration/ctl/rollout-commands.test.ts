@@ -35,9 +35,7 @@ function newFleet() {
   };
   const apply = async (groups: object, flags = "") =>
     Number(
-      /Revision (\d+) is applied/.exec(
-        await ok(`apply -f - ${flags}`.trim(), JSON.stringify({ groups })),
-      )?.[1],
+      /Revision (\d+) applied/.exec(await ok(`apply -f - ${flags}`.trim(), JSON.stringify({ groups })))?.[1],
     );
   return { fixture, run, ok, apply };
 }
@@ -111,7 +109,7 @@ test("rollout undo does not delete a list whose previous value is not in the his
   await fixture.put("h1/collect_config", list("hand"));
   const { code, text } = await run("rollout undo --host h1");
   assert.equal(code, 1);
-  assert.match(text, /does not know what \S+h1\/collect_config held before/);
+  assert.match(text, /does not have the value of \S+h1\/collect_config from before/);
   assert.equal((await fixture.values())["h1/collect_config"], list("hand"));
 });
 
@@ -119,7 +117,7 @@ test("rollout undo restores an invalid value only with --force", async () => {
   const { fixture, run, ok, apply } = newFleet();
   await fixture.put(WEB, "[oops");
   await apply({ web: group("a") });
-  assert.match((await run("rollout undo web")).text, /the old value of \S+ has a mistake: not JSON/);
+  assert.match((await run("rollout undo web")).text, /the old value of \S+ is invalid: invalid JSON/);
   assert.equal((await fixture.values())[WEB], list("a"));
   await ok("rollout undo web --force");
   assert.equal((await fixture.values())[WEB], "[oops");
@@ -132,7 +130,7 @@ test("apply ignores a file's revision if the store has not reached it", async ()
     "apply -f -",
     JSON.stringify({ revision: 999_999, groups: { web: group("a") } }),
   );
-  assert.match(text, /somebody changed \S+ \(revision \d+\) by hand/);
+  assert.match(text, /manual change to \S+ \(revision \d+\)/);
 });
 
 test("apply stops at a refused plan unless forced, and --wait names offline hosts", async () => {
@@ -140,28 +138,28 @@ test("apply stops at a refused plan unless forced, and --wait names offline host
   const file = "groups: {web: {members: [h1], collect: [{path: /var/log/a.log}]}}";
   const refused = await run("apply -f -", file);
   assert.equal(refused.code, 1);
-  assert.match(refused.text, /Refused: .*topic.*nothing is changed/s);
+  assert.match(refused.text, /Error: .*topic.*nothing was changed/s);
   assert.deepEqual(await fixture.values(), {});
   const forced = await run("apply -f - --force --wait", file);
   assert.equal(forced.code, 1);
-  assert.match(forced.text, /is applied.*away: h1/s);
+  assert.match(forced.text, /Revision \d+ applied.*offline: h1/s);
 });
 
 test("apply and rollout explain invalid arguments", async () => {
   const { run, apply } = newFleet();
   await apply({ web: group("a") });
   for (const [words, code, expected] of [
-    ["apply -f - --steps 10%,5%", 2, /rising percentages/],
-    ["apply -f - --steps 0%", 2, /rising percentages/],
-    ["apply -f - --steps 10", 2, /rising percentages/],
-    ["apply -f - --steps 1% --max-dead 101%", 2, /a number of hosts, or a share/],
-    ["apply -f - --bake 2m", 2, /need --steps/],
-    ["apply -f - --timeout 2m", 2, /needs --wait/],
+    ["apply -f - --steps 10%,5%", 2, /increasing percentages/],
+    ["apply -f - --steps 0%", 2, /increasing percentages/],
+    ["apply -f - --steps 10", 2, /increasing percentages/],
+    ["apply -f - --steps 1% --max-dead 101%", 2, /a number of hosts, or a percentage/],
+    ["apply -f - --bake 2m", 2, /require --steps/],
+    ["apply -f - --timeout 2m", 2, /requires --wait/],
     ["apply -f - -w fields", 2, /not supported/],
-    ["rollout undo --to 3", 2, /need a group/],
-    ["rollout diff", 2, /needs a group/],
-    ["rollout history web --host h1", 2, /exclude each other/],
-    ["rollout undo web --to 1", 1, /revision 1 is no applied change of group web, expected one of \d+/],
+    ["rollout undo --to 3", 2, /require a group/],
+    ["rollout diff", 2, /requires a group/],
+    ["rollout history web --host h1", 2, /cannot be used together/],
+    ["rollout undo web --to 1", 1, /revision 1 is not an applied change to group web, expected one of \d+/],
     ["rollout undo wep", 1, /has group wep, did you mean web/],
     ["rollout undo", 1, /no rollout is running/],
     ["rollout pause", 1, /no rollout is running/],

@@ -41,14 +41,14 @@ function file(topic: string, revision?: number): string {
 
 test("plan and apply both refuse to overwrite a manual put, and their advice works", async () => {
   const { fixture, prints } = newFleet();
-  await prints("apply -f -", [0, /is applied/], file("a"));
+  await prints("apply -f -", [0, /Revision \d+ applied/], file("a"));
   const hand = await fixture.put(WEB, list("hand"));
-  const advice = new RegExp(`by hand.*"revision: ${hand}"`);
+  const advice = new RegExp(`manual change to.*"revision: ${hand}"`);
   await prints("plan -f - --ask 0", [1, advice], file("b"));
   await prints("apply -f - --force", [1, advice], file("b"));
-  await prints("apply -f -", [1, /the store is only at.*by hand/s], file("b", hand + 1000));
+  await prints("apply -f -", [1, /the store is only at.*manual change to/s], file("b", hand + 1000));
   await prints("plan -f - --ask 0 --overwrite", [0, /1 to change/], file("b"));
-  await prints("apply -f -", [0, /is applied/], file("b", hand));
+  await prints("apply -f -", [0, /Revision \d+ applied/], file("b", hand));
 });
 
 test("plan and apply warn when an export predates another user's change", async () => {
@@ -68,7 +68,7 @@ test("-w json prints one object with the outcome, even for a failed change", asy
   assert.partialDeepStrictEqual(await json("apply -f -", file("a")), { outcome: "unchanged", error: null });
   const refused = await json("apply -f -", file("no topic"));
   assert.equal(refused.outcome, "unchanged");
-  assert.match(refused.error, /the plan is refused/);
+  assert.match(refused.error, /the plan has errors/);
   await json("apply -f -", file("b"));
   assert.deepEqual(await json("rollout diff web"), [
     { key: `${fixture.prefix}/${WEB}`, before: list("a"), after: list("b") },
@@ -85,13 +85,13 @@ test("during a rollout, plan reports the conflict, and each rollout command acce
   const rolling = applyChanges(fixture.context(), request).catch(() => undefined);
   await fixture.waitForOutput(/Step 1/);
   for (const topic of ["a", "c"])
-    await prints("plan -f - --ask 0", [1, /Refused: rollout \w+ of ann runs/], file(topic));
+    await prints("plan -f - --ask 0", [1, /Error: rollout \w+ by ann has been running/], file(topic));
   await prints("plan -f - --ask 0", [0, /1 key to add/], "groups: {db: {collect: []}}");
-  await prints("rollout status web", [0, /ann has been driving it/]);
-  await prints("rollout status eu", [0, /No rollout of group eu/]);
-  await prints("rollout pause eu", [1, /no rollout of group eu/]);
+  await prints("rollout status web", [0, /Driven by ann/]);
+  await prints("rollout status eu", [0, /No rollout is running for group eu/]);
+  await prints("rollout pause eu", [1, /no rollout is running for group eu/]);
   await prints("rollout history web", [0, /Note: rollout \w+ of ann is changing group web/]);
-  await prints("rollout undo web", [1, /^Error: nothing is changed.*without a group/]);
+  await prints("rollout undo web", [1, /^Error: nothing was changed.*without a group/]);
   assert.equal((await json("rollout pause web")).outcome, "paused");
   assert.equal((await json("rollout undo")).outcome, "taken back");
   await rolling;
@@ -102,10 +102,10 @@ test("a command-line mistake changes nothing, and a misspelled name gets a hint"
   await json("apply -f -", file("a"));
   await fixture.put("2001:db8::7/groups", "web");
   for (const [words, ...expected] of [
-    ["apply -f a.yaml -f - --prune", 2, /expected one file/],
-    ["plan -f a.yaml -f -", 2, /expected one file/],
+    ["apply -f a.yaml -f - --prune", 2, /expected only one file/],
+    ["plan -f a.yaml -f -", 2, /expected only one file/],
     ["apply -f - --steps 1% --steps 50%", 2, /in one list/],
-    ["apply -f - -m --steps=1%", 2, /this is an option/],
+    ["apply -f - -m --steps=1%", 2, /this looks like a flag/],
     ["apply -f - --dry-run=server", 2, /logctl plan -f/],
     ["rollout history wbe", 1, /did you mean web\?/],
     ["rollout undo group/web", 1, /did you mean web\?/],
@@ -160,12 +160,16 @@ test("a user without enough permissions is told which are needed, and no rollout
     assert.equal((await logctl(words.split(" "), { endpoint: store.endpoint })).code, 0);
   await prints(
     "plan -f - --ask 0 --user=fleet:secret",
-    [0, /Warning: this login may not read \/\.logagent/],
+    [0, /Warning: this user has no permission to read \/\.logagent/],
     file("a"),
   );
   await prints("rollout history --user=fleet:secret", [
     1,
     /may read \/fleet-\d+\/ and \/\.logagent\/rollouts\/fleet-\d+\//,
   ]);
-  await prints("apply -f - --user=all:secret", [1, /away\.\nError: .*may read and write/], file("a"));
+  await prints(
+    "apply -f - --user=all:secret",
+    [1, /offline\.\nError: .*requires permission to read and write/],
+    file("a"),
+  );
 });

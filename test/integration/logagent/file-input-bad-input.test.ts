@@ -79,7 +79,7 @@ suite("TailSource with bad input", () => {
     mkdirSync(latin1("e\xe9.log"));
     writeFileSync(Buffer.concat([latin1("d\xe9/"), Buffer.from("b.log")]), "b\n");
     writeFileSync(fixture.path("\ufffd.log"), "c\n");
-    const why = "its name is not valid UTF-8, expected a name of characters";
+    const why = "its name is not valid UTF-8";
     const problemsOf = async (pattern: string) => {
       const running = fixture.start({ path: fixture.path(pattern) });
       await fixture.step(running);
@@ -87,11 +87,11 @@ suite("TailSource with bad input", () => {
       return messagesOf(running.context.problems.list()).filter((problem) => problem.includes(why));
     };
     const file = `Cannot ship ${fixture.path("caf\ufffd.log")}: ${why}`;
-    const folder = `Cannot look into ${fixture.path("d\ufffd")}: ${why}`;
+    const folder = `Cannot scan ${fixture.path("d\ufffd")}: ${why}`;
     assert.deepEqual(await problemsOf("*.log"), [file]);
     assert.deepEqual(fixture.sink.lines(), ["c"]);
     assert.deepEqual(await problemsOf("d*/*.log"), [folder]);
-    const other = `Cannot look into ${fixture.path("e\ufffd.log")}: ${why}`;
+    const other = `Cannot scan ${fixture.path("e\ufffd.log")}: ${why}`;
     assert.deepEqual(await problemsOf("**/*.log"), [file, folder, other]);
   });
 
@@ -134,8 +134,8 @@ suite("TailSource with bad input", () => {
     assert.deepEqual(fixture.sink.lines(), ["real"]);
     const allow = `it is outside every path that "allow" names: ${fixture.folder}/logs/**`;
     assert.deepEqual(messagesOf(running.context.problems.list()), [
-      `Cannot read ${fixture.path("out.log")} (it leads to ${fixture.folder}/secret): ${allow}`,
-      `Cannot read ${fixture.path("folder/x.log")} (it leads to ${fixture.folder}/elsewhere/x.log): ${allow}`,
+      `Cannot read ${fixture.path("out.log")} (resolves to ${fixture.folder}/secret): ${allow}`,
+      `Cannot read ${fixture.path("folder/x.log")} (resolves to ${fixture.folder}/elsewhere/x.log): ${allow}`,
     ]);
     await fixture.stop(running);
   });
@@ -175,7 +175,7 @@ suite("TailSource with bad input", () => {
       }
       assert.equal(swaps, 1);
       assert.deepEqual(messagesOf(running.context.problems.list()), [
-        `Cannot read ${fixture.path("app/a.log")} (it leads to ${fixture.folder}/secret/a.log): ` +
+        `Cannot read ${fixture.path("app/a.log")} (resolves to ${fixture.folder}/secret/a.log): ` +
           `it is outside every path that "allow" names: ${fixture.folder}/logs/**`,
       ]);
       const other = fixture.start({ path: fixture.path("b.log") });

@@ -263,7 +263,7 @@ suite("TailSource with fewer descriptors than files", () => {
     assert.deepEqual([status.files, status.openFiles, status.closedFiles, status.waitingFiles], [2, 1, 1, 1]);
     assert.equal(status.bytesBehind, 6);
     assert.deepEqual(messagesOf(status.problems), [
-      "Cannot hold every file open: 1 wait for their turn, 1 may be open at one time (openFilesMax)",
+      "Cannot hold every file open: 1 waiting, and the limit is 1 (openFilesMax)",
     ]);
     fixture.sink.autoAck = true;
     fixture.sink.ackAll();

@@ -68,7 +68,7 @@ test("a bad pattern is stopped at the first step, and the other hosts never see 
   );
   assert.equal(code, 1, text);
   const [, tried] =
-    /rolled back.*at 0.001%, 1 of 1 reached host refused the config: (\w+)\..*allow/.exec(text) ?? [];
+    /rolled back.*at 0.001%, 1 of 1 updated host rejected the config: (\w+)\..*allow/.exec(text) ?? [];
   assert.deepEqual(
     NAMES.filter((name) => servers[name].running().output().includes("config rejected")),
     [tried],
@@ -88,7 +88,7 @@ test("a topic that the sink cannot write is stopped at the first step", async ()
   appendFileSync(LOG, "a line for the new topic\n");
   const { code, stderr } = await apply.ended;
   assert.equal(code, 1);
-  assert.match(stderr, /1 of 1 reached host cannot deliver/);
+  assert.match(stderr, /1 of 1 updated host cannot deliver/);
   await allRun("first");
 });
 
@@ -100,13 +100,13 @@ test("a killed driver's rollout can be resumed, and an offline host catches up",
   for (const pid of pids) process.kill(pid, "SIGSTOP");
   try {
     await using terminal = await spawnBin("logctl", args, { env: { ETCDCTL_ENDPOINTS: endpoint } });
-    await terminal.waitForLine("reaches 1 of 2 living hosts", LONG_TIMEOUT);
+    await terminal.waitForLine("updating 1 of 2 online hosts", LONG_TIMEOUT);
     await terminal.kill();
   } finally {
     for (const pid of pids) process.kill(pid, "SIGCONT");
   }
-  assert.match(await ok("rollout status"), /Step 1 of 2.*1 host not reached/s);
-  assert.match(await ok("rollout resume --wait"), /Step 2 of 2.*is applied.*2 of 2 hosts applied/s);
+  assert.match(await ok("rollout status"), /Step 1 of 2.*1 host not updated yet/s);
+  assert.match(await ok("rollout resume --wait"), /Step 2 of 2.*Revision \d+ applied.*2 of 2 hosts applied/s);
   await servers.three.restart();
   await allRun("second");
 });
@@ -120,13 +120,13 @@ test("a second operator sees who is driving the rollout, and rolls it back after
   for (const topic of ["other", "second"]) {
     const { code, text } = await run(`apply -f ${fileWith(topic)}`);
     assert.equal(code, 1);
-    assert.match(text, /of \S+@\S+ runs since .*group web: mine.* drives it/);
+    assert.match(text, /by \S+@\S+ has been running since .*group web: mine.* is driving it/);
   }
   await ok("rollout pause");
   await eventually(() => assert.match(first.output(), /paused by/), LONG_TIMEOUT);
   await first.stop();
   assert.match((await first.ended).stderr, /logctl rollout resume/);
-  assert.match(await ok("rollout status"), /Paused by.*1 host applied.*Nobody drives it/s);
+  assert.match(await ok("rollout status"), /Paused by.*1 host applied.*No process is driving/s);
   assert.match(await ok("rollout undo --wait"), /rolled back.*3 of 3 hosts applied/s);
   await allRun("second");
 });

@@ -4,51 +4,62 @@ import path from "node:path";
 import { eventually, freePort, startProcess, temporaryFolder } from "../../support/process.ts";
 import type { UserShell } from "./user-shell.ts";
 
-const README = path.resolve(import.meta.dirname, "../../../README.md");
-const STEP_TIMEOUT_MS = 60_000;
-const ALL_TIMEOUT_MS = 120_000;
-/** What to wait for after a command with this prefix, before running the next. */
-const WAITS: Readonly<Record<string, string>> = {
-  "npx logstore": 'grep -q "ready to serve client requests" "$OUTPUT"',
-  "npx logagent run": 'grep -q "agent is ready" "$OUTPUT"',
-};
+const ROOT = path.resolve(import.meta.dirname, "../../..");
+const STOP_TIMEOUT_MS = 60_000;
+const ALL_TIMEOUT_MS = 180_000;
+/** The first block starts the store. A reader takes a moment before the next one. */
+const WAIT_FOR_STORE = "until npx logctl endpoint health >/dev/null 2>&1; do sleep 0.1; done\n";
 
-/** Runs the commands under "Use it" verbatim. Checks that a line is shipped and that both daemons stop. */
+/** Runs the README's quick start verbatim. Checks that each step ships a line and that both daemons stop. */
 export async function typeReadmeCommands(shell: UserShell): Promise<void> {
-  const typed = commandsOfReadme().split("\n").flatMap(withWait);
-  const script = [`trap 'kill $(jobs -p) 2>&-' EXIT`, ...typed, "wait", 'echo "all typed"'].join("\n");
-  const logFile = path.join(temporaryFolder("readme"), "output.log");
-  const env = { ...shell.env, ...(await onFreePorts()), OUTPUT: logFile };
-  await using bash = await startProcess("bash", ["-c", script], { cwd: shell.folder, env, logFile });
-  await bash.waitForLine(/^all typed$/, { timeoutMs: ALL_TIMEOUT_MS });
+  const quickStart = read("README.md").split("\n## Quick start\n")[1]?.split("\n## ")[0] ?? "";
+  await using bash = await typeBlocks(shell, quickStart);
   const output = bash.output();
-  assert.match(output, /^a first line$/m);
-  assert.match(output, /web1 │ alive/);
-  assert.match(output, /applied.*ship the shop/);
+  assert.match(output, /^first line$/m);
+  assert.match(output, /^first order$/m);
+  assert.match(output, /web1 +│ \S+ +│ online/);
   await eventually(
     () => {
       assert.match(bash.output(), /"daemon":"logstore","msg":"stopped"/);
       assert.match(bash.output(), /"msg":"agent stopped"/);
     },
-    { timeoutMs: STEP_TIMEOUT_MS },
+    { timeoutMs: STOP_TIMEOUT_MS },
   );
 }
 
-function commandsOfReadme(): string {
-  const section = readFileSync(README, "utf8").split("\n## Use it\n")[1] ?? "";
-  const blocks = [...section.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text = ""]) => text);
-  const [first, fleet = ""] = ["npx logstore", "npx logctl plan"].map((command) =>
-    blocks.find((text) => text.includes(command)),
-  );
-  assert.ok(first && fleet, "README.md has the commands to type under Use it");
-  return `${first}set -e\n${fleet}`;
+/** Runs the rollout tutorial verbatim. Checks that each line went to the topic of its step. */
+export async function typeFirstRollout(shell: UserShell): Promise<void> {
+  await using bash = await typeBlocks(shell, read("docs/getting-started/first-rollout.md"));
+  assert.match(bash.output(), /applied.*rename the topic/);
+  const shipped = (topic: string) => readFileSync(path.join(shell.folder, `web1/out/${topic}.log`), "utf8");
+  assert.deepEqual([shipped("shop"), shipped("sales")], ["order 1\norder 3\n", "order 2\n"]);
 }
 
-function withWait(line: string): readonly string[] {
-  const wait = Object.entries(WAITS).find(([beginning]) => line.startsWith(beginning))?.[1];
-  if (wait === undefined) return [line];
-  const tries = STEP_TIMEOUT_MS / 100;
-  return [line, `for _ in $(seq ${tries}); do ${wait} && break; sleep 0.1; done; ${wait} || exit 1`];
+function read(file: string): string {
+  return readFileSync(path.join(ROOT, file), "utf8");
+}
+
+/** Types the `sh` blocks of `text` into one shell, which stops at the first failure. */
+async function typeBlocks(shell: UserShell, text: string) {
+  const [first, ...rest] = [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block]) => block);
+  assert.ok(rest.length > 0, "the text has commands to type");
+  const script = [
+    "set -e; trap 'kill $(jobs -p) 2>&-' EXIT\n",
+    first,
+    WAIT_FOR_STORE,
+    ...rest,
+    'wait; echo "all typed"',
+  ].join("");
+  const logFile = path.join(temporaryFolder("typed"), "output.log");
+  const env = { ...shell.env, ...(await onFreePorts()) };
+  const bash = await startProcess("bash", ["-c", script], { cwd: shell.folder, env, logFile });
+  try {
+    await bash.waitForLine(/^all typed$/, { timeoutMs: ALL_TIMEOUT_MS });
+    return bash;
+  } catch (error) {
+    await bash.stop();
+    throw error;
+  }
 }
 
 /** The commands use the default ports, which other tests or a local store may occupy. */
@@ -60,6 +71,6 @@ async function onFreePorts(): Promise<Readonly<Record<string, string>>> {
     ETCD_LISTEN_PEER_URLS: "http://127.0.0.1:0",
     ETCDCTL_ENDPOINTS: client,
     LOGAGENT_STORE_ENDPOINTS: client,
-    LOGAGENT_HTTP: `127.0.0.1:${await freePort()}`,
+    LOGAGENT_HTTP: "127.0.0.1:0",
   };
 }

@@ -57,17 +57,17 @@ export async function trackWrites<Value>(
   }
 }
 
-const INTERRUPTED_HELP = `Stopped before the end. A rollout that has begun stays where it is, and no gate is asked.
-  logctl rollout status    shows where it stands, or how it has ended
-  logctl rollout resume    goes on
-  logctl rollout undo      rolls it back
+const INTERRUPTED_HELP = `Interrupted. A rollout that has started stays at its current step, and its gates are not checked.
+  logctl rollout status    show its progress or its outcome
+  logctl rollout resume    continue it
+  logctl rollout undo      roll it back
 `;
 
 /** Call this before reading the keys for a change. */
 export async function cleanUpAbandonedRollout(context: RolloutContext): Promise<void> {
   const finished = await finishAbandonedRollout(context);
   if (finished !== undefined)
-    context.report(`An earlier rollout of ${finished.user} was left unfinished. ${outcomeLine(finished)}`);
+    context.report(`An earlier rollout by ${finished.user} was left unfinished. ${outcomeLine(finished)}`);
 }
 
 /** Throws CommandFailed unless the change is applied. */
@@ -82,7 +82,7 @@ export function expectApplied(run: Run, finished: FinishedChange): FinishedChang
   recordOutcome(run, finished);
   if (finished.outcome === ROLLED_BACK)
     throw new CommandFailed(
-      printable(`the change is rolled back, as revision ${finished.revision}: ${finished.why}`),
+      printable(`the change was rolled back (revision ${finished.revision}): ${finished.why}`),
     );
   run.context.report(outcomeLine(finished));
   return finished;
@@ -93,7 +93,7 @@ export function recordOutcome({ result }: Run, { outcome, revision, id, why }: F
 }
 
 export function outcomeLine({ outcome, revision, what, why }: FinishedChange): string {
-  return `Revision ${revision} is ${outcomeText(outcome)}: ${what}${why === undefined ? "" : `; ${why}`}`;
+  return `Revision ${revision} ${outcomeText(outcome)}: ${what}${why === undefined ? "" : `; ${why}`}`;
 }
 
 /** Implements `--wait`, for the given hosts or those that the change affects. Sets the exit code. */

@@ -38,32 +38,37 @@ export interface PaceFlags extends Partial<Record<(typeof GATE_FLAGS)[number]["a
 }
 
 const GATE_FLAGS = [
-  { gate: "refused", flag: "--max-refused", attribute: "maxRefused", may: "refuse the config" },
+  { gate: "refused", flag: "--max-refused", attribute: "maxRefused", may: "reject the config" },
   { gate: "late", flag: "--max-late", attribute: "maxLate", may: "miss --apply-timeout" },
-  { gate: "sink", flag: "--max-failing", attribute: "maxFailing", may: "have errors of the sink" },
-  { gate: "lost", flag: "--max-losing", attribute: "maxLosing", may: "lose bytes" },
+  { gate: "sink", flag: "--max-failing", attribute: "maxFailing", may: "fail to ship" },
+  { gate: "lost", flag: "--max-losing", attribute: "maxLosing", may: "lose data" },
   { gate: "lag", flag: "--max-lagging", attribute: "maxLagging", may: "fall behind" },
-  { gate: "dead", flag: "--max-dead", attribute: "maxDead", may: "die or restart" },
+  { gate: "dead", flag: "--max-dead", attribute: "maxDead", may: "go offline or restart" },
 ] as const satisfies readonly { gate: GateName; flag: string; attribute: string; may: string }[];
 
 /** The options of `plan` and `apply` that specify the desired state. */
 export function addFileOptions(command: Command): Command {
   return addPrefixOption(command)
-    .requiredOption("-f, --file <path>", "the fleet's file, or - for standard input", fileOption)
-    .option("--prune", "also delete the groups and own lists that the file does not name", false)
-    .option("--overwrite", "go on although a key was changed by hand after the file's revision", false);
+    .requiredOption("-f, --file <path>", "fleet file, or - for standard input", fileOption)
+    .option("--prune", "also delete the groups and host collect configs that are not in the file", false)
+    .option("--overwrite", "overwrite keys that were changed manually after the file's revision", false);
 }
 
 export function addMessageOption(command: Command): Command {
-  return command.option("-m, --message <text>", "the reason, for the history", messageOption, "");
+  return command.option(
+    "-m, --message <text>",
+    "reason for the change, recorded in the history",
+    messageOption,
+    "",
+  );
 }
 
 export function addWaitOptions(command: Command): Command {
-  const timeout = `how long --wait waits (default: ${formatDuration(WAIT_TIMEOUT_DEFAULT_MS)})`;
+  const timeout = `time limit for --wait (default: ${formatDuration(WAIT_TIMEOUT_DEFAULT_MS)})`;
   return command
     .option(
       "--wait",
-      "return when each host has applied it; exit with 1 if one refuses, is away or late",
+      "wait until every host has applied the change; exit with 1 if a host rejects it, is offline or times out",
       false,
     )
     .option("--timeout <duration>", timeout, durationOption);
@@ -72,16 +77,24 @@ export function addWaitOptions(command: Command): Command {
 export function addPaceOptions(command: Command): Command {
   const duration = (flag: string, text: string, ms: number) =>
     command.option(`${flag} <duration>`, `${text} (default: ${formatDuration(ms)})`, durationOption);
-  command.option("--steps <list>", "reach the hosts in steps, such as 1%,10%,50%,100%", stepsOption);
-  duration("--bake", "how long the gates watch each step", BAKE_DEFAULT_MS);
+  command.option(
+    "--steps <list>",
+    "roll out in steps, as percentages of the hosts, such as 1%,10%,50%,100%",
+    stepsOption,
+  );
+  duration("--bake", "bake time: how long the gates watch each step", BAKE_DEFAULT_MS);
   for (const { gate, flag, may } of GATE_FLAGS) {
     const limit = DEFAULT_GATES[gate];
     const shown = "hosts" in limit ? limit.hosts : `${limit.percent}%`;
-    const text = `reached hosts that may ${may}, as a number or a share (default: ${shown})`;
+    const text = `number or percentage of updated hosts that may ${may} (default: ${shown})`;
     command.option(`${flag} <hosts>`, text, limitOption);
   }
-  duration("--apply-timeout", "how long a reached host may take to apply", DEFAULT_GATES.applyTimeoutMs);
-  return duration("--lag", "a host falls behind when a line waits so long for its sink", DEFAULT_GATES.lagMs);
+  duration("--apply-timeout", "how long a host may take to apply the change", DEFAULT_GATES.applyTimeoutMs);
+  return duration(
+    "--lag",
+    "how long a line may be unacknowledged before its host counts as behind",
+    DEFAULT_GATES.lagMs,
+  );
 }
 
 /** Undefined means all hosts at once. Throws UsageError for gate flags without `--steps`, since they'd have no effect. */
@@ -92,7 +105,9 @@ export function paceOf(flags: PaceFlags): Pace | undefined {
   );
   if (steps === undefined) {
     if (limits.length === 0 && [bake, applyTimeout, lag].every((ms) => ms === undefined)) return undefined;
-    throw new UsageError("--bake and the gates need --steps; --steps 100% watches all hosts in one step");
+    throw new UsageError(
+      "--bake and the gate flags require --steps; use --steps 100% to update and watch all hosts in one step",
+    );
   }
   const times = {
     applyTimeoutMs: applyTimeout ?? DEFAULT_GATES.applyTimeoutMs,
@@ -104,13 +119,13 @@ export function paceOf(flags: PaceFlags): Pace | undefined {
 
 /** Throws UsageError. */
 export function checkWaitFlags({ wait, timeout }: WaitFlags): void {
-  if (timeout !== undefined && !wait) throw new UsageError("--timeout needs --wait");
+  if (timeout !== undefined && !wait) throw new UsageError("--timeout requires --wait");
 }
 
 /** kubectl accepts several files. If the last one silently won, `--prune` would delete the contents of the others. */
 function fileOption(text: string, earlier: string | undefined): string {
   if (earlier !== undefined)
-    throw new InvalidArgumentError(`expected one file, and ${earlier} is named already`);
+    throw new InvalidArgumentError(`expected only one file, but ${earlier} was already given`);
   if (text === "") throw new InvalidArgumentError("expected a path, or - for standard input");
   return text;
 }
@@ -127,7 +142,7 @@ function limitOption(text: string): HostLimit {
   if (/^\d{1,9}$/.test(text)) return { hosts: Number(text) };
   const percent = percentOf(text);
   if (percent === undefined)
-    throw new InvalidArgumentError("expected a number of hosts, or a share such as 5%");
+    throw new InvalidArgumentError("expected a number of hosts, or a percentage such as 5%");
   return { percent };
 }
 
@@ -140,7 +155,7 @@ function durationOption(text: string): number {
 function messageOption(text: string): string {
   // With an empty variable, `-m $REASON --steps=1%` would swallow the option and change all hosts at once.
   if (/^--[a-z][a-z-]*(?:=\S*)?$/.test(text))
-    throw new InvalidArgumentError("expected a reason, and this is an option");
+    throw new InvalidArgumentError("expected a reason, but this looks like a flag");
   if (text.length <= MESSAGE_CHARACTERS_MAX) return text;
   throw new InvalidArgumentError(
     `it has ${text.length} characters, expected at most ${MESSAGE_CHARACTERS_MAX}`,

@@ -28,19 +28,21 @@ export async function rolloutOf(
 export async function expectRolloutOf(context: RolloutContext, owner: Owner | undefined): Promise<void> {
   if (owner === undefined || (await rolloutOf(context, owner)) !== undefined) return;
   throw new CommandFailed(
-    printable(`no rollout of ${ownerName(owner)} is running: see logctl rollout status`),
+    printable(`no rollout is running for ${ownerName(owner)}: see logctl rollout status`),
   );
 }
 
 export function runningText({ id, user, what }: Change, owner: Owner | undefined): string {
-  return `rollout ${id} of ${user} is changing ${owner === undefined ? what : ownerName(owner)}`;
+  return `rollout ${id} by ${user} is changing ${owner === undefined ? what : ownerName(owner)}`;
 }
 
 /** For an owner without history. Throws CommandFailed unless it exists in the fleet. */
 export function expectKnown(owner: Owner, fleet: FleetKeys): void {
   const names = namesOf(fleet);
   const refused = (hint: string) =>
-    new CommandFailed(printable(`neither the history nor ${fleet.prefix}/ has ${ownerName(owner)}${hint}`));
+    new CommandFailed(
+      printable(`${ownerName(owner)} not found in the history or under ${fleet.prefix}/${hint}`),
+    );
   if ("host" in owner) {
     if (!names.hosts.includes(owner.host)) throw refused(hostHint(owner.host, names));
   } else if (!names.groups.includes(owner.group)) {

@@ -24,7 +24,7 @@ export async function preflight(
 ): Promise<Findings> {
   const found = await unlessDenied(readFindings(context, plan, options));
   if (found !== undefined || plan.changes.length === 0) return found ?? { refusals: [], warnings: [] };
-  const warning = `this login may not read ${rolloutKeys(context.prefix).root}, so the plan does not know whether apply would overwrite a put by hand`;
+  const warning = `this user has no permission to read ${rolloutKeys(context.prefix).root}, so the plan cannot check whether apply would overwrite a manual change`;
   return { refusals: [], warnings: [warning] };
 }
 
@@ -80,7 +80,7 @@ function laterChangeWarnings(
   const lastOf = new Map(later.flatMap((change) => change.edits.map(({ key }) => [key, change])));
   const named = [...new Set(edits.flatMap(({ key }) => lastOf.get(key) ?? []))]
     .filter((change) => change.user !== user)
-    .map((change) => `revision ${change.revision} of ${change.user} (${change.what})`);
+    .map((change) => `revision ${change.revision} by ${change.user} (${change.what})`);
   if (named.length === 0) return [];
-  return [`the file has seen revision ${seenRevision}, and changes what was applied later: ${someOf(named)}`];
+  return [`the file is based on revision ${seenRevision}, and overwrites later changes: ${someOf(named)}`];
 }

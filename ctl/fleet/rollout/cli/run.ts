@@ -99,7 +99,7 @@ function withPermissionHint(
   if (!isDenied(error)) return error;
   const folders = `${prefix}/ and ${rolloutKeys(prefix).root}`;
   return new CommandFailed(
-    `${printedError(error)}: this command needs a login that may ${access} ${folders}`,
+    `${printedError(error)}: this command requires permission to ${access} ${folders}`,
   );
 }
 

@@ -25,20 +25,20 @@ export const PHASES: Readonly<
   Record<RolloutState["phase"], { readonly now: string; readonly next: string }>
 > = {
   staging: {
-    now: "Its values are being staged. No host runs them.",
-    next: "The next logctl apply, or logctl rollout undo, clears it away.",
+    now: "The new values are being staged. No host runs them yet.",
+    next: "The next logctl apply or logctl rollout undo discards it.",
   },
   stepping: {
-    now: "It has not taken its first step.",
-    next: "Nothing rolls it back if a gate fails. logctl rollout resume goes on, and logctl rollout undo rolls it back.",
+    now: "The first step has not started.",
+    next: "It will not be rolled back if a gate fails. Continue it with logctl rollout resume, or roll it back with logctl rollout undo.",
   },
   settling: {
-    now: "It counts for all hosts. Its values are being moved into the plain keys.",
-    next: "The next logctl apply, or logctl rollout resume, finishes it.",
+    now: "The change applies to all hosts. The staged values are being moved to the regular keys.",
+    next: "The next logctl apply or logctl rollout resume completes it.",
   },
   sweeping: {
-    now: "It is rolled back. Its staged values are being deleted.",
-    next: "The next logctl apply, or logctl rollout undo, finishes that.",
+    now: "The change was rolled back. The staged values are being deleted.",
+    next: "The next logctl apply or logctl rollout undo completes the cleanup.",
   },
 };
 
@@ -52,7 +52,7 @@ export function statusText({ state, driver, observed, last }: RolloutStatus, who
   const lines =
     state === undefined
       ? [
-          `No rollout${whose === undefined ? "" : ` of ${whose}`} is running.`,
+          `No rollout is running${whose === undefined ? "" : ` for ${whose}`}.`,
           ...(last === undefined ? [] : lastLines(last)),
         ]
       : [
@@ -108,7 +108,7 @@ function changeText({ user, at, what, message }: RolloutState["change"]): string
 }
 
 function lastLines(last: FinishedChange): readonly string[] {
-  const line = `The last change is revision ${last.revision}, ${outcomeText(last.outcome)}; ${changeText(last)}`;
+  const line = `Last change: revision ${last.revision}, ${outcomeText(last.outcome)}; ${changeText(last)}`;
   return last.why === undefined ? [line] : [line, `    ${last.why}`];
 }
 
@@ -116,7 +116,7 @@ function stateLines({ change, phase, pace, reaches, paused, why }: RolloutState)
   const reach = reaches.at(-1);
   const step =
     phase === "stepping" && pace && reach
-      ? `${stepName(pace, reach.step)} since ${reach.at}, with a bake of ${formatSeconds(pace.bakeMs)}.`
+      ? `${stepName(pace, reach.step)} since ${reach.at}, with a bake time of ${formatSeconds(pace.bakeMs)}.`
       : undefined;
   return [
     `Rollout ${change.id} ${changeText(change)}`,
@@ -124,7 +124,7 @@ function stateLines({ change, phase, pace, reaches, paused, why }: RolloutState)
     ...(why === undefined ? [] : [`    ${why}`]),
     ...(paused === undefined
       ? []
-      : [`Paused by ${paused.user} at ${paused.at}. logctl rollout resume goes on.`]),
+      : [`Paused by ${paused.user} at ${paused.at}. To continue, run logctl rollout resume.`]),
   ];
 }
 
@@ -134,16 +134,16 @@ function hostLines(observed: Observation): readonly string[] {
     failing,
     applied,
     waiting,
-    refused,
-    "not reached": notReached,
-    "too old for steps": atTheEnd,
+    rejected: refused,
+    "not updated yet": notReached,
+    "updated only at the end (no group support)": atTheEnd,
   })
     .filter(([, ips]) => ips.length > 0)
     .map(([word, ips]) => `    ${counted(ips.length, "host")} ${word}: ${someOf(ips)}`)
-    .concat(observed.failures.map(({ gate, why }) => `The gate "${gate}" fails: ${why}`));
+    .concat(observed.failures.map(({ gate, why }) => `Gate "${gate}" is failing: ${why}`));
 }
 
 function driverLine({ phase }: RolloutState, driver: Driver | undefined): string {
-  if (driver === undefined) return `Nobody drives it. ${PHASES[phase].next}`;
-  return `${driver.user} has been driving it since ${driver.since}. ${driver.note}`.trimEnd();
+  if (driver === undefined) return `No process is driving the rollout. ${PHASES[phase].next}`;
+  return `Driven by ${driver.user} since ${driver.since}. ${driver.note}`.trimEnd();
 }

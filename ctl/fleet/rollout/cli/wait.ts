@@ -3,7 +3,7 @@ import { counted, someOf } from "../../../../base/text/format.ts";
 import type { Io } from "../../../cli/io.ts";
 import { canRedraw, Screen, type ScreenIo } from "../../../cli/screen.ts";
 import { formatDuration, formatSeconds } from "../../../format/go-text.ts";
-import { drawTable } from "../../../format/table.ts";
+import { drawTextTable } from "../../../format/table.ts";
 import { oneLine } from "../../../format/text.ts";
 import { type ApplyState, applyStateOf } from "../../apply-state.ts";
 import { HostChanges, type LiveKeys } from "../../live-keys.ts";
@@ -111,15 +111,15 @@ export class WaitView {
 
   end(result: WaitResult, waitedMs: number): void {
     this.#screen?.draw([]);
-    const first = `${summary(result, "late")} (${formatDuration(Math.round(waitedMs))})`;
-    this.#io.out(`${[first, ...namedHosts(result, "late").map((line) => `  ${line}`)].join("\n")}\n`);
+    const first = `${summary(result, "timed out")} (${formatDuration(Math.round(waitedMs))})`;
+    this.#io.out(`${[first, ...namedHosts(result, "timed out").map((line) => `  ${line}`)].join("\n")}\n`);
   }
 }
 
-/** "97 of 100 hosts applied, 1 refused, 2 away" */
+/** "97 of 100 hosts applied, 1 rejected, 2 offline" */
 function summary({ applied, refused, away, late }: WaitResult, lateWord: string): string {
   const all = applied.length + refused.length + away.length + late.length;
-  const others = Object.entries({ [lateWord]: late, refused, away })
+  const others = Object.entries({ [lateWord]: late, rejected: refused, offline: away })
     .filter(([, hosts]) => hosts.length > 0)
     .map(([word, hosts]) => `, ${hosts.length} ${word}`);
   return `${applied.length} of ${counted(all, "host")} applied${others.join("")}`;
@@ -127,8 +127,8 @@ function summary({ applied, refused, away, late }: WaitResult, lateWord: string)
 
 function tableLines({ applied, refused, away, late }: WaitResult, waitedMs: number): string[] {
   const counts = [applied, late, refused, away].map((hosts) => String(hosts.length));
-  const header = ["applied", "waiting", "refused", "away", "time"];
-  return drawTable({ header, rows: [[...counts, formatSeconds(waitedMs)]] })
+  const header = ["applied", "waiting", "rejected", "offline", "time"];
+  return drawTextTable({ header, rows: [[...counts, formatSeconds(waitedMs)]] }, header)
     .trimEnd()
     .split("\n");
 }
@@ -146,12 +146,12 @@ function namedHosts({ refused, away, late }: WaitResult, lateWord: string): stri
   return [
     ...byReason
       .slice(0, REASONS_SHOWN_MAX)
-      .flatMap(([reason, hosts]) => line("refused", ipsOf(hosts), reason)),
+      .flatMap(([reason, hosts]) => line("rejected", ipsOf(hosts), reason)),
     ...line(
-      "refused for other reasons",
+      "rejected for other reasons",
       ipsOf(byReason.slice(REASONS_SHOWN_MAX).flatMap(([, hosts]) => hosts)),
     ),
-    ...line("away", away),
+    ...line("offline", away),
     ...line(lateWord, late),
   ];
 }

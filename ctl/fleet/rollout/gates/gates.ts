@@ -76,13 +76,13 @@ interface Gate {
 }
 
 const GATES: readonly Gate[] = [
-  { name: "refused", description: "refused the config", check: refusal },
-  { name: "dead", description: "died or restarted", check: death },
-  { name: "late", description: "did not apply in time", check: lateness },
-  { name: "lost", description: "lost bytes", check: loss },
+  { name: "refused", description: "rejected the config", check: refusal },
+  { name: "dead", description: "went offline or restarted", check: death },
+  { name: "late", description: "did not apply the config in time", check: lateness },
+  { name: "lost", description: "lost data", check: loss },
   { name: "sink", description: "cannot deliver", check: sinkProblem },
   { name: "sink", description: "stopped shipping", check: silence },
-  { name: "sink", description: "cannot open a source", check: inputDown },
+  { name: "sink", description: "cannot open an input", check: inputDown },
   { name: "lag", description: "fell behind", check: lag },
 ];
 
@@ -135,14 +135,16 @@ function findings(
     });
     const [first] = affected;
     if (first === undefined) return [];
-    const share = `${affected.length} of ${counted(reached.length, "reached host")}`;
+    const share = `${affected.length} of ${counted(reached.length, "updated host")}`;
     const why = `${share} ${description}: ${someOf(affected.map(({ ip }) => ip))}. ${first.ip}: ${first.detail}`;
     const failure = { gate: name, why };
     if (affected.length <= allowed(gates[name], reached.length))
       return { ...failure, toleratedBecause: "within the limit" };
     const alike = others.filter((host) => check(host, gates) !== undefined).length;
     const isCommon = alike > 0 && 2 * (alike / others.length) >= affected.length / reached.length;
-    return isCommon ? { ...failure, toleratedBecause: "as on hosts that are not reached" } : failure;
+    return isCommon
+      ? { ...failure, toleratedBecause: "also seen on hosts that are not updated yet" }
+      : failure;
   });
 }
 
@@ -165,12 +167,12 @@ function hasSameErrors(before: ConfigFailure | undefined, now: ConfigFailure): b
 
 function lateness({ outcome, waitedMs }: ObservedHost, { applyTimeoutMs }: Gates): string | undefined {
   const isLate = outcome === "waiting" && waitedMs >= applyTimeoutMs;
-  return isLate ? `no word after ${formatSeconds(applyTimeoutMs)}` : undefined;
+  return isLate ? `not applied after ${formatSeconds(applyTimeoutMs)}` : undefined;
 }
 
 function death({ before, now }: ObservedHost): string | undefined {
-  if (now === undefined) return "its status is gone";
-  return isSameRun(before, now) ? undefined : `it started again at ${now.startedAt}`;
+  if (now === undefined) return "the agent is offline";
+  return isSameRun(before, now) ? undefined : `the agent restarted at ${now.startedAt}`;
 }
 
 function loss({ before, isBeforeKnown, now }: ObservedHost): string | undefined {
@@ -191,7 +193,7 @@ function sinkProblem({ before, isBeforeKnown, now }: ObservedHost): string | und
   const topic = waitingTopics(now).find((name) => !waited.includes(name));
   if (topic !== undefined) {
     const problem = now.worst.find((task) => task.topic === topic)?.problems[0];
-    return `topic ${topic} takes nothing${problem === undefined ? "" : ` (${problem})`}`;
+    return `topic ${topic} is blocked${problem === undefined ? "" : ` (${problem})`}`;
   }
   const { rise, usual } = riseOf(({ totals }) => totals.sinkErrors ?? 0, { before, isBeforeKnown, now });
   return waited.length === 0 && rise > SINK_ERRORS_MAX + usual ? counted(rise, "sink error") : undefined;
@@ -201,7 +203,7 @@ function sinkProblem({ before, isBeforeKnown, now }: ObservedHost): string | und
 function silence({ outcome, now }: ObservedHost): string | undefined {
   if (outcome !== "applied" || !now?.flags.includes(SILENT)) return undefined;
   if (waitingTopics(now).length > 0 || now.totals.oldestUnackedAgeMs >= SINK_WAIT_MS_MIN) return undefined;
-  return "no line since the change; if that is meant, apply with --max-failing 100%";
+  return "no lines since the change; if this is intended, apply with --max-failing 100%";
 }
 
 /** Files stay on disk until an entry is fixed, but messages sent to a closed port are lost. */
@@ -223,7 +225,7 @@ function lag({ before, isBeforeKnown, now, trend }: ObservedHost, { lagMs }: Gat
   const { oldestUnackedAgeMs, bytesBehind } = now.totals;
   const old = isBeforeKnown ? before.totals : { oldestUnackedAgeMs: 0, bytesBehind: 0 };
   if (oldestUnackedAgeMs > lagMs && old.oldestUnackedAgeMs <= lagMs)
-    return `a line has waited for ${formatSeconds(oldestUnackedAgeMs)}`;
+    return `a line has been unacknowledged for ${formatSeconds(oldestUnackedAgeMs)}`;
   if (trend === undefined || trend.rises < RISES_MIN || old.bytesBehind >= BACKLOG_BYTES_MIN)
     return undefined;
   if (bytesBehind - trend.fromBytes < BACKLOG_BYTES_MIN) return undefined;

@@ -8,7 +8,7 @@ const STEPS_MAX = 20;
 /** A dead agent's key can stay for the longest lease TTL, and a busy agent may update its status only once a minute. */
 const SHORT_BAKE_MS = FLEET_TTL_SECONDS_MAX * 1_000;
 
-export const EXPECTED_STEPS = `expected up to ${STEPS_MAX} rising percentages, such as 1%,10%,50%,100%`;
+export const EXPECTED_STEPS = `expected up to ${STEPS_MAX} increasing percentages, such as 1%,10%,50%,100%`;
 export const EXPECTED_DURATION = "expected a duration such as 90s or 2m";
 
 /** Appends 100% if it's missing. Undefined if invalid: see {@link EXPECTED_STEPS}. */
@@ -33,6 +33,6 @@ export function percentOf(text: string): number | undefined {
 /** Returns a warning if the bake time is too short for some gates. */
 export function bakeWarning(bakeMs: number): string | undefined {
   if (bakeMs >= SHORT_BAKE_MS) return undefined;
-  const warning = "may end before a dead agent, a loss or a growing lag shows";
-  return `a bake of ${formatSeconds(bakeMs)} ${warning}; ${FLEET_TTL_SECONDS_MAX}s or more sees them`;
+  const warning = "may be too short to detect an offline agent, data loss or growing lag";
+  return `a bake time of ${formatSeconds(bakeMs)} ${warning}; use ${FLEET_TTL_SECONDS_MAX}s or more`;
 }

@@ -44,7 +44,7 @@ export function nextAction(input: StepInput): Action {
   const withoutCanary = allRefusing(hosts) ?? wait(NO_CANARY_NOTE);
   const reach = state.reaches.at(-1);
   if (state.paused !== undefined)
-    return wait(`paused by ${state.paused.user}; logctl rollout resume goes on`);
+    return wait(`paused by ${state.paused.user}; to continue, run logctl rollout resume`);
   if (reach === undefined) return stepTo(0, input) ?? withoutCanary;
 
   const isOnTime = ({ waitedMs }: RolloutHost) => waitedMs < pace.gates.applyTimeoutMs;
@@ -54,7 +54,7 @@ export function nextAction(input: StepInput): Action {
   if (pending.length > 0 && !isBaking)
     return {
       kind: "wait",
-      note: "waiting for the reached hosts to apply",
+      note: "waiting for the hosts to apply the config",
       timers: { ...timers, failingSinceMs: undefined },
     };
   if (!canaries(hosts).some(({ outcome }) => outcome === "applied"))
@@ -68,22 +68,22 @@ export function nextAction(input: StepInput): Action {
   return stepTo(reach.step + 1, input) ?? withoutCanary;
 }
 
-/** "3 of 200 living hosts: a, b, c". Counts online hosts whose lists change. */
+/** "3 of 200 online hosts: a, b, c". Counts online hosts whose lists change. */
 export function reachText(hosts: readonly RolloutHost[], percent: number): string {
   const all = hosts.filter(({ now, kind }) => now !== undefined && (kind === "entries" || kind === "text"));
   const reached = all.filter(({ place }) => place < percent).map(({ ip }) => ip);
-  return `${reached.length} of ${counted(all.length, "living host")}: ${someOf(reached)}`;
+  return `${reached.length} of ${counted(all.length, "online host")}: ${someOf(reached)}`;
 }
 
 const NO_CANARY_NOTE =
-  "waiting for a living host that can try the change; logctl rollout undo rolls it back, and apply without --steps needs none";
+  "waiting for an online host to test the change on; to skip the test, run logctl rollout undo and then apply without --steps";
 
 /** The gate ignores a host that was already refusing its config. If all canaries do, waiting is pointless. */
 function allRefusing(hosts: readonly RolloutHost[]): Action | undefined {
   const online = canaries(hosts);
   const [first] = online;
   if (first === undefined || online.some(({ outcome }) => outcome !== "refused")) return undefined;
-  const why = "no host can try the change, because each refuses its config already";
+  const why = "no host can test the change, because all of them already reject their config";
   return { kind: "roll back", why: `${why}. ${first.ip}: ${first.now?.config.failed?.reason}` };
 }
 
@@ -96,14 +96,14 @@ function gateAction({ state, pace, hosts, timers, nowMs }: StepInput): Action | 
   const isAfterOutage = timers.outageAtMs !== undefined && nowMs < timers.outageAtMs + RECONNECT_GRACE_MS;
   const [failure] = failures.filter(({ gate }) => !isAfterOutage || (gate !== "dead" && gate !== "late"));
   if (failure === undefined) {
-    const note = "the store was away: waiting for the agents to come back";
+    const note = "the store was unavailable: waiting for the agents to reconnect";
     return { kind: "wait", note, timers: { outageAtMs: timers.outageAtMs } };
   }
   const failingSinceMs = timers.failingSinceMs ?? nowMs;
   const leftMs =
     failure.gate === "refused" ? 0 : failingSinceMs + Math.min(CONFIRM_MS_MAX, pace.bakeMs) - nowMs;
   if (leftMs <= 0) return { kind: "roll back", why: `at ${pace.steps[reach.step]}%, ${failure.why}` };
-  const note = `the gate "${failure.gate}" is about to fail: waiting whether it passes, or hits other hosts too`;
+  const note = `gate "${failure.gate}" is failing: waiting to see whether it recovers, or also affects other hosts`;
   return { kind: "wait", note, timers: { ...timers, failingSinceMs }, leftMs };
 }
 

@@ -43,6 +43,7 @@ export function historyText(prefix: string, items: readonly TimelineItem[]): str
 }
 
 export function outcomeText(outcome: TimelineItem["outcome"]): string {
+  if (outcome === "by hand") return "manual";
   return outcome === ROLLED_BACK ? "rolled back" : outcome;
 }
 
@@ -68,7 +69,11 @@ export function differenceText(prefix: string, differences: readonly Difference[
     const setting = settingOfKey(prefix, one.key);
     const isMembership = setting?.kind === "host groups";
     const title =
-      setting?.kind === "group list" ? `group ${setting.group}` : isMembership ? "groups of" : "own list of";
+      setting?.kind === "group list"
+        ? `group ${setting.group}`
+        : isMembership
+          ? "groups of"
+          : "collect config of";
     return [title, ...(isMembership ? groupLines(one) : listLines(one))].map(printable).join("\n    ");
   });
   return [...paragraphs]
@@ -113,7 +118,7 @@ function listLines({ before, after }: Difference): readonly string[] {
     ...fields.map(fieldLine),
   ]);
   if (isReordered) lines.push("~ the order of the entries");
-  return lines.length > 0 ? lines : ["the same entries, written in another way"];
+  return lines.length > 0 ? lines : ["the same entries, formatted differently"];
 }
 
 function fieldLine({ field, before, after }: FieldDiff): string {

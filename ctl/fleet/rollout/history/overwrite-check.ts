@@ -20,7 +20,7 @@ interface Intent {
 /** Throws CodedError "ECHANGED" if the edits would overwrite an unseen manual change. */
 export async function refuseOverwriting(context: RolloutContext, intent: Intent): Promise<void> {
   const unseen = await unseenManualChanges(context, intent, await readHistory(context));
-  if (unseen !== undefined) throw new CodedError("ECHANGED", `nothing is changed: ${unseen}`);
+  if (unseen !== undefined) throw new CodedError("ECHANGED", `nothing was changed: ${unseen}`);
 }
 
 /** Like {@link refuseOverwriting}, but returns the message, or undefined. */
@@ -40,8 +40,8 @@ export async function unseenManualChanges(
     if (then?.kvs.length !== 0) unseen.push(keyWithRevision(key, fleet.keys));
   }
   if (unseen.length === 0) return undefined;
-  const advice = `Take it into the file (logctl export shows it) and write "revision: ${fleet.revision}" there`;
-  return `somebody changed ${someOf(unseen)} by hand. ${advice}, or go on with --overwrite`;
+  const advice = `Merge the change into the file (logctl export shows it) and set "revision: ${fleet.revision}" there`;
+  return `manual change to ${someOf(unseen)}. ${advice}, or use --overwrite to discard it`;
 }
 
 /** A deletion has no revision. With `mayBeSeen` the caller checks whether the key was already gone at `seenRevision`. */

@@ -33,11 +33,11 @@ export function planUndo(
   const done = items.filter(({ outcome }) => outcome !== ROLLED_BACK);
   const last = done.at(-1);
   if (last === undefined)
-    throw new CodedError("ENOREVISION", `the history has no applied change of ${ownerName(owner)}`);
+    throw new CodedError("ENOREVISION", `the history has no applied change to ${ownerName(owner)}`);
   const at = to === undefined ? done.length - 2 : done.findLastIndex(({ revision }) => revision === to);
   if (to !== undefined && at === -1) {
     const known = someOf(done.flatMap(({ revision }) => revision?.toString() ?? []).toReversed());
-    const problem = `revision ${to} is no applied change of ${ownerName(owner)}`;
+    const problem = `revision ${to} is not an applied change to ${ownerName(owner)}`;
     throw new CodedError("ENOREVISION", `${problem}, expected one of ${known}`);
   }
   const undone = done.slice(at + 1).flatMap(({ edits }): readonly ManualEdit[] => edits);
@@ -46,7 +46,7 @@ export function planUndo(
     const next = "logctl get KEY --rev N shows it until the store is compacted";
     throw new CodedError(
       "ENOREVISION",
-      `the history does not know what ${someOf(unknown)} held before it was put by hand. ${next}`,
+      `the history does not have the value of ${someOf(unknown)} from before it was changed manually. ${next}`,
     );
   }
   const earliest = new Map(undone.toReversed().map(({ key, before }) => [key, before]));
@@ -57,7 +57,7 @@ export function planUndo(
     const after = isMembership ? restoredMembership(owner.group, { old, now }) : old;
     return after === now ? [] : [{ key, before, after: after ?? undefined }];
   });
-  const lastName = last.revision === undefined ? "the deletion by hand" : `revision ${last.revision}`;
+  const lastName = last.revision === undefined ? "the manual deletion" : `revision ${last.revision}`;
   return { goal: to === undefined ? `before ${lastName}` : `revision ${to}`, changes };
 }
 
@@ -68,10 +68,10 @@ export function refuseUnusable(prefix: string, changes: readonly KeyChange[]): v
     const check = settingOfKey(prefix, key)?.kind === "host groups" ? parseGroupNames : checkConfig;
     const checked = orProblem(() => check(Buffer.from(after)));
     if (!("problem" in checked)) continue;
-    const next = "Choose another revision with --to, or go on with --force";
+    const next = "Choose another revision with --to, or use --force to restore it anyway";
     throw new CommandFailed(
       printable(
-        `nothing is changed, because the old value of ${key} has a mistake: ${checked.problem}. ${next}`,
+        `nothing was changed, because the old value of ${key} is invalid: ${checked.problem}. ${next}`,
       ),
     );
   }

@@ -53,7 +53,7 @@ export function withRetries(context: RolloutContext): RetryingContext {
   const { client, clock, signal, report } = context;
   let outages = 0;
   const onRetry = (error: ClientError, attempt: number) => {
-    if (attempt === 1) report(`The store does not answer, trying again: ${error.detail}`);
+    if (attempt === 1) report(`The store is not responding, retrying: ${error.detail}`);
     outages += 1;
   };
   const retry = <Result>(call: () => Promise<Result>) =>

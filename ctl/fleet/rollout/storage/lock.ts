@@ -160,13 +160,13 @@ export class RolloutLock implements AsyncDisposable {
 
 /** Describes the blocking rollout, and what the user can do about it. */
 export function busyError({ state, driver }: RolloutSnapshot): CodedError<"EBUSY"> {
-  if (state === undefined) return new CodedError("EBUSY", "another rollout was in the way: try again");
+  if (state === undefined) return new CodedError("EBUSY", "another rollout was running: retry the command");
   const { id, user, at, what, message } = state.change;
-  const rollout = `rollout ${id} of ${user} runs since ${at} (${what}${message && `: ${message}`})`;
+  const rollout = `rollout ${id} by ${user} has been running since ${at} (${what}${message && `: ${message}`})`;
   const next =
     driver === undefined
-      ? "nobody drives it. logctl rollout resume goes on with it, and logctl rollout undo rolls it back"
-      : `${driver.user} drives it. Wait for its end, or roll it back with logctl rollout undo`;
+      ? "no process is driving it. Continue it with logctl rollout resume, or roll it back with logctl rollout undo"
+      : `${driver.user} is driving it. Wait for it to finish, or roll it back with logctl rollout undo`;
   return new CodedError("EBUSY", `${rollout}, and ${next}`);
 }
 

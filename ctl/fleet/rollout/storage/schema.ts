@@ -135,7 +135,7 @@ function parserOf<Value>(schema: z.ZodType<Value>): (kv: Pick<KeyValue, "key" | 
       return schema.parse(JSON.parse(value.toString("utf8")));
     } catch (error) {
       const reason = error instanceof z.ZodError ? z.prettifyError(error) : errorMessage(error);
-      const next = "Use a logctl as new as the one that wrote it, or delete the key";
+      const next = "Use a logctl at least as new as the one that wrote it, or delete the key";
       throw new CodedError("EBADRECORD", `Cannot read ${key}: ${reason.replace(/\s+/g, " ")}. ${next}`);
     }
   };

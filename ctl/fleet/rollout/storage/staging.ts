@@ -75,7 +75,7 @@ export function interference(id: string, edits: readonly Edit[], keys: Snapshot)
   const changed = conflictingEdits(edits, keys);
   if (changed.length > 0) return conflictMessage(changed, keys);
   const gone = edits.map(({ key }) => stagedKey(key)).filter((key) => !isStagedBy(id, keys.get(key)?.value));
-  return gone.length === 0 ? undefined : `somebody deleted or replaced ${someOf(gone)}`;
+  return gone.length === 0 ? undefined : `another client deleted or replaced ${someOf(gone)}`;
 }
 
 /** The edits whose key was written after it was read. */
@@ -85,7 +85,7 @@ export function conflictingEdits(edits: readonly Edit[], keys: Snapshot): readon
 
 export function conflictMessage(edits: readonly Edit[], keys: Snapshot): string {
   const named = edits.map(({ key }) => keyWithRevision(key, keys));
-  return `somebody changed ${someOf(named)} meanwhile`;
+  return `another client changed ${someOf(named)} in the meantime`;
 }
 
 export function keyWithRevision(key: string, keys: Snapshot): string {

@@ -99,7 +99,9 @@ function checkStatus(agent: SimAgent, fleet: Fleet, rows: readonly AgentReport[]
   );
   if (server.ip !== "auto" || ip === server.address || ip === LOOPBACK) return;
   const reportsChange = ({ findings }: AgentReport) =>
-    findings.some(({ problem }) => problem.includes(`is now ${server.address}. It goes on as ${ip}`));
+    findings.some(({ problem }) =>
+      problem.includes(`is now ${server.address}. The agent keeps the ID ${ip}`),
+    );
   checkInvariant(
     "both addresses show the change",
     [ip, server.address].every((id) => rows.some((one) => one.id === id && reportsChange(one))),

@@ -83,7 +83,7 @@ suite("pod variables", () => {
     const other = read({ ...ALL, path: "/var/log/**" });
     assert.deepEqual(textsOfFile(other.entry, FILE), { texts: other.entry });
     assert.equal(other.entry.fields.all, v(ALL.fields.all));
-    assert.match(other.warnings.join(), /for a path in \/var\/log\/pods\/ or .* stays as it is written/);
+    assert.match(other.warnings.join(), /for a path in \/var\/log\/pods\/ or .* is not expanded/);
     assert.equal(read({ key: "field:#pod" }).entry.pathPattern, undefined);
   });
 
@@ -110,7 +110,7 @@ suite("pod variables", () => {
     const older = { allow: AGENT.allow, variables: { hostname: "a", ip: "a" } };
     for (const entry of [{ topic: "#pod" }, { key: "#pod" }, ALL]) {
       assert.deepEqual(checkConfig(listOf(entry), publishedRules(listRules(AGENT))), []);
-      assert.throws(() => checkConfig(listOf(entry), older), /the agent is too old to find .*pod/);
+      assert.throws(() => checkConfig(listOf(entry), older), /the agent is too old to extract .*pod/);
     }
     const withOwn = { ...older, variables: { ...older.variables, pod: "eu1" } };
     assert.deepEqual(checkConfig(listOf({ topic: "#pod" }), withOwn), []);
@@ -121,6 +121,6 @@ suite("pod variables", () => {
     const file = { groups: { all: { collect: [{ path: PODS, topic: "logs-#namespace" }] } } };
     const { refusals } = planOf(v(JSON.stringify(file)), keys);
     assert.equal(refusals.length, 1);
-    assert.match(refusals.join(), /^1 host \(older\) would refuse: .*too old to find/);
+    assert.match(refusals.join(), /^1 host \(older\) would reject the config: .*too old to extract/);
   });
 });

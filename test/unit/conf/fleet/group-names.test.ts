@@ -22,12 +22,12 @@ suite("parseGroupNames()", () => {
 
   test("rejects an invalid name and quotes it", () => {
     for (const [text, message] of [
-      ["web/eu", /one is "web\/eu", expected a name/],
-      ["..", /one is "\.\."/],
-      ['["web", 7]', /one is 7/],
-      ['[""]', /one is ""/],
+      ["web/eu", /"web\/eu" is invalid, expected a name/],
+      ["..", /"\.\." is invalid/],
+      ['["web", 7]', /: 7 is invalid/],
+      ['[""]', /"" is invalid/],
       ["x".repeat(64), /up to 63/],
-      ["[web, eu]", /not JSON at line 1, column 2/],
+      ["[web, eu]", /invalid JSON at line 1, column 2/],
     ] as const)
       assert.throws(() => namesOf(text), { code: "EBADCONFIG", message });
   });
@@ -35,6 +35,6 @@ suite("parseGroupNames()", () => {
   test("rejects more groups than one transaction can read", () => {
     const names = Array.from({ length: GROUPS_MAX }, (_, index) => `g${index}`);
     assert.deepEqual(namesOf(names.join()), names);
-    assert.throws(() => namesOf(`${names},more`), /there are 33, expected at most 32/);
+    assert.throws(() => namesOf(`${names},more`), /there are 33 groups, expected at most 32/);
   });
 });

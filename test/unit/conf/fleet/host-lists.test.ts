@@ -48,7 +48,7 @@ suite("hostLists()", () => {
 
   test("reports invalid group names, with a distinct digest for each bad value", () => {
     const found = listsOf({ [KEYS.groups]: "e/u" }, ["web"]);
-    assert.match(found.refusal ?? "", /^Cannot use the names of groups/);
+    assert.match(found.refusal ?? "", /^Cannot use the group names/);
     assert.deepEqual(found.groups, ["web", "all"]);
     assert.equal(
       new Set([found, listsOf({}), listsOf({ [KEYS.groups]: "u/s" })].map(({ digest }) => digest)).size,

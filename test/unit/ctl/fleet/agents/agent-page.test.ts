@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { StatusTask } from "../../../../../conf/diagnostics/agent-status.ts";
+import { type Problem, problem } from "../../../../../conf/diagnostics/problems.ts";
+import { reportProblems } from "../../../../../conf/diagnostics/reported-problems.ts";
 import { agentPage } from "../../../../../ctl/fleet/agents/agent-page.ts";
 import { readAgent } from "../../../../../ctl/fleet/agents/read-fleet.ts";
 import { ClientError } from "../../../../../store/client/client-error.ts";
@@ -53,37 +55,77 @@ suite("logctl agents AGENT", () => {
     assert.equal(
       page,
       [
-        "agent a: alive, host web-1, pid 77, version 1.2.3, since 2026-01-02T03:04:05.000Z",
+        "agent a: online, host web-1, pid 77, version 1.2.3, started 2026-01-02T03:04:05.000Z",
         "config: revision 7 applied (/logagent/a/collect_config)",
         "stats: 5s old",
         "",
-        "to do:",
-        "  error: checkpoints-not-written",
-        "    → free space on the disk of its dataDir, or let the agent write there",
+        "problems:",
+        "  error: The agent cannot write checkpoints. After a crash, lines since the last checkpoint are duplicated [checkpoints-not-written]",
+        "    → check the free space and the permissions of the agent's data directory",
         "",
         "notes:",
-        "  topic-one-replica:t",
-        "    → give the topic more replicas if its lines must survive the loss of a broker",
+        "  Topic t has only one replica [topic-one-replica]",
+        "    → to survive the loss of a broker, use a replication factor of 3 or more together with min.insync.replicas=2",
         "",
         "tasks of revision 7:",
         "┌───────┬────────┬───────┬─────────┬────────┬────────────────┐",
-        "│ ENTRY │  PATH  │ TOPIC │  STATE  │ BEHIND │ OLDEST UNACKED │",
+        "│ ENTRY │ PATH   │ TOPIC │ STATE   │ BEHIND │ OLDEST UNACKED │",
         "├───────┼────────┼───────┼─────────┼────────┼────────────────┤",
-        "│     2 │ /b.log │     t │ running │ 2.0 kB │             3s │",
-        "│     1 │ /a.log │     t │    well │    0 B │                │",
+        "│     2 │ /b.log │ t     │ running │ 2.0 kB │             3s │",
+        "│     1 │ /a.log │ t     │ healthy │    0 B │                │",
         "└───────┴────────┴───────┴─────────┴────────┴────────────────┘",
         "",
-        "The stats and problems of every task are on the agent's own HTTP, under /tasks.",
+        "For the stats and problems of every task, see /tasks on the agent's HTTP endpoint.",
         "",
       ].join("\n"),
     );
+  });
+
+  test("shows the machine name and fills in variables, but leaves the tasks of -w json as written", async () => {
+    const entry = { path: `/log/\${hostname}/a.log`, topic: `app-\${hostname}` };
+    const accepts = { allow: [], variables: { hostname: "shop-1" } };
+    const { page, tasks } = await agentOf([
+      keyValue(CONFIG, [entry], 7),
+      keyValue("/logagent/a/status", statusOf({ accepts }), 8),
+    ]);
+    assert.match(page, /^agent a: online, host shop-1, pid 77/);
+    assert.match(page, /│ \/log\/shop-1\/a\.log │ app-shop-1 │ healthy │/);
+    assert.partialDeepStrictEqual(tasks, [{ ...entry, state: "well" }]);
+  });
+
+  test("does not show a task with a problem as running", async () => {
+    const withProblem = (entry: number, found: Problem, state = "running") =>
+      behind({ path: `/${entry}.log`, entry, state, ...reportProblems([found]) });
+    const worst = [
+      withProblem(1, problem("scan-failed", { reason: "EIO" })),
+      withProblem(2, problem("sink-failed", { topic: "t", error: "EIO", reason: "Cannot write" }), "waiting"),
+      withProblem(3, problem("cpu-limited", {})),
+    ];
+    const { page, tasks } = await agentOf([
+      keyValue(CONFIG, list("/1.log", "/2.log", "/3.log"), 7),
+      keyValue("/logagent/a/status", statusOf({ worst }), 8),
+    ]);
+    assert.match(page, /1\.log │ t +│ failing │.*2\.log │ t +│ blocked │.*3\.log │ t +│ warning │/s);
+    assert.deepEqual(
+      tasks.map(({ state }) => state),
+      ["running", "waiting", "running"],
+    );
+  });
+
+  test("prints advice once, below all findings that share it", async () => {
+    const flags = ["topic-one-replica:a", "topic-min-insync-1:a", "topic-min-insync-1:b"];
+    const { page } = await agentOf([
+      keyValue(CONFIG, list("/a.log"), 7),
+      keyValue("/logagent/a/status", statusOf({ flags }), 8),
+    ]);
+    assert.match(page, /^notes:\n {2}Topic a has only one replica .*\n {2}Topic b has min.*\n {4}→ .*\n\n/m);
   });
 
   test("shows the running list, not the newer one that was rejected", async () => {
     const config = { applied: 7, failed: { revision: 9, reason: "not JSON" } };
     const kvs = [keyValue(CONFIG, "[{", 9), keyValue("/logagent/a/status", statusOf({ config }), 10)];
     const { page, tasks } = await agentOf(kvs, keyValue(CONFIG, list("/old.log"), 7));
-    assert.match(page, /^config: revision 9 refused, 7 runs/m);
+    assert.match(page, /^config: revision 9 rejected, running 7/m);
     assert.deepEqual(
       tasks.map(({ entry, path, state }) => [entry, path, state]),
       [[1, "/old.log", "well"]],
@@ -97,9 +139,12 @@ suite("logctl agents AGENT", () => {
       keyValue(CONFIG, list("/a.log"), 7),
       keyValue("/logagent/a/status", status, 8),
     ]);
-    assert.match(page, /^config: revision 7 refused, the last good config runs \(/m);
-    assert.match(page, /warning: config-from-disk\n +→ its last good config runs: /);
-    assert.doesNotMatch(page, /7 runs/);
+    assert.match(page, /^config: revision 7 rejected, running the last good config \(/m);
+    assert.match(
+      page,
+      /warning: The agent runs the last good .* \[config-from-disk\]\n +→ check that the agent can/,
+    );
+    assert.doesNotMatch(page, /running 7/);
   });
 
   test("reports that the running list has been compacted", async () => {
@@ -111,7 +156,7 @@ suite("logctl agents AGENT", () => {
       compacted,
     );
     assert.equal(tasks.length, 1);
-    assert.match(page, /^The store no longer has revision 7: tasks that are well are not shown\.$/m);
+    assert.match(page, /^Healthy tasks are not shown: the store no longer has revision 7\.$/m);
   });
 
   test("ignores trailing editor bytes in the list, as the agent does", async () => {
@@ -150,12 +195,12 @@ suite("logctl agents AGENT", () => {
       keyValue("/logagent/a/status", status, 8),
     ]);
     assert.deepEqual([tasks[1]?.state, tasks[1]?.bytesBehind], ["unknown", undefined]);
-    assert.match(page, /^Tasks of which nothing is known: 1\. A status names the 20 worst\.$/m);
+    assert.match(page, /^The state of 1 task is unknown: a status lists at most the 20 worst tasks\.$/m);
   });
 
   test("shows the entries of an agent that is not running", async () => {
     const { page } = await agentOf([keyValue(CONFIG, list("/a.log"), 7)]);
-    assert.match(page, /^agent a: absent\nconfig: revision 7 \(\/logagent\/a\/collect_config\)\n/);
-    assert.match(page, /^entries of revision 7, which nobody runs:$/m);
+    assert.match(page, /^agent a: offline\nconfig: revision 7 \(\/logagent\/a\/collect_config\)\n/);
+    assert.match(page, /^entries of revision 7:$/m);
   });
 });

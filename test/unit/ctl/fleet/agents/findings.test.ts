@@ -42,7 +42,7 @@ suite("statusFindings()", () => {
     });
     assert.match(
       findingsOf({ losses: [lost] }).join(),
-      /^error lost from journal:all: up to 7 entries were vacuumed, noticed /,
+      /^error lost messages from journal:all: up to 7 entries were vacuumed, detected /,
     );
   });
 
@@ -61,7 +61,7 @@ suite("statusFindings()", () => {
       ],
     });
     assert.deepEqual(findings, [
-      "critical revision 9 refused: not JSON",
+      "critical revision 9 rejected: not JSON",
       "error checkpoints-not-written",
       "error Cannot open /a.log: permission denied",
       'warning revision 7: entry 1 ("/a"): odd',
@@ -85,7 +85,7 @@ suite("statusFindings()", () => {
     const known = loss({ path: "/b.log" });
     const [worst = ""] = findingsOf({ losses: [perhaps, known] });
     assert.match(worst, /^error lost 7 bytes of \/b\.log/);
-    assert.match(findingsOf({ losses: [perhaps] })[0] ?? "", /^note lost what/);
+    assert.match(findingsOf({ losses: [perhaps] })[0] ?? "", /^note possibly lost data/);
     assert.match(
       findingsOf({ losses: [loss({ at: "2025-12-31T00:00:00.000Z" })] })[0] ?? "",
       /^note lost 7 bytes/,
@@ -104,7 +104,7 @@ suite("the PROBLEMS column of logctl agents", () => {
     const worst = [task({ problems: ["Cannot open /a.log: permission denied"] })];
     assert.equal(
       problemsCell(statusOf({ ...notes, config: { applied: 7, failed }, worst })),
-      "revision 9 refused: not JSON; Cannot open /a.log: permission denied",
+      "revision 9 rejected: not JSON; Cannot open /a.log: permission denied",
     );
   });
 

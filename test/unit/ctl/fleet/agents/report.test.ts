@@ -2,11 +2,15 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { AgentStatus } from "../../../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../../../conf/diagnostics/problems.ts";
-import { agentFields, agentJson, agentRows } from "../../../../../ctl/fleet/agents/agent-format.ts";
+import {
+  agentFields,
+  agentJson,
+  agentRows,
+  agentsWriter,
+} from "../../../../../ctl/fleet/agents/agent-format.ts";
 import { finding } from "../../../../../ctl/fleet/agents/findings.ts";
 import { type AgentReport, fleetReport } from "../../../../../ctl/fleet/agents/report.ts";
 import { goJson } from "../../../../../ctl/format/go-json.ts";
-import { drawTable } from "../../../../../ctl/format/table.ts";
 import type { KeyValue } from "../../../../../store/client/types.ts";
 
 const NOW_MS = Date.UTC(2026, 0, 2, 3, 5, 10);
@@ -85,7 +89,7 @@ suite("fleetReport()", () => {
       { worst, flags: ["f"] },
     );
     assert.deepEqual(only([kv("/logagent/a/status", value, 20)]).problems, [
-      "revision 9 refused: not JSON",
+      "revision 9 rejected: not JSON",
       "f",
       "/var/log/a.log: cannot open",
     ]);
@@ -103,12 +107,12 @@ suite("fleetReport()", () => {
     const problems = (losses: AgentStatus["losses"]) =>
       only([kv("/logagent/a/status", status({ applied: 7 }, { worst: [task], losses }), 20)]).problems;
     assert.deepEqual(problems([loss, { ...loss, path: "/older.log" }]), [
-      "lost 7 bytes of /b.log: rewritten in place, noticed 2026-01-01T00:00:00.000Z (logagent audit tells all)",
+      "lost 7 bytes of /b.log: rewritten in place, detected 2026-01-01T00:00:00.000Z",
       "/a.log: cannot open",
     ]);
     assert.match(
       problems([{ ...loss, to: "unknown" }])[0] ?? "",
-      /^lost what \/b\.log had behind byte 3, if anything: rewritten in place, noticed 2026/,
+      /^possibly lost data after byte 3 of \/b\.log: rewritten in place, detected 2026/,
     );
     assert.deepEqual(problems([]), ["/a.log: cannot open"]);
   });
@@ -175,7 +179,7 @@ suite("fleetReport()", () => {
     assert.deepEqual(
       list.map((agent) => [agent.id, agent.state, agent.problems]),
       [
-        ["a", "alive", ["another agent (host web-2, pid 9) has the same identity, set ip: on one of them"]],
+        ["a", "alive", ["another agent (hostname web-2, pid 9) has the same agent ID"]],
         ["a", "duplicate", ["identity-conflict"]],
       ],
     );
@@ -184,9 +188,9 @@ suite("fleetReport()", () => {
   test("a status that can't be read is a problem, not a crash", () => {
     const broken = only([kv("/logagent/a/status", "{", 20)]);
     assert.equal(broken.state, "alive");
-    assert.match(broken.problems[0] ?? "", /^Cannot read its status: /);
+    assert.match(broken.problems[0] ?? "", /^Cannot read the agent's status: /);
     const other = only([kv("/logagent/a/status", { ...status({ applied: 1 }), ip: 5 }, 20)]);
-    assert.match(other.problems[0] ?? "", /^Cannot read its status: ip: /);
+    assert.match(other.problems[0] ?? "", /^Cannot read the agent's status: ip: /);
   });
 
   test("ignores fields of a newer agent, and unrelated keys", () => {
@@ -220,7 +224,13 @@ suite("output formats of logctl agents", () => {
       kv("/logagent/10.0.0.1/collect_config", "[]", 9),
       kv(
         "/logagent/10.0.0.1/status",
-        status({ applied: 7, failed: { revision: 9, reason: "not\nJSON" } }),
+        status(
+          { applied: 7, failed: { revision: 9, reason: "not\nJSON" } },
+          {
+            instance: { id: "a1", host: "vm", pid: 7 },
+            accepts: { allow: [], variables: { hostname: "web-1" } },
+          },
+        ),
         20,
       ),
       kv("/logagent/10.0.0.2/collect_config", "[]", 8),
@@ -228,23 +238,28 @@ suite("output formats of logctl agents", () => {
     NOW_MS,
   );
 
-  test("agentRows() fits on a screen", () => {
+  test("the table has the host name, and aligns text to the left and numbers to the right", () => {
+    let table = "";
+    const out = (text: string | Uint8Array) => {
+      table += text;
+    };
+    agentsWriter("simple", { out, hex: false, isTerminal: true })(list);
     assert.equal(
-      drawTable(agentRows(list, { isTerminal: true })),
+      table,
       [
-        "┌──────────┬────────┬─────────┬───────────────────┬───────┬───────┬────────┬────────────────┬──────┬─────┬──────────────────────────────────────────────────────────┐",
-        "│  AGENT   │ STATE  │ VERSION │      CONFIG       │ TASKS │ FILES │ BEHIND │ OLDEST UNACKED │ LOST │ AGE │                         PROBLEMS                         │",
-        "├──────────┼────────┼─────────┼───────────────────┼───────┼───────┼────────┼────────────────┼──────┼─────┼──────────────────────────────────────────────────────────┤",
-        "│ 10.0.0.1 │  alive │   1.2.3 │ 9 refused, 7 runs │     2 │     3 │ 1.2 MB │           1.5s │  0 B │  5s │                             revision 9 refused: not JSON │",
-        "│ 10.0.0.2 │ absent │         │                 8 │       │       │        │                │      │     │ no living agent: there is a config for it, and no status │",
-        "└──────────┴────────┴─────────┴───────────────────┴───────┴───────┴────────┴────────────────┴──────┴─────┴──────────────────────────────────────────────────────────┘",
+        "┌──────────┬───────┬─────────┬─────────┬────────────────────────────────┬───────┬───────┬────────┬────────────────┬──────┬─────┬───────────────────────────────────────────────────────────────┐",
+        "│ AGENT    │ HOST  │ STATE   │ VERSION │ CONFIG                         │ TASKS │ FILES │ BEHIND │ OLDEST UNACKED │ LOST │ AGE │ PROBLEMS                                                      │",
+        "├──────────┼───────┼─────────┼─────────┼────────────────────────────────┼───────┼───────┼────────┼────────────────┼──────┼─────┼───────────────────────────────────────────────────────────────┤",
+        "│ 10.0.0.1 │ web-1 │ online  │ 1.2.3   │ revision 9 rejected, running 7 │     2 │     3 │ 1.2 MB │           1.5s │  0 B │  5s │ revision 9 rejected: not JSON                                 │",
+        "│ 10.0.0.2 │       │ offline │         │ revision 8                     │       │       │        │                │      │     │ agent is offline: the host has a collect config but no status │",
+        "└──────────┴───────┴─────────┴─────────┴────────────────────────────────┴───────┴───────┴────────┴────────────────┴──────┴─────┴───────────────────────────────────────────────────────────────┘",
         "",
       ].join("\n"),
     );
   });
 
   test("agentRows() truncates problems only on a terminal", () => {
-    const long = `revision 9 refused: ${"x".repeat(300)}`;
+    const long = `revision 9 rejected: ${"x".repeat(300)}`;
     const [agent = assert.fail()] = list.map((one) => ({
       ...one,
       findings: [finding(problem("unclassified", { reason: long }))],
@@ -257,7 +272,7 @@ suite("output formats of logctl agents", () => {
   test("agentJson() contains the whole report as valid JSON", () => {
     const [first, second] = list.map((agent) => JSON.parse(goJson(agentJson(agent))));
     assert.equal(first.status.totals.bytesBehind, 1_234_567);
-    assert.deepEqual(first.problems, ["revision 9 refused: not\nJSON"]);
+    assert.deepEqual(first.problems, ["revision 9 rejected: not\nJSON"]);
     const { findings, ...rest } = second;
     assert.deepEqual(rest, {
       agent: "10.0.0.2",

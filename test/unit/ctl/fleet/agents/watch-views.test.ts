@@ -27,8 +27,8 @@ test("changesView() is silent while only stats change, and reports a store outag
     ["added h0", "changed h0", "gone h0"],
   );
   assert.deepEqual(err, [
-    "Warning: The store is away, so this may be out of date: refused\n",
-    "The store answers again\n",
+    "Warning: The store is unavailable, so this may be out of date: refused\n",
+    "The store is available again\n",
   ]);
 });
 

@@ -17,7 +17,7 @@ suite("collect config checks", () => {
     checkKnownFields(value({ path: "/b", topic: "t", from: "end" }), agent);
     assert.throws(() => checkKnownFields(value({ path: "/b", topic: "t", form: "end" }), agent), {
       message:
-        'entry 2 has the field "form", which agent 10.0.0.1 (version 0.1.0) does not know, did you mean "from"?',
+        'entry 2 has the field "form", which agent 10.0.0.1 (version 0.1.0) does not support, did you mean "from"?',
     });
   });
 });

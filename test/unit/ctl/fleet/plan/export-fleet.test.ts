@@ -102,7 +102,7 @@ hosts:
     };
     const { warnings } = exported(keys);
     assert.deepEqual(
-      warnings.map((warning) => warning.split(" is left out: ")[0]),
+      warnings.map((warning) => warning.split(" is skipped: ")[0]),
       ["b/groups", "c/collect_config", "groups/a b/collect_config", "groups/web/collect_config"].map(
         (key) => `/logagent/${key}`,
       ),

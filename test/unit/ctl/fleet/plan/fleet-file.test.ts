@@ -12,7 +12,7 @@ suite("parseFleetFile()", () => {
     const plan = planOf(EXAMPLE);
     assert.deepEqual(plan.refusals, []);
     assert.deepEqual(plan.warnings, [
-      "3 hosts (10.0.0.7, 10.0.0.8, 10.0.0.9) of the file: no agent has been heard of there. Look for a typo",
+      "3 hosts (10.0.0.7, 10.0.0.8, 10.0.0.9) in the file, but unknown to the store. Check for a typo",
     ]);
     assert.deepEqual(writesOf(plan)["10.0.0.7/groups"], ["eu", "web"]);
     assert.equal(plan.changes.length, 7);
@@ -68,9 +68,9 @@ suite("parseFleetFile()", () => {
   });
 
   const cases: [what: string, text: string, message: RegExp][] = [
-    ["nothing", "# later\n", /names no group and no host: it may be empty, or cut short/],
-    ["a head alone", "revision: 4\ngroups:\n", /names no group and no host/],
-    ["a list", "- {path: /a}\n", /it holds a list, expected the fields "groups:" and "hosts:"/],
+    ["nothing", "# later\n", /defines no groups and no hosts: it may be empty or truncated/],
+    ["a head alone", "revision: 4\ngroups:\n", /defines no groups and no hosts/],
+    ["a list", "- {path: /a}\n", /it contains a list, expected the fields "groups:" and "hosts:"/],
     [
       "a typo",
       "groups:\n  a:\n    member: [b]\n",
@@ -91,13 +91,13 @@ suite("parseFleetFile()", () => {
     [
       "a host twice",
       "hosts:\n  10.0.0.7: {}\n  10.0.0.7: {}\n",
-      /line 3, column 3: .*"10.0.0.7" is there twice/,
+      /line 3, column 3: .*duplicate field "10.0.0.7"/,
     ],
-    ["members of all", "groups:\n  all: {members: [a]}\n", /every host is a member of "all"/],
+    ["members of all", "groups:\n  all: {members: [a]}\n", /every host is already a member of "all"/],
     [
       "a member that is taken out at one of two places",
       "groups:\n  web: {members: [a]}\nhosts:\n  b: {groups: [web]}\n",
-      /line 4, column 16: field "hosts.b.groups\[0\]" is "web", whose members do not have b/,
+      /line 4, column 16: field "hosts.b.groups\[0\]" is "web", but that group's members do not include b/,
     ],
     ["an escape sequence", 'groups:\n  a: {"\\e[2J": 1}\n', /unknown field "groups.a.\\u001b\[2J"/],
   ];
@@ -110,6 +110,6 @@ test("parseFleetFile() accepts a trailing ---, and reports a merge conflict mark
   assert.deepEqual([...parse("---\r\ngroups: {web: {}}\r\n---\r\n\r\n").groups.keys()], ["web"]);
   assert.throws(
     () => parse("groups:\n<<<<<<< HEAD\n  web: {}\n=======\n  eu: {}\n>>>>>>> b\n"),
-    /line 2: a conflict of a merge/,
+    /line 2: found a merge conflict marker/,
   );
 });

@@ -43,7 +43,7 @@ suite("makePlan(): what changes", () => {
       "c/collect_config": undefined,
       "a/groups": ["web"],
     });
-    assert.deepEqual([made.refusals, made.warnings], [[], ["1 host (c) would be left without any entry"]]);
+    assert.deepEqual([made.refusals, made.warnings], [[], ["1 host (c) would be left with no entries"]]);
     assert.deepEqual(made.changes[0]?.reach.away, ["a"]);
   });
 
@@ -88,7 +88,10 @@ suite("makePlan(): a truncated file", () => {
 
   test("does not prune most of a fleet, nor all of a small one", () => {
     assert.match(plan({ groups: { db: {} } }, keys, true).refusals.join(), /^12 hosts .* most of the fleet/);
-    assert.match(plan({ groups: {} }, { "a/collect_config": [] }, true).refusals.join(), /would delete all/);
+    assert.match(
+      plan({ groups: {} }, { "a/collect_config": [] }, true).refusals.join(),
+      /would delete everything/,
+    );
   });
 
   test("is not confused with moving host lists into a group", () => {
@@ -112,10 +115,13 @@ suite("makePlan(): rejections", () => {
   test("a duplicate path, an oversized list, and too many groups", () => {
     assert.match(
       plan(all(entry("a"), entry("a"))).refusals.join(),
-      /group all, entry 2 .* the same path is in entry 1/,
+      /group all, entry 2 .* entry 1 has the same path/,
     );
     const large = plan(all(entry("a", { off: true, topic: '"'.repeat(VALUE_BYTES_MAX / 4) })));
-    assert.match(large.refusals.join(), /the list takes \d+ bytes in the store, expected at most 1048576/);
+    assert.match(
+      large.refusals.join(),
+      /the collect config takes \d+ bytes in the store, expected at most 1048576/,
+    );
     const groups = Object.fromEntries(ips(33).map((name) => [name, { members: ["a"] }]));
     assert.deepEqual(plan({ groups }).refusals, ["1 host (a) would have more than 32 groups"]);
   });
@@ -131,9 +137,9 @@ suite("makePlan(): rejections", () => {
     const [outside, unknown, ...more] = plan(all({ path: "/${dir}/log/a", topic: "a" }), keys).refusals;
     assert.match(
       outside ?? "",
-      /^1 host \(b\) would refuse: group all, entry "\/\$\{dir\}\/log\/a": the path is not inside allow/,
+      /^1 host \(b\) would reject the config: group all, entry "\/\$\{dir\}\/log\/a": the path is not covered by the allow option/,
     );
-    assert.match(unknown ?? "", /^1 host \(d\) would refuse: .* the unknown variable \$\{dir\}/);
+    assert.match(unknown ?? "", /^1 host \(d\) would reject the config: .* the unknown variable \$\{dir\}/);
     assert.deepEqual(more, []);
   });
 
@@ -149,7 +155,7 @@ suite("makePlan(): rejections", () => {
     assert.deepEqual(plan(all(entry("a", { from: "end" })), old("a")).refusals, []);
     assert.match(
       plan({ hosts: { a: { collect: [entry("a", { off: true })] } } }, old("a")).refusals.join(),
-      /^1 host \(a\) would refuse: own list, .* version 1.2.3 does not know the field "off"$/,
+      /^1 host \(a\) would reject the config: own collect config, .* version 1.2.3 does not support the field "off"$/,
     );
   });
 
@@ -160,7 +166,7 @@ suite("makePlan(): rejections", () => {
     assert.deepEqual(made.refusals, []);
     assert.match(
       made.warnings.join(),
-      /^1 host \(a\) cannot take any change until this is fixed: group all, entry "\/srv\/a"/,
+      /^1 host \(a\) cannot apply any change until this is fixed: group all, entry "\/srv\/a"/,
     );
     assert.match(
       plan(all(outside, { path: "/srv/b", topic: "a" }), keys).refusals.join(),
@@ -173,7 +179,7 @@ suite("makePlan(): rejections", () => {
       { hosts: { a: { groups: ["db"] } } },
       { ...alive("a"), "groups/db/collect_config": "[{" },
     );
-    assert.match(made.refusals.join(), /^1 host \(a\) would refuse: group db, not JSON/);
+    assert.match(made.refusals.join(), /^1 host \(a\) would reject the config: group db, invalid JSON/);
   });
 
   test("a conflict is reported only by the change that introduces it", () => {
@@ -185,7 +191,7 @@ suite("makePlan(): rejections", () => {
     });
     const first = plan(file([]), alive("a"));
     assert.deepEqual(first.warnings, [
-      '1 host (a) would have a conflict: the groups x and y disagree on "/var/log/a.log", and x counts',
+      '1 host (a) would have a conflict: groups x and y have different entries for "/var/log/a.log", and the one in x is used',
     ]);
     assert.deepEqual(plan(file([entry("c")]), applied(alive("a"), first)).warnings, []);
   });
@@ -204,7 +210,7 @@ test("planText() shows entries and fields, and groups hosts that share a change"
   const hosts = { a: { collect: [{ path: "/var/log/\u009bx", off: true }] } };
   assert.equal(
     planText(plan({ groups: { web: { members: ["a", "b", "c", "typo"], collect } }, hosts }, keys)),
-    `~ group web (/logagent/groups/web/collect_config), on 5 hosts: 2 alive, 2 away, 1 too old for groups
+    `~ group web (/logagent/groups/web/collect_config), on 5 hosts: 2 online, 2 offline, 1 without group support
     ~ /var/log/y.log
         ~ topic: "y" → "z"
         + headers: false
@@ -215,20 +221,20 @@ test("planText() shows entries and fields, and groups hosts that share a change"
         - topic: "gone"
     ~ the order of the entries
 
-+ own list of a (/logagent/a/collect_config), on 1 host: 1 alive
++ collect config of a (/logagent/a/collect_config), on 1 host: 1 online
     + /var/log/\\u009bx
         + off: true
 
-+ groups of a, b, typo (3 keys), on 3 hosts: 1 alive, 1 away, 1 too old for groups
++ groups of a, b, typo (3 keys), on 3 hosts: 1 online, 1 offline, 1 without group support
     + web
 
-Warning: 1 host (typo) of the file: no agent has been heard of there. Look for a typo
-Warning: 1 host (b) will not follow groups until the agent is updated, or its login may read them
-Warning: 1 host (a) would turn "/var/log/\\u009bx" off, but no group there has just this path
+Warning: 1 host (typo) in the file, but unknown to the store. Check for a typo
+Warning: 1 host (b) will ignore groups until the agent is upgraded, or has permission to read them
+Warning: 1 host (a) would disable nothing with "/var/log/\\u009bx", because none of the host's groups has exactly this path
 
-Away, so their own rules are not checked: c, typo.
-Not in the file, and kept without --prune: 1 group (db).
-Plan: 4 keys to add, 1 to change, 0 to delete, on 5 hosts: 2 alive, 2 away, 1 too old for groups.
+Offline, so not validated against their agent configs: c, typo.
+Not in the file, and kept unless you use --prune: 1 group (db).
+Plan: 4 keys to add, 1 to change, 0 to delete, on 5 hosts: 2 online, 2 offline, 1 without group support.
 `,
   );
 });
@@ -274,7 +280,7 @@ suite("makePlan(): an exactly-once entry", () => {
 
   test("warns when it loses exactly-once delivery, including through a host override", () => {
     const warning =
-      '1 host (a) would no longer ship "/var/log/web.log" exactly once, so its lines may come twice. To prevent that, keep "delivery: exactly-once"';
+      '1 host (a) would no longer ship "/var/log/web.log" exactly once, so its lines may be duplicated. To prevent that, keep "delivery: exactly-once"';
     assert.deepEqual(warningsOf([entry("web")]), [warning]);
     assert.deepEqual(warningsOf([entry("web", { delivery: "at-least-once" })]), [warning]);
     assert.deepEqual(warningsOf([once], { a: { collect: [entry("web")] } }), [warning]);

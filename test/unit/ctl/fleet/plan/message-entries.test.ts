@@ -63,7 +63,7 @@ suite("a plan with journal and syslog entries", () => {
     const [refusal, ...others] = forAll([syslog("tcp://${ip}:514")], keys).refusals;
     assert.match(
       refusal ?? "",
-      /^1 host \(10.0.0.1\) would refuse: group all, .*TCP port 514 is taken by "syslog:tls:\/\/10.0.0.1:514" of the own list/,
+      /^1 host \(10.0.0.1\) would reject the config: group all, .*TCP port 514 is already used by "syslog:tls:\/\/10.0.0.1:514" of the host's own collect config/,
     );
     assert.deepEqual(others, []);
   });
@@ -78,7 +78,7 @@ suite("a plan with journal and syslog entries", () => {
     assert.equal(refusals.length, 2);
     assert.match(
       refusals.join("\n"),
-      /^1 host \(10.0.0.2\) .* is not inside allow.*\n1 host \(web1\) .*"tcp:\/\/web1:514"/,
+      /^1 host \(10.0.0.2\) .* is not covered by the allow option.*\n1 host \(web1\) .*"tcp:\/\/web1:514"/,
     );
   });
 
@@ -104,12 +104,12 @@ suite("a plan with journal and syslog entries", () => {
 
 suite("an agent without journal and syslog support", () => {
   const older = alive("10.0.0.1", OLDER);
-  const UNKNOWN = /10\.0\.0\.1\) would refuse.*version 0\.1\.0 does not know the field "journal"/;
+  const UNKNOWN = /10\.0\.0\.1\) would reject.*version 0\.1\.0 does not support the field "journal"/;
 
   test("cannot be given such an entry in its own list", () => {
     assert.throws(() => checkKnownFields(json([NGINX]), { ip: "10.0.0.1", ...OLDER }), {
       message:
-        'entry 1 has the field "journal", which agent 10.0.0.1 (version 0.1.0) does not know: update the agent first',
+        'entry 1 has the field "journal", which agent 10.0.0.1 (version 0.1.0) does not support: upgrade the agent first',
     });
   });
 

@@ -42,7 +42,7 @@ suite("a scan that throws", () => {
     assert.equal(liveLines(fixture).length, 80);
     assert.ok(scans.count >= 10 && scans.count <= 20_250 / SCAN_MS + 1, `${scans.count} scans`);
     assert.deepEqual(messagesOf(running.context.problems.list()), [
-      "Cannot look for files: EMFILE: too many open files",
+      "Cannot scan for files: EMFILE: too many open files",
     ]);
     assert.ok(running.source.dueMs > fixture.clock.monotonicMs(), "no poll is due at once");
     Reflect.deleteProperty(fixture.claims, "ownerOf");

@@ -86,7 +86,7 @@ suite("a folder with very many names", () => {
       for (let i = 0; i < 30; i += 1) mkdirSync(join(folder, `d${i}`));
       const { problems, folders } = await find("**/*.log", { foldersMax: 20 });
       assert.deepEqual(messagesOf(problems), [
-        "Cannot look into every folder: the pattern leads to more than 20",
+        "Cannot scan every directory: the glob leads to more than 20 directories",
       ]);
       assert.ok(folders.length <= 20);
     });
@@ -107,7 +107,7 @@ suite("a folder with very many names", () => {
       assert.equal(problems.length, 1);
       assert.match(
         problems[0]?.message ?? "",
-        /^Cannot look into \/.*\/d\/d: it is more than 64 folders deep$/,
+        /^Cannot scan \/.*\/d\/d: it is more than 64 directories deep$/,
       );
     });
 

@@ -251,7 +251,7 @@ suite("TailSource and mounts", () => {
     const [problem = ""] = messagesOf(running.context.problems.list());
     assert.ok(
       problem.startsWith(
-        `Cannot read ${fixture.path("link.log")} (it leads to ${fixture.path("nfs/far.log")}): it is on a network mount`,
+        `Cannot read ${fixture.path("link.log")} (resolves to ${fixture.path("nfs/far.log")}): it is on a network mount`,
       ),
       problem,
     );

@@ -90,7 +90,7 @@ suite("TailSource with a disk that cannot read", () => {
       const whole = Math.floor((page * PAGE_BYTES) / 100);
       assert.equal(fixture.sink.lines().length, whole + 1, "the lines before the page, and the other file");
       const [problem = ""] = messagesOf(running.context.problems.list());
-      const expected = `Cannot ship ${fixture.path("a.log")} from byte ${whole * 100} on: EIO: i/o error, read`;
+      const expected = `Cannot ship ${fixture.path("a.log")} from byte ${whole * 100}: EIO: i/o error, read`;
       assert.ok(problem.startsWith(expected), problem);
       assert.equal(running.context.problems.list().length, 1);
       appendFileSync(fixture.path("b.log"), "others go on\n");
@@ -522,7 +522,7 @@ test("TailSource logs a bug in a look once with its stack, and ships the other f
   assert.match(JSON.stringify(errors), /"stack":"InvariantError: Invariant broken: a look works/);
   assert.match(
     messagesOf(running.context.problems.list()).join(),
-    /^Cannot follow .*a\.log because of a bug/,
+    /^Cannot read .*a\.log because of an internal error/,
   );
   broken.mock.restore();
   await fixture.run(running, READ_RETRY_MAX_MS);

@@ -74,7 +74,7 @@ test("a full buffer pauses all connections, and each keeps its order", async () 
   const all = Array.from({ length: 60 }, (_, sender) => numbered(100, { bytes: 1_000, name: `s${sender}` }));
   const sockets = await Promise.all(all.slice(10).map(() => fixture.connect()));
   for (const [index, socket] of sockets.entries()) socket.end(asLines(all[index] ?? []));
-  await fixture.problem(/buffer is full.*Senders wait/);
+  await fixture.problem(/buffer is full.*Senders are blocked/);
   for (const messages of all.slice(-10)) (await fixture.connect()).end(asLines(messages));
   assert.ok(fixture.status.bytesBehind < MIB + 128 * 1024, `${fixture.status.bytesBehind} bytes were read`);
   assert.equal(
@@ -99,7 +99,7 @@ test("a sender that opens a connection per message keeps its order while paused"
   const messages = numbered(50);
   for (const message of messages) {
     await once((await fixture.connect()).end(`${message}\n`), "finish");
-    await fixture.problem(/Senders wait/);
+    await fixture.problem(/Senders are blocked/);
   }
   fixture.isDiskFull = false;
   await fixture.arrived(messages);
@@ -111,7 +111,7 @@ test("a full disk pauses reading, nothing is shipped before it is on disk, and n
   fixture.isDiskFull = true;
   const messages = numbered(8_000, { bytes: 1_000 });
   (await fixture.connect()).end(asLines(messages));
-  await fixture.problem(/Cannot write to .*ENOSPC.*Senders wait/);
+  await fixture.problem(/Cannot write to .*ENOSPC.*Senders are blocked/);
   assert.ok(fixture.status.bytesBehind < 2 * MIB);
   assert.deepEqual(fixture.sink.lines(), []);
   fixture.isDiskFull = false;
@@ -203,11 +203,11 @@ test("the buffer of a removed entry is shipped with its rules, even after a rest
   await buffered(fixture, ["<13>a secret"], { redact: [{ pattern: "secret" }] });
   await fixture.apply();
   await assert.rejects(fixture.connect(), { code: "ECONNREFUSED" });
-  await fixture.problem(/Cannot finish the buffer of an entry that is removed/);
+  await fixture.problem(/Cannot drain the buffer \S+ of a removed entry/);
   await fixture.stop();
   await fixture.start();
   await fixture.apply();
-  await fixture.problem(/Cannot finish the buffer/);
+  await fixture.problem(/Cannot drain the buffer/);
   fixture.sink.openTopic("t");
   await fixture.arrived(["<13>a ***"]);
   await eventually(() => assert.deepEqual([fixture.statuses, filesOf(fixture)], [[], []]), SLOW);
@@ -231,7 +231,7 @@ test("a buffer whose entry is unknown is a problem that suggests a fix", async (
   fixture.sink.openTopic("t");
   await fixture.start();
   await fixture.apply();
-  await fixture.problem(/Add an entry that listens on tcp:\/\/127.0.0.1:\d+ to ship it/);
+  await fixture.problem(/Cannot ship the messages for tcp:\/\/127.0.0.1:\d+ that remain in /);
   await fixture.apply(fixture.entry("tcp"));
   await fixture.arrived(["<13>a"]);
   assert.deepEqual(fixture.status.problems, []);

@@ -188,18 +188,19 @@ for (const [name, hosts, expected] of CASES) {
 
 test("failedGates() names the hosts, and accepts limits as host counts", () => {
   const hosts = [...many(7, host(GONE)), host()];
-  const why = "7 of 8 reached hosts died or restarted: a0, a1, a2, a3, a4 and 2 more. a0: its status is gone";
+  const why =
+    "7 of 8 updated hosts went offline or restarted: a0, a1, a2, a3, a4 and 2 more. a0: the agent is offline";
   assert.deepEqual(failedGates(hosts, { ...DEFAULT_GATES, dead: { hosts: 6 } }), [{ gate: "dead", why }]);
   assert.deepEqual(failedGates(hosts, { ...DEFAULT_GATES, dead: { hosts: 7 } }), []);
 });
 
 test("toleratedProblems() lists the tolerated problems with the reason", () => {
   assert.deepEqual(toleratedProblems([host(GONE), ...many(99, host())], DEFAULT_GATES), [
-    "within the limit: 1 of 100 reached hosts died or restarted: a. a: its status is gone",
+    "within the limit: 1 of 100 updated hosts went offline or restarted: a. a: the agent is offline",
   ]);
   assert.match(
     toleratedProblems([host(GONE), other(GONE)], DEFAULT_GATES).join(),
-    /^as on hosts that are not reached/,
+    /^also seen on hosts that are not updated yet/,
   );
   assert.deepEqual(toleratedProblems([host(GONE), other()], DEFAULT_GATES), []);
 });
@@ -265,7 +266,7 @@ test("nextAction() adds another host if the only canary was already rejecting it
 
 test("nextAction() rolls back if no host can be a canary, because all reject their config already", () => {
   const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
-  const why = "no host can try the change, because each refuses its config already. a: x";
+  const why = "no host can test the change, because all of them already reject their config. a: x";
   assert.deepEqual(actionAfter([[0, [stuck]]]), { kind: "roll back", why });
 });
 
