@@ -30,7 +30,7 @@ export function misplacedCredentials(
   const issue = (problem: string) => [{ path, sentence: `field "${fieldName(path)}" ${problem}` }];
   if (SWALLOWED_PASSWORD.test(value))
     return issue(
-      'runs on into the field "password": check the indentation, the commas and the space after the colon',
+      'contains a "password" field as part of its value: check the indentation, the commas and the space after the colon',
     );
   const section = LOGIN_SECTIONS.get(path.slice(0, 2).join("."));
   if (section === undefined || !value.includes("@") || /^unixs?:/.test(value)) return [];
@@ -45,7 +45,7 @@ export function controlCharacters(value: unknown, path: readonly PropertyKey[] =
   if (typeof value === "string") {
     if (!/\p{Cc}/u.test(value) || isSecretField(path)) return [];
     const expected =
-      "text without control characters: in double quotes a backslash is written twice, in single quotes once";
+      "a string without control characters: escape backslashes in double quotes, or use single quotes";
     const shown = shownValue(redactValue(value));
     return [{ path, sentence: `field "${fieldName(path)}" is ${shown}, expected ${expected}` }];
   }
@@ -63,9 +63,9 @@ const NO_NAME =
 /** Warns about an identity that other hosts would share, unless the store is local, as in a trial. */
 export function sharedIdentity({ ip, store }: Pick<AgentConfig, "ip" | "store">): readonly string[] {
   if (!(LOCAL.test(ip) || NO_NAME.test(ip)) || store.endpoints.every(isLocal)) return [];
-  const what = isIP(ip) === 0 ? "name" : "address";
+  const what = isIP(ip) === 0 ? "a name" : "an address";
   return [
-    `Option ip is ${ip}, a ${what} that every server has: agents with one identity get one config, expected auto`,
+    `Option ip is ${ip}, ${what} that is not unique to this host: agents with the same ID get the same collect config. Use auto or a unique name`,
   ];
 }
 

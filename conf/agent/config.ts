@@ -10,8 +10,8 @@ import { variablesField } from "./variables.ts";
 const ownPath = z
   .string()
   .min(1, "a path")
-  .refine((value) => !/^~(\/|$)/.test(value), "a path without ~, which only a shell knows")
-  .refine((value) => !value.includes("\0"), "a path without NUL, which no file name has");
+  .refine((value) => !/^~(\/|$)/.test(value), "a path without ~, which is not expanded")
+  .refine((value) => !value.includes("\0"), "a path without NUL characters");
 
 /** The certificates for `tls://` syslog entries. They are configured locally, never in the store. */
 const syslogSection = z.strictObject({
@@ -19,15 +19,18 @@ const syslogSection = z.strictObject({
     .strictObject({
       cert: ownPath
         .optional()
-        .describe("PEM file of the certificate of tls:// ports. A renewed file is taken up by itself."),
-      key: ownPath.optional().describe("PEM file of its key."),
+        .describe(
+          "Server certificate (PEM file) for syslog entries that listen on `tls://`. Reloaded automatically when the file changes.",
+        ),
+      key: ownPath.optional().describe("Private key (PEM file) of `cert`."),
       ca: ownPath
         .optional()
         .describe(
-          "PEM file of authorities: each sender must show a certificate that one has signed. Absent: anybody may send.",
+          "CA bundle (PEM file). If set, senders must present a client certificate signed by one of these CAs. Otherwise, senders are not authenticated.",
         ),
     })
-    .prefault({}),
+    .prefault({})
+    .describe("Certificates for syslog entries that listen on `tls://`."),
 });
 
 /** Configured locally and not in the store, so that writing a key cannot redirect a host's lines. */
@@ -35,19 +38,23 @@ const liveTailSection = z.strictObject({
   enabled: z
     .boolean()
     .default(true)
-    .describe("Send the lines of a task to the console while somebody looks at them there."),
+    .describe(
+      "Allow the console's live tail, which streams a task's lines to the console while a user is watching.",
+    ),
   hosts: z
     .array(
       z
         .string()
         .regex(
           /^(?:[A-Za-z0-9][A-Za-z0-9._-]{0,252}|\[[0-9a-fA-F:.]+\])$/,
-          "a name or an address, without a port",
+          "a host name or an IP address, without a port",
         ),
     )
     .max(64)
     .default([])
-    .describe("Hosts on which a console may run, beside those of store.endpoints."),
+    .describe(
+      "Host names or IP addresses of the consoles that may receive a live tail, in addition to the hosts in `store.endpoints`.",
+    ),
 });
 
 /** `host:port`, with an IPv6 address in brackets. */
@@ -56,12 +63,17 @@ const hostPort = z.string().refine(isHostPort, "host:port, with a port of 0 to 6
 const keyTemplate = z
   .string()
   .max(512)
-  .refine((key) => key.split("%s").length === 2, "a key with %s once, which the identity takes the place of");
+  .refine(
+    (key) => key.split("%s").length === 2,
+    "a key that contains %s exactly once, as the placeholder for the agent ID",
+  );
 
 const tlsFiles = {
-  ca: ownPath.optional().describe("PEM file of the authorities to trust; absent: the system's."),
-  cert: ownPath.optional().describe("PEM file of the client's certificate."),
-  key: ownPath.optional().describe("PEM file of the client's key."),
+  ca: ownPath
+    .optional()
+    .describe("CA bundle (PEM file) for verifying the server certificate. Defaults to the system's CAs."),
+  cert: ownPath.optional().describe("Client certificate (PEM file) for mutual TLS."),
+  key: ownPath.optional().describe("Private key (PEM file) of `cert`."),
 };
 
 /** The connection to the store, and the agent's keys in it. */
@@ -73,14 +85,16 @@ const storeSchema = z.strictObject({
     .min(1)
     .max(64)
     .default(["http://127.0.0.1:2379"])
-    .describe("Members of the store (or of an etcd cluster); any of them that answers is used."),
+    .describe(
+      "Client URLs of the store's members, or of an etcd cluster: `http://host:port`, `https://host:port`, `unix:///path` or `unixs:///path`. The agent fails over between them.",
+    ),
   key: keyTemplate
     .default("/logagent/%s/collect_config")
-    .describe("Key of the collect config; %s is the identity."),
+    .describe("Key that holds this host's collect config. `%s` is replaced with the agent ID."),
   statusKey: keyTemplate
     .default("/logagent/%s/status")
     .describe(
-      "Key that holds this agent's status for as long as it lives; a second agent of the identity uses one below it.",
+      "Key under which the agent publishes its status while it is online. `%s` is replaced with the agent ID. A second agent with the same ID uses a key below this one.",
     ),
   leaseSeconds: z
     .int()
@@ -88,15 +102,24 @@ const storeSchema = z.strictObject({
     .max(600)
     .optional()
     .describe(
-      "How long a dead agent still shows as alive. Absent: 30, and up to 90 in a fleet of more than 900 on logstore. Bake rollouts for longer than this.",
+      "TTL of the status lease, in seconds: how long an agent that has failed still appears online. A rollout's bake time should be longer. Defaults to 30. On `logstore`, the default rises to at most 90 in fleets of more than 900 agents.",
     ),
-  tls: z.strictObject(tlsFiles).prefault({}).describe("For https and unixs endpoints."),
-  username: z.string().default("").describe("Empty: no login."),
-  password: z.string().default("").describe("Better set by its variable than in the file."),
+  tls: z
+    .strictObject(tlsFiles)
+    .prefault({})
+    .describe("TLS settings for `https://` and `unixs://` endpoints."),
+  username: z
+    .string()
+    .default("")
+    .describe("User name for authenticating to the store. If empty, the agent does not authenticate."),
+  password: z
+    .string()
+    .default("")
+    .describe("Password of `username`. Use the environment variable to keep it out of the file."),
 });
 
 const tlsSchema = z.strictObject({
-  enabled: z.boolean().default(false).describe("Speak TLS to the brokers."),
+  enabled: z.boolean().default(false).describe("Connect to the brokers over TLS."),
   ...tlsFiles,
 });
 
@@ -105,39 +128,52 @@ const saslSchema = z
     mechanism: z
       .enum(["none", "plain", "scram-sha-256", "scram-sha-512", "oauthbearer"])
       .default("none")
-      .describe("How to log in to the brokers: none, plain, scram-sha-256, scram-sha-512 or oauthbearer."),
+      .describe(
+        "SASL mechanism. `plain` and the SCRAM mechanisms need `username` and `password`. `oauthbearer` needs either `tokenFile` or `tokenUrl`.",
+      ),
 
     tokenFile: ownPath
       .optional()
-      .describe("For oauthbearer: a file with the token. It is read at each login."),
+      .describe("File that contains the token for `oauthbearer`. It is read again for each authentication."),
     tokenUrl: z
       .string()
       .refine(
         (url) => /^https?:\/\//i.test(url) && URL.canParse(url),
-        "a URL that begins with https:// or http://",
+        "a URL that starts with https:// or http://",
       )
       .optional()
-      .describe("For oauthbearer: the endpoint that gives tokens for client credentials."),
-    scope: z.string().optional().describe("The scope that is asked for at tokenUrl."),
+      .describe(
+        "OAuth 2.0 token endpoint for `oauthbearer`. The agent uses the client credentials grant, with `username` and `password`.",
+      ),
+    scope: z.string().optional().describe("OAuth scope to request from `tokenUrl`."),
     extensions: z
       .array(
-        z.string().regex(/^(?!auth=)[A-Za-z]+=[ -~]+$/, "name=value, with a name of letters other than auth"),
+        z
+          .string()
+          .regex(
+            /^(?!auth=)[A-Za-z]+=[ -~]+$/,
+            'name=value, where the name has only letters and is not "auth"',
+          ),
       )
       .max(32)
       .optional()
-      .describe("For oauthbearer: a list of name=value, which some hosted clusters ask for."),
-    username: z.string().default("").describe("The user; with tokenUrl, the client id."),
+      .describe(
+        "SASL extensions for `oauthbearer`, each as `name=value`. Some managed Kafka services require them.",
+      ),
+    username: z.string().default("").describe("SASL user name. With `tokenUrl`, the OAuth client ID."),
     password: z
       .string()
       .default("")
-      .describe("Better set by its variable than in the file; with tokenUrl, the client secret."),
+      .describe(
+        "SASL password. With `tokenUrl`, the OAuth client secret. Use the environment variable to keep it out of the file.",
+      ),
   })
   .refine(
     ({ mechanism, tokenFile, tokenUrl }) =>
       mechanism !== "oauthbearer" || (tokenFile === undefined) !== (tokenUrl === undefined),
     {
       path: ["mechanism"],
-      error: "either tokenFile or tokenUrl beside it, not both",
+      error: "exactly one of tokenFile and tokenUrl to be set with it",
     },
   )
   .refine(
@@ -150,7 +186,7 @@ const saslSchema = z
       mechanism === "none" || (mechanism === "oauthbearer" && tokenUrl === undefined) || username !== "",
     {
       path: ["username"],
-      error: "a user to log in as, or mechanism: none",
+      error: "a user name, or mechanism: none",
     },
   );
 
@@ -164,43 +200,47 @@ const sinkSchema = z
     type: z
       .enum(["kafka", "kafkajs", "file", "stdout"])
       .default("kafka")
-      .describe("kafka, kafkajs (a second driver for it), file, or stdout."),
+      .describe(
+        "Output type. `kafka` is the built-in Kafka producer, and `kafkajs` uses the KafkaJS library instead. `file` writes to the directory `path`, and `stdout` to standard output.",
+      ),
     brokers: z
       .array(hostPort)
       .min(1)
       .max(256)
       .default(["127.0.0.1:9092"])
-      .describe("Kafka brokers to start from; the others are learned from them."),
+      .describe("Bootstrap brokers, as `host:port`. The agent discovers the rest of the cluster from them."),
     clientId: z
       .string()
       .regex(/^\P{Cc}{1,255}$/u, "1 to 255 characters, without control characters")
       .default(CLIENT_ID_DEFAULT)
       .describe(
-        `Kafka's client.id. Agents with the same id share its quota; logagent-\${ip} gives each its own. It may use \${ip}, \${hostname} and the agent's variables.`,
+        "Kafka `client.id`. It may contain `${ip}`, `${hostname}` and the names in `variables`. Agents with the same client ID share a quota; `logagent-${ip}` gives each agent its own.",
       ),
     clusterId: z
       .string()
       .overwrite((text) => readWord(text, ["auto", "any"]))
-      .regex(/^(?!(?:none|off|no|false|true)$)\S{1,255}$/i, "auto, any, or the id of a cluster")
+      .regex(/^(?!(?:none|off|no|false|true)$)\S{1,255}$/i, "auto, any, or a Kafka cluster ID")
       .default("auto")
       .describe(
-        "The only cluster that gets lines (type kafka): auto (the first one that answers), an id, or any (the one at sink.brokers).",
+        "ID of the only Kafka cluster that the agent may write to (type `kafka` only). `auto` pins the first cluster that the agent connects to. `any` disables the check.",
       ),
     compression: z
       .enum(["none", "zstd", "gzip"])
       .default("gzip")
       .describe(
-        "Of the record batches: gzip (every client reads it), zstd (faster; some clients need a package for it) or none.",
+        "Compression codec for record batches. Every Kafka client can read `gzip`. `zstd` uses less CPU, but some consumers need an extra package for it.",
       ),
     createTopics: z
       .boolean()
       .default(false)
-      .describe("Create a topic that does not exist. Off: a typo in a config must not become a topic."),
+      .describe(
+        "Create topics that do not exist. Disabled by default, so that a typo in a collect config cannot create a topic.",
+      ),
     idempotent: z
       .boolean()
       .default(true)
       .describe(
-        "Number the batches (type kafka), so that brokers drop repeats, and several of a partition are on their way at one time.",
+        "Use an idempotent producer (type `kafka` only). Brokers then discard duplicate batches, and several batches per partition can be in flight.",
       ),
     maxDeadLetterBytes: z
       .int()
@@ -208,18 +248,22 @@ const sinkSchema = z
       .max(1024 ** 4)
       .default(64 * 1024 * 1024)
       .describe(
-        "Limit of a topic's file in dataDir/dead-letters, where permanently rejected lines are kept; at it the topic waits.",
+        "Maximum size, in bytes, of each topic's dead letter file in `<dataDir>/dead-letters`, which holds the lines that Kafka rejected permanently. When the file is full, delivery to that topic pauses.",
       ),
     path: ownPath
       .default("/var/lib/logagent/out")
-      .describe("Folder of the file sink: <topic>.log in it holds the lines of a topic."),
-    tls: tlsSchema.prefault({}),
-    sasl: saslSchema.prefault({}),
-    transactions: transactionsSection.prefault({}),
+      .describe("Output directory for type `file`. Each topic's lines are appended to `<topic>.log`."),
+    tls: tlsSchema.prefault({}).describe("TLS for the connections to the brokers."),
+    sasl: saslSchema
+      .prefault({})
+      .describe("SASL authentication to the brokers: PLAIN, SCRAM or OAuth. Use it together with TLS."),
+    transactions: transactionsSection
+      .prefault({})
+      .describe("Kafka transactions. These options apply only to entries with `delivery: exactly-once`."),
   })
   .refine(({ type, clusterId }) => type !== "kafkajs" || clusterId === "auto" || clusterId === "any", {
     path: ["clusterId"],
-    error: "no id with type kafkajs, which can't check it",
+    error: "auto or any, because type kafkajs cannot check the cluster ID",
   });
 
 /** The default of `memory.maxInFlightBytes`. */
@@ -235,44 +279,55 @@ export const agentConfigSchema = z
     ip: z
       .string()
       .overwrite((text) => readWord(text, ["auto"]))
-      .regex(/^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/, "auto, an address, or a name of a-z A-Z 0-9 . _ : -")
+      .regex(
+        /^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/,
+        "auto, an IP address, or a name with the characters a-z A-Z 0-9 . _ : -",
+      )
       .default("auto")
-      .describe("The identity: auto (the address that routes to the store), an address, or any name."),
+      .describe(
+        "The agent ID, which selects this host's keys in the store: an IP address or any unique name. `auto` uses the local address from which the agent reaches the store.",
+      ),
     machineName: z
       .string()
-      .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$/, "a name of a-z A-Z 0-9 . _ -")
+      .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$/, "a name with the characters a-z A-Z 0-9 . _ -")
       .optional()
       .describe(
-        "The host of JSON records, and the variable hostname; absent: what the command hostname prints.",
+        "Host name to use in JSON records and for the variable `${hostname}`. Defaults to the system's host name.",
       ),
     groups: z
       .array(groupNameField)
       .max(GROUPS_MAX)
       .default([])
       .describe(
-        "Groups whose lists it runs too, the first one first. The store may name more; `all` comes last.",
+        "Groups that this host belongs to, highest precedence first. They are followed by the groups assigned in the store, and then by `all`.",
       ),
-    store: storeSchema.prefault({}),
-    sink: sinkSchema.prefault({}),
+    store: storeSchema
+      .prefault({})
+      .describe("The connection to the store (`logstore` or etcd), which holds the collect config."),
+    sink: sinkSchema.prefault({}).describe("The output that receives the lines. An agent has exactly one."),
     dataDir: ownPath
       .default("/var/lib/logagent")
-      .describe("Folder of the checkpoints and the last good config; one agent only."),
+      .describe(
+        "Data directory for checkpoints, the last good config, dead letters and syslog buffers. Each agent needs its own.",
+      ),
     allow: z
       .array(ownPath)
       .min(1)
       .max(256)
       .default(["/var/log/**"])
-      .describe("Patterns of the files that may be opened; nothing outside them ever is."),
+      .describe(
+        "Globs of the files that the agent may read. It never opens a log outside them, and rejects a collect config with such a path.",
+      ),
     variables: variablesField
       .default({})
       .describe(
-        `Names and texts for the collect config, where \${name} stands for the text, as \${hostname} and \${ip} do. As a variable: name=text,name=text.`,
+        "Variables that the collect config can use as `${name}`, in addition to the built-in `${hostname}` and `${ip}`. At most 256. The values are published in the agent's status, so do not put secrets here. In the environment variable, write `name=value,name=value`.",
       ),
     networkMounts: z
       .boolean()
       .default(false)
       .describe(
-        "Read files on NFS, SMB and the like. Off: one server that does not answer would hold up all files of the agent.",
+        "Read files on network file systems such as NFS and SMB. Disabled by default, because one unresponsive file server would block the reading of all files.",
       ),
     openFilesMax: z
       .int()
@@ -280,20 +335,22 @@ export const agentConfigSchema = z
       .max(1_000_000)
       .optional()
       .describe(
-        `Files held open at one time; others are looked at by name, and take turns when they grow. Absent: what the process may open less ${DESCRIPTORS_SPARED}, at most ${OPEN_FILES_DEFAULT_MAX}.`,
+        `Maximum number of log files to keep open. Further files are polled by path, and take turns being opened when they grow. Defaults to the process's open file limit minus ${DESCRIPTORS_SPARED} (or half the limit, if that is more), up to ${OPEN_FILES_DEFAULT_MAX}.`,
       ),
-    syslog: syslogSection.prefault({}),
-    liveTail: liveTailSection.prefault({}),
+    syslog: syslogSection.prefault({}).describe("Host settings for syslog entries."),
+    liveTail: liveTailSection.prefault({}).describe("Streaming of lines to the web console."),
     http: z
       .string()
       .overwrite((text) => (/^\s*(?:off|no|false)\s*$/i.test(text) ? "off" : text))
       .refine((value) => value === "off" || isHostPort(value), "host:port, or off")
       .default("127.0.0.1:2381")
-      .describe("Where /healthz /readyz /metrics /tasks are served; off: nowhere."),
+      .describe(
+        "Listen address, as `host:port`, for `/healthz`, `/readyz`, `/metrics` and `/tasks`. `off` disables the HTTP server.",
+      ),
     logLevel: z
       .enum(LOG_LEVELS)
       .default("info")
-      .describe(`One of ${LOG_LEVELS.join(", ")}; the log goes to stderr.`),
+      .describe("Minimum level of the agent's own log, which goes to standard error."),
     memory: z
       .strictObject({
         max: z
@@ -301,7 +358,7 @@ export const agentConfigSchema = z
           .min(1024 * 1024)
           .optional()
           .describe(
-            "Resident memory of the agent in bytes, kept by reading less; absent: 85 % of its cgroup's limit, if that has one.",
+            "Limit on the agent's resident memory, in bytes. The agent slows down reading to stay below it. Defaults to 85% of the cgroup's memory limit, if there is one.",
           ),
         maxInFlightBytes: z
           .int()
@@ -309,10 +366,11 @@ export const agentConfigSchema = z
           .max(4 * 1024 * 1024 * 1024)
           .default(MAX_IN_FLIGHT_BYTES_DEFAULT)
           .describe(
-            "Memory for lines that are read and not yet acknowledged, of all files; reading waits above it.",
+            "Memory, in bytes, for lines that have been read but not yet acknowledged, across all entries. Reading pauses at this limit.",
           ),
       })
-      .prefault({}),
+      .prefault({})
+      .describe("Memory limits."),
     deletedFiles: z
       .strictObject({
         maxHeldBytes: z
@@ -320,10 +378,11 @@ export const agentConfigSchema = z
           .min(1024 * 1024)
           .optional()
           .describe(
-            "Disk that deleted files may take up until they are acknowledged; beyond it the oldest are let go, as lost. Absent: no limit.",
+            "Maximum disk space, in bytes, held by deleted files that the agent keeps open to finish shipping them. Above it, the files deleted first are closed and their unsent data is recorded as lost. Unlimited by default.",
           ),
       })
-      .prefault({}),
+      .prefault({})
+      .describe("Log files that are deleted before they are fully shipped."),
     shutdown: z
       .strictObject({
         drainMs: z
@@ -332,10 +391,11 @@ export const agentConfigSchema = z
           .max(600_000)
           .default(10_000)
           .describe(
-            "How long a stop waits for acknowledgements of what was read; the rest is sent again later.",
+            "How long to wait for outstanding acknowledgments when the agent or a task stops, in milliseconds. Unacknowledged lines are sent again later.",
           ),
       })
-      .prefault({}),
+      .prefault({})
+      .describe("Graceful shutdown."),
   })
   .superRefine(checkClientId);
 
@@ -354,9 +414,9 @@ function checkClientId(
   const refuse = (message: string) =>
     context.addIssue({ code: "custom", path: ["sink", "clientId"], message });
   if (variablesIn(clientId).some((name) => !known.includes(name.toLowerCase())))
-    refuse(`only variables that this agent has: ${formatVariables(known)}`);
+    refuse(`only variables that are defined on this agent: ${formatVariables(known)}`);
   else if (interpolate(clientId, own).length > CLIENT_ID_LENGTH_MAX)
-    refuse(`at most ${CLIENT_ID_LENGTH_MAX} characters with its variables filled in`);
+    refuse(`at most ${CLIENT_ID_LENGTH_MAX} characters after variable expansion`);
 }
 
 function isHostPort(value: string): boolean {

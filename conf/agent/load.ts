@@ -67,8 +67,11 @@ export function parseAgentConfig(
   if (issues.length > 0) throw badFields(issues);
   const reserved = reservedIdentity(config.ip);
   const variableWarnings = [
-    ...unknown.map((name) => `Variable ${name} is ignored: no option has it`),
-    ...quoted.map((name) => `Variable ${name} has quotes around its value, and they are part of it`),
+    ...unknown.map((name) => `Environment variable ${name} is ignored: it matches no option`),
+    ...quoted.map(
+      (name) =>
+        `Environment variable ${name} has quotes around its value, and they are used as part of the value`,
+    ),
     ...mergedVariables(config),
   ];
   return {
@@ -86,7 +89,7 @@ export function parseAgentConfig(
 
 function groupsUnsupportedByKey({ groups, store }: AgentConfig): readonly FieldIssue[] {
   if (groups.length === 0 || prefixOfTemplate(store.key) !== undefined) return [];
-  const sentence = `field "groups" needs a store.key with "/%s/" in it, because groups lie beside the folders of the agents`;
+  const sentence = `field "groups" requires a store.key that contains "/%s/", because group keys are stored under the same prefix as agent keys`;
   return [{ path: ["groups"], sentence }];
 }
 
@@ -100,7 +103,7 @@ async function readText(path: string): Promise<string> {
     });
   }
   if (bytes.byteLength > FILE_BYTES_MAX) {
-    throw badFile(path, [`it has ${bytes.byteLength} bytes, expected at most ${FILE_BYTES_MAX}`]);
+    throw badFile(path, [`the file has ${bytes.byteLength} bytes, expected at most ${FILE_BYTES_MAX}`]);
   }
   const decoded = decodeText(bytes);
   if ("problem" in decoded) throw badFile(path, [decoded.problem]);
@@ -114,7 +117,7 @@ function toObject(path: string, { value, placeOf: place }: YamlText): Record<str
   if (hint !== undefined) throw badFile(path, [`${place([])}: ${hint}`]);
   // Don't echo the value: this may be the wrong file, such as a password file.
   const found = Array.isArray(value) ? "a list" : "a single value";
-  throw badFile(path, [`the file holds ${found}, expected fields such as "store:" and "sink:"`]);
+  throw badFile(path, [`the file contains ${found}, expected fields such as "store:" and "sink:"`]);
 }
 
 /** Coerces each option to its type. A section whose options are all commented out is null in YAML, and gets its defaults. */

@@ -11,8 +11,8 @@ export function positionsTopicRefusal(topic: string, named: string | undefined):
   const what =
     topic === named
       ? "is the agent's sink.transactions.positionsTopic"
-      : `begins with "${POSITIONS_TOPIC_PREFIX}"`;
-  return `field "topic" ${what}: such a topic holds the positions of exactly-once entries, and takes no lines. Choose another topic`;
+      : `starts with "${POSITIONS_TOPIC_PREFIX}"`;
+  return `field "topic" ${what}, which is reserved for the file positions of exactly-once entries. Choose another topic`;
 }
 
 /** The `sink.transactions` options, which apply only to entries with `delivery: exactly-once`. */
@@ -23,7 +23,7 @@ export const transactionsSection = z.strictObject({
     .max(60_000)
     .default(40)
     .describe(
-      "How long a line waits for others before its transaction begins. Longer means fewer transactions for the brokers.",
+      "How long to collect lines before starting a transaction, in milliseconds. A higher value means fewer transactions and more latency.",
     ),
   bytes: z
     .int()
@@ -31,7 +31,7 @@ export const transactionsSection = z.strictObject({
     .max(1024 ** 3)
     .default(32 * 1024 * 1024)
     .describe(
-      "A transaction is full, and begins at once, with so many bytes before compression, or with a tenth of memory.maxInFlightBytes after it.",
+      "Start a transaction as soon as this many uncompressed bytes are waiting. It also starts when their compressed size reaches a tenth of `memory.maxInFlightBytes`.",
     ),
   timeoutMs: z
     .int()
@@ -39,18 +39,20 @@ export const transactionsSection = z.strictObject({
     .max(3_600_000)
     .default(15_000)
     .describe(
-      "The brokers abort a transaction that is open for longer. Consumers of its partitions wait this long for an agent that has died.",
+      "Kafka `transaction.timeout.ms`: the brokers abort a transaction that stays open longer. If an agent fails, its open transaction blocks `read_committed` consumers for about this long.",
     ),
   id: z
     .string()
     .regex(/^[!-~]{1,512}$/, "1 to 512 ASCII characters without spaces")
     .optional()
-    .describe("The transactional id, which no other agent may have. Absent: logagent-<identity>."),
+    .describe(
+      "Kafka `transactional.id`, which must be unique to this agent. Defaults to `logagent-<agent ID>`.",
+    ),
   positionsTopic: z
     .string()
-    .regex(/^(?!\.\.?$)[A-Za-z0-9._-]{1,249}$/, "a topic name of a-z A-Z 0-9 . _ -")
+    .regex(/^(?!\.\.?$)[A-Za-z0-9._-]{1,249}$/, "a topic name with the characters a-z A-Z 0-9 . _ -")
     .optional()
     .describe(
-      "The compacted topic of the files' positions. Agents may share one. Absent: logagent-positions-<identity>.",
+      "Compacted topic in which the agent commits its file positions. Several agents can share one. Defaults to `logagent-positions-<agent ID>`.",
     ),
 });

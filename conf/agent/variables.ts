@@ -4,19 +4,19 @@ import { BUILT_IN_VARIABLES } from "../collect/variables.ts";
 const VARIABLES_MAX = 256;
 const VALUE_CHARACTERS_MAX = 1024;
 const NAME = /^[A-Za-z_]\w{0,63}$/;
-const NAME_EXPECTED = "a name of 1 to 64 characters of a-z A-Z 0-9 _, no digit first";
+const NAME_EXPECTED = "a name of 1 to 64 characters (a-z A-Z 0-9 _) that does not start with a digit";
 /** One item of `env=prod,region=eu`. */
 const PAIR = /^\s*(\w+)\s*=(.*)$/s;
 
 const value = z
-  .custom<string>((given) => typeof given === "string", "text")
-  .refine((text) => text.length <= VALUE_CHARACTERS_MAX, `${VALUE_CHARACTERS_MAX} characters or less`)
-  .refine((text) => !/\p{Cc}/u.test(text), "text without line ends and other control characters");
+  .custom<string>((given) => typeof given === "string", "a string")
+  .refine((text) => text.length <= VALUE_CHARACTERS_MAX, `at most ${VALUE_CHARACTERS_MAX} characters`)
+  .refine((text) => !/\p{Cc}/u.test(text), "a string without line breaks or other control characters");
 
 const variables = z.record(z.string(), value).superRefine((given, context) => {
   const names = Object.keys(given);
   if (names.length > VARIABLES_MAX) {
-    context.addIssue({ code: "custom", message: `${VARIABLES_MAX} variables or less` });
+    context.addIssue({ code: "custom", message: `at most ${VARIABLES_MAX} variables` });
   }
   const seen = new Map<string, string>();
   for (const name of names) {
@@ -24,8 +24,9 @@ const variables = z.record(z.string(), value).superRefine((given, context) => {
     const other = seen.get(name.toLowerCase());
     if (!NAME.test(name)) refuse(NAME_EXPECTED);
     else if (BUILT_IN_VARIABLES.includes(name.toLowerCase())) {
-      refuse(`a name other than ${BUILT_IN_VARIABLES.join(" and ")}, which every agent has`);
-    } else if (other !== undefined) refuse(`another name than "${other}", for case does not count`);
+      refuse(`a name other than ${BUILT_IN_VARIABLES.join(" and ")}, which are built in`);
+    } else if (other !== undefined)
+      refuse(`a name other than "${other}", because names are case-insensitive`);
     seen.set(name.toLowerCase(), name);
   }
 });
@@ -36,7 +37,7 @@ export function mergedVariables(config: {
 }): readonly string[] {
   return Object.entries(config.variables)
     .filter(([, text]) => /[;\s]\s*[A-Za-z_]\w*=/.test(text))
-    .map(([name]) => `Variable ${name} has another name=value in its value: several are separated by commas`);
+    .map(([name]) => `Variable ${name} has another name=value pair in its value: separate pairs with commas`);
 }
 
 /** A map of names to strings, or `name=text,name=text` from an environment variable. */
@@ -45,7 +46,7 @@ export const variablesField = z.preprocess((given, context) => {
   if (typeof found === "object" && !Array.isArray(found)) return found;
   context.addIssue({
     code: "custom",
-    message: "names with their texts ({env: prod}, or env=prod,region=eu)",
+    message: "names and values, as {env: prod} or env=prod,region=eu",
   });
   return z.NEVER;
 }, variables);

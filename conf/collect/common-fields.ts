@@ -7,7 +7,7 @@ import { variablesIn, withoutVariables } from "./variables.ts";
  * Other escapes (`\t`, `\n`, `\f`) mean the same in a string and in a regex.
  */
 const NO_BACKSPACE =
-  'a pattern without backspaces: "\\b" is one in JSON, write "\\\\b" for the edge of a word, "\\\\x08" for a backspace';
+  'a regular expression without a backspace character ("\\b" in JSON): write "\\\\b" for a word boundary, or "\\\\x08" to match a backspace';
 
 /** A regular expression in RE2 syntax: linear time, no backreferences, no lookaround. */
 export const patternField = z
@@ -20,7 +20,7 @@ export const patternField = z
     }
     const problem = patternProblem(text);
     if (problem !== undefined) {
-      context.addIssue({ code: "custom", message: `a pattern that compiles: ${problem}` });
+      context.addIssue({ code: "custom", message: `a valid regular expression: ${problem}` });
     }
   });
 
@@ -49,15 +49,18 @@ const KEY_CHARACTERS_MAX = 1024;
 const MAX_LINE_BYTES_DEFAULT = 512 * 1024;
 
 const redactionSchema = z.strictObject({
-  pattern: patternField,
-  /** Literal text. Group references are not expanded. */
-  replacement: z.string().max(1024).default("***"),
+  pattern: patternField.describe("Regular expression (RE2) that matches the text to replace."),
+  replacement: z
+    .string()
+    .max(1024)
+    .default("***")
+    .describe("Literal text that replaces each match. Group references such as `$1` are not expanded."),
 });
 
 const staticFields = z.record(z.string(), z.string().max(4096)).superRefine((fields, context) => {
   const names = Object.keys(fields);
   if (names.length > RULES_MAX) {
-    context.addIssue({ code: "custom", message: `${RULES_MAX} fields or less (${names.length} are given)` });
+    context.addIssue({ code: "custom", message: `at most ${RULES_MAX} fields (found ${names.length})` });
   }
   for (const name of names) {
     const message = ENVELOPE_FIELDS.includes(name)
@@ -71,58 +74,67 @@ const staticFields = z.record(z.string(), z.string().max(4096)).superRefine((fie
 
 /** The fields that entries of all input kinds share, along with {@link recordFields}. */
 export const commonFields = {
-  topic: topicField.describe("Kafka topic (a file name, for the file sink)."),
+  topic: topicField.describe(
+    "Kafka topic to write to: 1 to 249 characters of `a-z A-Z 0-9 . _ -`. It may contain variables. With the `file` output, it names the output file.",
+  ),
   from: z
     .enum(["beginning", "end"])
     .default("beginning")
     .describe(
-      "Where a file that is present when the entry is first applied is read from; later files are read from 0.",
+      "Where to start reading when the entry is first applied. `end` skips the existing content of the files or the journal. Files that appear later are always read from the beginning. Not valid with `syslog`.",
     ),
-  headers: z.boolean().default(true).describe("Kafka headers ip, path and pos on each record."),
+  headers: z.boolean().default(true).describe("Add the Kafka headers `ip`, `path` and `pos` to each record."),
   maxLineBytes: z
     .int()
     .min(1024)
     .max(16 * 1024 * 1024)
     .default(MAX_LINE_BYTES_DEFAULT)
-    .describe("The longest line that is shipped as one record."),
+    .describe(
+      "Maximum size of a line in one record, in bytes. See `longLines` for longer lines. Keep it below the topic's `max.message.bytes`.",
+    ),
   longLines: z
     .enum(["cut", "truncate"])
     .default("cut")
     .describe(
-      'What becomes of a line longer than maxLineBytes: parts with the header part, or its beginning with "[truncated]" behind.',
+      "How to handle a line longer than `maxLineBytes`. `cut` splits it into several records, numbered in the header `part`. `truncate` ships its start, followed by `[truncated]`, and discards the rest.",
     ),
   include: z
     .array(patternField)
     .max(RULES_MAX)
     .default([])
-    .describe("Regular expressions. Only records that match one of them are shipped."),
+    .describe("Regular expressions (RE2). If set, only records that match at least one of them are shipped."),
   exclude: z
     .array(patternField)
     .max(RULES_MAX)
     .default([])
-    .describe("Regular expressions. Records that match one of them are not shipped."),
+    .describe(
+      "Regular expressions (RE2). Records that match any of them are dropped. To skip files, use `excludePaths`.",
+    ),
   redact: z
     .array(redactionSchema)
     .max(RULES_MAX)
     .default([])
-    .describe("What is replaced in each record: [{pattern: …, replacement: …}]."),
-  format: z
-    .enum(["raw", "json"])
-    .optional()
     .describe(
-      "json: an object with time, ip, path, offset, line, and the entry's fields. Absent: raw, or json beside schema or jsonField.",
+      "Rules that mask sensitive text in each record. They are applied in order, after `include` and `exclude`.",
     ),
+  format: z.enum(["raw", "json"]).optional().meta({
+    description:
+      "Format of the record value. `raw` is the line itself. `json` is an object with the line, its timestamp, host, path and offset, and `fields`. Setting `schema` or `jsonField` implies `json`.",
+    default: "raw",
+  }),
   fields: staticFields
     .default({})
-    .describe("Names and texts that are written into each JSON record: {env: prod}."),
+    .describe(
+      'Static fields to add to each JSON record, such as `{"env": "prod"}`. At most 32. Names have 1 to 64 characters of `a-z A-Z 0-9 _ . - @`, and values may contain variables. Requires the `json` format.',
+    ),
   key: z
     .string()
     // Accept `field: name`. No real field name begins with a space.
     .overwrite((key) => key.replace(/^field:(.*)$/s, (_, name: string) => `field:${name.trim()}`))
-    .refine(isKey, '"none", "path", "field:<name>", or a text with variables')
+    .refine(isKey, '"none", "path", "field:<name>", or a string with variables')
     .default("none")
     .describe(
-      "The key of a record, which chooses its partition: none, path, field:<name>, or a text with variables for all records of a file.",
+      "Record key, which selects the partition. `none`: no key; records are partitioned by agent ID and path. `path`: the file's path. `field:<name>`: the value of a static field, or of a field in a JSON line. A string with variables, such as `${ip}`, gives all records of a file the same key.",
     ),
   rateLimit: z
     .strictObject({
@@ -131,15 +143,22 @@ export const commonFields = {
         .min(1024)
         .max(1024 ** 4)
         .optional()
-        .describe("Over all files of the entry."),
-      linesPerSecond: z.int().min(1).max(1_000_000_000).optional().describe("Over all files of the entry."),
+        .describe("Maximum bytes per second, across all files of the entry."),
+      linesPerSecond: z
+        .int()
+        .min(1)
+        .max(1_000_000_000)
+        .optional()
+        .describe("Maximum lines per second, across all files of the entry."),
     })
     .refine(
       ({ bytesPerSecond, linesPerSecond }) => bytesPerSecond !== undefined || linesPerSecond !== undefined,
-      '"bytesPerSecond", "linesPerSecond" or both in it',
+      '"bytesPerSecond", "linesPerSecond" or both to be set',
     )
     .optional()
-    .describe("Reading is slowed down to this; nothing is dropped."),
+    .describe(
+      "Limits how fast the entry is read. Nothing is dropped, so a backlog builds up while logs are written faster. Set one or both fields.",
+    ),
 };
 
 /** A constant key would be the same for the whole fleet, so text without variables is probably a typo. */
@@ -177,51 +196,72 @@ const timePatternField = patternField.superRefine((text, context) => {
   const isEnough = names.includes("time") || TIME_GROUPS_NEEDED.every((name) => names.includes(name));
   const refuse = (message: string) => context.addIssue({ code: "custom", message });
   const unknown = names.find((name) => !TIME_GROUPS.includes(name));
-  if (unknown !== undefined) refuse(`no group ${unknown}, only ${TIME_GROUPS.join(", ")}`);
+  if (unknown !== undefined) refuse(`only the named groups ${TIME_GROUPS.join(", ")} (found ${unknown})`);
   else if (!isEnough)
     refuse(
       `a regular expression with a group (?P<time>…), or with the groups ${TIME_GROUPS_NEEDED.join(", ")}`,
     );
 });
 
-/** The fields that determine the content of a record. */
+/**
+ * The fields that determine the content of a record. A `default` in `meta()` documents what an omitted field means,
+ * without adding the field to the parsed entry.
+ */
 export const recordFields = {
-  schema: z
-    .enum(["logagent", "ecs", "otel"])
-    .optional()
-    .describe("The names in a JSON record. Absent: the agent's own."),
+  schema: z.enum(["logagent", "ecs", "otel"]).optional().meta({
+    description:
+      "Field names to use in JSON records: the agent's own, Elastic Common Schema (`ecs`) or OpenTelemetry OTLP/JSON (`otel`). Implies the `json` format.",
+    default: "logagent",
+  }),
   jsonField: z
     .string()
     .regex(/^[\w@-]{1,64}$/, "a name of 1 to 64 characters of a-z A-Z 0-9 _ - @")
     .optional()
-    .describe("A line that is a JSON object stands under this name, and not as a text."),
-  lineTime: z
-    .boolean()
-    .optional()
-    .describe("False: a JSON record does not get the time that stands in its line."),
+    .describe(
+      "If a line is a JSON object, embed it as an object under this field name instead of as a string. Implies the `json` format.",
+    ),
+  lineTime: z.boolean().optional().meta({
+    description:
+      "Parse the timestamp in each line and add it to the JSON record. `false` saves CPU. Applies only to the `json` format.",
+    default: true,
+  }),
   timeField: z
     .string()
     .trim()
     .min(1)
     .max(256)
-    .refine((name) => !/^\$?\./.test(name), 'a name such as "ts" or "meta.time", with nothing in front')
+    .refine(
+      (name) => !/^\$?\./.test(name),
+      'a field name such as "ts" or "meta.time", without a leading "." or "$."',
+    )
     .optional()
-    .describe("The field with the time, in lines that are JSON objects."),
-  timePattern: timePatternField.optional().describe("Finds the time in a line."),
+    .describe(
+      "Field that holds the timestamp in lines that are JSON objects, such as `ts` or `meta.time`. By default, common field names are tried. Requires the `json` format.",
+    ),
+  timePattern: timePatternField
+    .optional()
+    .describe(
+      "Regular expression (RE2) that locates the timestamp in a line or in `timeField`. Use the named group `time` for a format that the agent recognizes, or the groups `year`, `month`, `day`, `hour`, `minute`, `second`, `fraction`, `ampm` and `zone`. Requires the `json` format.",
+    ),
   timeZone: z
     .string()
     .trim()
-    .refine(isTimeZone, 'a zone such as "UTC", "Europe/Berlin" or "+08:00"')
+    .refine(isTimeZone, 'a time zone such as "UTC", "Europe/Berlin" or "+08:00"')
     .optional()
-    .describe("The zone of times that name none, such as UTC or Europe/Berlin. Absent: the server's."),
-  invalidUtf8: z
-    .enum(["keep", "replace"])
-    .optional()
-    .describe("replace: bytes that are no UTF-8 become U+FFFD in raw records too."),
+    .describe(
+      "Time zone of timestamps that do not specify one, such as `UTC`, `Europe/Berlin` or `+08:00`. Defaults to the host's time zone. Requires the `json` format.",
+    ),
+  invalidUtf8: z.enum(["keep", "replace"]).optional().meta({
+    description:
+      "How to handle invalid UTF-8 in raw records. `keep` ships the bytes unchanged, and `replace` substitutes U+FFFD. JSON records always use `replace`.",
+    default: "keep",
+  }),
   compression: z
     .enum(["none", "gzip", "zstd"])
     .optional()
-    .describe("How batches are compressed. Absent: sink.compression of the agent."),
+    .describe(
+      "Compression codec for this entry's record batches. Defaults to `sink.compression` in the agent config.",
+    ),
 };
 
 type Shape = z.output<z.ZodObject<typeof recordFields>> & {
@@ -249,10 +289,7 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
 
   const makesJson = (["schema", "jsonField"] as const).find((name) => entry[name] !== undefined);
   if (entry.format === "raw" && makesJson !== undefined)
-    refuse(
-      ["format"],
-      `"json" beside "${makesJson}", which makes JSON records: remove one of the two fields`,
-    );
+    refuse(["format"], `"json", because "${makesJson}" implies JSON records: remove one of the two fields`);
 
   const statics = Object.keys(entry.fields);
   const ofTime = (["timeField", "timePattern", "timeZone"] as const).filter(
@@ -263,8 +300,9 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
     ...(entry.lineTime === true ? ["lineTime"] : []),
     ...ofTime,
   ];
-  if (!isJson(entry)) for (const name of needJson) refuse([name], 'none without "format": "json"');
-  else if (entry.lineTime === false) for (const name of ofTime) refuse([name], 'none with "lineTime": false');
+  if (!isJson(entry)) for (const name of needJson) refuse([name], '"format": "json" to be set with it');
+  else if (entry.lineTime === false)
+    for (const name of ofTime) refuse([name], 'it to be omitted when "lineTime" is false');
 
   checkNames(entry, refuse);
 }
@@ -277,11 +315,12 @@ function checkNames(
   const dotted = statics.filter((name) => name.includes("."));
   const taken = { logagent: [...OWN_NAMES, ...statics], ecs: [...ECS_NAMES, ...dotted], otel: [] }[schema];
   if (jsonField !== undefined && taken.some((name) => overlaps(name, jsonField)))
-    refuse(["jsonField"], "a name that the record does not have yet");
+    refuse(["jsonField"], "a name that is not already used in the record");
   if (schema !== "ecs") return;
   for (const name of dotted.filter((one) => one !== "host.name")) {
     const other = [...ECS_NAMES, ...dotted.filter((one) => one !== name)].find((one) => overlaps(one, name));
-    if (other !== undefined) refuse(["fields", name], `a name that does not meet the record's ${other}`);
+    if (other !== undefined)
+      refuse(["fields", name], `a name that does not conflict with the record's field ${other}`);
   }
 }
 

@@ -1,11 +1,19 @@
 // The entries of a collect config, derived from the table of input kinds. `parseEntry` picks the right schema.
 
-import type { z } from "zod";
+import { z } from "zod";
 import type { EntryFields } from "./inputs/file.ts";
 import type { ConflictCheck, InputSchema, MessageSchema } from "./inputs/input-schema.ts";
 import { INPUT_SCHEMAS, KINDS, type Kind, MESSAGE_SOURCES, type MessageSource } from "./inputs/kinds.ts";
 
 export { entrySchema } from "./inputs/file.ts";
+
+/** Describes `off`. No entry schema has it, because merging the lists removes it before entries are parsed. */
+export const offField = z
+  .boolean()
+  .default(false)
+  .describe(
+    "Disable this entry, and any entry with exactly the same path that the host gets from a group with lower precedence. A disabled entry needs no `topic`.",
+  );
 
 export type FileEntry = EntryFields & { readonly [K in MessageSource]?: undefined };
 export type EntryOf<K extends Kind> = K extends MessageSource ? EntryFields & SourceOf<K> : FileEntry;

@@ -17,7 +17,7 @@ import {
 
 /** Matches a glob's character classes, and escapes so that an escaped `[` is skipped. */
 const CLASS = /\\.|\[[!^]?.[^\]]*\]/gs;
-const POD_HINT = ` (the names of a pod are known in "topic", "key" and "fields", for a path in ${POD_FOLDERS.join(" or ")} without "pathPattern")`;
+const POD_HINT = ` (pod variables are available only in "topic", "key" and "fields", for a path in ${POD_FOLDERS.join(" or ")} without "pathPattern")`;
 
 /** The interpolated entry, or the original one if there is a refusal. */
 export interface InterpolatedEntry extends EntryFinding {
@@ -43,7 +43,7 @@ export function interpolateEntry(
   const pathPattern = names.length === 0 ? undefined : podPattern(interpolate(entry.path, ofAgent), names);
   if (pathPattern === undefined) return interpolateFields(entry, ofAgent, isLastGood);
   if (!names.every((name) => variables.has(name))) {
-    const refusal = `the agent is too old to find ${formatVariables(names)} in the path of a pod's log: update it, or write a "pathPattern"`;
+    const refusal = `the agent is too old to extract ${formatVariables(names)} from pod log paths: upgrade it, or set "pathPattern"`;
     return { entry, refusal };
   }
   const filled = interpolateFields({ ...entry, pathPattern }, ofAgent, isLastGood);
@@ -81,7 +81,10 @@ function interpolateFields(entry: Entry, variables: Variables, isLastGood: boole
   const topic = fill(entry.topic);
   const expected = expectedOfTopic(ofFile.size > 0 ? `${withoutVariables(topic)}x` : topic);
   if (expected !== undefined) {
-    return { entry, refusal: `with its variables the topic is ${shownValue(topic)}, expected ${expected}` };
+    return {
+      entry,
+      refusal: `after variable expansion, the topic is ${shownValue(topic)}, expected ${expected}`,
+    };
   }
   const names = new Map([...variables].map(([name, value]) => [name, escapeGlob(value)]));
   const fields = Object.entries(entry.fields).map(([name, text]) => [name, fill(text)]);
@@ -111,7 +114,7 @@ function pathRefusal({ path, excludePaths }: Entry, variables: Variables): strin
     if (unknown !== undefined) return `field "${name}" has ${unknown}`;
     const inClass = [...text.matchAll(CLASS)].flatMap(([part]) => variablesIn(part));
     if (inClass.length === 0) continue;
-    return `field "${name}" has ${formatVariables(inClass)} in brackets, which stand for one character; for brackets of a name write "\\[" and "\\]"`;
+    return `field "${name}" has ${formatVariables(inClass)} inside a character class: write "\\[" and "\\]" for literal brackets`;
   }
   return undefined;
 }
@@ -126,7 +129,7 @@ function textRefusal({ topic, key }: Entry, known: ReadonlySet<string>): string 
 function unknownInFields({ fields }: Entry, known: ReadonlySet<string>): readonly string[] {
   return Object.entries(fields).flatMap(([name, text]) => {
     const unknown = unknownIn(text, known);
-    return unknown === undefined ? [] : [`field "fields.${name}" has ${unknown}; it stays as it is written`];
+    return unknown === undefined ? [] : [`field "fields.${name}" has ${unknown}; it is not expanded`];
   });
 }
 
@@ -137,7 +140,9 @@ function likeEnvironment({ path, topic, key }: Entry, variables: Variables): rea
     const own = name.toLowerCase();
     if (name === own || !BUILT_IN_VARIABLES.includes(own) || !variables.has(own)) return [];
     const value = shownValue(variables.get(own));
-    return [`the variable ${formatVariables([name])} is ${formatVariables([own])}, ${value} here`];
+    return [
+      `the variable ${formatVariables([name])} is the built-in ${formatVariables([own])} (${value} on this host), not an environment variable`,
+    ];
   });
 }
 
@@ -152,7 +157,7 @@ function unknownIn(text: string, known: ReadonlySet<string>): string | undefined
   if (unknown.length === 0) return undefined;
   const what = unknown.length === 1 ? "the unknown variable" : "the unknown variables";
   const hint = unknown.some((name) => POD_VARIABLES.includes(name.toLowerCase())) ? POD_HINT : "";
-  return `${what} ${formatVariables(unknown)}, known are ${formatVariables(known)}${hint}`;
+  return `${what} ${formatVariables(unknown)}, expected one of ${formatVariables(known)}${hint}`;
 }
 
 export type InterpolatedSource = { readonly entry: MessageEntry } | { readonly refusal: string };
@@ -167,14 +172,16 @@ export function interpolateSource(entry: MessageEntry, variables: Variables): In
   if (unknown.length > 0) {
     const known = formatVariables(variables.keys());
     return {
-      refusal: `field "${kind}" has the unknown variable ${formatVariables(unknown.slice(0, 1))}, known are ${known}`,
+      refusal: `field "${kind}" has the unknown variable ${formatVariables(unknown.slice(0, 1))}, expected one of ${known}`,
     };
   }
   const source = schema.interpolate?.(entry, variables) ?? { [kind]: filled(settings, variables) };
   if ("refusal" in source) return source;
   const parsed = parseFields(schema.source, source);
   if (parsed.kind === "invalid")
-    return { refusal: `with its variables, ${parsed.issues.map(({ sentence }) => sentence).join(", and ")}` };
+    return {
+      refusal: `after variable expansion, ${parsed.issues.map(({ sentence }) => sentence).join(", and ")}`,
+    };
   return { entry: Object.assign({ ...entry }, parsed.value, { path: schema.path(parsed.value) }) };
 }
 

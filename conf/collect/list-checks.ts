@@ -46,7 +46,10 @@ export function listChecks(
       findings.find((finding) => finding.refusal !== undefined) ?? {};
     const isSame = filled.path === entry.path;
     return {
-      refusal: isSame || refused === undefined ? refused : `${refused} (it is ${shownValue(filled.path)})`,
+      refusal:
+        isSame || refused === undefined
+          ? refused
+          : `${refused} (the path expands to ${shownValue(filled.path)})`,
       ...(isOutsideAllow && { isOutsideAllow }),
       warnings: [...warnings, ...findings.flatMap((finding) => finding.warnings ?? [])],
     };
@@ -58,7 +61,7 @@ export function listChecks(
 function uniquePaths(): EntryCheck {
   const seen = new Set<Entry["path"]>();
   return ({ path }) => {
-    if (seen.has(path)) return { refusal: "with its variables the path is that of another entry" };
+    if (seen.has(path)) return { refusal: "after variable expansion, another entry has the same path" };
     seen.add(path);
     return {};
   };
@@ -75,9 +78,9 @@ export const excludedPatterns: EntryCheck = (entry) => {
     // Another check reports an invalid path.
     if (paths instanceof GlobError) return {};
     if (!paths.some((path) => compiled.some((excluded) => mayOverlap(path, excluded)))) {
-      warnings.push(`${name} and leaves out nothing, for the path leads elsewhere`);
+      warnings.push(`${name}, which excludes nothing because it does not overlap the path`);
     } else if (paths.every((path) => path.isLiteral && excludedPaths(entry)?.has(path.literalPrefix))) {
-      warnings.push(`${name} and leaves out the path itself: nothing is shipped`);
+      warnings.push(`${name}, which excludes the path itself: nothing is shipped`);
     }
   }
   return { warnings };

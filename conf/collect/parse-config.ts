@@ -54,7 +54,7 @@ export class CollectConfigError extends CodedError<"EBADCONFIG"> {
     const more = issues.length - shown.length;
     super(
       "EBADCONFIG",
-      `Cannot use collect config: ${shown.join("; ")}${more > 0 ? `; and ${more} more mistakes` : ""}`,
+      `Cannot use collect config: ${shown.join("; ")}${more > 0 ? `; and ${more} more errors` : ""}`,
     );
     this.issues = issues;
   }
@@ -95,7 +95,7 @@ export function parseLists(
 
 function checkList(merged: MergedList, { checks = [], isStored = false }: ParseOptions): CollectConfig {
   if (merged.entries.length > ENTRIES_MAX) {
-    throw badList(`the list has ${merged.entries.length} entries, expected at most ${ENTRIES_MAX}`);
+    throw badList(`it has ${merged.entries.length} entries, expected at most ${ENTRIES_MAX}`);
   }
   const numbers = new Map(merged.off.map(({ path, number }) => [path, number]));
   const conflicts = listConflicts();
@@ -130,13 +130,14 @@ function checkList(merged: MergedList, { checks = [], isStored = false }: ParseO
 
 function unusedOffWarnings(merged: MergedList): readonly string[] {
   return idleOffEntries(merged).map(
-    (entry) => `${nameOf(entry)}: it turns nothing off, because no group of this host has just this path`,
+    (entry) =>
+      `${nameOf(entry)}: "off" has no effect, because none of this host's groups has an entry with exactly this path`,
   );
 }
 
 function duplicatePathMessage(entry: Entry, first: number): string {
   const hint = isFileEntry(entry) ? undefined : schemaOf(kindOf(entry)).hints.duplicate;
-  return `the same path is in entry ${first}, expected each path once${hint === undefined ? "" : `: ${hint}`}`;
+  return `entry ${first} has the same path, expected unique paths${hint === undefined ? "" : `: ${hint}`}`;
 }
 
 /** Explains why an entry still has `off`. Merging removes it if it is a boolean and the entry has a valid path. */
@@ -145,7 +146,7 @@ function offFieldErrors({ off, ...fields }: Record<string, unknown>): readonly s
   const parsed = parseEntry(fields);
   const ofSource = parsed.kind === "invalid" ? parsed.issues.filter(({ path }) => path[0] === source) : [];
   if (ofSource.length > 0) return ofSource.map(({ sentence }) => sentence);
-  return [`field "off" has to be true or false, beside a "${source ?? "path"}"`];
+  return [`field "off" must be true or false, and requires a "${source ?? "path"}" field`];
 }
 
 /** Parses and checks one entry. `entry` is undefined if it fails the schema. */
@@ -194,7 +195,7 @@ function controlCharacterInPath({ path }: Entry): EntryFinding {
   if (!/\p{Cc}/u.test(path)) return {};
   return {
     warnings: [
-      'field "path" has a control character in it: JSON reads \\n and the like as one, write \\\\ for a backslash',
+      'field "path" contains a control character, probably from a JSON escape such as \\n: write \\\\ for a backslash',
     ],
   };
 }
@@ -206,11 +207,11 @@ export function readEntries(value: Uint8Array, group?: string): readonly unknown
   if ("problem" in decoded) throw refused(decoded.problem);
   const { text, encoding } = decoded;
   // Other readers of the store, including older agents, only support UTF-8.
-  if (encoding !== "utf-8") throw refused(`it is ${encoding.toUpperCase()}: save it as UTF-8`);
+  if (encoding !== "utf-8") throw refused(`it is encoded in ${encoding.toUpperCase()}: save it as UTF-8`);
   if (text.trim() === "") throw refused("the value is empty, expected a JSON list ([] for no entries)");
   const error = findJsonError(text);
   if (error !== undefined) {
-    throw refused(`not JSON at line ${error.line}, column ${error.column}: ${error.reason}`);
+    throw refused(`invalid JSON at line ${error.line}, column ${error.column}: ${error.reason}`);
   }
   const parsed: unknown = JSON.parse(text);
   if (!Array.isArray(parsed)) {
@@ -256,7 +257,7 @@ export function withWordBoundaries(entry: unknown): {
     });
     if (JSON.stringify(fixed) !== JSON.stringify(value)) {
       warnings.push(
-        `field "${name}" has a backspace in a pattern, read as \\b, the edge of a word: write "\\\\b"`,
+        `field "${name}" has a backspace character in a regular expression, which is treated as the word boundary \\b: write "\\\\b"`,
       );
     }
     return [name, fixed];

@@ -38,14 +38,14 @@ function inputKindIssue(written: Readonly<Record<string, unknown>>): FieldIssue 
   const [first, second] = KIND_FIELDS.filter((name) => name in written);
   if (second !== undefined && second !== "path") {
     const names = KIND_FIELDS.map((name) => `"${name}"`);
-    const sentence = `it has "${first}" and "${second}", expected one of ${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
+    const sentence = `it has both "${first}" and "${second}", expected only one of ${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
     const hint = first === "path" ? schemaOf(second).hints.besidePath : undefined;
-    return { path: [second], sentence: `${sentence}: ${hint ?? "make an entry for each"}` };
+    return { path: [second], sentence: `${sentence}: ${hint ?? "use a separate entry for each"}` };
   }
   if (first === undefined) return Object.entries(written).flatMap(misnamedSource)[0];
   const meant = first === "path" ? sourceInText(written.path) : undefined;
   if (meant === undefined) return undefined;
-  const sentence = `field "path" is ${shownValue(written.path)}, expected an absolute path: in place of it write ${schemaOf(meant).hints.example}`;
+  const sentence = `field "path" is ${shownValue(written.path)}, expected an absolute path: replace the field with ${schemaOf(meant).hints.example}`;
   return { path: ["path"], sentence };
 }
 
@@ -104,7 +104,7 @@ function misplacedField(name: string, { source, issue }: Found): string {
   if (!issue.isUnknownField || issue.path.length > 1 || !Object.hasOwn(entrySchema.shape, name))
     return issue.sentence;
   const owners = KINDS.map((kind) => schemaOf(kind)).filter(({ entry }) => name in entry.shape);
-  return `field "${name}" is only for ${owners.map(({ noun }) => noun).join(" and ")}, expected none beside "${source}"`;
+  return `field "${name}" applies only to ${owners.map(({ noun }) => noun).join(" and ")}, and cannot be used with "${source}"`;
 }
 
 function misplacedInside(name: string, { source, issue }: Found): string {
@@ -112,11 +112,11 @@ function misplacedInside(name: string, { source, issue }: Found): string {
   const hint = schemaOf(source).hints.unknownSetting?.(name);
   if (hint !== undefined) return `${unknown}: ${hint}`;
   const isOuter = name !== "path" && name in entrySchema.shape;
-  return isOuter ? `${unknown}: "${name}" belongs beside "${source}"` : issue.sentence;
+  return isOuter ? `${unknown}: move "${name}" out of "${source}", to the entry itself` : issue.sentence;
 }
 
 function objectFor(source: MessageSource, value: unknown): string {
-  if (value === false) return `"off": true beside "${source}": {…} to turn an entry off`;
+  if (value === false) return `"off": true next to "${source}": {…} to disable an entry`;
   const { example, shorthand } = schemaOf(source).hints;
   const meant = shorthand?.valueFor(value);
   if (shorthand === undefined || meant === undefined) return example;

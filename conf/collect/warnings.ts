@@ -13,7 +13,9 @@ export function pathWarnings(path: string, notationIn = foreignNotation): readon
   const warnings: string[] = [];
   const blank = path.slice(path.trimEnd().length);
   if (blank !== "") {
-    warnings.push(`the path ends with ${JSON.stringify(blank)}, so that only files whose names end so match`);
+    warnings.push(
+      `the path ends with whitespace (${JSON.stringify(blank)}), so it matches only file names that do too`,
+    );
   }
   const foreign = notationIn(path.trimEnd());
   if (foreign !== undefined) warnings.push(foreign);
@@ -23,7 +25,7 @@ export function pathWarnings(path: string, notationIn = foreignNotation): readon
   if (words.length > 0) {
     const word = words[0] as string;
     warnings.push(
-      `${JSON.stringify(word)} in the path stands for one of these characters; for a name with brackets in it write ` +
+      `${JSON.stringify(word)} in the path is a character class, which matches a single character; for literal brackets, write ` +
         JSON.stringify(escapeBrackets(path)),
     );
   }
@@ -59,26 +61,26 @@ type Notation = readonly [found: RegExp, problem: (found: string) => string];
 const VARIABLE = /\{\{.*?\}\}|%\{[^{}]*\}|\$\([^()]*\)|(?<=[/._-])\$[A-Za-z_]\w*/;
 const OWN_VARIABLE = /(?<!\$)\$\{[^{},]*\}/;
 
-const isText = (found: string) => `${JSON.stringify(found)} in the path is plain text`;
+const isText = (found: string) => `${JSON.stringify(found)} in the path is not expanded`;
 
 /** These are all valid in a glob, but would never match the intended file. Only the first hit is reported. */
 const NOTATIONS: readonly Notation[] = [
-  [/[\u200b-\u200f\u2060\ufeff]/, () => "the path has an invisible character in it: type the path anew"],
+  [/[\u200b-\u200f\u2060\ufeff]/, () => "the path contains an invisible character: retype it"],
   [
     // A second absolute path, after a comma, a space or a YAML list dash.
     /[,;:\s][-\s]*\/(?=[\w.*])/,
-    () => "the path looks like several, and is one pattern: write each by itself, or a choice as {a,b}",
+    () => "the path looks like several paths, but is read as one glob: list them separately, or use {a,b}",
   ],
-  [VARIABLE, (found) => `${isText(found)}: write a variable as \${hostname}`],
+  [VARIABLE, (found) => `${isText(found)}: variables are written like \${hostname}`],
   [
     /(?<![$\\])\{[A-Za-z_]\w*\}/,
-    (found) => `${isText(found)}, with its braces: write a variable as \${hostname}, and a choice as {a,b}`,
+    (found) => `${isText(found)}: variables are written like \${hostname}, and alternatives like {a,b}`,
   ],
-  [/%[YmdHMSjbB](?![0-9A-Fa-f])/, (found) => `${isText(found)}: write * for a date, or ? for each digit`],
+  [/%[YmdHMSjbB](?![0-9A-Fa-f])/, (found) => `${isText(found)}: use * to match a date, or ? for each digit`],
   [
     /\\[.dws]|\([^()/]*\|[^()/]*\)|\$$/,
     (found) =>
-      `${JSON.stringify(found)} belongs to a regular expression, and the path is a glob: write it as "*.log" or "{a,b}.log"`,
+      `${JSON.stringify(found)} is regular expression syntax, but the path is a glob, such as "*.log" or "{a,b}.log"`,
   ],
 ];
 
@@ -94,7 +96,9 @@ export function foreignNotation(path: string): string | undefined {
 /** Warns about a variable, in any syntax, in a path that is not interpolated. */
 export function needlessVariable(path: string): string | undefined {
   const [found] = OWN_VARIABLE.exec(path) ?? VARIABLE.exec(path) ?? [];
-  return found === undefined ? undefined : `${isText(found)}: only a collect config has variables`;
+  return found === undefined
+    ? undefined
+    : `${isText(found)}: variables are supported in paths only in the collect config`;
 }
 
 /** A regex literal with flags, as in JavaScript, Perl and sed: `/debug/i`. */
@@ -120,13 +124,13 @@ export function ruleWarnings({ include, exclude, redact, key }: LineRules): read
   if (referring !== undefined) {
     const shown = JSON.stringify(referring.replacement);
     warnings.push(
-      `field "redact" has the replacement ${shown}, which is written as it is: it refers to no groups`,
+      `field "redact" has the replacement ${shown}, which is inserted literally: group references are not supported`,
     );
   }
   if (ODD_FIELD.test(key)) {
     const name = JSON.stringify(key.slice("field:".length));
     warnings.push(
-      `field "key" looks for a field that is called ${name}, expected a name alone, as in "field:user"`,
+      `field "key" refers to a field literally named ${name}, expected a plain name, as in "field:user"`,
     );
   }
   return warnings;
@@ -136,5 +140,5 @@ function delimited(field: string, pattern: string): string {
   const [, body = "", flags = ""] = DELIMITED.exec(pattern) ?? [];
   const known = [...new Set(flags)].filter((flag) => "ims".includes(flag)).join("");
   const meant = JSON.stringify(known === "" ? body : `(?${known})${body}`);
-  return `field "${field}" has ${JSON.stringify(pattern)}, whose slashes are part of the pattern: write ${meant}`;
+  return `field "${field}" has ${JSON.stringify(pattern)}, whose slashes and flags are matched literally: write ${meant}`;
 }

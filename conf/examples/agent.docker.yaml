@@ -1,4 +1,4 @@
-# The agent's config in the image; docker-compose.yml sets what differs through LOGAGENT_* variables.
+# The agent config of the container image. docker-compose.yml overrides options with LOGAGENT_* environment variables.
 store:
   endpoints: [http://store1:2379, http://store2:2379, http://store3:2379]
 sink:

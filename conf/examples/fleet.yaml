@@ -1,6 +1,7 @@
-# A fleet as a file. `logctl plan -f fleet.yaml` shows what it would change; docs/guides/plan-and-apply.md has all the rules.
+# yaml-language-server: $schema=../../schemas/fleet.schema.json
+# An example fleet file. Preview its changes with `logctl plan -f fleet.yaml`. See docs/reference/fleet-file.md.
 groups:
-  # Every agent is a member of `all`.
+  # Every host is a member of `all`.
   all:
     collect:
       - { path: /var/log/syslog, topic: syslog }
@@ -18,8 +19,8 @@ groups:
       - { path: /var/log/audit/audit.log, topic: audit_eu }
 hosts:
   10.0.0.7:
-    # Where two groups have the same path, the first one counts. Without this line the order is that of the file.
+    # If two groups have an entry with the same path, the first group wins. The default is the order in this file.
     groups: [eu, web]
-    # A host's own entries count before those of its groups.
+    # A host's own entries take precedence over those of its groups.
     collect:
       - { path: /var/log/nginx/*.log, off: true }

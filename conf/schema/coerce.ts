@@ -2,8 +2,11 @@ import { withoutLineEnd } from "./env-values.ts";
 import { parseGoDuration } from "./go-parse.ts";
 import type { LeafField } from "./schema-fields.ts";
 
-const TRUE: ReadonlySet<string> = new Set(["true", "t", "yes", "y", "on", "1"]);
-const FALSE: ReadonlySet<string> = new Set(["false", "f", "no", "n", "off", "0"]);
+/** The accepted spellings of a boolean, in lower case. */
+export const BOOLEAN_WORDS = {
+  true: ["true", "t", "yes", "y", "on", "1"],
+  false: ["false", "f", "no", "n", "off", "0"],
+};
 
 /**
  * Coerces a value to an option's type: `yes` to true, `10s` to 10000 for milliseconds, `Kafka` to `kafka`. Invalid or
@@ -30,8 +33,8 @@ export function coerceValue(field: Pick<LeafField, "path" | "kind" | "words">, v
 /** Case-insensitive. */
 export function readBoolean(text: string): boolean | undefined {
   const word = text.trim().toLowerCase();
-  if (TRUE.has(word)) return true;
-  return FALSE.has(word) ? false : undefined;
+  if (BOOLEAN_WORDS.true.includes(word)) return true;
+  return BOOLEAN_WORDS.false.includes(word) ? false : undefined;
 }
 
 /** The item in `words` that matches `text` ignoring case, or else `text`. */

@@ -17,7 +17,9 @@ export function decodeText(bytes: Uint8Array): DecodedText {
   if ("problem" in decoded) return decoded;
   const text = withoutFiller(decoded.text);
   if (text === "" && decoded.text.includes("\0")) {
-    return { problem: "it holds nothing but NULs, as after a crash of the machine: write it again" };
+    return {
+      problem: "it contains only NUL bytes, which can happen after a system crash: restore or rewrite it",
+    };
   }
   // The length stays the same, so error positions remain valid.
   return { text: text.replace(/\r(?!\n)/g, "\n"), encoding: decoded.encoding };
@@ -38,14 +40,14 @@ function decode(bytes: Uint8Array): DecodedText {
 }
 
 function utf32(): DecodedText {
-  return { problem: "it is UTF-32: save it as UTF-8" };
+  return { problem: "it is encoded in UTF-32: save it as UTF-8" };
 }
 
 function utf16(bytes: Uint8Array, encoding: "utf-16le" | "utf-16be"): DecodedText {
   try {
     return { text: new TextDecoder(encoding, { fatal: true }).decode(bytes), encoding };
   } catch {
-    return { problem: `it is ${encoding.toUpperCase()} with a broken character in it: save it as UTF-8` };
+    return { problem: `it is not valid ${encoding.toUpperCase()}: save it as UTF-8` };
   }
 }
 

@@ -97,13 +97,13 @@ function sentenceOf(
   const path = hasSecrets ? shownPath(issue.path, written) : issue.path;
   const subject = path.length === 0 ? "the value" : `field "${fieldName(path)}"`;
   if (actual === undefined) return `${subject} is missing, expected ${expected(issue)}`;
-  if (isSecretField(issue.path)) return `${subject} is not usable, expected ${expected(issue)}`;
+  if (isSecretField(issue.path)) return `${subject} is invalid, expected ${expected(issue)}`;
   const isTextForObject = typeof actual === "string" && isObjectWanted(issue);
   const object = isTextForObject ? objectAround(issue.path, actual) : undefined;
   if (object !== undefined) return `${subject} is ${shownValue(actual)}, expected an object: write ${object}`;
   const spaceHint = isTextForObject ? missingSpaceHint(actual) : undefined;
   // Don't echo the value, which may be a password.
-  if (spaceHint !== undefined) return `${subject} is one word, expected ${expected(issue)}: ${spaceHint}`;
+  if (spaceHint !== undefined) return `${subject} is a string, expected ${expected(issue)}: ${spaceHint}`;
   // A bare password looks like any other word.
   const mayBeSecret = isTextForObject || (path[0] === "variables" && typeof actual === "string");
   if (hasSecrets && mayBeSecret) return `${subject} is a string, expected ${expected(issue)}`;

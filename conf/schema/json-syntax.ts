@@ -30,10 +30,10 @@ const WANTED_TEXT: Readonly<Record<Wanted, string>> = {
   "name-or-end": "a field name in double quotes or }",
   colon: "a colon",
   "comma-or-end": "a comma or the closing bracket",
-  nothing: "the end",
+  nothing: "the end of the input",
 };
 
-const COMMA_TOO_MANY = ": the comma before it is one too many";
+const COMMA_TOO_MANY = ": remove the trailing comma";
 
 /**
  * Validates JSON and locates the first error, which `JSON.parse` often cannot. Also rejects duplicate keys, ambiguous
@@ -57,7 +57,7 @@ export function findJsonError(text: string): JsonError | undefined {
   }
   return wanted === "nothing"
     ? undefined
-    : errorAt(text, text.length, `the text ends, expected ${WANTED_TEXT[wanted]}`);
+    : errorAt(text, text.length, `unexpected end of input, expected ${WANTED_TEXT[wanted]}`);
 }
 
 interface Step {
@@ -82,7 +82,7 @@ function advance(frames: Frame[], wanted: Wanted, token: string): Step {
       if (token === "}" && wanted === "name-or-end") return close(frames);
       if (token === "}") return { wanted, error: `${unexpected.error}${COMMA_TOO_MANY}` };
       if (!token.startsWith('"')) return unexpected;
-      if (top?.names.has(token)) return { wanted, error: `the field ${token} is there twice in one object` };
+      if (top?.names.has(token)) return { wanted, error: `duplicate field ${token}` };
       top?.names.add(token);
       return { wanted: "colon" };
     case "value":
@@ -117,7 +117,7 @@ function skipSpace(text: string, from: number): number {
 /** `10.000` parses as 10, but probably means ten thousand. */
 function groupedNumber(token: string): Pick<Step, "error"> {
   const readings = /^\d+\.000$/.test(token) ? readingsOfGrouped(token) : undefined;
-  return readings === undefined ? {} : { error: `${token} may be two numbers, expected ${readings}` };
+  return readings === undefined ? {} : { error: `the number ${token} is ambiguous, expected ${readings}` };
 }
 
 function errorAt(text: string, offset: number, reason: string): JsonError {
@@ -146,7 +146,8 @@ function syntaxIssueAt(text: string, offset: number, wanted: string): SyntaxIssu
   const char = String.fromCodePoint(text.codePointAt(offset) ?? 0);
   if (char === '"') return stringIssue(text, offset);
   const found = (what: string): SyntaxIssue => ({ offset, reason: `found ${what}, expected ${wanted}` });
-  if (/^(?:\/\/|\/\*|#)/.test(text.slice(offset, offset + 2))) return found("a comment, which JSON has not");
+  if (/^(?:\/\/|\/\*|#)/.test(text.slice(offset, offset + 2)))
+    return found("a comment (JSON does not allow comments)");
   // Name unusual whitespace and zero-width characters, which the user cannot see.
   if (/[\s\p{Cc}\p{Cf}]/u.test(char)) return found(`the invisible character ${codePointName(char)}`);
   return found(/^[\w.+-]{1,40}/.exec(text.slice(offset, offset + 40))?.[0] ?? JSON.stringify(char));
@@ -166,11 +167,11 @@ function stringIssue(text: string, start: number): SyntaxIssue {
     const known = ESCAPE.exec(text)?.[0];
     if (known === undefined) {
       const found = `\\${String.fromCodePoint(text.codePointAt(at + 1) ?? 0x20)}`.trim();
-      return { offset: at, reason: `found ${found}, which is no escape of JSON, expected \\${found}` };
+      return { offset: at, reason: `found the invalid escape sequence ${found}, expected \\${found}` };
     }
     at += known.length - 1;
   }
-  return { offset: start, reason: "found a string that does not end on its line, expected a closing quote" };
+  return { offset: start, reason: "found an unterminated string, expected a closing quote" };
 }
 
 /** Mentions typographic quotes on the line, because they cause errors far from where they are. */
@@ -178,5 +179,5 @@ function withQuotesHint(reason: string, line: string): string {
   const quote = TYPOGRAPHIC_QUOTES.exec(line)?.[0];
   return quote === undefined
     ? reason
-    : `${reason}; the line has ${quote} in it, which is no quote of JSON: type "`;
+    : `${reason}; the line contains the typographic quote ${quote}: replace it with "`;
 }

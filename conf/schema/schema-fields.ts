@@ -38,7 +38,15 @@ export function fieldTree(schema: z.ZodType): readonly TreeField[] {
     const isSection = own instanceof z.ZodObject || own instanceof z.ZodRecord;
     const kind = isSection ? "section" : leafKind(own);
     const isRequired = own === field;
-    return { name, kind, words: wordsOf(own), description, defaultValue, isRequired, fields: fieldTree(own) };
+    return {
+      name,
+      kind,
+      words: wordsOf(own),
+      description,
+      defaultValue: defaultValue ?? field.meta()?.default,
+      isRequired,
+      fields: fieldTree(own),
+    };
   });
 }
 

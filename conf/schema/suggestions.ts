@@ -20,7 +20,7 @@ export function nearestName(name: string, known: readonly string[]): string | un
 export function nearestHint(
   name: string,
   known: readonly string[],
-  otherwise = `, known are ${known.join(", ")}`,
+  otherwise = `, expected one of ${known.join(", ")}`,
 ): string {
   const nearest = fieldForAlias(name, known) ?? nearestName(name, known);
   return nearest === undefined ? otherwise : `, did you mean "${nearest}"?`;

@@ -3,10 +3,10 @@ export function missingSpaceHint(line: string): string | undefined {
   const [, name, sign] = /^\s*(?:-\s+)*([A-Za-z][\w-]*)(:(?![\s:]|\/\/|$)|\s*=(?!=*$))/.exec(line) ?? [];
   if (name !== undefined) {
     return sign === ":"
-      ? `"${name}:" has no blank behind it: write "${name}: " and the value`
-      : `"${name}" has = behind it: write "${name}: " and the value`;
+      ? `missing space after "${name}:": write "${name}: <value>"`
+      : `"${name}" is followed by = instead of a colon: write "${name}: <value>"`;
   }
-  return /^\s*-[^\s-]/.test(line) ? 'the "-" of a list needs a blank behind it' : undefined;
+  return /^\s*-[^\s-]/.test(line) ? 'missing space after the "-" of a list item' : undefined;
 }
 
 /** Names an invisible character: `U+200B`. */

@@ -23,11 +23,10 @@ const CLOSING_QUOTES = /[“”„‟«»‘’‚‛]$/;
 const INVISIBLE =
   /^[\u00ad\u200b-\u200f\u202a-\u202e\u2060\ufeff]|[\u00ad\u200b-\u200f\u202a-\u202e\u2060\ufeff]$/;
 
-const ALIAS =
-  '* at the beginning of a value is YAML\'s sign for an alias: put the value in quotes, as in "*.log"';
+const ALIAS = 'a value that starts with * is a YAML alias: put it in quotes, as in "*.log"';
 
-const TAG = "! at the beginning of a value is YAML's sign for a tag: put the value in quotes";
-const TAB = "a tab does not count as indentation: type blanks instead";
+const TAG = "a value that starts with ! is a YAML tag: put it in quotes";
+const TAB = "tabs are not allowed in indentation: use spaces";
 /** The parser errors that invisible indentation can cause. */
 const LAYOUT_ERRORS: readonly YAMLParseError["code"][] = [
   "UNEXPECTED_TOKEN",
@@ -58,7 +57,7 @@ export function duplicateKey(document: Document.Parsed): YamlIssue | undefined {
         const [offset = 0] = key.range ?? [];
         if (names.has(key.value) && (first === undefined || offset < first.offset)) {
           const [name] = /^[\w.-]{0,100}/.exec(String(key.value)) ?? [];
-          first = { offset, sentence: `the field "${name}" is there twice in one section: keep one` };
+          first = { offset, sentence: `duplicate field "${name}": remove one` };
         }
         names.add(key.value);
       }
@@ -77,27 +76,27 @@ export function valueIssue(node: Node, document: Document): string | undefined {
   const { source = "" } = node;
   if (node.type !== Scalar.PLAIN) return undefined;
   if (OPENING_QUOTES.test(source) && CLOSING_QUOTES.test(source))
-    return `the quotes ${source.at(0)} and ${source.at(-1)} are letters in YAML: type " instead`;
+    return `the typographic quotes ${source.at(0)} and ${source.at(-1)} do not quote a value in YAML: replace them with "`;
   const [invisible] = INVISIBLE.exec(source) ?? [];
   return invisible === undefined ? undefined : invisibleSentence(invisible);
 }
 
 function invisibleSentence(char: string): string {
-  return `an invisible character (${codePointName(char)}) is here: delete it`;
+  return `found an invisible character (${codePointName(char)}): delete it`;
 }
 
 /** Detects `10.000`, which YAML parses as 10. */
 export function groupedNumber(node: Node): string | undefined {
   if (!isScalar(node) || typeof node.value !== "number" || node.source === undefined) return undefined;
   const readings = readingsOfGrouped(node.source);
-  return readings === undefined ? undefined : `${node.source} may be two numbers: write ${readings}`;
+  return readings === undefined ? undefined : `the number ${node.source} is ambiguous: write ${readings}`;
 }
 
 /** Rewords a parser error as advice on what to write. */
 export function describeYamlError(error: YAMLParseError, text: string, document: Document.Parsed): YamlIssue {
   const directive = document.warnings.find(({ code }) => code === "BAD_DIRECTIVE");
   if (directive !== undefined) {
-    const sentence = "% at the beginning of a line is YAML's sign for a directive: put the text in quotes";
+    const sentence = "a line that starts with % is a YAML directive: put the text in quotes";
     return { offset: directive.pos[0], sentence };
   }
   const unseen = unseenIndentation(error, text, document);
@@ -107,26 +106,26 @@ export function describeYamlError(error: YAMLParseError, text: string, document:
   const char = text[offset] ?? "";
   switch (error.code) {
     case "BAD_SCALAR_START":
-      return at(`a value cannot begin with ${char}: put it in quotes`);
+      return at(`a value cannot start with ${char}: put it in quotes`);
     case "BAD_ALIAS":
       return at(ALIAS);
     case "TAB_AS_INDENT":
       return at(TAB);
     case "BAD_DQ_ESCAPE":
-      return at(`in double quotes a backslash is written twice (\\\\), in single quotes once`);
+      return at(`invalid escape sequence: write \\\\ for a backslash in double quotes, or use single quotes`);
     case "BAD_INDENT":
       return at(
         error.message.startsWith("Flow")
           ? "a [ or { before this line is not closed"
-          : "the line is indented otherwise than the fields beside it",
+          : "the indentation does not match the other fields at this level",
       );
     case "UNEXPECTED_TOKEN":
-      return at("text stands behind the end of a value: put the whole value in one pair of quotes");
+      return at("unexpected text after the value: put the whole value in one pair of quotes");
     case "MULTIPLE_DOCS":
-      return at("a second document begins here (---): keep one in a file");
+      return at("a second YAML document starts here (---), expected one per file");
     case "NON_STRING_KEY":
       return at(
-        "{ at the beginning of a value is a list of fields: put the value in quotes, or fill in the template",
+        "a value that starts with { is a YAML mapping: put it in quotes, or replace the template placeholder",
       );
     case "MISSING_CHAR":
     case "MULTILINE_IMPLICIT_KEY":
@@ -182,10 +181,10 @@ function lineIssue(error: YAMLParseError, text: string, document: Document): Yam
   const spaceHint = missingSpaceHint(line);
   if (spaceHint !== undefined) return { offset: lineStart + line.search(/\S/), sentence: spaceHint };
   if (error.code !== "BLOCK_AS_IMPLICIT_KEY")
-    return { offset, sentence: 'a line here has no colon, expected "name: value"' };
+    return { offset, sentence: 'missing colon, expected "name: value"' };
   const sentence = /:\s/.test(text.slice(offset, lineStart + line.length))
-    ? 'a value with ": " in it needs quotes'
-    : "this line and the one after it are indented otherwise than their neighbours";
+    ? 'a value that contains ": " must be in quotes'
+    : "the indentation of this line or the next does not match the surrounding lines";
   return { offset, sentence };
 }
 

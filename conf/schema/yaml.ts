@@ -69,10 +69,10 @@ export function readYaml(
   const [error] = document.errors;
   const duplicate = duplicateKey(document);
   if (duplicate !== undefined && (error === undefined || duplicate.offset < error.pos[0]))
-    return placed(duplicate.offset, `not YAML: ${duplicate.sentence}`);
+    return placed(duplicate.offset, `invalid YAML: ${duplicate.sentence}`);
   if (error !== undefined) {
     const { offset, sentence } = describeYamlError(error, text, document);
-    return placed(offset, `not YAML: ${sentence}`);
+    return placed(offset, `invalid YAML: ${sentence}`);
   }
   const issue = unknownTag(document, text) ?? firstValueIssue(document);
   if (issue !== undefined) return placed(issue.offset, issue.sentence);
@@ -95,7 +95,7 @@ export function readYaml(
       namesAt: (path) => namesOf(document.getIn(path, true)),
     };
   } catch (cause) {
-    return { problem: `not YAML: ${errorMessage(cause)}` };
+    return { problem: `invalid YAML: ${errorMessage(cause)}` };
   }
 }
 
@@ -176,7 +176,7 @@ function parseYamlDocument(text: string, lines: LineCounter): Document.Parsed | 
   // `uniqueKeys` would compare each key of a mapping with every other one.
   const composer = new Composer({ stringKeys: true, uniqueKeys: false });
   const [document, second] = composer.compose(tokens, true, text.length);
-  invariant(document !== undefined, "the composer makes a document of an empty text too");
+  invariant(document !== undefined, "the composer returns a document even for empty input");
   if (second !== undefined)
     document.errors.push(new YAMLParseError([second.range[0], second.range[1]], "MULTIPLE_DOCS", ""));
   return document;
@@ -219,14 +219,14 @@ class Expansion {
     if (node.anchor !== undefined)
       this.#anchors.set(node.anchor, { value, values: this.#values - valuesBefore });
     if (this.#values > this.#valuesMax)
-      this.#fail(node, `with what its aliases repeat, the file has more than ${this.#valuesMax} values`);
+      this.#fail(node, `the file has more than ${this.#valuesMax} values after expanding aliases`);
     return value;
   }
 
   #valueOf(node: ParsedNode): unknown {
     if (isAlias(node)) {
       const anchored = this.#anchors.get(node.source);
-      if (anchored === undefined) this.#fail(node, "this alias stands inside of what it repeats");
+      if (anchored === undefined) this.#fail(node, "this alias refers to a value that contains it");
       this.#values += anchored?.values ?? 0;
       return anchored?.value;
     }
@@ -247,7 +247,7 @@ class Expansion {
       }
       for (const other of [value].flat()) {
         if (typeof other !== "object" || other === null || Array.isArray(other))
-          this.#fail(key, "<< takes the fields of a section, expected an alias of one");
+          this.#fail(key, "the merge key << requires a mapping, or an alias of one");
         else for (const [one, part] of Object.entries(other)) if (!fields.has(one)) fields.set(one, part);
       }
     }

@@ -73,7 +73,7 @@ suite("an entry's rules, from the store to the broker", () => {
 
     const bad = [{ ...entry, exclude: ["(DEBUG"] }];
     await client.put(CONFIG_KEY, JSON.stringify(bad), { signal: AbortSignal.timeout(20_000) });
-    const problem = 'field \\"exclude[0]\\" is \\"(DEBUG\\", expected a pattern that compiles';
+    const problem = 'field \\"exclude[0]\\" is \\"(DEBUG\\", expected a valid regular expression';
     await eventually(async () => {
       const signal = AbortSignal.timeout(20_000);
       const { kv } = await client.get(`/logagent/${AGENT_IP}/status`, { signal });

@@ -26,7 +26,7 @@ const encodingField = z
   .string()
   .refine(
     (label) => encodingNamed(label) !== undefined,
-    "an encoding that is known, such as utf-16le, gbk, shift_jis, latin1",
+    "a supported encoding, such as utf-16le, gbk, shift_jis or latin1",
   )
   .transform((label) => encodingNamed(label) ?? label)
   .default(UTF_8);
@@ -37,30 +37,43 @@ const multilineField = z
     preset: z
       .enum(["java", "python", "go", "node", "dotnet", "ruby", "php"])
       .optional()
-      .describe("Stack traces of a language."),
-    start: patternField.optional().describe("Matches the first line of a record."),
-    continuation: patternField.optional().describe("Matches a line that belongs to the one before."),
-    end: patternField.optional().describe("Matches the last line of a record."),
-    maxLines: z.int().min(2).max(1000).default(500).describe("More lines are shipped in marked parts."),
+      .describe("Join the stack traces of this language or runtime to the log line that precedes them."),
+    start: patternField
+      .optional()
+      .describe("Regular expression (RE2) that matches the first line of a record."),
+    continuation: patternField
+      .optional()
+      .describe("Regular expression (RE2) that matches a line that continues the previous one."),
+    end: patternField.optional().describe("Regular expression (RE2) that matches the last line of a record."),
+    maxLines: z
+      .int()
+      .min(2)
+      .max(1000)
+      .default(500)
+      .describe(
+        "Maximum number of lines in a record. A longer record is split into parts, numbered in the header `part`.",
+      ),
     maxBytes: z
       .int()
       .min(1024)
       .max(16 * 1024 * 1024)
       .default(512 * 1024)
-      .describe("More bytes are shipped in marked parts; one line may have more."),
+      .describe(
+        "Maximum size of a record, in bytes. A longer record is split between two lines. A single line may be longer, up to `maxLineBytes`.",
+      ),
     timeoutMs: z
       .int()
       .min(100)
       .max(86_400_000)
       .default(2000)
-      .describe("Without another line for so long the record is shipped as it is."),
+      .describe("How long to wait for another line before shipping an incomplete record, in milliseconds."),
   })
   .superRefine(({ preset, start, continuation, end }, context) => {
     const given = [preset, start, continuation, end].filter((way) => way !== undefined).length;
     if (given !== 1) {
       context.addIssue({
         code: "custom",
-        message: `one of "preset", "start", "continuation" and "end" in it (${given} are given)`,
+        message: `exactly one of "preset", "start", "continuation" and "end" (found ${given})`,
       });
     }
   });
@@ -72,14 +85,14 @@ function globField(expected: string) {
   return z
     .string()
     .refine((path) => path.startsWith("/") || /^\$\{[^{},]+\}/.test(path), expected)
-    .refine((path) => !path.includes("\0"), "a path without NUL, which no file name has")
+    .refine((path) => !path.includes("\0"), "a path without NUL characters")
     .max(4096);
 }
 
 const pathField = globField("an absolute path");
 
 const excludePathsField = z
-  .array(globField('a pattern of whole paths ("/**/*.gz" for all that end in .gz)'))
+  .array(globField('a glob for absolute paths (such as "/**/*.gz" for all .gz files)'))
   .max(EXCLUDED_PATTERNS_MAX)
   .default([]);
 
@@ -88,30 +101,32 @@ const pathPatternField = patternField.superRefine((text, context) => {
   if (patternProblem(text) !== undefined) return;
   const names = compileGroups(text).names.map((name) => name.toLowerCase());
   const refuse = (message: string) => context.addIssue({ code: "custom", message });
-  if (names.length === 0) refuse('a pattern with a named group, as in "/pods/(?P<namespace>[^_]+)_"');
-  if (new Set(names).size < names.length) refuse("groups whose names differ by more than case");
+  if (names.length === 0)
+    refuse('a regular expression with a named group, such as "/pods/(?P<namespace>[^_]+)_"');
+  if (new Set(names).size < names.length) refuse("group names that differ by more than case");
 });
 
-const deliveryField = z
-  .enum(["at-least-once", "exactly-once"])
-  .optional()
-  .describe(
-    "at-least-once, the default, or exactly-once: lines and the position of their file are committed in one Kafka transaction.",
-  );
+const deliveryField = z.enum(["at-least-once", "exactly-once"]).optional().meta({
+  description:
+    "Delivery guarantee. `exactly-once` commits lines and their file position in one Kafka transaction. It requires the output type `kafka`, and consumers must use `isolation.level=read_committed`.",
+  default: "at-least-once",
+});
 
 /** An entry with a `path`. The fields are in the order in which messages, statuses and the console list them. */
 export const entrySchema = z
   .strictObject({
     path: pathField.describe(
-      "A file or a glob, absolute. * and ? stay within a folder name, ** crosses folders.",
+      "Absolute path or glob of the files to read. `*`, `?` and `[a-z]` match within one path component, `**` matches across directories, and `{a,b}` matches alternatives. It may contain variables, and must be covered by `allow` in the agent config.",
     ),
     topic: commonFields.topic,
     excludePaths: excludePathsField.describe(
-      "Patterns of files that are left out of path, by the same rules; dot files are included.",
+      "Globs of files to skip, in the same syntax as `path`, such as `/**/*.gz`. A directory excludes everything below it. Unlike in `path`, wildcards also match dot files.",
     ),
     pathPattern: pathPatternField
       .optional()
-      .describe("Finds parts of a file's path; its named groups are variables in topic, key and fields."),
+      .describe(
+        "Regular expression (RE2) that is matched against each file's path. Its named groups become variables for `topic`, `key` and `fields`.",
+      ),
     from: commonFields.from,
     delivery: deliveryField,
     headers: commonFields.headers,
@@ -120,7 +135,7 @@ export const entrySchema = z
       .enum(CONTAINER_FORMATS)
       .optional()
       .describe(
-        "Docker's json-file, CRI's format, or whichever a line has. Absent: auto for files in a runtime's folders, none elsewhere.",
+        "Container log format to decode: `docker` (json-file), `cri` (containerd, CRI-O), `auto` (detected per line) or `none`. Defaults to `auto` for files under `/var/log/containers`, `/var/log/pods` and `/var/lib/docker/containers`, and to `none` elsewhere.",
       ),
     longLines: commonFields.longLines,
     partialLineTimeoutMs: z
@@ -129,10 +144,16 @@ export const entrySchema = z
       .max(DAY_MS)
       .optional()
       .describe(
-        "A last line without its newline is shipped when nothing was written for so long; without it when its file is finished.",
+        "Ship a last line that has no newline after the file has been idle for this many milliseconds. By default, the line is held until it is complete or the file is rotated. For container logs, the default is 5000.",
       ),
-    encoding: encodingField.describe("Of the file, such as utf-16le, gbk or latin1. Records are in UTF-8."),
-    multiline: multilineField.optional().describe("Lines that make up one record."),
+    encoding: encodingField.describe(
+      "Character encoding of the files, as a WHATWG label such as `utf-16le`, `gbk`, `shift_jis` or `latin1`. Lines are converted to UTF-8. A byte order mark takes precedence.",
+    ),
+    multiline: multilineField
+      .optional()
+      .describe(
+        "Joins several lines, such as a stack trace, into one record. Set exactly one of `preset`, `start`, `continuation` and `end`.",
+      ),
     include: commonFields.include,
     exclude: commonFields.exclude,
     redact: commonFields.redact,
@@ -145,7 +166,7 @@ export const entrySchema = z
       .max(10 * YEAR_SECONDS)
       .optional()
       .describe(
-        "Files that were last written longer ago when they are first seen are left alone until something is written to them.",
+        "Skip a newly discovered file if it was last modified more than this many seconds ago. It is read once it is written to again.",
       ),
     rateLimit: commonFields.rateLimit,
     ...recordFields,
@@ -181,7 +202,7 @@ export function isExactlyOnce({ delivery }: Delivering): boolean {
 /** Only the sink `kafka` has transactions. `sinkType` is undefined if the agent's sink is not known. */
 export function deliveryRefusal(entry: Delivering, sinkType: string | undefined): string | undefined {
   if (!isExactlyOnce(entry) || sinkType === undefined || sinkType === "kafka") return undefined;
-  return `field "delivery" is "exactly-once", which needs the sink "kafka", and the agent has the sink ${JSON.stringify(sinkType)}`;
+  return `field "delivery" is "exactly-once", which requires sink.type "kafka", but the agent has sink.type ${JSON.stringify(sinkType)}`;
 }
 
 /** The format of the file at `path`, given the entry's `container` field. */
@@ -201,11 +222,11 @@ export function mayMatchContainers(field: ContainerFormat | undefined, pattern: 
 /** Rejects an entry whose glob could match a file outside `allow`. */
 export function insideAllow({ path }: EntryFields, allow: Allowed): EntryFinding {
   const result = allow.covers(path);
-  if (result instanceof GlobError) return { refusal: `the path cannot be used: ${result.why}` };
+  if (result instanceof GlobError) return { refusal: `the path is invalid: ${result.why}` };
   if (result) return {};
   const expected = `expected a path inside ${allow.patterns.join(" or ")}`;
   return {
-    refusal: `the path is not inside allow, ${expected}${folderHint(path, allow)}`,
+    refusal: `the path is not covered by the allow option, ${expected}${folderHint(path, allow)}`,
     isOutsideAllow: true,
   };
 }
@@ -217,14 +238,14 @@ function folderHint(path: string, { patterns }: Allowed): string {
     .find((pattern) => pattern !== "" && path.startsWith(`${pattern}/`));
   return folder === undefined
     ? ""
-    : ` (for all that is in the folder, write ${JSON.stringify(`${folder}/**`)} in allow)`;
+    : ` (to allow the whole directory, add ${JSON.stringify(`${folder}/**`)} to allow)`;
 }
 
 /** Warns if a path points at the journal's binary files. */
 function journalFiles({ path }: EntryFields): readonly string[] {
   if (!/^\/(?:var|run)\/log\/journal(?:\/|$)/.test(path)) return [];
   return [
-    'the files of the systemd journal are binary, and have no lines: in place of "path" write "journal": {}',
+    'systemd journal files are binary and cannot be read as lines: use "journal": {} instead of "path"',
   ];
 }
 
@@ -245,10 +266,10 @@ export function pathsAmongPatterns({
       .filter(isPath)
       .map(
         (pattern) =>
-          `field "${field}" is about the text of records, and ${JSON.stringify(pattern)} looks like a file: files are ${instead}`,
+          `field "${field}" filters records by their content, but ${JSON.stringify(pattern)} looks like a file path: ${instead}`,
       );
   return [
-    ...warnings("exclude", 'left out by "excludePaths"', exclude),
-    ...warnings("include", 'named by "path"', include),
+    ...warnings("exclude", 'use "excludePaths" to skip files', exclude),
+    ...warnings("include", 'use "path" to select files', include),
   ];
 }

@@ -22,33 +22,47 @@ const nameField = z
   .max(NAME_CHARACTERS_MAX)
   .regex(/^\P{Cc}*$/u, "a name without control characters");
 
-const unitField = nameField.refine(hasAscendingRanges, "a pattern whose ranges ascend, as [a-z] does");
+const unitField = nameField.refine(
+  hasAscendingRanges,
+  "a pattern with ascending character ranges, such as [a-z]",
+);
 
 /** An empty list is rejected: it reads as "none", but would ship everything. */
 const filterField = (field: typeof nameField) => z.array(field).min(1).max(FILTERS_MAX).optional();
 
 /** Selects journal messages. A message must pass every filter, so `{}` is the whole journal. */
 const journalField = z.strictObject({
-  units: filterField(unitField).describe("As for journalctl --unit."),
-  priority: z.enum(PRIORITIES).optional().describe("This priority and the more severe ones."),
-  identifiers: filterField(nameField).describe("As for journalctl --identifier."),
+  units: filterField(unitField).describe(
+    "Ship only messages of these units, as with `journalctl --unit`. `nginx` means `nginx.service`, and patterns such as `getty@*` are allowed.",
+  ),
+  priority: z
+    .enum(PRIORITIES)
+    .optional()
+    .describe("Ship only messages with this priority or a more severe one."),
+  identifiers: filterField(nameField).describe(
+    "Ship only messages with one of these `SYSLOG_IDENTIFIER` values, as with `journalctl --identifier`.",
+  ),
   directory: z
     .string()
     .max(4096)
     .regex(/^(?:\/|\$\{)\P{Cc}*$/u, "an absolute path")
     .optional()
-    .describe("The folder with the journal's files. Absent: the journal of this machine."),
+    .describe(
+      "Directory of the journal files to read. Defaults to the host's own journal. `allow` in the agent config must cover everything in it (by default, `/var/log/journal/**`).",
+    ),
   name: nameField
     .optional()
     .describe(
-      "What the entry is known by. Absent: its filters, so that other filters make another entry, with a place of its own in the journal.",
+      "Stable name for the entry, so that it keeps its position in the journal when its filters change. Without a name, changing a filter creates a new entry, which starts at `from`.",
     ),
 });
 
 const journalEntrySchema = z
   .strictObject({ ...commonFields, ...recordFields })
   .extend({
-    journal: journalField.describe("In place of path: messages of the systemd journal. {} is all of it."),
+    journal: journalField.describe(
+      "Reads the systemd journal instead of files. A message must pass all the filters that are set; `{}` selects the whole journal.",
+    ),
   })
   .superRefine(checkRecordFields)
   .overwrite(withFormat);
@@ -70,8 +84,8 @@ export const JOURNAL_SCHEMA: MessageSchema<Source> = {
   hints: {
     example: '"journal": {} for the whole journal, or "journal": {"units": ["nginx.service"]}',
     shorthand: { name: "units", valueFor: unitsFor },
-    besidePath: 'the folder of a journal is "journal.directory"',
-    duplicate: 'give each its own "journal.name"',
+    besidePath: 'use "journal.directory" to set the journal directory',
+    duplicate: 'give each entry its own "journal.name"',
     meantValue,
   },
 };
@@ -94,7 +108,7 @@ function joinedUnits({ journal: { units = [] } }: Source): readonly string[] {
     .filter((unit) => /[\s,]/.test(unit))
     .map(
       (unit) =>
-        `field "journal.units" has ${JSON.stringify(unit)}, which is the name of no unit: write ${asList(unit)}`,
+        `field "journal.units" has ${JSON.stringify(unit)}, which is not a valid unit name: write ${asList(unit)}`,
     );
 }
 
@@ -103,12 +117,12 @@ function folderInsideAllow({ journal }: Source, allow: Allowed): EntryFinding {
   const { directory = JOURNAL_DIRECTORY_DEFAULT } = journal;
   const files = `${escapeGlob(directory.replace(/\/+$/, ""))}/**`;
   const result = allow.covers(files);
-  const subject = `the journal's folder ${shownValue(directory)}`;
-  if (result instanceof GlobError) return { refusal: `${subject} cannot be used: ${result.why}` };
+  const subject = `the journal directory ${shownValue(directory)}`;
+  if (result instanceof GlobError) return { refusal: `${subject} is invalid: ${result.why}` };
   if (result) return {};
-  const fix = `add ${JSON.stringify(files)} to allow in the agent's file`;
+  const fix = `add ${JSON.stringify(files)} to allow in the agent config`;
   return {
-    refusal: `${subject} is not inside allow, which is ${allow.patterns.join(" and ")}: ${fix}`,
+    refusal: `${subject} is not covered by the allow option (${allow.patterns.join(", ")}): ${fix}`,
     isOutsideAllow: true,
   };
 }
@@ -122,7 +136,8 @@ function meantValue(name: string, written: unknown): string | undefined {
   if (name === "priority" && /^[0-7]$/.test(String(written)))
     return JSON.stringify(PRIORITIES[Number(written)]);
   if (name !== "units" && name !== "identifiers") return undefined;
-  if (Array.isArray(written) && written.length === 0) return `no "${name}" to ship those of all`;
+  if (Array.isArray(written) && written.length === 0)
+    return `the entry without "${name}" to disable this filter`;
   return typeof written === "string" ? asList(written) : undefined;
 }
 

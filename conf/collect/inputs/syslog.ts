@@ -37,20 +37,28 @@ const listenField = z
 
 /** The `syslog` field of an entry. TLS certificates are set in the agent's config file, never in the store. */
 const syslogField = z.strictObject({
-  listen: listenField.describe("tcp://HOST:PORT, udp://… or tls://…"),
+  listen: listenField.describe(
+    "Address to listen on: `tcp://`, `udp://` or `tls://`, followed by an IP address and a port, such as `udp://0.0.0.0:5514`. It may contain variables. `tls://` requires `syslog.tls` in the agent config.",
+  ),
   bufferBytes: z
     .int()
     .min(MIB)
     .max(1024 * 1024 * MIB)
     .default(256 * MIB)
-    .describe("Disk for messages that have arrived and are not acknowledged yet."),
+    .describe(
+      "Size of the disk buffer for messages that have been received but not yet acknowledged, in bytes. When it is full, TCP senders block and UDP datagrams are dropped.",
+    ),
 });
 
 /** It has no `from`, because a port has no history to read. */
 export const syslogEntrySchema = z
   .strictObject({ ...commonFields, ...recordFields })
   .omit({ from: true })
-  .extend({ syslog: syslogField.describe("In place of path: syslog messages that arrive at a port.") })
+  .extend({
+    syslog: syslogField.describe(
+      "Receives syslog messages (RFC 5424 and RFC 3164) on a network port instead of reading files.",
+    ),
+  })
   .superRefine(checkRecordFields)
   .overwrite(withFormat);
 
@@ -73,7 +81,7 @@ export const SYSLOG_SCHEMA: MessageSchema<Source> = {
     schemes: PROTOCOLS,
     unknownSetting: (name) =>
       CERTIFICATE_FIELD.test(name)
-        ? 'certificates stand under syslog.tls in the agent\'s own file, and "listen" begins with tls://'
+        ? 'set certificates under syslog.tls in the agent config, and use tls:// in "listen"'
         : undefined,
     meantValue(name, written) {
       const listens = name === "listen" ? listensFor(written) : [];
@@ -90,7 +98,7 @@ export function syslogPath(listen: string): string {
 /** Parses a `listen` value that is already validated and interpolated. */
 export function syslogAddress(listen: string): SyslogAddress {
   const address = readAddress(listen);
-  invariant(address !== undefined, `${listen} is no address to listen on`);
+  invariant(address !== undefined, `${listen} is not a listen address`);
   return address;
 }
 
@@ -115,7 +123,7 @@ function interpolateAddress({ syslog }: Source, variables: Variables): Source | 
   if (variablesIn(listen).length === 0) return { syslog: { ...syslog, listen } };
   // The schema would accept this, taking it for a value that is not interpolated yet.
   return {
-    refusal: `with its variables, field "syslog.listen" is ${shownValue(listen)}, expected an address`,
+    refusal: `after variable expansion, field "syslog.listen" is ${shownValue(listen)}, expected an address`,
   };
 }
 
@@ -159,7 +167,7 @@ class TakenPorts implements ConflictCheck<Source> {
     const place = `${protocol === "udp" ? "UDP" : "TCP"} port ${port}`;
     const taken: Port = this.#ports.get(place) ?? { owners: new Map() };
     const conflict = conflictWith(host, taken);
-    if (conflict !== undefined) return `${place} is taken by ${conflict}, expected one entry on a port`;
+    if (conflict !== undefined) return `${place} is already used by ${conflict}, expected one entry per port`;
     this.#ports.set(place, taken);
     taken.owners.set(host, name);
     if (isIpv4(host)) taken.firstOnIpv4 ??= name;

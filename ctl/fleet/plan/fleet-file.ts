@@ -20,7 +20,10 @@ const EMPTY_LAST_DOCUMENT = /\n---\s*$/;
 /** The values that an agent accepts as its `ip`. */
 export const identityField = z
   .string()
-  .regex(/^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/, "an address, or a name of a-z A-Z 0-9 . _ : -");
+  .regex(
+    /^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/,
+    "an IP address, or a name with the characters a-z A-Z 0-9 . _ : -",
+  );
 
 /** YAML parses `10` as a number and `true` as a boolean. The reader keeps other spellings as strings. */
 function namesField(name: z.ZodString) {
@@ -29,19 +32,47 @@ function namesField(name: z.ZodString) {
 }
 
 const groupSchema = z.strictObject({
-  members: namesField(identityField).optional(),
-  collect: z.array(z.unknown()).optional(),
+  members: namesField(identityField)
+    .optional()
+    .describe(
+      "Agent IDs of the hosts in this group, as `logctl agents` shows them. The group `all` contains every host and cannot list members.",
+    ),
+  collect: z
+    .array(z.unknown())
+    .optional()
+    .describe("The group's collect config. Write `[]` to remove all of its entries."),
 });
 
 const hostSchema = z.strictObject({
-  groups: namesField(groupNameField).optional(),
-  collect: z.array(z.unknown()).optional(),
+  groups: namesField(groupNameField)
+    .optional()
+    .describe(
+      "Groups of this host, highest precedence first. Its other groups follow in file order, and a host can be in at most 32. If a group listed here has `members`, they must include this host.",
+    ),
+  collect: z
+    .array(z.unknown())
+    .optional()
+    .describe(
+      "The host's own collect config. Its entries take precedence over group entries with the same path.",
+    ),
 });
 
-const fileSchema = z.strictObject({
-  revision: z.int().min(0).optional(),
-  groups: z.record(z.string(), groupSchema).default({}),
-  hosts: z.record(z.string(), hostSchema).default({}),
+/** The structure of `fleet.yaml`. Entries and the names of groups and hosts are validated separately. */
+export const fleetFileSchema = z.strictObject({
+  revision: z
+    .int()
+    .min(0)
+    .optional()
+    .describe(
+      "Store revision that the file is based on, as written by `logctl export`. `logctl apply` overwrites manual changes made up to this revision, but needs `--overwrite` for later ones.",
+    ),
+  groups: z
+    .record(z.string(), groupSchema)
+    .default({})
+    .describe(
+      "Groups by name. A name has up to 63 characters of `a-z A-Z 0-9 . _ -` and starts with a letter or digit. If two groups of a host have an entry with the same path, the one that comes first in the file wins.",
+    ),
+  hosts: z.record(z.string(), hostSchema).default({}).describe("Settings for individual hosts, by agent ID."),
 });
 
 /** The entries of `collect` aren't validated yet. */
@@ -69,9 +100,9 @@ export function parseFleetFile(name: string, bytes: Uint8Array): FleetFile {
   if ("problem" in yaml) throw badFile(name, [mergeMark(decoded.text) ?? yaml.problem]);
   const value = yaml.value ?? {};
   if (!isSection(value))
-    throw badFile(name, [`it holds ${shownValue(value)}, expected the fields "groups:" and "hosts:"`]);
+    throw badFile(name, [`it contains ${shownValue(value)}, expected the fields "groups:" and "hosts:"`]);
   const written = normalize(value);
-  const parsed = parseFields(fileSchema, written);
+  const parsed = parseFields(fleetFileSchema, written);
   if (parsed.kind === "invalid") throw badFields(name, yaml, parsed.issues);
   const groups = new Map(inOrder(parsed.value.groups, yaml.namesAt(["groups"])));
   const hosts = new Map(Object.entries(parsed.value.hosts));
@@ -79,7 +110,7 @@ export function parseFleetFile(name: string, bytes: Uint8Array): FleetFile {
   if (issues.length > 0) throw badFields(name, yaml, issues);
   // A failed pipe produces an empty file, whereas the export of an empty fleet has `groups: {}`.
   if (groups.size + hosts.size === 0 && !isSection(value.groups))
-    throw badFile(name, ["it names no group and no host: it may be empty, or cut short"]);
+    throw badFile(name, ["it defines no groups and no hosts: it may be empty or truncated"]);
   const placeOf = (path: readonly PropertyKey[]) => [name, yaml.placeOf(path) ?? []].flat().join(", ");
   return { revision: parsed.value.revision, groups, hosts, placeOf };
 }
@@ -93,7 +124,7 @@ function mergeMark(text: string): string | undefined {
   const index = text.split("\n").findIndex((line) => line.startsWith("<<<<<<< "));
   return index === -1
     ? undefined
-    : `line ${index + 1}: a conflict of a merge begins here (<<<<<<<): settle it first`;
+    : `line ${index + 1}: found a merge conflict marker (<<<<<<<): resolve the conflict first`;
 }
 
 /** Drops `x-…` fields, which hold anchors. Turns empty sections (null in YAML) into objects, and flattens aliased lists. */
@@ -134,7 +165,7 @@ function nameIssues(written: Record<string, unknown>): readonly FieldIssue[] {
 function memberIssues({ groups, hosts }: Pick<FleetFile, "groups" | "hosts">): readonly FieldIssue[] {
   const issues: FieldIssue[] = [];
   if ((groups.get(ALL)?.members ?? []).length > 0) {
-    const sentence = `every host is a member of "${ALL}": take its field "members" out`;
+    const sentence = `every host is already a member of "${ALL}": remove its "members" field`;
     issues.push({ path: ["groups", ALL, "members"], sentence });
   }
   const membersOf = new Map([...groups].map(([name, { members }]) => [name, members && new Set(members)]));
@@ -142,7 +173,7 @@ function memberIssues({ groups, hosts }: Pick<FleetFile, "groups" | "hosts">): r
     for (const [index, name] of (host.groups ?? []).entries()) {
       if (name === ALL || membersOf.get(name)?.has(ip) !== false) continue;
       const path = ["hosts", ip, "groups", index];
-      const sentence = `field "${fieldName(path)}" is "${name}", whose members do not have ${ip}: add it there, or take the group out here`;
+      const sentence = `field "${fieldName(path)}" is "${name}", but that group's members do not include ${ip}: add the host there, or remove the group here`;
       issues.push({ path, sentence });
     }
   }
@@ -154,5 +185,5 @@ function badFields(name: string, yaml: YamlText, issues: readonly FieldIssue[]):
     .slice(0, SHOWN_ISSUES_MAX)
     .map(({ path, sentence }) => `${yaml.placeOf(path) ?? "the file"}: ${sentence}`);
   const more = issues.length - shown.length;
-  return badFile(name, more > 0 ? [...shown, `and ${more} more mistakes`] : shown);
+  return badFile(name, more > 0 ? [...shown, `and ${more} more errors`] : shown);
 }

@@ -54,7 +54,7 @@ suite("logctl put validates a collect config against the agent's status", () => 
     assert.equal(refused.code, 1);
     assert.match(
       refused.stderr,
-      /entry 1 \("\/etc\/hostname"\): the path is not inside allow, expected a path /,
+      /entry 1 \("\/etc\/hostname"\): the path is not covered by the allow option, expected a path /,
     );
     assert.equal((await client.get(CONFIG_KEY, { signal })).kv, undefined);
     assert.equal((await put(entry, { flags: ["--force"] })).code, 0);
@@ -64,7 +64,10 @@ suite("logctl put validates a collect config against the agent's status", () => 
     const { code, stderr } = await put({ path: `${agent.logs}/a`, topic: variable("hostnam") });
     assert.equal(code, 1);
     const known = ["hostname", "ip", "env", "long"].map(variable).join(", ");
-    assert.ok(stderr.includes(`has the unknown variable ${variable("hostnam")}, known are ${known}`), stderr);
+    assert.ok(
+      stderr.includes(`has the unknown variable ${variable("hostnam")}, expected one of ${known}`),
+      stderr,
+    );
   });
 
   test("puts a valid config, which the agent then runs", async () => {

@@ -88,7 +88,7 @@ test("the general limits apply to fields without their own, and to query respons
 test("an allow pattern and a variable that force backtracking do not hang the check", () => {
   const accepts = { allow: [`${"/**/a".repeat(25)}/b`], variables: { hostname: "a/".repeat(50) } };
   const list = (name: string) => bytesOf([{ path: `/\${hostname}/${name}`, topic: "t" }]);
-  assert.throws(() => checkConfig(list("c"), accepts), /not inside allow/);
+  assert.throws(() => checkConfig(list("c"), accepts), /not covered by the allow option/);
   assert.doesNotThrow(() => checkConfig(list("b"), accepts));
 });
 

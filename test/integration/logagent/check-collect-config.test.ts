@@ -52,7 +52,7 @@ suite("logagent check of a collect config", () => {
     ]);
     assert.equal(code, 1);
     assert.ok(
-      messages.join().includes(`"path" has the unknown variable ${variable("HOSTNAM")}, known are`),
+      messages.join().includes(`"path" has the unknown variable ${variable("HOSTNAM")}, expected one of`),
       messages[0],
     );
     assert.ok(
@@ -64,13 +64,13 @@ suite("logagent check of a collect config", () => {
   test("warns about a path that ends with a space", async () => {
     const { code, messages } = await check([{ path: "/srv/a.log " }]);
     assert.equal(code, 0);
-    assert.match(messages.join(), /entry 1 .*: the path ends with " "/);
+    assert.match(messages.join(), /entry 1 .*: the path ends with whitespace \(" "\)/);
   });
 
   test("explains how to allow everything in a folder", async () => {
     const config = configFile("folder.yaml", ["allow: [/var/log]"]);
     const { code, messages } = await check([{ path: "/var/log/app.log" }], config);
     assert.equal(code, 1);
-    assert.match(messages.join(), /not inside allow, .*write "\/var\/log\/\*\*" in allow/);
+    assert.match(messages.join(), /not covered by the allow option, .*add "\/var\/log\/\*\*" to allow/);
   });
 });

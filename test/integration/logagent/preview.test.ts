@@ -114,10 +114,10 @@ suite("logagent preview", () => {
   for (const [json, problem] of [
     ["{", /--entry is not valid JSON at line 1, column 2: /],
     ["[]", /--entry is a list, expected an object/],
-    ['{"encoding":"x"}', /field "encoding" is "x", expected an encoding that is known/],
+    ['{"encoding":"x"}', /field "encoding" is "x", expected a supported encoding/],
     [
       '{"include":["("]}',
-      /field "include\[0\]" is "\(", expected a pattern that compiles: missing closing \)/,
+      /field "include\[0\]" is "\(", expected a valid regular expression: missing closing \)/,
     ],
   ] as const) {
     test(`refuses --entry ${json}`, async () => {

@@ -50,10 +50,10 @@ suite("problems reported for an entry that ships nothing", () => {
     ];
     const { code, stderr } = await put(JSON.stringify(list));
     assert.equal(code, 0, stderr);
-    assert.match(stderr, /^Warning: entry 1 .*: the path ends with " "/m);
-    assert.match(stderr, /^Warning: entry 2 .*: "\[shop\]" in the path stands for one of these characters/m);
+    assert.match(stderr, /^Warning: entry 1 .*: the path ends with whitespace \(" "\)/m);
+    assert.match(stderr, /^Warning: entry 2 .*: "\[shop\]" in the path is a character class/m);
     await expectProblems(
-      /entry 1 .*: the path ends with " "/,
+      /entry 1 .*: the path ends with whitespace \(" "\)/,
       /Cannot find a file: .*write ".*\[shop.*sql server.*\.log"/,
     );
   });

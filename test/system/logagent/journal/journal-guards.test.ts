@@ -45,7 +45,7 @@ test("a secret that redact hides in the message is not shipped in SYSLOG_RAW", a
 
 test("a unit pattern with a descending range is rejected", () => {
   const parsed = (unit: string) => parseEntry({ journal: { units: [unit] }, topic: "t" });
-  assert.match(JSON.stringify(parsed("tty[9-1]*")), /ranges ascend/);
+  assert.match(JSON.stringify(parsed("tty[9-1]*")), /ascending character ranges/);
   for (const unit of ["tty[1-9]*", "[!a-z0-9-]", "web-a[xy]"]) assert.equal(parsed(unit).kind, "valid");
 });
 

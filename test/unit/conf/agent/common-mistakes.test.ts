@@ -9,7 +9,11 @@ suite("parseAgentConfig() and common mistakes:", () => {
   test("an identity that looks like auto or a placeholder is a warning", () => {
     const store = "store: {endpoints: ['http://s:2379']}";
     for (const ip of ["automatic", "eth0", "ens160", "default", "undefined", "changeme", "None"]) {
-      assert.match(parse(`ip: ${ip}\n${store}`).warnings.join(), /a name that every server has/, ip);
+      assert.match(
+        parse(`ip: ${ip}\n${store}`).warnings.join(),
+        /a name that is not unique to this host/,
+        ip,
+      );
     }
     for (const ip of ["web1", "ens", "7", "10.1", "anna", "hostname2"]) {
       assert.deepEqual(parse(`ip: ${ip}\n${store}`).warnings, [], ip);
@@ -43,7 +47,7 @@ suite("parseAgentConfig() and common mistakes:", () => {
     const { config, warnings } = parse("", { LOGAGENT_VARIABLES: "env=prod;region=eu" });
     assert.deepEqual(config.variables, { env: "prod;region=eu" });
     assert.deepEqual(warnings, [
-      "Variable env has another name=value in its value: several are separated by commas",
+      "Variable env has another name=value pair in its value: separate pairs with commas",
     ]);
     assert.deepEqual(parse("", { LOGAGENT_VARIABLES: "a=b c, d=e=f" }).warnings, []);
   });
@@ -51,11 +55,11 @@ suite("parseAgentConfig() and common mistakes:", () => {
   test("a shell variable is literal text, with a warning", () => {
     assert.match(
       parse("dataDir: $HOME/logagent\n").warnings.join(),
-      /^Option dataDir is .*"\$HOME" in the path is plain text/,
+      /^Option dataDir is .*"\$HOME" in the path is not expanded/,
     );
     assert.match(
       parse("allow: ['/srv/$".concat("{ip}/**']\n")).warnings.join(),
-      /only a collect config has variables/,
+      /variables are supported in paths only in the collect config/,
     );
   });
 });

@@ -15,8 +15,8 @@ test("a relative tokenFile is resolved against the config file's folder", () => 
 });
 
 test("settings that would be ignored are rejected", () => {
-  assert.throws(() => parse({ type: "kafkajs", clusterId: "abc" }), /can't check it/);
-  assert.throws(() => parse({ clusterId: "none" }), /auto, any, or the id/);
+  assert.throws(() => parse({ type: "kafkajs", clusterId: "abc" }), /cannot check the cluster ID/);
+  assert.throws(() => parse({ clusterId: "none" }), /auto, any, or a Kafka cluster ID/);
   assert.throws(() => parse({ sasl: { tokenFile: "/token" } }), /oauthbearer/);
   assert.throws(() => parse({ sasl: { mechanism: "oauthbearer" } }), /either tokenFile or tokenUrl/);
 });

@@ -25,7 +25,7 @@ suite("loadAgentConfig()", () => {
 
   test("names the file and the line of a pattern that needs quotes", async () => {
     await assert.rejects(load("ip: web1\nallow: [*.log]\n"), {
-      message: `Cannot use config file ${file}: line 2, column 9: * at the beginning of a value is YAML's sign for an alias: put the value in quotes, as in "*.log"`,
+      message: `Cannot use config file ${file}: line 2, column 9: a value that starts with * is a YAML alias: put it in quotes, as in "*.log"`,
     });
   });
 

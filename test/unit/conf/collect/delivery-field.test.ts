@@ -16,7 +16,7 @@ const OF_FILES = listOf({ path: "/var/log/app.log" });
 suite("The delivery field", () => {
   test("is rejected by name for journal and syslog entries", () => {
     for (const source of [{ journal: {} }, { syslog: { listen: "udp://127.0.0.1:5514" } }])
-      assert.throws(() => checkConfig(listOf(source)), /field "delivery" is only for files/);
+      assert.throws(() => checkConfig(listOf(source)), /field "delivery" applies only to files/);
   });
 
   test("is rejected by logctl for an agent whose sink has no transactions", () => {
@@ -26,7 +26,7 @@ suite("The delivery field", () => {
     for (const type of ["kafkajs", "stdout"])
       assert.throws(
         () => checkConfig(OF_FILES, acceptsOf(type)),
-        new RegExp(`"delivery" .* has the sink "${type}"`),
+        new RegExp(`"delivery" .* has sink.type "${type}"`),
       );
   });
 
@@ -43,8 +43,8 @@ test("An entry in either mode is rejected if its topic is a positions topic", ()
   const [usual, named] = [agentWith({}), agentWith({ transactions: { positionsTopic: "ours" } })];
   for (const delivery of ["exactly-once", "at-least-once"]) {
     for (const [config, topic, reason] of [
-      [usual, "logagent-positions-a", /"topic" begins with "logagent-positions-": .* takes no lines/],
-      [named, "ours", /"topic" is the agent's sink.transactions.positionsTopic: .* takes no lines/],
+      [usual, "logagent-positions-a", /"topic" starts with "logagent-positions-", which is reserved/],
+      [named, "ours", /"topic" is the agent's sink.transactions.positionsTopic, which is reserved/],
     ] as const) {
       const value = listOf({ path: "/var/log/app.log", topic, delivery });
       assert.throws(

@@ -49,7 +49,9 @@ suite("the variables of a collect config", () => {
 
   test("get a warning if they are written like an environment variable", () => {
     assert.deepEqual(read({ topic: "#IP" }).warnings, [
-      v(`entry 1 ("/var/log/a"): the variable #IP is #ip, "${IP}" here`),
+      v(
+        `entry 1 ("/var/log/a"): the variable #IP is the built-in #ip ("${IP}" on this host), not an environment variable`,
+      ),
     ]);
     assert.deepEqual(read({ topic: "#ip-#ENV" }).warnings, []);
   });
@@ -77,12 +79,15 @@ suite("the variables of a collect config", () => {
 
   test("may supply the leading folder of a path, within allow", () => {
     assert.equal(read({ path: "#shop/*.log" }).entries[0]?.path, "/var/log/shop/*.log");
-    assert.match(refusal({ path: "/srv/#env/a" }), /not inside allow, .*\(it is "\/srv\/prod\/a"\)$/);
-    assert.match(refusal({ path: "#env/a" }), /the path cannot be used: it does not start with \//);
+    assert.match(
+      refusal({ path: "/srv/#env/a" }),
+      /not covered by the allow option, .*\(the path expands to "\/srv\/prod\/a"\)$/,
+    );
+    assert.match(refusal({ path: "#env/a" }), /the path is invalid: it does not start with \//);
   });
 
   test("are rejected by name if unknown, except in fields", () => {
-    const known = "known are #hostname, #ip, #env, #star, #shop, #nested, #word";
+    const known = "expected one of #hostname, #ip, #env, #star, #shop, #nested, #word";
     const unknown = (field: string) => v(`field "${field}" has the unknown variable #hostnam, ${known}`);
     const path = "/var/log/#hostnam/a";
     assert.equal(refusal({ path }), v(`entry 1 ("${path}"): ${unknown("path")}`));
@@ -91,7 +96,7 @@ suite("the variables of a collect config", () => {
     assert.equal(refusal({ excludePaths: [path] }), `entry 1 ("/var/log/a"): ${unknown("excludePaths[0]")}`);
     const { entries, warnings } = read({ format: "json", fields: { a: "#hostnam" } });
     assert.equal(entries[0]?.fields.a, v("#hostnam"));
-    assert.deepEqual(warnings, [`entry 1 ("/var/log/a"): ${unknown("fields.a")}; it stays as it is written`]);
+    assert.deepEqual(warnings, [`entry 1 ("/var/log/a"): ${unknown("fields.a")}; it is not expanded`]);
   });
 
   test("are escaped by a second dollar sign", () => {
@@ -101,11 +106,14 @@ suite("the variables of a collect config", () => {
   });
 
   test("are rejected if they yield an invalid topic or a duplicate path, or appear in a character class", () => {
-    assert.match(refusal({ topic: "#star" }), /with its variables the topic is "a\*\{b", expected 1 to 249/);
-    assert.match(refusal({ path: "/var/log/[#env]" }), /in brackets, which stand for one character/);
+    assert.match(
+      refusal({ topic: "#star" }),
+      /after variable expansion, the topic is "a\*\{b", expected 1 to 249/,
+    );
+    assert.match(refusal({ path: "/var/log/[#env]" }), /inside a character class/);
     assert.match(
       refusal({ path: "/var/log/prod" }, { path: "/var/log/#env" }),
-      /^entry 2 .*: with its variables the path is that of another entry/,
+      /^entry 2 .*: after variable expansion, another entry has the same path/,
     );
   });
 
@@ -141,26 +149,32 @@ suite("pathPattern of a collect config", () => {
   });
 
   test("needs a named group, and names that differ by more than case", () => {
-    assert.match(refusal({ pathPattern: "/pods/([^_]+)" }), /expected a pattern with a named group, as in/);
+    assert.match(
+      refusal({ pathPattern: "/pods/([^_]+)" }),
+      /expected a regular expression with a named group, such as/,
+    );
     assert.match(
       refusal({ pathPattern: "(?P<a>.)(?P<A>.)" }),
-      /expected groups whose names differ by more than case/,
+      /expected group names that differ by more than case/,
     );
-    assert.match(refusal({ pathPattern: "(?P<a>." }), /expected a pattern that compiles: missing closing \)/);
+    assert.match(
+      refusal({ pathPattern: "(?P<a>." }),
+      /expected a valid regular expression: missing closing \)/,
+    );
   });
 
   test("does not define variables for the path itself", () => {
     const path = "/var/log/#namespace";
     assert.match(
       refusal({ path, pathPattern }),
-      /field "path" has the unknown variable \$\{namespace\}, known are/,
+      /field "path" has the unknown variable \$\{namespace\}, expected one of/,
     );
   });
 
   test("is rejected with a topic that is invalid for every path", () => {
     assert.match(
       refusal({ pathPattern, topic: "#star-#namespace" }),
-      /with its variables the topic is "a\*\{b-/,
+      /after variable expansion, the topic is "a\*\{b-/,
     );
   });
 });
@@ -185,7 +199,7 @@ suite("the key of a collect config", () => {
   test("cannot be a constant, which would give every record the same key", () => {
     assert.match(
       refusal({ key: "user" }),
-      /expected "none", "path", "field:<name>", or a text with variables/,
+      /expected "none", "path", "field:<name>", or a string with variables/,
     );
   });
 });

@@ -18,11 +18,14 @@ suite("parseCollectConfig() with a list that an earlier version accepted", () =>
     assert.equal(warnings.length, 3);
     assert.equal(
       warnings[0],
-      'entry 1 ("/a"): field "include" has a backspace in a pattern, read as \\b, the edge of a word: write "\\\\b"',
+      'entry 1 ("/a"): field "include" has a backspace character in a regular expression, which is treated as the word boundary \\b: write "\\\\b"',
     );
   });
 
   test("rejects the list if it is not stored yet", () => {
-    assert.throws(() => parseCollectConfig(list), /"include\[0\]" is "\\bstart", expected a pattern without/);
+    assert.throws(
+      () => parseCollectConfig(list),
+      /"include\[0\]" is "\\bstart", expected a regular expression without/,
+    );
   });
 });

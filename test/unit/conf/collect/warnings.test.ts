@@ -16,8 +16,8 @@ test("pathsAmongPatterns() detects file paths in line filters", () => {
     exclude: ["/var/log/debug.log"],
   };
   assert.deepEqual(pathsAmongPatterns(entry), [
-    'field "exclude" is about the text of records, and "/var/log/debug.log" looks like a file: files are left out by "excludePaths"',
-    'field "include" is about the text of records, and "/var/log/app.log" looks like a file: files are named by "path"',
+    'field "exclude" filters records by their content, but "/var/log/debug.log" looks like a file path: use "excludePaths" to skip files',
+    'field "include" filters records by their content, but "/var/log/app.log" looks like a file path: use "path" to select files',
   ]);
 });
 
@@ -36,7 +36,7 @@ suite("pathWarnings()", () => {
 
   test("shows how to escape brackets in JSON", () => {
     assert.deepEqual(pathWarnings("/log/[shop][sql server].log"), [
-      '"[shop]" in the path stands for one of these characters; for a name with brackets in it write ' +
+      '"[shop]" in the path is a character class, which matches a single character; for literal brackets, write ' +
         '"/log/\\\\[shop]\\\\[sql server].log"',
     ]);
   });
@@ -61,8 +61,8 @@ suite("pathWarnings()", () => {
 suite("allowWarnings()", () => {
   test("shows how to allow a folder with brackets in its name", () => {
     assert.deepEqual(allowWarnings({ allow: ["/var/log/**", "/srv/App [1]/**", "/srv/App \\[2]/**"] }), [
-      'Option allow has "/srv/App [1]/**": "[1]" in the path stands for one of these characters; ' +
-        'for a name with brackets in it write "/srv/App \\\\[1]/**"',
+      'Option allow has "/srv/App [1]/**": "[1]" in the path is a character class, which matches a single character; ' +
+        'for literal brackets, write "/srv/App \\\\[1]/**"',
     ]);
   });
 });
@@ -74,12 +74,12 @@ suite("foreignNotation()", () => {
       ...["/a/*.log,/b/*.log", "/a.log /b.log", "/a.log; /b.log", "/a.log:/b.log", "/a.log - /b.log"],
     ],
     [
-      /write a variable as \$\{hostname\}/,
+      /variables are written like \$\{hostname\}/,
       ...["/log/$HOSTNAME/a.log", "/log/{{ host }}/a.log", "/log/%{host}.log", "/log/$(hostname)/a.log"],
       ...["/log/{hostname}/a.log", "/log/*.{log}"],
     ],
-    [/write \* for a date/, "/log/app-%Y-%m-%d.log", "/log/%Y%m%d/*"],
-    [/belongs to a regular expression/, "/log/.*\\.log", "/log/(a|b).log", "/log/@(a|b).log", "/log/*.log$"],
+    [/use \* to match a date/, "/log/app-%Y-%m-%d.log", "/log/%Y%m%d/*"],
+    [/is regular expression syntax/, "/log/.*\\.log", "/log/(a|b).log", "/log/@(a|b).log", "/log/*.log$"],
     [/invisible character/, "/log/\u200ba.log", "/log/a.log\ufeff/b"],
   ] as const) {
     for (const path of paths) {
@@ -104,7 +104,7 @@ suite("foreignNotation()", () => {
 
 test("needlessVariable() detects variable syntax where variables are not supported", () => {
   for (const name of ["$HOME", "$".concat("{HOME}"), "$(pwd)"]) {
-    const warning = `${JSON.stringify(name)} in the path is plain text: only a collect config has variables`;
+    const warning = `${JSON.stringify(name)} in the path is not expanded: variables are supported in paths only in the collect config`;
     assert.equal(needlessVariable(`/srv/${name}/data`), warning);
   }
   assert.equal(needlessVariable("/srv/data"), undefined);
@@ -118,17 +118,17 @@ const warningsOf = (fields: object) =>
 suite("parseCollectConfig() warns about ineffective line rules:", () => {
   test("a pattern with the slashes and flags of other languages", () => {
     assert.deepEqual(warningsOf({ redact: [{ pattern: "/password=\\S+/gi" }] }), [
-      'field "redact" has "/password=\\\\S+/gi", whose slashes are part of the pattern: write "(?i)password=\\\\S+"',
+      'field "redact" has "/password=\\\\S+/gi", whose slashes and flags are matched literally: write "(?i)password=\\\\S+"',
     ]);
     assert.deepEqual(warningsOf({ exclude: ["/debug/g"] }), [
-      'field "exclude" has "/debug/g", whose slashes are part of the pattern: write "debug"',
+      'field "exclude" has "/debug/g", whose slashes and flags are matched literally: write "debug"',
     ]);
     assert.deepEqual(warningsOf({ exclude: ["/health/", "GET /api/v1/status"] }), []);
   });
 
   test("a replacement that refers to capture groups", () => {
     assert.deepEqual(warningsOf({ redact: [{ pattern: "(user)=x", replacement: "$1=***" }] }), [
-      'field "redact" has the replacement "$1=***", which is written as it is: it refers to no groups',
+      'field "redact" has the replacement "$1=***", which is inserted literally: group references are not supported',
     ]);
     assert.deepEqual(warningsOf({ redact: [{ pattern: "x", replacement: "$" }] }), []);
   });
@@ -136,7 +136,7 @@ suite("parseCollectConfig() warns about ineffective line rules:", () => {
   test("a key that names a field in another tool's syntax", () => {
     for (const name of ["$.user", '"user"', "<user>", ".user"]) {
       assert.deepEqual(warningsOf({ key: `field:${name}` }), [
-        `field "key" looks for a field that is called ${JSON.stringify(name)}, expected a name alone, as in "field:user"`,
+        `field "key" refers to a field literally named ${JSON.stringify(name)}, expected a plain name, as in "field:user"`,
       ]);
     }
     for (const name of ["user", "user.id", "@timestamp", "k8s/pod"]) {

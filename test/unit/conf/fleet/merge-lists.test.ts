@@ -99,18 +99,18 @@ suite("parseLists()", () => {
   });
 
   test("rejects a duplicate path in one list, even if one of the two is off", () => {
-    refuses({ web: [on("/a"), on("/a")] }, /group web, entry 2 .*the same path is in entry 1/);
-    refuses({ own: [off("/a"), on("/a")] }, /entry 2 .*the same path is in entry 1/);
+    refuses({ web: [on("/a"), on("/a")] }, /group web, entry 2 .*entry 1 has the same path/);
+    refuses({ own: [off("/a"), on("/a")] }, /entry 2 .*entry 1 has the same path/);
   });
 
   test("rejects an `off` that is not a boolean or has no path", () => {
     for (const entry of [{ ...on("/a"), off: "true" }, { path: "/a", off: null }, { off: true }])
-      refuses({ own: [entry] }, /field "off" has to be true or false, beside a "path"/);
+      refuses({ own: [entry] }, /field "off" must be true or false, and requires a "path" field/);
   });
 
   test("warns about a host's `off` that matches no entry", () => {
     const web = [on("/*.log")];
-    assert.match(parsed({ own: [off("/a.log")], web }).warnings.join(), /^entry 1 .*turns nothing off/);
+    assert.match(parsed({ own: [off("/a.log")], web }).warnings.join(), /^entry 1 .*"off" has no effect/);
     for (const lists of [
       { own: [off("/*.log")], web },
       { own: [{ ...on("/a"), off: true }] },

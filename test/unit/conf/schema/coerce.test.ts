@@ -114,7 +114,7 @@ suite("parseAgentConfig() accepts common spellings:", () => {
     assert.equal(config.sink.createTopics, true);
     assert.equal(config.store.password, "'se cret '");
     assert.deepEqual(warnings, [
-      "Variable LOGAGENT_STORE_PASSWORD has quotes around its value, and they are part of it",
+      "Environment variable LOGAGENT_STORE_PASSWORD has quotes around its value, and they are used as part of the value",
     ]);
   });
 });
@@ -127,15 +127,15 @@ suite("parseCollectConfig() suggests the correct spelling:", () => {
     ['"headers": "Off"', "expected true or false: write false"],
     [
       '"redact": [{"pattern": "\\bpassword=\\\\S+"}]',
-      'field "redact[0].pattern" is "\\bpassword=\\\\S+", expected a pattern without backspaces: "\\b" is one in JSON, ' +
-        'write "\\\\b" for the edge of a word',
+      'field "redact[0].pattern" is "\\bpassword=\\\\S+", expected a regular expression without a backspace character ("\\b" in JSON): ' +
+        'write "\\\\b" for a word boundary',
     ],
-    ['"include": ["\\d+"]', "column 44: found \\d, which is no escape of JSON, expected \\\\d"],
+    ['"include": ["\\d+"]', "column 44: found the invalid escape sequence \\d, expected \\\\d"],
     ['"include": ["a\tb"]', "column 45: found U+0009 in a string, expected \\t"],
-    ['“include”: ["a"]', 'the line has “ in it, which is no quote of JSON: type "'],
-    ['"include”: ["a"]', 'the line has ” in it, which is no quote of JSON: type "'],
+    ['“include”: ["a"]', 'the line contains the typographic quote “: replace it with "'],
+    ['"include”: ["a"]', 'the line contains the typographic quote ”: replace it with "'],
     ['\u00a0"include": ["a"]', "found the invisible character U+00A0"],
-    ['"rateLimit": {"linesPerSecond": 10.000}', "10.000 may be two numbers, expected 10000 or 10"],
+    ['"rateLimit": {"linesPerSecond": 10.000}', "the number 10.000 is ambiguous, expected 10000 or 10"],
   ] as const) {
     test(fields, () => {
       assert.throws(
@@ -152,13 +152,13 @@ suite("parseCollectConfig() suggests the correct spelling:", () => {
 
   test("a control character in a path is a warning, not an error", () => {
     assert.deepEqual(parseCollectConfig(Buffer.from('[{"path": "/logs\\new", "topic": "t"}]')).warnings, [
-      'entry 1 ("/logs\\new"): field "path" has a control character in it: JSON reads \\n and the like as one, write \\\\ for a backslash',
+      'entry 1 ("/logs\\new"): field "path" contains a control character, probably from a JSON escape such as \\n: write \\\\ for a backslash',
     ]);
   });
 
   test("UTF-16 is rejected, because other store clients cannot read it", () => {
     assert.throws(() => parseCollectConfig(Buffer.from("\ufeff[]", "utf16le")), {
-      message: "Cannot use collect config: it is UTF-16LE: save it as UTF-8",
+      message: "Cannot use collect config: it is encoded in UTF-16LE: save it as UTF-8",
     });
   });
 });
@@ -185,7 +185,7 @@ suite("parseAgentConfig() option handling:", () => {
     );
     assert.throws(
       () => parse('allow: [/a, "/mnt\\new/*"]\n'),
-      /line 1, column 13: field "allow\[1\]" is .* written twice/,
+      /line 1, column 13: field "allow\[1\]" is .* escape backslashes in double quotes/,
     );
     assert.equal(parse('store: {password: "a\\tb"}\n').config.store.password, "a\tb");
     assert.equal(parse("dataDir: |\n  /data\n").config.dataDir, "/data");
@@ -203,12 +203,12 @@ suite("parseAgentConfig() option handling:", () => {
   test("a missing space after a colon is reported without echoing the value", () => {
     assert.throws(() => parse("store:\n  password:hunter2\n"), {
       message:
-        'Cannot use config file agent.yaml: line 1, column 1: field "store" is one word, expected an object: ' +
-        '"password:" has no blank behind it: write "password: " and the value',
+        'Cannot use config file agent.yaml: line 1, column 1: field "store" is a string, expected an object: ' +
+        'missing space after "password:": write "password: <value>"',
     });
     assert.throws(
       () => parse("# a\npassword:hunter2"),
-      /agent\.yaml: line 2, column 1: "password:" has no blank/,
+      /agent\.yaml: line 2, column 1: missing space after "password:"/,
     );
   });
 

@@ -47,12 +47,9 @@ suite("decodeText()", () => {
   });
 
   test("rejects a file of NULs, a truncated character, and UTF-32", () => {
-    assert.match(problemOf(new Uint8Array(4096)), /^it holds nothing but NULs/);
-    assert.match(
-      problemOf(Buffer.from("\ufeffabc", "utf16le").subarray(0, 7)),
-      /^it is UTF-16LE with a broken/,
-    );
-    assert.match(problemOf(Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0])), /^it is UTF-32/);
+    assert.match(problemOf(new Uint8Array(4096)), /^it contains only NUL bytes/);
+    assert.match(problemOf(Buffer.from("\ufeffabc", "utf16le").subarray(0, 7)), /^it is not valid UTF-16LE/);
+    assert.match(problemOf(Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0])), /^it is encoded in UTF-32/);
   });
 
   test("ends a comment at a lone CR, so the options after it apply", () => {

@@ -13,58 +13,74 @@ suite("readYaml()", () => {
     [
       "a pattern without quotes",
       "allow: [*.log]\n",
-      /^line 1, column 9: .* put the value in quotes, as in "\*\.log"$/,
+      /^line 1, column 9: .* put it in quotes, as in "\*\.log"$/,
     ],
-    ["a lone star", "allow: [*]\n", /^line 1, column 9: .* put the value in quotes/],
-    ["@", "ip: @a\n", "line 1, column 5: not YAML: a value cannot begin with @: put it in quotes"],
-    ["a backtick", "ip: `a`\n", "line 1, column 5: not YAML: a value cannot begin with `: put it in quotes"],
-    ["%", "ip: %h\n", "line 1, column 5: not YAML: a value cannot begin with %: put it in quotes"],
-    ["% at the start of a line", "%h\nip: a\n", /^line 1, column 1: .* sign for a directive/],
-    ["!", "ip: !a\n", /^line 1, column 5: .* sign for a tag: put the value in quotes$/],
-    ["a template that was not filled in", "ip: {{ ip }}\n", /^line 1, column 6: .* fill in the template$/],
-    ["a tab in a list", "- path: /a\n\ttopic: a\n", /^line 2, column 1: .* a tab does not count/],
+    ["a lone star", "allow: [*]\n", /^line 1, column 9: .* put it in quotes/],
+    ["@", "ip: @a\n", "line 1, column 5: invalid YAML: a value cannot start with @: put it in quotes"],
+    [
+      "a backtick",
+      "ip: `a`\n",
+      "line 1, column 5: invalid YAML: a value cannot start with `: put it in quotes",
+    ],
+    ["%", "ip: %h\n", "line 1, column 5: invalid YAML: a value cannot start with %: put it in quotes"],
+    ["% at the start of a line", "%h\nip: a\n", /^line 1, column 1: .* is a YAML directive/],
+    ["!", "ip: !a\n", /^line 1, column 5: .* is a YAML tag: put it in quotes$/],
+    [
+      "a template that was not filled in",
+      "ip: {{ ip }}\n",
+      /^line 1, column 6: .* replace the template placeholder$/,
+    ],
+    ["a tab in a list", "- path: /a\n\ttopic: a\n", /^line 2, column 1: .* tabs are not allowed/],
     [
       "a tab after spaces",
       "web:\n  - path: /a\n  \ttopic: a\n",
-      /^line 3, column 3: .* a tab does not count/,
+      /^line 3, column 3: .* tabs are not allowed/,
     ],
-    ["a tab after enough spaces", "- path: /a\n  \ttopic: a\n", /^line 2, column 3: .* a tab does not count/],
+    ["a tab after enough spaces", "- path: /a\n  \ttopic: a\n", /^line 2, column 3: .* tabs are not allowed/],
     ["a mistake in JSON with tabs", '[\n\t{"a": "b" "c"}\n]', /^line 2, (?!.*a tab)/],
     ["an open quote before a tab", 'a: "b\n  \tc\n', /never closed$/],
     ["two files that were joined", "- a: 1\n\ufeff- a: 2\n", /^line 2, column 1: .*U\+FEFF.* delete it$/],
     ["a byte order mark behind a comment", "# a\n\ufeff- a: 1\n  b: 2\n", /^line 2, column 1: .*U\+FEFF/],
-    ["a tab", "sink:\n\ttype: file\n", /^line 2, column 1: .* a tab does not count as indentation/],
-    ["no blank after a colon", "http: off\nip:a\n", /^line 2, column 1: .* write "ip: " and the value$/],
+    ["a tab", "sink:\n\ttype: file\n", /^line 2, column 1: .* tabs are not allowed in indentation/],
+    ["no space after a colon", "http: off\nip:a\n", /^line 2, column 1: .* write "ip: <value>"$/],
     [
-      "no blank after a colon, in front",
+      "no space after a colon, in front",
       "sink:\n  path:/a\n  type: file\n",
-      /^line 2, column 3: .* write "path: "/,
+      /^line 2, column 3: .* write "path: <value>"/,
     ],
-    ["= for a colon", "ip = a\nhttp: off\n", /^line 1, column 1: .* write "ip: " and the value$/],
-    ["no blank after a dash", "allow:\n- /a\n-/b\n", /^line 3, column 1: .* needs a blank behind it$/],
+    ["= for a colon", "ip = a\nhttp: off\n", /^line 1, column 1: .* write "ip: <value>"$/],
+    [
+      "no space after a dash",
+      "allow:\n- /a\n-/b\n",
+      /^line 3, column 1: .* missing space after the "-" of a list item$/,
+    ],
     ["a line without a colon", "http: off\nfoo\n", /^line 2, column 1: .* expected "name: value"$/],
-    ["a field that is there twice", "ip: a\nip: b\n", /^line 2, column 1: .* the field "ip" is there twice/],
-    ["a backslash in double quotes", 'ip: "\\d"\n', /^line 1, column 6: .* written twice \(\\\\\)/],
+    ["a field that is there twice", "ip: a\nip: b\n", /^line 2, column 1: .* duplicate field "ip"/],
+    ["a backslash in double quotes", 'ip: "\\d"\n', /^line 1, column 6: .* write \\\\ for a backslash/],
     [
       "a quote that is not closed",
       'ip: "a\nhttp: off\n',
       /^line 1, column 5: .* the quote " that opens here/,
     ],
-    ["a colon in a value", "ip: a: b\n", 'line 1, column 5: not YAML: a value with ": " in it needs quotes'],
+    [
+      "a colon in a value",
+      "ip: a: b\n",
+      'line 1, column 5: invalid YAML: a value that contains ": " must be in quotes',
+    ],
     ["a list that is not closed", "allow: [/a\nip: a\n", /^line 2, column 1: .* is not closed$/],
     [
       "inconsistent indentation",
       "sink:\n  type: file\n path: /a\n",
-      /^line 3, column 1: .* indented otherwise/,
+      /^line 3, column 1: .* indentation .*does not match/,
     ],
     ["text behind a quote", 'ip: "a"b\n', /^line 1, column 8: .* one pair of quotes$/],
-    ["two documents", "ip: a\n---\nip: b\n", /^line 2, column 1: .* keep one in a file$/],
+    ["two documents", "ip: a\n---\nip: b\n", /^line 2, column 1: .* expected one per file$/],
     [
       "typographic quotes",
       "ip: “a”\n",
-      'line 1, column 5: the quotes “ and ” are letters in YAML: type " instead',
+      'line 1, column 5: the typographic quotes “ and ” do not quote a value in YAML: replace them with "',
     ],
-    ["an invisible character", "\u200bip: a\n", /^line 1, column 1: .* \(U\+200B\) is here: delete it$/],
+    ["an invisible character", "\u200bip: a\n", /^line 1, column 1: .* \(U\+200B\): delete it$/],
   ];
   for (const [what, text, problem] of traps) {
     test(`reports the position and the fix for ${what}`, () => {
@@ -108,7 +124,7 @@ suite("readYaml()", () => {
 
   test("rejects an ambiguous number without keepsSpelling", () => {
     assert.deepEqual(read("a: 1\nb: 10.000\n", false), {
-      problem: "line 2, column 4: 10.000 may be two numbers: write 10000 or 10",
+      problem: "line 2, column 4: the number 10.000 is ambiguous: write 10000 or 10",
     });
   });
 });
@@ -130,9 +146,9 @@ suite("readYaml() with valuesMax", () => {
       "a: {<<: 1}\n",
     ].map(large);
     assert.deepEqual(problems, [
-      { problem: "line 4, column 17: with what its aliases repeat, the file has more than 1000 values" },
-      { problem: "line 1, column 8: this alias stands inside of what it repeats" },
-      { problem: "line 1, column 5: << takes the fields of a section, expected an alias of one" },
+      { problem: "line 4, column 17: the file has more than 1000 values after expanding aliases" },
+      { problem: "line 1, column 8: this alias refers to a value that contains it" },
+      { problem: "line 1, column 5: the merge key << requires a mapping, or an alias of one" },
     ]);
   });
 

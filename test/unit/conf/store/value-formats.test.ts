@@ -43,7 +43,7 @@ test("loadStoreConfig() reports the position of a config file error and the fix"
     /line 1, column 17: .* 0xFC is not UTF-8/,
   );
   assert.throws(() => ofFile("snapshot-count: 10.000\n"), /line 1, column 17: .* write 10000 or 10$/);
-  assert.throws(() => ofFile("name:a\n"), /"name:" has no blank behind it: write "name: " and the value$/);
+  assert.throws(() => ofFile("name:a\n"), /missing space after "name:": write "name: <value>"$/);
 });
 
 test("loadStoreConfig() accepts ETCD_ variables and flags from files with CRLF", () => {
