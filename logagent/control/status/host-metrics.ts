@@ -20,10 +20,11 @@ interface Series {
   readonly value: number;
 }
 
-/** A counter if its name ends in `_total`, otherwise a gauge. */
 interface Metric {
   readonly name: string;
   readonly help: string;
+  /** The labels of its series, for the reference. */
+  readonly labelNames?: readonly string[];
   readonly of: (scrape: Scrape) => number | readonly Series[];
 }
 
@@ -35,22 +36,22 @@ const NO_LISTS = digestOfLists([]);
 const SUMS: readonly Metric[] = [
   {
     name: "logagent_host_bytes_acked_total",
-    help: "Bytes of files that are durable at the destination, of all tasks since the start",
+    help: "Input bytes acknowledged by the output, across all tasks.",
     of: (scrape) => countsOf(scrape).bytesAcked,
   },
   {
     name: "logagent_host_lines_acked_total",
-    help: "Lines that are durable at the destination, of all tasks since the start",
+    help: "Lines acknowledged by the output, across all tasks.",
     of: (scrape) => countsOf(scrape).linesAcked,
   },
   {
     name: "logagent_host_bytes_lost_total",
-    help: "Bytes that were gone before they could be shipped, of all tasks since the start",
+    help: "Bytes known to have disappeared before they could be shipped, across all tasks.",
     of: (scrape) => countsOf(scrape).bytesLost,
   },
   {
     name: "logagent_host_unknown_loss_records_total",
-    help: "Loss records of unknown extent, of all tasks since the start; an ordinary copytruncate rotation has none",
+    help: "Loss records of unknown size, including those for journal entries. Unlike logagent_losses_of_unknown_extent_total, it excludes ordinary copytruncate rotations.",
     of: (scrape) => {
       const { lossesUnknown, copyTruncations } = countsOf(scrape);
       return lossesUnknown - copyTruncations;
@@ -58,22 +59,22 @@ const SUMS: readonly Metric[] = [
   },
   {
     name: "logagent_host_dead_letters_total",
-    help: "Lines that the destination refused permanently, of all tasks since the start",
+    help: "Lines that the output rejected permanently, across all tasks.",
     of: (scrape) => countsOf(scrape).linesRejected,
   },
   {
     name: "logagent_host_sink_errors_total",
-    help: "Failed attempts to deliver, of all topics; it is there before the first one",
+    help: "Failed delivery attempts, across all topics. The series starts at 0, so rate() detects the first failure.",
     of: ({ view }) => view.sinkErrors(),
   },
   {
     name: "logagent_host_bytes_behind",
-    help: "Size of the files of all tasks minus what is acknowledged",
+    help: "Backlog in bytes, across all tasks.",
     of: ({ tasks }) => tasks.reduce((sum, task) => sum + task.bytesBehind, 0),
   },
   {
     name: "logagent_host_oldest_unacked_age_seconds",
-    help: "Age of the oldest byte in the agent that was read and is not acknowledged",
+    help: "Age of the oldest byte that has been read but not acknowledged, across all tasks.",
     of: ({ tasks }) => tasks.reduce((oldest, task) => Math.max(oldest, task.oldestUnackedAgeMs), 0) / 1000,
   },
 ];
@@ -81,33 +82,36 @@ const SUMS: readonly Metric[] = [
 const HEALTH: readonly Metric[] = [
   {
     name: "logagent_info",
-    help: "1, with the agent's identity and version",
+    help: "Always 1. The labels give the agent ID and version.",
+    labelNames: ["ip", "version"],
     of: ({ view: { ip, version } }) => [{ labels: { ip, version }, value: 1 }],
   },
   {
     name: "logagent_ready",
-    help: "1 while /readyz answers 200",
+    help: "1 if /readyz returns 200, otherwise 0.",
     of: ({ view }) => Number(unreadyReasons(view).length === 0),
   },
   {
     name: "logagent_flag",
-    help: "1 for each flag of the status, without the topic that a flag may name",
+    help: "1 for each status flag (agent-level problem code) that is set. The label omits any :<topic> suffix.",
+    labelNames: ["flag"],
     of: ({ view, tasks }) =>
       [...new Set(flagsOf(view, tasks).map((flag) => flag.replace(/:.*/, "")))].map((flag) => ({
         labels: { flag },
         value: 1,
       })),
   },
-  { name: "logagent_tasks", help: "Tasks that run or are stopping", of: ({ tasks }) => tasks.length },
+  { name: "logagent_tasks", help: "Tasks that are running or stopping.", of: ({ tasks }) => tasks.length },
   {
     name: "logagent_tasks_with_problems",
-    help: "Tasks that tell of a problem, or whose topic takes nothing",
+    help: "Tasks that report a problem or cannot deliver to their topic.",
     of: ({ view, tasks }) =>
       tasks.filter((task) => problemsOf(task, view.topic(task.topic)).length > 0).length,
   },
   {
     name: "logagent_task_problems",
-    help: "Tasks that have a problem with this code",
+    help: "Tasks that have a problem with this code.",
+    labelNames: ["code", "severity"],
     of: ({ view, tasks }) => {
       const codes = tasks.flatMap((task) => [
         ...new Set(problemsOf(task, view.topic(task.topic)).map(({ code }) => code)),
@@ -123,25 +127,27 @@ const HEALTH: readonly Metric[] = [
 const CONFIG: readonly Metric[] = [
   {
     name: "logagent_group_member",
-    help: "1 for each group of the config that runs; always for all",
+    help: "1 for each group in the applied config. Always includes the group all.",
+    labelNames: ["agent_group"],
     // An agent without a config must still appear in queries over all agents.
     of: ({ view }) =>
       (view.config().applied?.groups ?? [ALL]).map((name) => ({ labels: { agent_group: name }, value: 1 })),
   },
   {
     name: "logagent_config_list_revision",
-    help: `Revision of each list that runs, by its group or ${OWN_LIST}`,
+    help: `Store revision of each applied collect config. The label is the group name, or ${OWN_LIST} for the host's own config.`,
+    labelNames: ["list"],
     of: ({ view }) =>
       listsOf(view).map(({ group = OWN_LIST, revision }) => ({ labels: { list: group }, value: revision })),
   },
   {
     name: "logagent_config_staged_lists",
-    help: "Lists that run with the value of a rollout that has not ended",
+    help: "Applied collect configs that come from a rollout in progress.",
     of: ({ view }) => listsOf(view).filter(({ staged }) => staged).length,
   },
   {
     name: "logagent_config_conflicts",
-    help: "Disagreements of two of the agent's groups on a path",
+    help: "Conflicts in which two of the host's groups have different entries for the same path.",
     of: ({ view }) => view.config().applied?.conflicts?.length ?? 0,
   },
 ];
@@ -150,34 +156,43 @@ const CONFIG: readonly Metric[] = [
 const TRANSACTIONS: readonly Metric[] = [
   {
     name: "logagent_transactions_committed_total",
-    help: "Transactions of exactly-once entries that are committed",
+    help: "Committed Kafka transactions.",
     of: ({ view }) => view.transactions?.()?.committed ?? [],
   },
   {
     name: "logagent_transactions_aborted_total",
-    help: "Transactions that were aborted; their lines are sent again",
+    help: "Aborted Kafka transactions. Their lines are sent again.",
     of: ({ view }) => view.transactions?.()?.aborted ?? [],
   },
   {
     name: "logagent_transactions_fenced_total",
-    help: "Times that the producer was lost: to a timeout, to another agent, or with the connection",
+    help: "Times that the transactional producer was lost because of a timeout, fencing by another agent, or a broken connection.",
     of: ({ view }) => view.transactions?.()?.fenced ?? [],
   },
   {
     name: "logagent_transactions_commit_seconds_total",
-    help: "Time from the first request of each committed transaction to its commit",
+    help: "Total duration of committed transactions, from the first request to the commit.",
     of: ({ view }) => view.transactions?.()?.commitSeconds ?? [],
   },
 ];
 
+/** The definitions of the per-host metrics, by subject. */
+export const HOST_METRICS = { sums: SUMS, health: HEALTH, config: CONFIG, transactions: TRANSACTIONS };
+
+export function hostMetricKind(name: string): "counter" | "gauge" {
+  return name.endsWith("_total") ? "counter" : "gauge";
+}
+
 /** The per-host metrics, in the Prometheus text format. */
 export function hostMetricsText(scrape: Scrape): string {
-  const parts = [...SUMS, ...HEALTH, ...CONFIG, ...TRANSACTIONS].map(({ name, help, of }) => {
-    const found = of(scrape);
-    const lines = typeof found === "number" ? [` ${found}`] : found.map(seriesText);
-    const kind = name.endsWith("_total") ? "counter" : "gauge";
-    return `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n${lines.map((line) => `${name}${line}\n`).join("")}`;
-  });
+  const parts = Object.values(HOST_METRICS)
+    .flat()
+    .map(({ name, help, of }) => {
+      const found = of(scrape);
+      const lines = typeof found === "number" ? [` ${found}`] : found.map(seriesText);
+      const kind = hostMetricKind(name);
+      return `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n${lines.map((line) => `${name}${line}\n`).join("")}`;
+    });
   return parts.join("\n");
 }
 

@@ -20,17 +20,17 @@ export function createRegistry(
   addProcessMetrics(registry);
   addGauge(registry, {
     name: "logagent_config_revision_applied",
-    help: "Revision of the collect config that runs; 0: none",
+    help: "Store revision of the applied collect config (the newest, if it has several keys), or 0 if there is none. It can decrease after a rollback or a deletion, and differs between hosts.",
     of: () => view.config().applied?.revision ?? 0,
   });
   addGauge(registry, {
     name: "logagent_config_revision_failed",
-    help: "Newest revision of the collect config, when it was refused; 0: it was not",
+    help: "Newest revision of the collect config if the agent rejected it, otherwise 0.",
     of: () => view.config().failed?.revision ?? 0,
   });
   addGauge(registry, {
     name: "logagent_store_unreachable_seconds",
-    help: "For how long the store has not answered, or has not let the config be read; 0: it answers",
+    help: "How long the store has been unreachable or has denied access to the collect config. 0 while it is reachable.",
     of: () => {
       const { storeAway } = view.config();
       return storeAway === undefined ? 0 : Math.max(0, view.nowMs() - storeAway.sinceMs) / 1000;
@@ -38,32 +38,32 @@ export function createRegistry(
   });
   addGauge(registry, {
     name: "logagent_in_flight_bytes",
-    help: "Bytes of files that are read and not acknowledged",
+    help: "Input bytes that have been read but not acknowledged.",
     of: () => view.inFlight().inFlightBytes,
   });
   addGauge(registry, {
     name: "logagent_in_flight_held_bytes",
-    help: "Memory charged for them, framing included; reading waits at logagent_in_flight_limit_bytes",
+    help: "Memory used by in-flight lines, including framing, headers and what rules add. Reading pauses at logagent_in_flight_limit_bytes. A single topic can use a fifth of the limit.",
     of: () => view.inFlight().heldBytes,
   });
   addGauge(registry, {
     name: "logagent_in_flight_limit_bytes",
-    help: "Limit of logagent_in_flight_held_bytes: memory.maxInFlightBytes, or less near memory.max",
+    help: "Limit for logagent_in_flight_held_bytes: memory.maxInFlightBytes, or less while memory.max restricts reading.",
     of: () => view.inFlight().limitBytes,
   });
   addGauge(registry, {
     name: "logagent_memory_limit_bytes",
-    help: "Limit of the resident memory (process_resident_memory_bytes); 0: none",
+    help: "Limit for process_resident_memory_bytes, or 0 if there is none.",
     of: () => view.memory()?.limitBytes ?? 0,
   });
   addGauge(registry, {
     name: "logagent_reading_share",
-    help: "Part of its budget of memory that reading gets: 1 all of it, 0 nothing is read",
+    help: "Fraction of the memory budget that is available for reading, from 1 (all of it) to 0 (reading is paused).",
     of: () => view.memory()?.readingShare ?? 1,
   });
   new Counter({
     name: "logagent_sink_errors_total",
-    help: "Failed attempts to deliver; each is tried again",
+    help: "Failed delivery attempts, which are retried. The code is a Kafka error name or an errno. The topic is the actual topic, and is empty for errors that affect all transactions.",
     labelNames: ["topic", "code"],
     registers: [registry],
     collect() {
@@ -73,7 +73,7 @@ export function createRegistry(
   });
   new Counter({
     name: "logagent_sink_throttled_seconds_total",
-    help: "Time during which at least one Kafka broker throttled the agent because of a quota",
+    help: "Time during which at least one Kafka broker throttled the agent because of a quota.",
     registers: [registry],
     collect() {
       this.reset();

@@ -20,14 +20,14 @@ export class ProxyMetrics {
       new Counter({ name, help, labelNames, registers: [this.registry] });
     this.eventsShared = counter(
       "etcd_grpc_proxy_events_coalescing_total",
-      "Events that no member had to send.",
+      "Watch events delivered from a shared watcher, which a member did not have to send separately.",
     );
     this.slowWatchers = counter(
       "logstore_proxy_slow_watchers_total",
-      "Watchers set aside for a slow client.",
+      "Times that a watcher was suspended because its client read too slowly.",
     );
     const labels = ["grpc_type", "grpc_service", "grpc_method", "grpc_code"];
-    this.#handled = counter("grpc_server_handled_total", "Calls that ended, by status code.", labels);
+    this.#handled = counter("grpc_server_handled_total", "gRPC calls completed, by status code.", labels);
     collectDefaultMetrics({ register: this.registry });
   }
 
@@ -42,18 +42,34 @@ export class ProxyMetrics {
           this.set(value(read()));
         },
       });
-    gauge("logstore_proxy_client_watch_streams", "Watch streams of clients.", (all) => all.clientStreams);
-    gauge("logstore_proxy_client_watchers", "Watchers of clients.", (all) => all.clientWatchers);
-    gauge("logstore_proxy_member_watch_streams", "Watch streams at the member.", (all) => all.memberStreams);
-    gauge("logstore_proxy_member_watchers", "Watchers at the member.", (all) => all.memberWatchers);
+    gauge(
+      "logstore_proxy_client_watch_streams",
+      "Watch streams from clients to the proxy.",
+      (all) => all.clientStreams,
+    );
+    gauge(
+      "logstore_proxy_client_watchers",
+      "Watchers that clients have created on the proxy.",
+      (all) => all.clientWatchers,
+    );
+    gauge(
+      "logstore_proxy_member_watch_streams",
+      "Watch streams from the proxy to the store.",
+      (all) => all.memberStreams,
+    );
+    gauge(
+      "logstore_proxy_member_watchers",
+      "Watchers that the proxy has created on the store.",
+      (all) => all.memberWatchers,
+    );
     gauge(
       "logstore_proxy_member_lease_streams",
-      "Streams of renewals at the member.",
+      "Lease keep-alive streams from the proxy to the store.",
       (all) => all.renewalStreams,
     );
     gauge(
       "etcd_grpc_proxy_watchers_coalescing_total",
-      "Watchers that the member does not have to keep.",
+      "Watchers saved by sharing: client watchers minus watchers on the store.",
       (all) => Math.max(0, all.clientWatchers - all.memberWatchers),
     );
   }

@@ -41,7 +41,7 @@ export class CallMetrics {
     // compute active streams as started minus handled.
     const started = new Counter({
       name: "grpc_server_started_total",
-      help: "Calls that began.",
+      help: "gRPC calls started.",
       labelNames: METHOD_LABELS,
       registers,
       collect: () => {
@@ -54,7 +54,7 @@ export class CallMetrics {
     const shown = new Set<Tally>();
     const handled = new Counter({
       name: "grpc_server_handled_total",
-      help: "Calls that ended, by status code.",
+      help: "gRPC calls completed, by status code.",
       labelNames: [...METHOD_LABELS, "grpc_code"],
       registers,
       collect: () => {
@@ -68,10 +68,14 @@ export class CallMetrics {
         }
       },
     });
-    this.#showTraffic("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients.", "sentBytes");
+    this.#showTraffic(
+      "etcd_network_client_grpc_sent_bytes_total",
+      "Bytes of gRPC messages sent to clients.",
+      "sentBytes",
+    );
     this.#showTraffic(
       "etcd_network_client_grpc_received_bytes_total",
-      "Bytes received from clients.",
+      "Bytes of gRPC messages received from clients.",
       "receivedBytes",
     );
   }
@@ -100,7 +104,7 @@ export class CallMetrics {
     // Prometheus's default buckets, as in etcd.
     const durations = new Histogram({
       name: "grpc_server_handling_seconds",
-      help: "Duration of calls.",
+      help: "Duration of gRPC calls. Exported only with --metrics extensive.",
       labelNames: METHOD_LABELS,
       registers: [this.#registry],
     });

@@ -41,7 +41,7 @@ export function registerPeerMetrics(
 
   new Gauge({
     name: "etcd_network_active_peers",
-    help: "Whether messages to this member can be sent now.",
+    help: "1 if this member can send messages to the peer, otherwise 0.",
     labelNames: ["Local", "Remote"],
     registers: [registry],
     collect() {
@@ -53,7 +53,7 @@ export function registerPeerMetrics(
   });
   new Gauge({
     name: "logstore_peer_round_trip_seconds",
-    help: "The last round trip to this member; left out before the first.",
+    help: "Latest round-trip time to the peer. Omitted until the first measurement.",
     labelNames: ["To"],
     registers: [registry],
     collect() {
@@ -65,33 +65,53 @@ export function registerPeerMetrics(
   });
   total(
     "etcd_network_disconnected_peers_total",
-    "Connections for messages lost.",
+    "Lost connections to the peer.",
     between,
     (counters) => counters.disconnects,
   );
-  total("etcd_network_peer_sent_bytes_total", "Bytes sent.", to, (counters) => counters.sentBytes);
+  total(
+    "etcd_network_peer_sent_bytes_total",
+    "Bytes sent to the peer, including snapshots.",
+    to,
+    (counters) => counters.sentBytes,
+  );
   total(
     "etcd_network_peer_received_bytes_total",
-    "Bytes received.",
+    "Bytes received from the peer.",
     from,
     (counters) => counters.receivedBytes,
   );
-  total("etcd_network_peer_sent_failures_total", "Messages dropped.", to, (counters) => {
-    return counters.droppedMessages;
-  });
+  total(
+    "etcd_network_peer_sent_failures_total",
+    "Messages dropped because the peer was unreachable or too slow.",
+    to,
+    (counters) => {
+      return counters.droppedMessages;
+    },
+  );
   total(
     "etcd_network_snapshot_send_success",
-    "Snapshots delivered.",
+    "Snapshots sent to the peer and accepted.",
     to,
     (counters) => counters.snapshotsSent,
   );
-  total("etcd_network_snapshot_send_failures", "Snapshots not delivered.", to, (counters) => {
+  total("etcd_network_snapshot_send_failures", "Failed snapshot transfers to the peer.", to, (counters) => {
     return counters.snapshotSendFailures;
   });
-  total("etcd_network_snapshot_receive_success", "Snapshots taken.", from, (counters) => {
-    return counters.snapshotsReceived;
-  });
-  total("etcd_network_snapshot_receive_failures", "Snapshots not taken.", from, (counters) => {
-    return counters.snapshotReceiveFailures;
-  });
+  total(
+    "etcd_network_snapshot_receive_success",
+    "Snapshots received from the peer and accepted.",
+    from,
+    (counters) => {
+      return counters.snapshotsReceived;
+    },
+  );
+  total(
+    "etcd_network_snapshot_receive_failures",
+    "Failed snapshot transfers from the peer.",
+    from,
+    (counters) => {
+      return counters.snapshotReceiveFailures;
+    },
+  );
 }

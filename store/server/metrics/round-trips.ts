@@ -23,7 +23,7 @@ export async function sampleRoundTrips(
   const countedMs = new Map<bigint, number>();
   const roundTrips = new Histogram({
     name: "etcd_network_peer_round_trip_time_seconds",
-    help: "Round trips to this member.",
+    help: "Round-trip times to the peer, sampled about once per second.",
     labelNames: ["To"],
     buckets: BUCKETS_SECONDS,
     registers: [registry],

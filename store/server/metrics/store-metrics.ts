@@ -23,23 +23,23 @@ class HealthMetrics {
     const registers = [registry];
     this.#successes = new Counter({
       name: "etcd_server_health_success",
-      help: "Answers of /health that said true.",
+      help: "Requests to /health that reported a healthy member.",
       registers,
     });
     this.#failures = new Counter({
       name: "etcd_server_health_failures",
-      help: "Answers of /health that said false.",
+      help: "Requests to /health that reported an unhealthy member.",
       registers,
     });
     this.#lastResults = new Gauge({
       name: "etcd_server_healthcheck",
-      help: "Whether a check of /livez or /readyz passed the last time.",
+      help: "1 if the last run of this /livez or /readyz check passed, otherwise 0.",
       labelNames: ["type", "name"],
       registers,
     });
     this.#results = new Counter({
       name: "etcd_server_healthchecks_total",
-      help: "Checks of /livez and /readyz, by result.",
+      help: "Runs of the /livez and /readyz checks, by result.",
       labelNames: ["type", "name", "status"],
       registers,
     });
@@ -75,28 +75,32 @@ export class StoreMetrics {
     const registers = [this.registry];
     this.#proposalsFailed = new Counter({
       name: "etcd_server_proposals_failed_total",
-      help: "Proposals that were not answered with an outcome.",
+      help: "Proposals that ended without a result.",
       registers,
     });
     this.#leaderChanges = new Counter({
       name: "etcd_server_leader_changes_seen_total",
-      help: "Changes of leader that this member has seen.",
+      help: "Leader changes seen by this member.",
       registers,
     });
     this.#walSyncs = new Histogram({
       name: "etcd_disk_wal_fsync_duration_seconds",
-      help: "Duration of the write-ahead log's fsyncs.",
+      help: "Duration of write-ahead log fsync calls. A slow disk shows here first.",
       buckets: DISK_BUCKETS_SECONDS,
       collect: () => this.#countSyncs(),
       registers,
     });
     const version = this.#gauge(
       "etcd_server_version",
-      "Version that this member answers as.",
+      "Always 1. The label gives the etcd version that this member reports.",
       "server_version",
     );
     version.set({ server_version: ETCD_API_VERSION }, 1);
-    const cluster = this.#gauge("etcd_cluster_version", "Version of the cluster.", "cluster_version");
+    const cluster = this.#gauge(
+      "etcd_cluster_version",
+      "Always 1. The label gives the cluster version.",
+      "cluster_version",
+    );
     cluster.set({ cluster_version: ETCD_MINOR_VERSION }, 1);
     collectDefaultMetrics({ register: this.registry });
   }
@@ -117,7 +121,7 @@ export class StoreMetrics {
   ): Promise<void> {
     const commits = new Histogram({
       name: "etcd_disk_backend_commit_duration_seconds",
-      help: "Duration of the backend's commits.",
+      help: "Duration of backend commits. They run in the background, so writes do not wait for them.",
       buckets: DISK_BUCKETS_SECONDS,
       registers: [this.registry],
     });
@@ -137,41 +141,89 @@ export class StoreMetrics {
     const { replica, watchHub, loopDelay } = member;
     const { state } = replica;
     registerPeerMetrics(this.registry, { memberId: replica.memberId, transport: member.transport });
-    const id = this.#gauge("etcd_server_id", "This member's id.", "server_id");
+    const id = this.#gauge("etcd_server_id", "Always 1. The label gives this member's ID.", "server_id");
     id.set({ server_id: idText(replica.memberId) }, 1);
     this.#countLeaders(replica);
-    this.#read("etcd_server_has_leader", "Whether a leader is known.", () =>
+    this.#read("etcd_server_has_leader", "1 if this member knows a leader, otherwise 0.", () =>
       replica.status.leader === NONE ? 0 : 1,
     );
-    this.#read("etcd_server_is_leader", "Whether this member leads.", () =>
+    this.#read("etcd_server_is_leader", "1 if this member is the leader, otherwise 0.", () =>
       replica.status.role === "leader" ? 1 : 0,
     );
-    this.#read("etcd_server_is_learner", "Whether this member is a learner.", () =>
+    this.#read("etcd_server_is_learner", "1 if this member is a learner (non-voting), otherwise 0.", () =>
       replica.status.isLearner ? 1 : 0,
     );
-    this.#read("logstore_raft_term", "The term this member is in.", () => replica.status.term);
-    this.#read("logstore_raft_last_index", "Index of the log's end.", () => replica.status.lastIndex);
-    this.#read("logstore_loop_delay_seconds", "How late the last tick was.", () => loopDelay.lastMs / 1_000);
-    this.#read("logstore_loop_delay_max_seconds", "How late one was since the last scrape.", () => {
-      return loopDelay.takeMaxMs() / 1_000;
-    });
-    this.#read("etcd_server_proposals_committed_total", "Index committed.", () => replica.status.commit);
-    this.#read("etcd_server_proposals_applied_total", "Index applied.", () => state.appliedIndex);
-    this.#read("etcd_server_proposals_pending", "Proposals that wait.", member.pendingProposals);
-    this.#read("etcd_server_quota_backend_bytes", "Quota of the backend.", () => state.size().quotaBytes);
-    this.#read("etcd_mvcc_db_total_size_in_bytes", "Size of the backend.", () => state.size().totalBytes);
-    this.#read("etcd_mvcc_db_total_size_in_use_in_bytes", "The part in use.", () => state.size().inUseBytes);
-    this.#read("etcd_debugging_mvcc_current_revision", "The store's revision.", () => state.revision);
-    this.#read("etcd_debugging_mvcc_compact_revision", "Last compacted.", () => state.compactRevision);
-    this.#read("etcd_debugging_mvcc_keys_total", "Keys.", member.countKeys);
-    this.#read("etcd_debugging_mvcc_watcher_total", "Watchers.", () => {
+    this.#read(
+      "logstore_raft_term",
+      "Current Raft term. Steady growth means repeated elections.",
+      () => replica.status.term,
+    );
+    this.#read(
+      "logstore_raft_last_index",
+      "Index of the last entry in this member's Raft log. A follower that stays below the leader's value is lagging.",
+      () => replica.status.lastIndex,
+    );
+    this.#read(
+      "logstore_loop_delay_seconds",
+      "Event loop delay at the last Raft tick.",
+      () => loopDelay.lastMs / 1_000,
+    );
+    this.#read(
+      "logstore_loop_delay_max_seconds",
+      "Longest event loop delay since the last scrape by any client. Values near the election timeout cause leader elections.",
+      () => {
+        return loopDelay.takeMaxMs() / 1_000;
+      },
+    );
+    this.#read(
+      "etcd_server_proposals_committed_total",
+      "Index of the last committed Raft entry.",
+      () => replica.status.commit,
+    );
+    this.#read(
+      "etcd_server_proposals_applied_total",
+      "Index of the last applied Raft entry. If it is far below the committed index, the member is overloaded.",
+      () => state.appliedIndex,
+    );
+    this.#read("etcd_server_proposals_pending", "Proposals waiting for a result.", member.pendingProposals);
+    this.#read("etcd_server_quota_backend_bytes", "Backend storage quota.", () => state.size().quotaBytes);
+    this.#read(
+      "etcd_mvcc_db_total_size_in_bytes",
+      "Size of the backend database, including free space.",
+      () => state.size().totalBytes,
+    );
+    this.#read(
+      "etcd_mvcc_db_total_size_in_use_in_bytes",
+      "Space in use in the backend database. The quota applies to this value.",
+      () => state.size().inUseBytes,
+    );
+    this.#read(
+      "etcd_debugging_mvcc_current_revision",
+      "Current revision of the store.",
+      () => state.revision,
+    );
+    this.#read(
+      "etcd_debugging_mvcc_compact_revision",
+      "Revision of the last compaction.",
+      () => state.compactRevision,
+    );
+    this.#read(
+      "etcd_debugging_mvcc_keys_total",
+      "Number of keys. Omitted while a snapshot is being installed, or if the store is corrupt.",
+      member.countKeys,
+    );
+    this.#read("etcd_debugging_mvcc_watcher_total", "Number of watchers.", () => {
       const { synced, unsynced, slow } = watchHub.counts;
       return synced + unsynced + slow;
     });
-    this.#read("etcd_debugging_mvcc_slow_watcher_total", "Watchers that are behind.", () => {
-      const { unsynced, slow } = watchHub.counts;
-      return unsynced + slow;
-    });
+    this.#read(
+      "etcd_debugging_mvcc_slow_watcher_total",
+      "Number of watchers that lag behind the current revision.",
+      () => {
+        const { unsynced, slow } = watchHub.counts;
+        return unsynced + slow;
+      },
+    );
   }
 
   #countSyncs(): void {
