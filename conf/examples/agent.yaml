@@ -1,141 +1,233 @@
-# The agent's config: every option with its default. A file needs to hold only what differs.
-# Each option can be set by the variable in brackets instead, which counts more than the file; lists have commas there.
+# yaml-language-server: $schema=../../schemas/agent.schema.json
+# Every option of the agent config, with its default. Your own file needs only the options that you change.
+# The environment variable in brackets overrides the file. In a variable, separate list items with commas.
+# Generated from the schemas in conf/agent by `npm run generate:docs`.
 
-# The identity: auto (the address that routes to the store), an address, or any name. [LOGAGENT_IP]
+# The agent ID, which selects this host's keys in the store: an IP address or any unique name. `auto` uses the local
+# address from which the agent reaches the store.
+# string [LOGAGENT_IP]
 ip: auto
 
-# The host of JSON records, and the variable hostname; absent: what the command hostname prints. [LOGAGENT_MACHINE_NAME]
+# Host name to use in JSON records and for the variable `${hostname}`. Defaults to the system's host name.
+# string [LOGAGENT_MACHINE_NAME]
 # machineName:
 
-# Groups whose lists it runs too, the first one first. The store may name more; `all` comes last. [LOGAGENT_GROUPS]
+# Groups that this host belongs to, highest precedence first. They are followed by the groups assigned in the store, and
+# then by `all`.
+# list of up to 32 strings [LOGAGENT_GROUPS]
 groups: []
 
+# The connection to the store (`logstore` or etcd), which holds the collect config.
 store:
-  # Members of the store (or of an etcd cluster); any of them that answers is used. [LOGAGENT_STORE_ENDPOINTS]
+  # Client URLs of the store's members, or of an etcd cluster: `http://host:port`, `https://host:port`, `unix:///path`
+  # or `unixs:///path`. The agent fails over between them.
+  # list of 1 to 64 strings [LOGAGENT_STORE_ENDPOINTS]
   endpoints: [http://127.0.0.1:2379]
-  # Key of the collect config; %s is the identity. [LOGAGENT_STORE_KEY]
+  # Key that holds this host's collect config. `%s` is replaced with the agent ID.
+  # string [LOGAGENT_STORE_KEY]
   key: /logagent/%s/collect_config
-  # Key that holds this agent's status for as long as it lives; a second agent of the identity uses one below it. [LOGAGENT_STORE_STATUS_KEY]
+  # Key under which the agent publishes its status while it is online. `%s` is replaced with the agent ID. A second
+  # agent with the same ID uses a key below this one.
+  # string [LOGAGENT_STORE_STATUS_KEY]
   statusKey: /logagent/%s/status
-  # How long a dead agent still shows as alive. Absent: 30, and up to 90 in a fleet of more than 900 on logstore. Bake rollouts for longer than this. [LOGAGENT_STORE_LEASE_SECONDS]
+  # TTL of the status lease, in seconds: how long an agent that has failed still appears online. A rollout's bake time
+  # should be longer. Defaults to 30. On `logstore`, the default rises to at most 90 in fleets of more than 900 agents.
+  # integer, 15 to 600 [LOGAGENT_STORE_LEASE_SECONDS]
   # leaseSeconds:
-
+  # TLS settings for `https://` and `unixs://` endpoints.
   tls:
-    # PEM file of the authorities to trust; absent: the system's. [LOGAGENT_STORE_TLS_CA]
+    # CA bundle (PEM file) for verifying the server certificate. Defaults to the system's CAs.
+    # string [LOGAGENT_STORE_TLS_CA]
     # ca:
-    # PEM file of the client's certificate. [LOGAGENT_STORE_TLS_CERT]
+    # Client certificate (PEM file) for mutual TLS.
+    # string [LOGAGENT_STORE_TLS_CERT]
     # cert:
-    # PEM file of the client's key. [LOGAGENT_STORE_TLS_KEY]
+    # Private key (PEM file) of `cert`.
+    # string [LOGAGENT_STORE_TLS_KEY]
     # key:
-  # Empty: no login. [LOGAGENT_STORE_USERNAME]
+  # User name for authenticating to the store. If empty, the agent does not authenticate.
+  # string [LOGAGENT_STORE_USERNAME]
   username: ""
-  # Better set by its variable than in the file. [LOGAGENT_STORE_PASSWORD]
+  # Password of `username`. Use the environment variable to keep it out of the file.
+  # string [LOGAGENT_STORE_PASSWORD]
   password: ""
 
+# The output that receives the lines. An agent has exactly one.
 sink:
-  # kafka, kafkajs (a second driver for it), file, or stdout. [LOGAGENT_SINK_TYPE]
+  # Output type. `kafka` is the built-in Kafka producer, and `kafkajs` uses the KafkaJS library instead. `file` writes
+  # to the directory `path`, and `stdout` to standard output.
+  # kafka, kafkajs, file or stdout [LOGAGENT_SINK_TYPE]
   type: kafka
-  # Kafka brokers to start from; the others are learned from them. [LOGAGENT_SINK_BROKERS]
+  # Bootstrap brokers, as `host:port`. The agent discovers the rest of the cluster from them.
+  # list of 1 to 256 strings [LOGAGENT_SINK_BROKERS]
   brokers: [127.0.0.1:9092]
-  # Kafka's client.id. Agents with the same id share its quota; logagent-${ip} gives each its own. It may use ${ip}, ${hostname} and the agent's variables. [LOGAGENT_SINK_CLIENT_ID]
+  # Kafka `client.id`. It may contain `${ip}`, `${hostname}` and the names in `variables`. Agents with the same client
+  # ID share a quota; `logagent-${ip}` gives each agent its own.
+  # string [LOGAGENT_SINK_CLIENT_ID]
   clientId: logagent
-  # The only cluster that gets lines (type kafka): auto (the first one that answers), an id, or any (the one at sink.brokers). [LOGAGENT_SINK_CLUSTER_ID]
+  # ID of the only Kafka cluster that the agent may write to (type `kafka` only). `auto` pins the first cluster that the
+  # agent connects to. `any` disables the check.
+  # string [LOGAGENT_SINK_CLUSTER_ID]
   clusterId: auto
-  # Of the record batches: gzip (every client reads it), zstd (faster; some clients need a package for it) or none. [LOGAGENT_SINK_COMPRESSION]
+  # Compression codec for record batches. Every Kafka client can read `gzip`. `zstd` uses less CPU, but some consumers
+  # need an extra package for it.
+  # none, zstd or gzip [LOGAGENT_SINK_COMPRESSION]
   compression: gzip
-  # Create a topic that does not exist. Off: a typo in a config must not become a topic. [LOGAGENT_SINK_CREATE_TOPICS]
+  # Create topics that do not exist. Disabled by default, so that a typo in a collect config cannot create a topic.
+  # boolean [LOGAGENT_SINK_CREATE_TOPICS]
   createTopics: false
-  # Number the batches (type kafka), so that brokers drop repeats, and several of a partition are on their way at one time. [LOGAGENT_SINK_IDEMPOTENT]
+  # Use an idempotent producer (type `kafka` only). Brokers then discard duplicate batches, and several batches per
+  # partition can be in flight.
+  # boolean [LOGAGENT_SINK_IDEMPOTENT]
   idempotent: true
-  # Limit of a topic's file in dataDir/dead-letters, where permanently rejected lines are kept; at it the topic waits. [LOGAGENT_SINK_MAX_DEAD_LETTER_BYTES]
+  # Maximum size, in bytes, of each topic's dead letter file in `<dataDir>/dead-letters`, which holds the lines that
+  # Kafka rejected permanently. When the file is full, delivery to that topic pauses.
+  # integer, 0 to 1 TiB [LOGAGENT_SINK_MAX_DEAD_LETTER_BYTES]
   maxDeadLetterBytes: 67108864
-  # Folder of the file sink: <topic>.log in it holds the lines of a topic. [LOGAGENT_SINK_PATH]
+  # Output directory for type `file`. Each topic's lines are appended to `<topic>.log`.
+  # string [LOGAGENT_SINK_PATH]
   path: /var/lib/logagent/out
-
+  # TLS for the connections to the brokers.
   tls:
-    # Speak TLS to the brokers. [LOGAGENT_SINK_TLS_ENABLED]
+    # Connect to the brokers over TLS.
+    # boolean [LOGAGENT_SINK_TLS_ENABLED]
     enabled: false
-    # PEM file of the authorities to trust; absent: the system's. [LOGAGENT_SINK_TLS_CA]
+    # CA bundle (PEM file) for verifying the server certificate. Defaults to the system's CAs.
+    # string [LOGAGENT_SINK_TLS_CA]
     # ca:
-    # PEM file of the client's certificate. [LOGAGENT_SINK_TLS_CERT]
+    # Client certificate (PEM file) for mutual TLS.
+    # string [LOGAGENT_SINK_TLS_CERT]
     # cert:
-    # PEM file of the client's key. [LOGAGENT_SINK_TLS_KEY]
+    # Private key (PEM file) of `cert`.
+    # string [LOGAGENT_SINK_TLS_KEY]
     # key:
-
+  # SASL authentication to the brokers: PLAIN, SCRAM or OAuth. Use it together with TLS.
   sasl:
-    # How to log in to the brokers: none, plain, scram-sha-256, scram-sha-512 or oauthbearer. [LOGAGENT_SINK_SASL_MECHANISM]
+    # SASL mechanism. `plain` and the SCRAM mechanisms need `username` and `password`. `oauthbearer` needs either
+    # `tokenFile` or `tokenUrl`.
+    # none, plain, scram-sha-256, scram-sha-512 or oauthbearer [LOGAGENT_SINK_SASL_MECHANISM]
     mechanism: none
-    # For oauthbearer: a file with the token. It is read at each login. [LOGAGENT_SINK_SASL_TOKEN_FILE]
+    # File that contains the token for `oauthbearer`. It is read again for each authentication.
+    # string [LOGAGENT_SINK_SASL_TOKEN_FILE]
     # tokenFile:
-    # For oauthbearer: the endpoint that gives tokens for client credentials. [LOGAGENT_SINK_SASL_TOKEN_URL]
+    # OAuth 2.0 token endpoint for `oauthbearer`. The agent uses the client credentials grant, with `username` and
+    # `password`.
+    # string [LOGAGENT_SINK_SASL_TOKEN_URL]
     # tokenUrl:
-    # The scope that is asked for at tokenUrl. [LOGAGENT_SINK_SASL_SCOPE]
+    # OAuth scope to request from `tokenUrl`.
+    # string [LOGAGENT_SINK_SASL_SCOPE]
     # scope:
-    # For oauthbearer: a list of name=value, which some hosted clusters ask for. [LOGAGENT_SINK_SASL_EXTENSIONS]
+    # SASL extensions for `oauthbearer`, each as `name=value`. Some managed Kafka services require them.
+    # list of up to 32 strings [LOGAGENT_SINK_SASL_EXTENSIONS]
     # extensions:
-    # The user; with tokenUrl, the client id. [LOGAGENT_SINK_SASL_USERNAME]
+    # SASL user name. With `tokenUrl`, the OAuth client ID.
+    # string [LOGAGENT_SINK_SASL_USERNAME]
     username: ""
-    # Better set by its variable than in the file; with tokenUrl, the client secret. [LOGAGENT_SINK_SASL_PASSWORD]
+    # SASL password. With `tokenUrl`, the OAuth client secret. Use the environment variable to keep it out of the file.
+    # string [LOGAGENT_SINK_SASL_PASSWORD]
     password: ""
-
+  # Kafka transactions. These options apply only to entries with `delivery: exactly-once`.
   transactions:
-    # How long a line waits for others before its transaction begins. Longer means fewer transactions for the brokers. [LOGAGENT_SINK_TRANSACTIONS_LINGER_MS]
+    # How long to collect lines before starting a transaction, in milliseconds. A higher value means fewer transactions
+    # and more latency.
+    # integer, 0 to 60000 [LOGAGENT_SINK_TRANSACTIONS_LINGER_MS]
     lingerMs: 40
-    # A transaction is full, and begins at once, with so many bytes before compression, or with a tenth of memory.maxInFlightBytes after it. [LOGAGENT_SINK_TRANSACTIONS_BYTES]
+    # Start a transaction as soon as this many uncompressed bytes are waiting. It also starts when their compressed size
+    # reaches a tenth of `memory.maxInFlightBytes`.
+    # integer, 64 KiB to 1 GiB [LOGAGENT_SINK_TRANSACTIONS_BYTES]
     bytes: 33554432
-    # The brokers abort a transaction that is open for longer. Consumers of its partitions wait this long for an agent that has died. [LOGAGENT_SINK_TRANSACTIONS_TIMEOUT_MS]
+    # Kafka `transaction.timeout.ms`: the brokers abort a transaction that stays open longer. If an agent fails, its
+    # open transaction blocks `read_committed` consumers for about this long.
+    # integer, 1000 to 3600000 [LOGAGENT_SINK_TRANSACTIONS_TIMEOUT_MS]
     timeoutMs: 15000
-    # The transactional id, which no other agent may have. Absent: logagent-<identity>. [LOGAGENT_SINK_TRANSACTIONS_ID]
+    # Kafka `transactional.id`, which must be unique to this agent. Defaults to `logagent-<agent ID>`.
+    # string [LOGAGENT_SINK_TRANSACTIONS_ID]
     # id:
-    # The compacted topic of the files' positions. Agents may share one. Absent: logagent-positions-<identity>. [LOGAGENT_SINK_TRANSACTIONS_POSITIONS_TOPIC]
+    # Compacted topic in which the agent commits its file positions. Several agents can share one. Defaults to
+    # `logagent-positions-<agent ID>`.
+    # string [LOGAGENT_SINK_TRANSACTIONS_POSITIONS_TOPIC]
     # positionsTopic:
 
-# Folder of the checkpoints and the last good config; one agent only. [LOGAGENT_DATA_DIR]
+# Data directory for checkpoints, the last good config, dead letters and syslog buffers. Each agent needs its own.
+# string [LOGAGENT_DATA_DIR]
 dataDir: /var/lib/logagent
 
-# Patterns of the files that may be opened; nothing outside them ever is. [LOGAGENT_ALLOW]
+# Globs of the files that the agent may read. It never opens a log outside them, and rejects a collect config with such
+# a path.
+# list of 1 to 256 strings [LOGAGENT_ALLOW]
 allow: [/var/log/**]
 
-# Names and texts for the collect config, where ${name} stands for the text, as ${hostname} and ${ip} do. As a variable: name=text,name=text. [LOGAGENT_VARIABLES]
+# Variables that the collect config can use as `${name}`, in addition to the built-in `${hostname}` and `${ip}`. At most
+# 256. The values are published in the agent's status, so do not put secrets here. In the environment variable, write
+# `name=value,name=value`.
+# map [LOGAGENT_VARIABLES]
 variables: {}
 
-# Read files on NFS, SMB and the like. Off: one server that does not answer would hold up all files of the agent. [LOGAGENT_NETWORK_MOUNTS]
+# Read files on network file systems such as NFS and SMB. Disabled by default, because one unresponsive file server
+# would block the reading of all files.
+# boolean [LOGAGENT_NETWORK_MOUNTS]
 networkMounts: false
 
-# Files held open at one time; others are looked at by name, and take turns when they grow. Absent: what the process may open less 256, at most 16384. [LOGAGENT_OPEN_FILES_MAX]
+# Maximum number of log files to keep open. Further files are polled by path, and take turns being opened when they
+# grow. Defaults to the process's open file limit minus 256 (or half the limit, if that is more), up to 16384.
+# integer, 1 to 1000000 [LOGAGENT_OPEN_FILES_MAX]
 # openFilesMax:
 
+# Host settings for syslog entries.
 syslog:
+  # Certificates for syslog entries that listen on `tls://`.
   tls:
-    # PEM file of the certificate of tls:// ports. A renewed file is taken up by itself. [LOGAGENT_SYSLOG_TLS_CERT]
+    # Server certificate (PEM file) for syslog entries that listen on `tls://`. Reloaded automatically when the file
+    # changes.
+    # string [LOGAGENT_SYSLOG_TLS_CERT]
     # cert:
-    # PEM file of its key. [LOGAGENT_SYSLOG_TLS_KEY]
+    # Private key (PEM file) of `cert`.
+    # string [LOGAGENT_SYSLOG_TLS_KEY]
     # key:
-    # PEM file of authorities: each sender must show a certificate that one has signed. Absent: anybody may send. [LOGAGENT_SYSLOG_TLS_CA]
+    # CA bundle (PEM file). If set, senders must present a client certificate signed by one of these CAs. Otherwise,
+    # senders are not authenticated.
+    # string [LOGAGENT_SYSLOG_TLS_CA]
     # ca:
 
+# Streaming of lines to the web console.
 liveTail:
-  # Send the lines of a task to the console while somebody looks at them there. [LOGAGENT_LIVE_TAIL_ENABLED]
+  # Allow the console's live tail, which streams a task's lines to the console while a user is watching.
+  # boolean [LOGAGENT_LIVE_TAIL_ENABLED]
   enabled: true
-  # Hosts on which a console may run, beside those of store.endpoints. [LOGAGENT_LIVE_TAIL_HOSTS]
+  # Host names or IP addresses of the consoles that may receive a live tail, in addition to the hosts in
+  # `store.endpoints`.
+  # list of up to 64 strings [LOGAGENT_LIVE_TAIL_HOSTS]
   hosts: []
 
-# Where /healthz /readyz /metrics /tasks are served; off: nowhere. [LOGAGENT_HTTP]
+# Listen address, as `host:port`, for `/healthz`, `/readyz`, `/metrics` and `/tasks`. `off` disables the HTTP server.
+# string [LOGAGENT_HTTP]
 http: 127.0.0.1:2381
 
-# One of trace, debug, info, warn, error, fatal; the log goes to stderr. [LOGAGENT_LOG_LEVEL]
+# Minimum level of the agent's own log, which goes to standard error.
+# trace, debug, info, warn, error or fatal [LOGAGENT_LOG_LEVEL]
 logLevel: info
 
+# Memory limits.
 memory:
-  # Resident memory of the agent in bytes, kept by reading less; absent: 85 % of its cgroup's limit, if that has one. [LOGAGENT_MEMORY_MAX]
+  # Limit on the agent's resident memory, in bytes. The agent slows down reading to stay below it. Defaults to 85% of
+  # the cgroup's memory limit, if there is one.
+  # integer, at least 1 MiB [LOGAGENT_MEMORY_MAX]
   # max:
-  # Memory for lines that are read and not yet acknowledged, of all files; reading waits above it. [LOGAGENT_MEMORY_MAX_IN_FLIGHT_BYTES]
+  # Memory, in bytes, for lines that have been read but not yet acknowledged, across all entries. Reading pauses at this
+  # limit.
+  # integer, 4 MiB to 4 GiB [LOGAGENT_MEMORY_MAX_IN_FLIGHT_BYTES]
   maxInFlightBytes: 67108864
 
+# Log files that are deleted before they are fully shipped.
 deletedFiles:
-  # Disk that deleted files may take up until they are acknowledged; beyond it the oldest are let go, as lost. Absent: no limit. [LOGAGENT_DELETED_FILES_MAX_HELD_BYTES]
+  # Maximum disk space, in bytes, held by deleted files that the agent keeps open to finish shipping them. Above it, the
+  # files deleted first are closed and their unsent data is recorded as lost. Unlimited by default.
+  # integer, at least 1 MiB [LOGAGENT_DELETED_FILES_MAX_HELD_BYTES]
   # maxHeldBytes:
 
+# Graceful shutdown.
 shutdown:
-  # How long a stop waits for acknowledgements of what was read; the rest is sent again later. [LOGAGENT_SHUTDOWN_DRAIN_MS]
+  # How long to wait for outstanding acknowledgments when the agent or a task stops, in milliseconds. Unacknowledged
+  # lines are sent again later.
+  # integer, 0 to 600000 [LOGAGENT_SHUTDOWN_DRAIN_MS]
   drainMs: 10000

@@ -1,51 +1,37 @@
-import { stringify } from "yaml";
-import { agentConfigSchema } from "../../conf/agent/config.ts";
 import { variableName } from "../../conf/agent/env-overrides.ts";
-import { type LeafField, leafFields } from "../../conf/schema/schema-fields.ts";
+import { agentOptions, inlineYaml, type Option, typeText } from "./config-options.ts";
 
 const HEAD = [
-  "# The agent's config: every option with its default. A file needs to hold only what differs.",
-  "# Each option can be set by the variable in brackets instead, which counts more than the file; lists have commas there.",
+  "# yaml-language-server: $schema=../../schemas/agent.schema.json",
+  "# Every option of the agent config, with its default. Your own file needs only the options that you change.",
+  "# The environment variable in brackets overrides the file. In a variable, separate list items with commas.",
+  "# Generated from the schemas in conf/agent by `npm run generate:docs`.",
 ];
+const LINE_COLUMNS_MAX = 120;
 
 /** Generates conf/examples/agent.yaml from the schema: every option with its default and description. */
 export function exampleAgentConfig(): string {
-  const lines = [...HEAD];
-  let sections: readonly string[] = [];
-  for (const field of leafFields(agentConfigSchema)) {
-    const parents = field.path.slice(0, -1);
-    if (parents.length === 0 || !startsWith(sections, parents)) lines.push("");
-    lines.push(...openSections(sections, parents), ...optionLines(field));
-    sections = parents;
-  }
-  return `${lines.join("\n")}\n`;
+  return `${[...HEAD, ...sectionLines(agentOptions(), [])].join("\n")}\n`;
 }
 
-function startsWith(path: readonly string[], prefix: readonly string[]): boolean {
-  return prefix.every((name, depth) => path[depth] === name);
+function sectionLines(section: Option, parents: readonly string[]): string[] {
+  const indent = "  ".repeat(parents.length);
+  return Object.entries(section.properties ?? {}).flatMap(([name, option]) => {
+    const path = [...parents, name];
+    const lead = [...(parents.length === 0 ? [""] : []), ...comment(option.description ?? "", indent)];
+    if (option.properties !== undefined) return [...lead, `${indent}${name}:`, ...sectionLines(option, path)];
+    return [
+      ...lead,
+      `${indent}# ${typeText(name, option).replaceAll("`", "")} [${variableName(path)}]`,
+      option.default === undefined
+        ? `${indent}# ${name}:`
+        : `${indent}${name}: ${inlineYaml(option.default)}`,
+    ];
+  });
 }
 
-/** Returns the section headings in `parents` that the previous option has not already opened. */
-function openSections(before: readonly string[], parents: readonly string[]): string[] {
-  const shared = parents.findIndex((name, depth) => before[depth] !== name);
-  if (shared === -1) return [];
-  return parents.slice(shared).map((name, index) => `${indent(shared + index)}${name}:`);
-}
-
-function optionLines({ path, description, defaultValue }: LeafField): string[] {
-  const space = indent(path.length - 1);
-  const name = path.at(-1) as string;
-  const value = defaultValue === undefined ? undefined : inlineYaml(defaultValue);
-  return [
-    `${space}# ${description === "" ? "" : `${description} `}[${variableName(path)}]`,
-    value === undefined ? `${space}# ${name}: `.trimEnd() : `${space}${name}: ${value}`,
-  ];
-}
-
-function inlineYaml(value: unknown): string {
-  return stringify(value, { collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 }).trimEnd();
-}
-
-function indent(depth: number): string {
-  return "  ".repeat(depth);
+function comment(text: string, indent: string): string[] {
+  const width = LINE_COLUMNS_MAX - `${indent}# `.length;
+  const lines = text.match(new RegExp(`\\S.{0,${width - 1}}(?= |$)`, "g")) ?? [];
+  return lines.map((line) => `${indent}# ${line}`);
 }

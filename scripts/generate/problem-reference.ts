@@ -1,46 +1,45 @@
-/** Generates docs/reference/problems.md from the table of problem codes: `npm run generate`. */
-
-import { writeFileSync } from "node:fs";
 import { PROBLEM_SECTIONS, type ProblemDefinition } from "../../conf/diagnostics/problems.ts";
+import { code, page, prose, table } from "./markdown.ts";
 
-export const PROBLEM_REFERENCE = new URL("../../docs/reference/problems.md", import.meta.url);
+const INTRODUCTION = `# Problem codes
 
-const INTRODUCTION = `<!-- Generated from conf/diagnostics/problems.ts by \`npm run generate\`. -->
+Every problem that an agent or \`logctl\` reports has a stable code. Use the code in scripts and alerts, because messages and
+advice can change in any version. To diagnose a problem, see [Check agents](../guides/check-agents.md).
 
-# Problem codes
+\`\`\`sh
+logctl agents --problem topic-not-found    # list the agents that have this problem
+\`\`\`
 
-Every problem has a stable code. Match on the code in scripts and alerts: messages and advice may be reworded in any version.
-
-| where | field |
+| Source | Where the code appears |
 |---|---|
-| \`logctl agents IP\` | in brackets after the message |
-| \`logctl agents --problem CODE\` | selects the agents that have it |
-| \`logctl agents -w json\` | \`findings[].code\`, with \`params\` such as \`path\`, \`topic\`, \`errno\` and Kafka's \`error\` |
-| the status key, and \`/tasks\` on the agent | \`flags\`, and for each task \`problemDetails[i]\` with \`code\`, \`severity\` and \`params\` of \`problems[i]\` |
-| metrics | \`logagent_task_problems{code}\` and \`logagent_flag{flag}\` |
-| the agent's log | \`code\`, when a problem of an input appears |
+| \`logctl agents <agent ID>\` | In brackets after the message |
+| \`logctl agents -w json\` | \`findings[].code\`, with \`params\` such as \`path\`, \`topic\`, \`errno\` and the Kafka \`error\` |
+| The status key, and the agent's \`/tasks\` endpoint | \`flags\`, and each task's \`problemDetails[i]\`, which has the \`code\`, \`severity\` and \`params\` of \`problems[i]\` |
+| [Metrics](metrics.md) | \`logagent_task_problems{code}\` and \`logagent_flag{flag}\` |
+| The agent's log | The \`code\` field, when an input reports a new problem |
 
-Agents that predate the codes send only messages, from which \`logctl\` and the console derive the code.
+Agents before 0.3.0 report only messages, from which \`logctl\` and the console derive the code.
 
-| severity | meaning |
+| Severity | Meaning |
 |---|---|
-| \`critical\` | The agent is offline, or does not run its config. |
-| \`error\` | Lines are not delivered, or are lost. |
-| \`warning\` | Somebody should check. |
+| \`critical\` | The agent is offline, or is not running its config. |
+| \`error\` | Lines are not being delivered, or have been lost. |
+| \`warning\` | Something needs attention. |
 | \`note\` | No action is needed. |
 
-A problem marked † means that the entry ships nothing from its input. It fails the \`sink\` gate of a [rollout](../guides/rollouts.md).
-`;
+† marks a problem that stops an entry from reading its input at all. It fails the \`sink\` gate of a [rollout](../guides/rollouts.md).`;
 
 export function problemReference(): string {
-  const sections = Object.entries(PROBLEM_SECTIONS).map(([title, problems]) => {
+  const sections = Object.entries(PROBLEM_SECTIONS).flatMap(([title, problems]) => {
     const rows = Object.entries<ProblemDefinition>(problems).map(
-      ([code, { severity, summary, advice, isInputDown }]) =>
-        `| \`${code}\`${isInputDown ? " †" : ""} | ${severity} | ${summary} | ${advice} |\n`,
+      ([name, { severity, summary, advice, isInputDown }]) => [
+        `${code(name)}${isInputDown ? " †" : ""}`,
+        severity,
+        prose(summary),
+        prose(advice),
+      ],
     );
-    return `\n## ${title}\n\n| code | severity | meaning | what to do |\n|---|---|---|---|\n${rows.join("")}`;
+    return [`## ${title}`, table(["Code", "Severity", "Meaning", "What to do"], rows)];
   });
-  return INTRODUCTION + sections.join("");
+  return page("conf/diagnostics/problems.ts", [INTRODUCTION, ...sections]);
 }
-
-if (import.meta.main) writeFileSync(PROBLEM_REFERENCE, problemReference());

@@ -21,7 +21,7 @@ for (const name of readdirSync(first).sort()) {
   );
   if (!isEqual) process.exitCode = 1;
 }
-console.log(`Both builds of ${commit} stay in ${folder}.`);
+console.log(`Both builds of ${commit} are kept in ${folder}.`);
 
 /** Returns the folder with the packages. */
 function build(name: string, umask: number, variables: Readonly<Record<string, string>>): string {
@@ -31,7 +31,7 @@ function build(name: string, umask: number, variables: Readonly<Record<string, s
   const run = (command: string, ...args: string[]) => {
     const env = { ...process.env, ...variables };
     const { status } = spawnSync(command, args, { cwd: clone, env, stdio: ["ignore", 2, 2] });
-    if (status !== 0) throw new Error(`${command} ${args.join(" ")} ended with ${status} in ${clone}`);
+    if (status !== 0) throw new Error(`${command} ${args.join(" ")} exited with ${status} in ${clone}`);
   };
   run("git", "clone", "--quiet", "--no-checkout", root, ".");
   run("git", "checkout", "--quiet", "--detach", commit);

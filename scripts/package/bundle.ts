@@ -120,7 +120,9 @@ function assertSelfContained(chunks: readonly OutputChunk[]): void {
   for (const chunk of chunks)
     for (const id of [...chunk.imports, ...chunk.dynamicImports])
       if (!isBuiltin(id) && !inside.has(id.replace(/^\.\//, "")))
-        throw new Error(`Cannot bundle ${chunk.fileName}: it imports ${id}, which is not there. Run npm ci.`);
+        throw new Error(
+          `Cannot bundle ${chunk.fileName}: it imports ${id}, which is not installed. Run npm ci.`,
+        );
 }
 
 function joinChunks(chunks: readonly OutputChunk[], natives: readonly string[]): Buffer {

@@ -30,7 +30,7 @@ export async function ensureLocked(name: string, source = root): Promise<string>
 export async function ensurePackers(): Promise<{ readonly nfpm: string; readonly xz: string }> {
   const folder = await ensureDependency("nfpm", NFPM_RECIPE, (target) => {
     if (!onPath("go"))
-      throw new DependencyError("nfpm cannot be built: go is not on the PATH. Install Go 1.24 or newer.");
+      throw new DependencyError("Cannot build nfpm: go is not on the PATH. Install Go 1.24 or newer.");
     return runWithProgress(
       "nfpm: building it with Go",
       "go",
@@ -51,7 +51,7 @@ function ensureNpmPackage(
   members: readonly string[],
 ): Promise<string> {
   if (pin?.integrity === undefined)
-    throw new DependencyError(`${name} cannot be fetched: no version and integrity are pinned for it.`);
+    throw new DependencyError(`Cannot fetch ${name}: it has no pinned version and integrity hash.`);
   const spec = `${name}@${pin.version}`;
   const pinned = createHash("sha256").update(pin.integrity).digest("hex").slice(0, 8);
   return ensureDependency(`${path.basename(name)}-${pin.version}-${pinned}`, NODE_RECIPE, async (target) => {
@@ -64,7 +64,7 @@ function ensureNpmPackage(
       .digest("base64")}`;
     if (integrity !== pin.integrity)
       throw new DependencyError(
-        `${spec} is not what is pinned: its integrity is ${integrity}, expected ${pin.integrity}.`,
+        `${spec} failed the integrity check: its hash is ${integrity}, expected ${pin.integrity}.`,
       );
     const args = ["-xzf", archive, "--strip-components=1", "--no-same-owner"];
     await runWithProgress(

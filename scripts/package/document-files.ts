@@ -2,10 +2,10 @@ import { globSync, readFileSync, statSync } from "node:fs";
 import path from "node:path";
 import { gzipSync } from "node:zlib";
 import { root } from "../build/dependency-cache.js";
+import { describeCommand } from "../generate/commands.ts";
 import { licencesOf } from "./licences.ts";
 import { bashCompletion } from "./manuals/completion.ts";
 import { commandPage, configPage } from "./manuals/man-pages.ts";
-import { describeCommand } from "./manuals/verbs.ts";
 import type { PackageFile } from "./package-file.ts";
 import { PROGRAMS } from "./programs.ts";
 import type { Target } from "./target.ts";
@@ -15,6 +15,7 @@ const MANUAL = [
   "README.md",
   "docs/**/*.{md,png}",
   "conf/examples/*",
+  "schemas/*",
   "deploy/certificates",
   "deploy/{grafana,prometheus,systemd}/*",
 ];
@@ -69,7 +70,7 @@ export function manualFiles({ name }: Pick<Target, "name">): PackageFile[] {
 function licenceFiles({ name, format }: Target, libraries: readonly string[]): PackageFile[] {
   const others = licencesOf(libraries);
   if (format === "deb") {
-    const own = `Copyright the logagent maintainers. The licence of ${name} is Apache-2.0: see\n/usr/share/common-licenses/Apache-2.0. The package also holds what follows.\n\n`;
+    const own = `Copyright the logagent maintainers. ${name} is licensed under Apache-2.0: see\n/usr/share/common-licenses/Apache-2.0. The package also contains the following software.\n\n`;
     return [{ path: `/usr/share/doc/${name}/copyright`, content: own + others, mode: 0o644 }];
   }
   const top = `/usr/share/licenses/${name}`;

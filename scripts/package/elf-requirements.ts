@@ -27,7 +27,9 @@ export function debDepends(requirements: ElfRequirements): string[] {
   const glibcxx = newest(requirements, "GLIBCXX");
   const gcc = GCC_OF_GLIBCXX[glibcxx];
   if (gcc === undefined)
-    throw new Error(`Cannot tell which libstdc++6 has GLIBCXX_${glibcxx}: add it to elf-requirements.ts`);
+    throw new Error(
+      `Cannot determine which libstdc++6 provides GLIBCXX_${glibcxx}: add it to elf-requirements.ts`,
+    );
   return [
     `libc6 (>= ${newest(requirements, "GLIBC")})`,
     `libstdc++6 (>= ${[gcc, GCC_MIN].sort(byVersion).at(-1)})`,

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Installs this folder as a service, into /usr/local. The programs in bin/ also run where they are, without this and without root.
+# Installs this directory into /usr/local as a systemd service. The programs in bin/ also run in place, without root.
 #
-#   ./install             installs or updates; it starts nothing new, and keeps the config that is there
-#   ./install --remove    stops the service, and removes all but its config, its data and its user
+#   ./install             install or upgrade; keeps an existing config, and restarts the service only if it is running
+#   ./install --remove    stop the service and remove it, except for its config, data and user
 #
-# A copy of this script is installed in /usr/local/lib, so that a removal does not need this folder.
+# A copy of this script is installed in /usr/local/lib, so you do not need this directory to uninstall.
 set -eu
 @SHARED@
 script=lib/$name/install
@@ -14,9 +14,9 @@ fail() {
   exit "$2"
 }
 
-# Each file is made anew and then takes the place of the old one, which a program that runs keeps.
+# Writes each file under a temporary name and renames it, so that a running program keeps its old files.
 copy_files() {
-  # A full disk leaves the old version as it was, and no part of the new one.
+  # If the disk is full, the old version stays intact and the temporary files are removed.
   trap 'for file in $files; do rm -f "$prefix/$file.new"; done' EXIT
   for file in $files; do
     mkdir -p "$prefix/${file%/*}"
@@ -30,7 +30,7 @@ copy_files() {
   for file in $files; do mv -f "$prefix/$file.new" "$prefix/$file"; done
 }
 
-# Removes what the last run has installed and this one has not.
+# Removes the files of the previous installation that are not part of this one.
 remove_others() {
   [ -f "$list" ] || return 0
   while read -r file; do
@@ -40,10 +40,10 @@ remove_others() {
 
 install_all() {
   cd "$(dirname "$0")"
-  [ -d bin ] || fail "Nothing is installed, because this script is not in an unpacked tarball." 1
-  # Our unit would hide that of the package, and its updates would then change nothing.
-  [ ! -e "/usr/lib/$name/node" ] || fail "Nothing is installed, because the package $name is. Remove it first." 1
-  "bin/$name" --version >/dev/null || fail "Nothing is installed, because bin/$name does not run on this machine." 1
+  [ -d bin ] || fail "Cannot install: this script is not in an unpacked tarball." 1
+  # This unit would override the package's unit, so package upgrades would have no effect.
+  [ ! -e "/usr/lib/$name/node" ] || fail "Cannot install: the $name package is already installed. Remove it first." 1
+  "bin/$name" --version >/dev/null || fail "Cannot install: bin/$name does not run on this host." 1
   files=$(find bin lib share -type f && echo "$script")
   make_user
   copy_files
@@ -55,18 +55,18 @@ install_all() {
   done
   make_data_folder
   restart_if_running systemctl
-  echo "$name is in $prefix. If it is new: edit /$config, then run: systemctl enable --now $name"
+  echo "Installed $name in $prefix. For a first installation, edit /$config, then run: systemctl enable --now $name"
 }
 
 remove_all() {
-  [ -f "$list" ] || fail "Nothing is removed, because $name is not installed in $prefix." 1
+  [ -f "$list" ] || fail "Cannot remove $name: it is not installed in $prefix." 1
   stop_unit systemctl
   disable_unit
   files=
   remove_others
   rm -rf "${prefix:?}/lib/$name" "${prefix:?}/share/doc/$name" "${prefix:?}/share/licenses/$name"
   reload_units
-  echo "$name is removed. /etc/logagent, $data and the user $name stay."
+  echo "Removed $name. Kept /etc/logagent, $data and the user $name."
 }
 
 case $* in
@@ -74,6 +74,6 @@ case $* in
 --remove) action=remove_all ;;
 *) fail "Usage: $0 [--remove]" 2 ;;
 esac
-[ "$(id -u)" = 0 ] || fail "This needs root. Without root, run bin/$name where it is." 1
+[ "$(id -u)" = 0 ] || fail "This script must be run as root. Without root, run bin/$name directly." 1
 umask 022
 $action

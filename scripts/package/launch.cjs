@@ -129,7 +129,7 @@ function unchanged(held) {
   const { size, mtimeMs } = fs.fstatSync(held.fd);
   if (size === held.opened.size && mtimeMs === held.opened.mtimeMs) return held;
   throw new Error(
-    `Cannot load from ${held.file}: it was overwritten while ${command} ran. Start ${command} again.`,
+    `Cannot load from ${held.file}: it was overwritten while ${command} was running. Restart ${command}.`,
   );
 }
 

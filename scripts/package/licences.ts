@@ -28,9 +28,10 @@ function licenceOf(folder: string): string {
     ...(IN_COMMENTS[name] ?? []).map((file) => `${file}:\n\n${/^(\/\/.*\n)*/.exec(read(file))?.[0]}`),
   ];
   if (texts.length === 0) {
-    if (typeof license !== "string") throw new Error(`Cannot pack ${name} ${version}: it names no licence`);
+    if (typeof license !== "string")
+      throw new Error(`Cannot pack ${name} ${version}: it declares no license`);
     texts.push(
-      `Its package has no text of its licence, which is ${license}. Its author is ${author?.name ?? author ?? "not named"}.\n`,
+      `This package is licensed under ${license}, but does not include the license text. Author: ${author?.name ?? author ?? "unknown"}.\n`,
     );
   }
   return `${RULE}\n${name} ${version}\n${RULE}\n\n${texts.join("\n")}`;

@@ -92,7 +92,7 @@ async function pack(
 function timeOfCommit(): number {
   const text = process.env.SOURCE_DATE_EPOCH || commitTimeFromGit();
   if (!/^[1-9]\d*$/.test(text))
-    throw new DependencyError(`SOURCE_DATE_EPOCH is "${text}", expected the seconds since 1970.`);
+    throw new DependencyError(`SOURCE_DATE_EPOCH is "${text}", expected a Unix timestamp in seconds.`);
   return Number(text);
 }
 
@@ -102,7 +102,7 @@ function commitTimeFromGit(): string {
     return execFileSync("git", args, { cwd: root, encoding: "utf8", stdio: "pipe" }).trim();
   } catch {
     throw new DependencyError(
-      "git does not tell the time of this commit. Set SOURCE_DATE_EPOCH to it, in seconds since 1970.",
+      "Cannot get the commit time from git. Set SOURCE_DATE_EPOCH to a Unix timestamp in seconds.",
     );
   }
 }

@@ -22,16 +22,16 @@ export function readOptions(argv: readonly string[]): PackageOptions {
   // npm runs scripts in the project root. INIT_CWD is the user's working directory.
   const folder = (name: string) => path.resolve(process.env.INIT_CWD ?? ".", name);
   const flags = new Command("npm run package --")
-    .description("Makes the packages of the agent and the store, and prints their paths.")
-    .addOption(new Option("--arch <name...>", "only for this kind of machine").choices(ARCHES))
-    .addOption(new Option("--format <name...>", "only in this format").choices(FORMATS))
-    .addOption(new Option("--program <name...>", "only of this program").choices(PROGRAM_NAMES))
-    .option("--out <folder>", "where they go (default: dist/packages)", folder)
-    .option("--fast", "weak compression, for tests; the tarball is a .tar.gz then")
-    .option("--version <version>", "their version (default: that of package.json)", checkedVersion)
+    .description("Build the agent and store packages, and print their paths")
+    .addOption(new Option("--arch <name...>", "build only for these architectures").choices(ARCHES))
+    .addOption(new Option("--format <name...>", "build only these formats").choices(FORMATS))
+    .addOption(new Option("--program <name...>", "build only these programs").choices(PROGRAM_NAMES))
+    .option("--out <dir>", "output directory (default: dist/packages)", folder)
+    .option("--fast", "use fast compression, for tests; tarballs become .tar.gz")
+    .option("--version <version>", "package version (default: the version in package.json)", checkedVersion)
     .option(
-      "--source <folder>",
-      "bundle the programs of another checkout, which has its node_modules; all else is of this one",
+      "--source <dir>",
+      "bundle the programs from another checkout, which must have its node_modules; all other files come from this one",
       folder,
     )
     .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : 2))

@@ -71,11 +71,11 @@ function commandScript(name: ProgramName, command: CommandName, isRelocatable: b
     ? `self=$(command -p readlink -f -- "$0") || exit\nlib=\${self%/*/*}/lib/${name}`
     : `lib=/usr/lib/${name}`;
   return `#!/bin/sh
-# Becomes ${command}, on the Node that came with it. What is set for another Node does not count.
+# Runs ${command} on its packaged Node.js, ignoring environment variables that are meant for another one.
 ${lib}
 export HIDDEN_NODE_OPTIONS="\${NODE_OPTIONS-}"
 unset ${FOREIGN_VARIABLES.join(" ")}
-# SIGUSR1 would open Node's debugger to each user of the machine.
+# SIGUSR1 would open Node's debugger to every user of the host.
 exec "$lib/node" --disable-sigusr1 "$lib/launch.cjs" ${command} "$@"
 `;
 }

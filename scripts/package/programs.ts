@@ -4,7 +4,7 @@ export type Arch = (typeof ARCHES)[number];
 export const FORMATS = ["deb", "rpm", "tar"] as const;
 export type Format = (typeof FORMATS)[number];
 
-/** The folder of each command's main.ts. */
+/** The directory of each command's main.ts. */
 export const SOURCES = { logagent: "logagent", logstore: "store", logctl: "ctl" } as const;
 export type CommandName = keyof typeof SOURCES;
 
@@ -22,20 +22,20 @@ export interface Program {
 export const PROGRAMS: Readonly<Record<ProgramName, Program>> = {
   logagent: {
     commands: ["logagent"],
-    summary: "Agent that ships logs to Kafka, as a central store says",
+    summary: "Centrally configured log shipper for Kafka",
     description: [
-      "The agent follows log files and delivers each line to Kafka at least once.",
-      "It reads what to ship from logstore or etcd, and applies a change at once.",
-      "The package has its own runtime.",
+      "Ships log files, the systemd journal and syslog messages to Kafka.",
+      "It reads its config from logstore or etcd, and applies changes immediately.",
+      "The package includes its own Node.js runtime.",
     ],
   },
   logstore: {
     commands: ["logstore", "logctl"],
-    summary: "Store for the config of logagent, with the API of etcd",
+    summary: "etcd-compatible config store for logagent",
     description: [
-      "The store keeps what each agent ships, on one machine or in a Raft cluster.",
-      "Its command line, logctl, changes the config and shows the fleet.",
-      "The package has its own runtime.",
+      "Stores the config of a logagent fleet, on one host or in a Raft cluster.",
+      "Includes logctl, the command-line tool for managing the store and the fleet.",
+      "The package includes its own Node.js runtime.",
     ],
   },
 };

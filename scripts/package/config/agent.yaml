@@ -1,12 +1,12 @@
-# The config of logagent. An update never overwrites this file. `man 5 logagent.yaml` has every option.
-# Set `endpoints` and `brokers`, and then: systemctl enable --now logagent
-# Which files are shipped to which topics is not said here, but in the store.
+# The agent config. Upgrades never overwrite this file. For all options, see `man 5 logagent.yaml`.
+# Set `endpoints` and `brokers`, then run: systemctl enable --now logagent
+# The files to ship and their topics are not set here, but in the collect config in the store.
 
-# The name of this server in the store: an address, any name, or auto (the address that routes to the store).
+# The agent ID: an IP address, a unique name, or auto (the local address from which the store is reached).
 ip: auto
 
 store:
-  # The members of logstore, or of an etcd cluster.
+  # Client URLs of the logstore or etcd members.
   endpoints: [http://127.0.0.1:2379]
   # username: web1
   # password: secret
@@ -14,9 +14,10 @@ store:
 
 sink:
   type: kafka
-  # Kafka brokers to start from.
+  # Kafka bootstrap brokers.
   brokers: [127.0.0.1:9092]
   # tls: {enabled: true, ca: /etc/logagent/kafka-ca.pem}
   # sasl: {mechanism: scram-sha-512, username: logagent, password: secret}
-# Nothing outside these patterns is ever opened, whatever the store says. The service may read files of any owner, so keep them narrow.
+# The agent reads only logs that match these globs, regardless of the collect config.
+# The service can read files of any owner, so keep the globs narrow.
 allow: [/var/log/**]

@@ -1,11 +1,11 @@
-import { stringify } from "yaml";
 import { agentConfigSchema } from "../../../conf/agent/config.ts";
 import { variableName } from "../../../conf/agent/env-overrides.ts";
 import { leafFields } from "../../../conf/schema/schema-fields.ts";
 import { FLAGS_WITHOUT_EFFECT } from "../../../conf/store/etcd-flags.ts";
+import { type CommandInfo, documentedCommands, sentence, usageOf } from "../../generate/commands.ts";
+import { agentOptions, inlineYaml, optionAt, typeText } from "../../generate/config-options.ts";
 import type { CommandName } from "../programs.ts";
 import { example, paragraphs, section, terms, text } from "./roff.ts";
-import { allVerbs, type Verb } from "./verbs.ts";
 
 export interface Release {
   readonly version: string;
@@ -22,17 +22,17 @@ interface Notes {
 
 const NOTES: Readonly<Record<CommandName, Notes>> = {
   logagent: {
-    summary: "ship logs to Kafka, as a central store says",
+    summary: "ship logs to Kafka, configured from a central store",
     description: [
-      "`logagent` asks logstore(1), or etcd, for its list of logs and topics. It applies each change of the list at once. A line counts as delivered when Kafka has acknowledged it.",
-      "Its own config says where the store and the brokers are, and which files it may open: see logagent.yaml(5).",
-      "Installing starts nothing. Set `store.endpoints` and `sink.brokers` in the config, and enable the service. If no line arrives, run `logagent doctor` as root.",
-      "Do not type `logagent run` as root with the config of the service. It leaves files in the data folder that the service may not read.",
+      "`logagent` ships log files, the systemd journal and syslog messages to Kafka. It reads its collect config, which lists the logs and their topics, from logstore(1) or etcd, and applies changes immediately. A line is delivered once Kafka has acknowledged it.",
+      "The agent config specifies the store, the Kafka brokers and the files that the agent may read. See logagent.yaml(5).",
+      "Installing the package does not start the service. Set `store.endpoints` and `sink.brokers` in the agent config, then enable the service. If no lines arrive, run `logagent doctor` as root.",
+      "Do not run `logagent run` as root with the service's config. It would create files in the data directory that the service cannot read.",
     ],
     files: {
-      "/etc/logagent/agent.yaml": "The config that the service reads.",
-      "/etc/logagent/logagent.env": "LOGAGENT_* variables for the service, if the file is there.",
-      "/var/lib/logagent": "Checkpoints, and the last good list.",
+      "/etc/logagent/agent.yaml": "The agent config of the service.",
+      "/etc/logagent/logagent.env": "Optional LOGAGENT_* environment variables for the service.",
+      "/var/lib/logagent": "The data directory: checkpoints and the last good config.",
     },
     examples: [
       "logagent check --config /etc/logagent/agent.yaml",
@@ -42,25 +42,25 @@ const NOTES: Readonly<Record<CommandName, Notes>> = {
     ],
   },
   logstore: {
-    summary: "keep the config of logagent, with the API of etcd",
+    summary: "etcd-compatible config store for logagent",
     description: [
-      "`logstore` is one member of a store. Three members go on when one is lost. logctl(1) and etcdctl work on it.",
-      "It has the flags of etcd. Each is also a variable: `--data-dir` is `ETCD_DATA_DIR`. A flag counts before its variable.",
-      `These flags of etcd are accepted, and have no effect: ${FLAGS_WITHOUT_EFFECT.map((name) => `--${name}`).join(", ")}.`,
+      "`logstore` runs one member of a store. A store of three members tolerates the failure of one. Manage it with logctl(1) or etcdctl.",
+      "It accepts etcd's flags. Each can also be set as an environment variable, such as `ETCD_DATA_DIR` for `--data-dir`; the flag takes precedence. The `gateway` and `grpc-proxy` commands read only flags.",
+      `These etcd flags are accepted but ignored: ${FLAGS_WITHOUT_EFFECT.map((name) => `--${name}`).join(", ")}.`,
     ],
     files: {
-      "/etc/logagent/logstore.env": "ETCD_* variables for the service.",
-      "/var/lib/logstore": "The data of the service.",
+      "/etc/logagent/logstore.env": "ETCD_* environment variables for the service.",
+      "/var/lib/logstore": "The data directory of the service.",
     },
     examples: ["systemctl enable --now logstore", "logstore --data-dir data/store"],
   },
   logctl: {
-    summary: "change and show the store of logagent, or any etcd",
+    summary: "manage a logagent fleet and its store",
     description: [
-      "`logctl` has the verbs of etcdctl, and those that manage a fleet of logagent(1).",
-      "Each verb takes the options of the next section. Each of them is also a variable: `--endpoints` is `ETCDCTL_ENDPOINTS`.",
+      "`logctl` manages a fleet of logagent(1) hosts. It also provides the commands of etcdctl, which work with both logstore(1) and etcd.",
+      "Every command accepts the global options in the next section. Each can also be set as an environment variable, such as `ETCDCTL_ENDPOINTS` for `--endpoints`.",
     ],
-    files: { "~/.cache/logagent": "Compiled code, for a faster start. It may be deleted at any time." },
+    files: { "~/.cache/logagent": "A cache of compiled code that speeds up startup. It is safe to delete." },
     examples: [
       "logctl put /logagent/web1/collect_config \\",
       `    '[{"path": "/var/log/nginx/*.log", "topic": "web"}]'`,
@@ -70,19 +70,17 @@ const NOTES: Readonly<Record<CommandName, Notes>> = {
 };
 
 const EXIT_CODES = [
-  { term: "0", description: "Done." },
-  { term: "1", description: "Failed. The reason is on stderr." },
-  { term: "2", description: "Wrong usage." },
+  { term: "0", description: "Success." },
+  { term: "1", description: "Failure. The reason is printed to standard error." },
+  { term: "2", description: "Invalid usage." },
 ];
 const PAGES = ["logagent(1)", "logagent.yaml(5)", "logctl(1)", "logstore(1)"];
 
 /** A command's man page, for section 1. */
-export function commandPage(name: CommandName, command: Verb, release: Release): string {
+export function commandPage(name: CommandName, command: CommandInfo, release: Release): string {
   const { summary, description, files, examples } = NOTES[name];
-  const verbs = allVerbs(command)
-    .slice(1)
-    .filter((verb) => verb.verbs.length === 0 || verb.flags.length > 0);
-  const forms = name === "logstore" ? [command, ...verbs] : [command];
+  const subcommands = documentedCommands(command);
+  const forms = name === "logstore" ? [command, ...subcommands] : [command];
   return page({ name, number: 1, summary }, release, [
     ...section(
       "SYNOPSIS",
@@ -92,7 +90,7 @@ export function commandPage(name: CommandName, command: Verb, release: Release):
     ),
     ...section("DESCRIPTION", paragraphs(...description)),
     ...section("OPTIONS", terms(command.flags)),
-    ...section("COMMANDS", verbs.flatMap(verbLines)),
+    ...section("COMMANDS", subcommands.flatMap(commandLines)),
     ...section("EXIT STATUS", terms(EXIT_CODES)),
     ...section("FILES", terms(Object.entries(files).map(([term, description]) => ({ term, description })))),
     ...section("EXAMPLES", example(examples)),
@@ -101,20 +99,21 @@ export function commandPage(name: CommandName, command: Verb, release: Release):
 
 /** logagent.yaml(5) */
 export function configPage(release: Release): string {
+  const config = agentOptions();
   const options = leafFields(agentConfigSchema).flatMap(({ path, description, defaultValue }) => [
     ...terms([{ term: path.join("."), description }]),
     ".br",
     text(
-      `${defaultValue === undefined ? "" : `Default: \`${inline(defaultValue)}\`. `}Variable: ${variableName(path)}.`,
+      `Type: ${typeText(path.at(-1) ?? "", optionAt(config, path.join(".")))}. ${defaultValue === undefined ? "" : `Default: \`${inlineYaml(defaultValue)}\`. `}Environment variable: ${variableName(path)}.`,
     ),
   ]);
-  return page({ name: "logagent.yaml", number: 5, summary: "the config file of logagent" }, release, [
+  return page({ name: "logagent.yaml", number: 5, summary: "the agent config file of logagent" }, release, [
     ...section("SYNOPSIS", paragraphs("/etc/logagent/agent.yaml")),
     ...section(
       "DESCRIPTION",
       paragraphs(
-        "The file is YAML. It needs to hold only what differs from the defaults. An unknown option is an error. What to ship is not in this file, but in the store.",
-        "Below, `sink.brokers` stands for the option `brokers` in the section `sink`. Each option has a variable, which counts before the file. A list has commas there.",
+        "This YAML file needs to contain only the options that differ from their defaults. An unknown option is an error. The logs to ship are not listed here, but in the collect config in the store.",
+        "Below, `sink.brokers` means the option `brokers` in the section `sink`. Each option has an environment variable that overrides the file. In a variable, separate list items with commas.",
       ),
     ),
     ...section("OPTIONS", options),
@@ -125,10 +124,10 @@ export function configPage(release: Release): string {
   ]);
 }
 
-function verbLines({ words, usage, description, operands, flags }: Verb): string[] {
-  const title = [...words.slice(1), flags.length === 0 ? usage.replace("[options]", "").trim() : usage];
-  const sentence = `${description.charAt(0).toUpperCase()}${description.slice(1).replace(/\.?$/, ".")}`;
-  return [`.SS "${text(title.join(" ").trim())}"`, text(sentence), ...terms([...operands, ...flags])];
+function commandLines(command: CommandInfo): string[] {
+  const { words, description, operands, flags } = command;
+  const title = [...words.slice(1), usageOf(command)].join(" ").trim();
+  return [`.SS "${text(title)}"`, text(sentence(description)), ...terms([...operands, ...flags])];
 }
 
 function page(
@@ -145,11 +144,7 @@ function page(
     ...[".nh", ".ad l"],
     ...section("NAME", [`${name} \\- ${text(summary)}`]),
     ...body,
-    ...section("SEE ALSO", paragraphs(others, `The whole manual begins at ${manual}.`)),
+    ...section("SEE ALSO", paragraphs(others, `The full manual starts at ${manual}.`)),
   ];
   return `${lines.join("\n")}\n`;
-}
-
-function inline(value: unknown): string {
-  return stringify(value, { collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 }).trimEnd();
 }

@@ -1,4 +1,4 @@
-import type { Term } from "./verbs.ts";
+import type { Term } from "../../generate/commands.ts";
 
 /** Escapes text for man(7). Text in backticks becomes bold. */
 export function text(plain: string): string {

@@ -1,11 +1,11 @@
 # A purge can come long after the removal. By then a tarball or npm may have taken the package's place.
 purge() {
   if [ -e "/usr/bin/$name" ] || [ -e "/usr/local/bin/$name" ]; then
-    echo "$data stays, because $name is installed in another way." >&2
+    echo "Keeping $data, because another installation of $name exists." >&2
     return
   fi
   rm -f /etc/systemd/system/*.wants/"$unit"
-  # A folder that is a disk of its own is emptied, and stays.
+  # If the directory is a mount point, it is emptied but not removed.
   rm -rf --one-file-system "$data" || true
 }
 

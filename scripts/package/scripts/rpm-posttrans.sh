@@ -1,2 +1,2 @@
-# Only now are the files of the old version gone.
+# The old version's files are not removed until this point.
 restart_if_running systemctl

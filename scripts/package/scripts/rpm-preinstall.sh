@@ -1,2 +1,2 @@
-# The config belongs to the user's group, so the user comes before the files.
+# The config file is owned by the user's group, so the user must exist before the files are unpacked.
 make_user

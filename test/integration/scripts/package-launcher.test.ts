@@ -66,6 +66,6 @@ test("a program whose bundle was overwritten in place reports that, and runs non
   writeFileSync(path.join(store.lib, "logstore.bundle"), "of another version");
   assert.equal((await store.ctl("user", "add", "ada:secret")).code, 1);
   await store.running.waitForLine(
-    "logstore.bundle: it was overwritten while logstore ran. Start logstore again.",
+    "logstore.bundle: it was overwritten while logstore was running. Restart logstore.",
   );
 });

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { allCommands, describeCommand } from "../../../scripts/generate/commands.ts";
 import { bashCompletion } from "../../../scripts/package/manuals/completion.ts";
 import { commandPage } from "../../../scripts/package/manuals/man-pages.ts";
 import { text } from "../../../scripts/package/manuals/roff.ts";
-import { allVerbs, describeCommand } from "../../../scripts/package/manuals/verbs.ts";
 import type { CommandName } from "../../../scripts/package/programs.ts";
 import { run, runBin } from "../../support/process.ts";
 
@@ -27,7 +27,7 @@ for (const [name, ...words] of [
   });
 
 test("describeCommand() knows which flags of the store take a value", async () => {
-  const flags = allVerbs(await describeCommand("logstore")).flatMap((verb) => verb.flags);
+  const flags = allCommands(await describeCommand("logstore")).flatMap((command) => command.flags);
   const takesValue = (long: string) => flags.find((flag) => flag.long === long)?.values !== undefined;
   assert.deepEqual(["--data-dir", "--config-file", "--client-cert-auth", "--help"].map(takesValue), [
     true,

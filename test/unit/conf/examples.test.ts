@@ -5,18 +5,13 @@ import { suite, test } from "node:test";
 import { agentConfigSchema } from "../../../conf/agent/config.ts";
 import { parseAgentConfig } from "../../../conf/agent/load.ts";
 import { listChecks } from "../../../conf/collect/list-checks.ts";
-import { ENTRY_FIELDS, parseCollectConfig } from "../../../conf/collect/parse-config.ts";
+import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 import { leafFields } from "../../../conf/schema/schema-fields.ts";
-import { exampleAgentConfig } from "../../../scripts/generate/example-config.ts";
 
 const folder = path.resolve(import.meta.dirname, "../../../conf/examples");
 const read = (name: string): string => readFileSync(path.join(folder, name), "utf8");
 
 suite("conf/examples", () => {
-  test("agent.yaml matches what exampleAgentConfig() generates from the schema", () => {
-    assert.equal(read("agent.yaml"), exampleAgentConfig());
-  });
-
   test("agent.yaml holds every option with its default", () => {
     const text = read("agent.yaml");
     assert.deepEqual(parseAgentConfig({ path: "agent.yaml", text }, {}).config, agentConfigSchema.parse({}));
@@ -29,13 +24,6 @@ suite("conf/examples", () => {
   for (const name of readdirSync(folder).filter((one) => /^agent.*\.yaml$/.test(one))) {
     test(`${name} is valid`, () => {
       assert.deepEqual(parseAgentConfig({ path: name, text: read(name) }, {}).warnings, []);
-    });
-  }
-
-  for (const document of ["README.md", "docs/guides/collect-files.md"]) {
-    test(`${document} names every field of an entry`, () => {
-      const text = readFileSync(path.resolve(folder, "../..", document), "utf8");
-      for (const field of ENTRY_FIELDS) assert.match(text, new RegExp(`^\\| .*\`${field}\`.* \\|`, "m"));
     });
   }
 

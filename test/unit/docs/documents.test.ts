@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
+import { LIST_FIELDS } from "../../../conf/collect/parse-config.ts";
 import { createMetrics } from "../../../logagent/control/status/metrics.ts";
 import { inputStatsOf } from "../../../logagent/inputs/journal/journal-task.ts";
-import { PROBLEM_REFERENCE, problemReference } from "../../../scripts/generate/problem-reference.ts";
+import { GENERATED_FILES } from "../../../scripts/generate/generated-files.ts";
 import { agentView, taskStatus } from "../logagent/control/status/task-status.ts";
 
 const root = path.resolve(import.meta.dirname, "../../..");
@@ -30,6 +31,19 @@ function documentedMetrics(prefix: RegExp): string[] {
   return sortedSet(names.filter((name) => prefix.test(name)));
 }
 
+suite("npm run generate:docs", () => {
+  for (const [file, generate] of Object.entries(GENERATED_FILES))
+    test(`${file} is up to date`, async () => {
+      const [actual, expected] = [read(file), await generate()];
+      if (actual === expected) return;
+      const lines = actual.split("\n");
+      const index = expected.split("\n").findIndex((line, at) => line !== lines[at]);
+      assert.fail(
+        `${file} is stale from line ${index === -1 ? lines.length : index + 1}: run "npm run generate:docs"`,
+      );
+    });
+});
+
 suite("docs/reference/", () => {
   test("lists exactly the agent's metrics", async () => {
     const ofJournal = {
@@ -44,22 +58,42 @@ suite("docs/reference/", () => {
     assert.deepEqual(documentedMetrics(/^logagent_/), sortedSet(served));
   });
 
-  test("lists exactly the store's metrics", () => {
+  test("lists exactly the metrics of the store and its proxy", () => {
     const named = [
-      ...sourcesOf("store/server").matchAll(/"((?:etcd_[a-z]+|grpc_server|logstore)_[a-z_]+)"/g),
+      ...(sourcesOf("store/server") + sourcesOf("store/proxy")).matchAll(
+        /"((?:etcd_[a-z]+|grpc_server|logstore)_[a-z_]+)"/g,
+      ),
     ];
     const names = named.map(([, name = ""]) => name);
     assert.ok(names.length > 10, `${names.length} metrics`);
     assert.deepEqual(documentedMetrics(/^(etcd|grpc|logstore)_/), sortedSet(names));
   });
 
-  test("has the current table of problem codes", () => {
-    assert.equal(readFileSync(PROBLEM_REFERENCE, "utf8"), problemReference(), "run npm run generate");
+  test("lists the labels of every series that an agent serves", async () => {
+    const metrics = createMetrics(
+      agentView({ tasks: () => [taskStatus({ problems: [] })], hasLostCheckpoints: true }),
+    );
+    metrics.countSinkError({ topic: "t", code: "ECONNREFUSED" });
+    const page = read("docs/reference/metrics.md");
+    const series = [...(await metrics.text()).matchAll(/^(logagent_\w+)\{(?!entry=)(.*)\}/gm)];
+    assert.ok(series.length >= 5, `${series.length} series`);
+    for (const [, name, labels = ""] of series) {
+      const names = [...labels.matchAll(/(\w+)="/g)].map(([, label]) => `\`${label}\``);
+      assert.match(page, new RegExp(`^\\| \`${name}\` \\| \\w+ \\| ${names.join(", ")} \\|`, "m"), name);
+    }
+  });
+
+  test("describes every field of an entry", () => {
+    const page = read("docs/reference/collect-config.md");
+    assert.deepEqual(
+      LIST_FIELDS.filter((field) => !page.includes(`\n| \`${field}\` |`)),
+      [],
+    );
   });
 });
 
 suite("docs/internals/file-formats.md", () => {
-  test("has every file of an agent's data folder", () => {
+  test("has every file of an agent's data directory", () => {
     const names = [...sourcesOf("logagent").matchAll(/"([a-z-]+\.json|checkpoints(?:\.previous)?)"/g)];
     assert.ok(names.length >= 5, `${names.length} files`);
     const text = read("docs/internals/file-formats.md");

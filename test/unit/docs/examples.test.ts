@@ -1,36 +1,72 @@
+// Runs every config example in the manual through the real parser and the JSON Schema. Examples are recognized by their
+// fields, so one that is incomplete or wrong on purpose belongs in a `text` block.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { suite, test } from "node:test";
+import { test } from "node:test";
+import { agentConfigSchema } from "../../../conf/agent/config.ts";
 import { parseAgentConfig } from "../../../conf/agent/load.ts";
 import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 import { entryChecks } from "../../../logagent/control/config/entry-checks.ts";
+import { root } from "../../../scripts/build/dependency-cache.js";
+import { collectConfigsIn, FILE_KINDS, type FileKind, schemaError } from "../scripts/generate/validators.ts";
 
-const document = path.resolve(import.meta.dirname, "../../../docs/guides/collect-files.md");
-
-/** The examples of docs/guides/collect-files.md in one language, as they are written. */
-function examples(language: string): readonly string[] {
-  const blocks = readFileSync(document, "utf8").matchAll(/^```(\w+)\n(.*?)^```/gms);
-  return [...blocks].flatMap(([, name, text = ""]) => (name === language ? [text] : []));
+interface Example {
+  readonly kind: FileKind;
+  readonly text: string;
 }
 
-/** An agent with the variables of the examples, and the default for all else but `allow`. */
-function agentConfig() {
-  const text = ['allow: ["/var/**"]', ...examples("yaml")].join("\n");
-  return parseAgentConfig({ path: "/etc/logagent/agent.yaml", text }, {}).config;
-}
+const BLOCK = /^( *)```(\w+)\n(.*?)^\1```/gms;
+const ENTRY = /^\s*\[.*"(?:path|journal|syslog)":/s;
+const PUT = /collect_config[\s\\]+'(\[.*?\])'/gs;
+const FLEET_FIELD = /^(?:hosts:|groups:\n +[\w.-]+:)/m;
+const AGENT_FIELD = new RegExp(`^(?:${Object.keys(agentConfigSchema.shape).join("|")}):`, "m");
 
-suite("docs/guides/collect-files.md", () => {
-  const lists = examples("json");
+const pages = ["README.md", ...globSync("docs/**/*.md", { cwd: root }).sort()]
+  .map((page) => ({ page, examples: examplesIn(readFileSync(path.join(root, page), "utf8")) }))
+  .filter(({ examples }) => examples.length > 0);
 
-  test("has examples", () => {
-    assert.ok(lists.length > 5, `${lists.length} examples`);
+test("the manual has examples of each config file", () => {
+  const examples = pages.flatMap((one) => one.examples);
+  for (const kind of FILE_KINDS) assert.ok(examples.filter((one) => one.kind === kind).length > 1, kind);
+});
+
+for (const { page, examples } of pages)
+  test(`the config examples in ${page} are valid, and cause no warnings`, () => {
+    const agents = examples.flatMap(({ kind, text }) => (kind === "agent" ? loadAgent(text) : []));
+    assert.deepEqual(
+      agents.flatMap(({ warnings }) => warnings),
+      [],
+    );
+    // An example may read any path, and use the variables that its page defines.
+    const agent = {
+      ...agentConfigSchema.parse({ allow: ["/**"] }),
+      variables: Object.assign({}, ...agents.map(({ config }) => config.variables)),
+    };
+    for (const { kind, text } of examples) {
+      assert.equal(schemaError(kind, text), undefined, text);
+      for (const list of kind === "agent" ? [] : collectConfigsIn(kind, text))
+        assert.deepEqual(
+          parseCollectConfig(Buffer.from(list), { checks: entryChecks(agent) }).warnings,
+          [],
+          text,
+        );
+    }
   });
 
-  for (const list of lists) {
-    test(`an agent takes ${list.trim()} without a warning`, () => {
-      const { warnings } = parseCollectConfig(Buffer.from(list), { checks: entryChecks(agentConfig()) });
-      assert.deepEqual(warnings, []);
-    });
-  }
-});
+function loadAgent(text: string) {
+  return parseAgentConfig({ path: "/etc/logagent/agent.yaml", text }, {});
+}
+
+function examplesIn(page: string): Example[] {
+  return [...page.matchAll(BLOCK)].flatMap(([, indent = "", language, indented = ""]): Example[] => {
+    const text = indented.replace(new RegExp(`^${indent}`, "gm"), "");
+    if (language === "sh")
+      return [...text.matchAll(PUT)].map(([, list = ""]) => ({ kind: "collect-config", text: list }));
+    if (language === "json")
+      return ENTRY.test(text) && /"(?:topic|off)":/.test(text) ? [{ kind: "collect-config", text }] : [];
+    if (language !== "yaml") return [];
+    if (FLEET_FIELD.test(text)) return [{ kind: "fleet", text }];
+    return AGENT_FIELD.test(text) ? [{ kind: "agent", text }] : [];
+  });
+}

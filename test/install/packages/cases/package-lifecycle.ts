@@ -124,7 +124,7 @@ export function packageLifecycle(
         await change("old");
         const config = system.read("/etc/logagent/agent.yaml");
         system.write("/etc/logagent/agent.yaml", `${config}\nunknown: 1\n`);
-        assert.match(await change("new"), /logagent has not started again.*journalctl -u logagent/);
+        assert.match(await change("new"), /logagent failed to restart.*journalctl -u logagent/);
         assert.equal(await system.show("logstore", "ActiveState"), "inactive");
         system.write("/etc/logagent/agent.yaml", config);
         await untilShown(system, "logagent", "ActiveState", /^active$/);

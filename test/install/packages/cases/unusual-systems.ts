@@ -45,7 +45,7 @@ export function unusualSystems({ format, manual, drop, createSystem }: PackageMa
       download(system, "old", format);
       assert.match(
         await system.sh(manual.install),
-        /\/etc\/systemd\/system\/logagent.service is used, and not/,
+        /\/etc\/systemd\/system\/logagent.service overrides the packaged unit/,
       );
       await system.boot();
       await untilShown(system, "logagent", "ActiveState", /^active$/);
@@ -94,7 +94,7 @@ export function unusualSystems({ format, manual, drop, createSystem }: PackageMa
       await system.sh(manual.update);
       assert.deepEqual(await processIds(system), ran);
       await system.sh(`rm /usr/sbin/policy-rc.d\n${manual.remove}touch /usr/local/bin/logstore`);
-      assert.match(await system.sh(manual.purge), /\/var\/lib\/logstore stays/);
+      assert.match(await system.sh(manual.purge), /Keeping \/var\/lib\/logstore,/);
       assert.deepEqual(
         BOTH.map((name) => existsSync(system.at(`/var/lib/${name}`))),
         [false, true],
