@@ -114,7 +114,7 @@ suite("TailSource, for files that are read in a wrong encoding", () => {
     await fixture.run(running, 1000);
     appendFileSync(path, encode("another line\n".repeat(20)));
     await fixture.run(running, 1000);
-    const sentence = `Cannot read ${path} as utf-8: its text is in utf-16be, set "encoding": "utf-16be"`;
+    const sentence = `Cannot read ${path} as utf-8: its text is in utf-16be, so set "encoding": "utf-16be"`;
     assert.deepEqual(problemsOf(running), [sentence]);
     assert.equal(fixture.logged.filter(({ problem }) => problem === sentence).length, 1);
     writeFileSync(path, "one line in UTF-8\n");

@@ -40,7 +40,7 @@ suite("files that come later", () => {
     const [problem] = messagesOf(running.context.problems.list());
     assert.match(
       problem ?? "",
-      /^Cannot find a file: .*write ".*\\\\\[shop\\\\\]\\\\\[sql server\\\\\]\.log"$/,
+      /^Cannot find a file: .*escape it as ".*\\\\\[shop\\\\\]\\\\\[sql server\\\\\]\.log"$/,
     );
 
     writeFileSync(fixture.path("ss.log"), "2\n");

@@ -176,7 +176,7 @@ suite("while no agent runs", () => {
     assertWhole(fixture, 2);
     assert.match(
       problems.join("\n"),
-      /^Not shipped: \S+app-8081.log may be a rotated .* add \{"path":"\S+app-8081.log"[^\n]*$/,
+      /^Not shipped: \S+app-8081.log may be a rotated .* add the entry \{"path":"\S+app-8081.log"[^\n]*$/,
     );
   });
 });
