@@ -69,7 +69,7 @@ export function encodeHello(hello: Hello): Buffer {
 
 /** Throws PeerError: EPEERVERSION for a newer version, EPEERMESSAGE otherwise. */
 export function decodeHello(frame: Frame): Hello {
-  const source = startOf(frame, FRAME_TYPE.hello, "a peer's hello");
+  const source = startOf(frame, FRAME_TYPE.hello, "a peer's handshake");
   const version = source.uint16();
   if (version > PEER_VERSION) {
     throw new PeerError(
@@ -101,7 +101,7 @@ export function encodeHelloResponse(response: Omit<HelloResponse, "version">): B
 
 /** Throws PeerError EPEERMESSAGE. Ignores trailing fields from a newer version. */
 export function decodeHelloResponse(frame: Frame): HelloResponse {
-  const source = startOf(frame, FRAME_TYPE.helloResponse, "a peer's answer");
+  const source = startOf(frame, FRAME_TYPE.helloResponse, "a peer's handshake response");
   const version = source.uint16();
   const code = source.uint8();
   const refusal = code === 0 ? undefined : REFUSALS[code - 1];

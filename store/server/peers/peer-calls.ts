@@ -78,7 +78,10 @@ export class PeerCalls {
         throw new CodedError("EPEERCALL", `No compaction hash is available for revision ${revision}`);
       }
       default:
-        throw new CodedError("EPEERCALL", `Cannot answer call "${method}": this version does not know it`);
+        throw new CodedError(
+          "EPEERCALL",
+          `Cannot handle peer call "${method}": this version does not know it`,
+        );
     }
   };
 }
