@@ -18,5 +18,5 @@ test("settings that would be ignored are rejected", () => {
   assert.throws(() => parse({ type: "kafkajs", clusterId: "abc" }), /cannot check the cluster ID/);
   assert.throws(() => parse({ clusterId: "none" }), /auto, any, or a Kafka cluster ID/);
   assert.throws(() => parse({ sasl: { tokenFile: "/token" } }), /oauthbearer/);
-  assert.throws(() => parse({ sasl: { mechanism: "oauthbearer" } }), /either tokenFile or tokenUrl/);
+  assert.throws(() => parse({ sasl: { mechanism: "oauthbearer" } }), /exactly one of tokenFile and tokenUrl/);
 });
