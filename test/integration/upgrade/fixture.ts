@@ -19,6 +19,7 @@ import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zli
 import { temporaryFolder } from "../../support/process.ts";
 
 export const RELEASES = ["70310e8", "733b4158"] as const;
+export const VERSIONS: Readonly<Record<Release, string>> = { "70310e8": "0.1.0", "733b4158": "0.2.0" };
 export type Release = (typeof RELEASES)[number];
 export type FixtureName = "store" | "snapshot" | "agent" | "positions" | "beginnings";
 
