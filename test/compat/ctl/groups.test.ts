@@ -177,9 +177,9 @@ for (const [name, start] of Object.entries(STORES)) {
       ]);
       assert.equal(next, undefined);
       const page = await text("explain", "a");
-      assert.match(page, /two\.log of \/groups\/web\/.*: turned off by \/a\/collect_config, revision \d+\n/);
+      assert.match(page, /two\.log in \/groups\/web\/.*: disabled by \/a\/collect_config, revision \d+\n/);
       assert.match(page, /one\.log of \/groups\/web\/.*: replaced by \/groups\/eu\/.*\n/);
-      assert.match(page, /^conflicts:\n {2}groups eu and web disagree/m);
+      assert.match(page, /^conflicts:\n {2}groups eu and web have different entries/m);
     });
 
     test("explain shows the running config after a rejection until it is compacted, and the keys of an offline host", async () => {

@@ -126,7 +126,10 @@ test("logctl plan reports unreadable files and usage errors without a store", as
     await errorOf(["-f", "-", "--prune"]),
     /^1 Error: Cannot use standard input: it defines no groups/,
   );
-  assert.match(await errorOf(["-f", "-"], Buffer.alloc(FILE_BYTES_MAX + 1)), /^1 .* it has more than 16 MiB/);
+  assert.match(
+    await errorOf(["-f", "-"], Buffer.alloc(FILE_BYTES_MAX + 1)),
+    /^1 .* it is larger than 16 MiB/,
+  );
   assert.match(await errorOf(["-f", "-", "--ask", "some"]), /^2 .* expected a number of hosts, or "all"/);
   assert.match(await errorOf([]), /^2 .*--file/);
 });

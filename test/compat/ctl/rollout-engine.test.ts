@@ -101,7 +101,7 @@ for (const [name, start] of Object.entries(STORES)) {
         await fixture.request(ownLists(200, "new")),
       ];
       const revision = await fixture.put("h1/collect_config", list("hand"));
-      const message = new RegExp(`h1/collect_config \\(revision ${revision}\\) meanwhile`);
+      const message = new RegExp(`h1/collect_config \\(revision ${revision}\\) in the meantime`);
       await assert.rejects(applyChanges(fixture.context(), small), { code: "ECHANGED", message });
       assert.match((await applyChanges(fixture.context(), large)).why ?? "", message);
       assert.deepEqual(await fixture.values(), { "h1/collect_config": list("hand") });
@@ -257,7 +257,7 @@ for (const [name, start] of Object.entries(STORES)) {
       const revision = await fixture.put(ALL, list("hand"));
       assert.match(
         (await ending).why ?? "",
-        new RegExp(`all/collect_config \\(revision ${revision}\\) meanwhile`),
+        new RegExp(`all/collect_config \\(revision ${revision}\\) in the meantime`),
       );
       assert.deepEqual(await fixture.values(), { [ALL]: list("hand") });
       await fixture.assertOnlyHistoryIsLeft();

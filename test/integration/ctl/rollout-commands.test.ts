@@ -160,7 +160,7 @@ test("apply and rollout explain invalid arguments", async () => {
     ["rollout diff", 2, /requires a group/],
     ["rollout history web --host h1", 2, /cannot be used together/],
     ["rollout undo web --to 1", 1, /revision 1 is not an applied change to group web, expected one of \d+/],
-    ["rollout undo wep", 1, /has group wep, did you mean web/],
+    ["rollout undo wep", 1, /group wep not found .*, did you mean web/],
     ["rollout undo", 1, /no rollout is running/],
     ["rollout pause", 1, /no rollout is running/],
     ["rollout resume", 1, /no rollout is running/],

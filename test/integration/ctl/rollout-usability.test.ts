@@ -56,7 +56,11 @@ test("plan and apply warn when an export predates another user's change", async 
   const { revision } = await json("apply -f -", file("a"));
   await applyChanges(fixture.context(), await fixture.request({ [WEB]: list("ann") }));
   for (const verb of ["plan --ask 0", "apply"])
-    await prints(`${verb} -f -`, [0, /Warning: .*applied later: revision \d+ of ann/], file("b", revision));
+    await prints(
+      `${verb} -f -`,
+      [0, /Warning: .*overwrites later changes: revision \d+ by ann/],
+      file("b", revision),
+    );
   assert.deepEqual((await json("plan -f - --ask 0", file("c", revision))).warnings, []);
 });
 
@@ -90,7 +94,7 @@ test("during a rollout, plan reports the conflict, and each rollout command acce
   await prints("rollout status web", [0, /Driven by ann/]);
   await prints("rollout status eu", [0, /No rollout is running for group eu/]);
   await prints("rollout pause eu", [1, /no rollout is running for group eu/]);
-  await prints("rollout history web", [0, /Note: rollout \w+ of ann is changing group web/]);
+  await prints("rollout history web", [0, /Note: rollout \w+ by ann is changing group web/]);
   await prints("rollout undo web", [1, /^Error: nothing was changed.*without a group/]);
   assert.equal((await json("rollout pause web")).outcome, "paused");
   assert.equal((await json("rollout undo")).outcome, "taken back");
@@ -165,7 +169,7 @@ test("a user without enough permissions is told which are needed, and no rollout
   );
   await prints("rollout history --user=fleet:secret", [
     1,
-    /may read \/fleet-\d+\/ and \/\.logagent\/rollouts\/fleet-\d+\//,
+    /requires permission to read \/fleet-\d+\/ and \/\.logagent\/rollouts\/fleet-\d+\//,
   ]);
   await prints(
     "apply -f - --user=all:secret",

@@ -67,9 +67,7 @@ suite("problems reported for an entry that ships nothing", () => {
       topic: "logs-$".concat("{namespace}"),
     };
     assert.equal((await put(JSON.stringify([entry]))).code, 0);
-    await expectProblems(
-      /Cannot ship .*my shop_web\/0\.log, its lines wait: its topic would be "logs-my shop"/,
-    );
+    await expectProblems(/Cannot ship .*my shop_web\/0\.log yet: its topic would be "logs-my shop"/);
     const { pathPattern: _, ...plain } = entry;
     assert.equal((await put(JSON.stringify([{ ...plain, topic: "all" }]))).code, 0);
     const lines = (topic: string) => readFileSync(path.join(out, `${topic}.log`), "utf8");

@@ -76,5 +76,5 @@ function whenHealthy<Result>(change: (signal: AbortSignal) => Promise<Result>): 
 async function assertListed(endpoints: readonly string[]): Promise<void> {
   const { code, stdout, stderr } = await runBin("logctl", ["agents", "--endpoints", endpoints.join(",")]);
   assert.equal(code, 0, stderr);
-  assert.match(stdout, new RegExp(`${AGENT_IP}.*alive`));
+  assert.match(stdout, new RegExp(`${AGENT_IP}.*online`));
 }

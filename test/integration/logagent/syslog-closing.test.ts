@@ -37,7 +37,7 @@ async function stalled(): Promise<SyslogFixture> {
   await fixture.apply(fixture.entry("tcp"));
   fixture.isDiskFull = true;
   (await fixture.connect()).end("<13>first\n");
-  await fixture.problem(/Senders wait/);
+  await fixture.problem(/Senders are blocked/);
   return fixture;
 }
 

@@ -36,7 +36,7 @@ test("each datagram that arrives while the buffer is full is counted as lost", a
   fixture.sink.closeTopic("t");
   await fixture.apply(fixture.entry("udp", { bufferBytes: 1024 * 1024 }));
   for (const message of numbered(200, { bytes: 10_000 })) await send(fixture.port, [message]);
-  await fixture.problem(/some found no room in the buffer/);
+  await fixture.problem(/some were dropped because the disk buffer was full/);
   fixture.sink.openTopic("t");
   await eventually(
     () => assert.equal(fixture.status.linesAcked + droppedBy(fixture, /datagrams/), 200),
@@ -52,7 +52,7 @@ test("each datagram that the kernel drops is counted as lost", async () => {
   const flood = `const socket = require("dgram").createSocket("udp4"); let left = 800;
     const next = () => (left-- > 0 ? socket.send(Buffer.alloc(60000, "x"), ${fixture.port}, "${UDP_HOST}", next) : socket.close()); next();`;
   execFileSync(process.execPath, ["-e", flood]);
-  await fixture.problem(/the kernel has dropped some.*net.core.rmem_max/);
+  await fixture.problem(/the kernel dropped some.*net.core.rmem_max/);
   await eventually(
     () => assert.equal(fixture.status.linesAcked + droppedBy(fixture, /datagrams/), 800),
     SLOW,

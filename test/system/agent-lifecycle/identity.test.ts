@@ -74,7 +74,7 @@ inNamespace(import.meta.filename, () => {
       host.address("del", "10.9.0.7");
       host.address("add", "10.9.0.8");
       await fixture.shows(
-        /^10.9.0.7 alive applied: .*is now 10.9.0.8.*\n10.9.0.8 alive none: .*goes on as 10.9.0.7/,
+        /^10.9.0.7 alive applied: .*is now 10.9.0.8.*\n10.9.0.8 alive none: .*keeps the ID 10.9.0.7/,
       );
 
       await fixture.put("10.9.0.8", { topic: "t", format: "json" });
@@ -92,7 +92,7 @@ inNamespace(import.meta.filename, () => {
         await fixture.put(`10.9.0.2${at}`, { topic: "t" });
         fixture.write("1");
         const agent = await fixture.startAgent({ ...host, config: AUTO });
-        await agent.waitForLine("Cannot find this machine's address", LONG_WAIT);
+        await agent.waitForLine("Cannot determine the host's address", LONG_WAIT);
         host.address("add", `10.9.0.2${at}`);
         await fixture.arrives("t", ["1"]);
         await fixture.shows(/^10.9.0.2. alive applied: $/);
@@ -108,7 +108,7 @@ inNamespace(import.meta.filename, () => {
       fixture.write("1");
       await fixture.put("127.0.0.1", { topic: "t" });
       await fixture.arrives("t", ["1"]);
-      await fixture.shows(/^127.0.0.1 alive applied: It goes by 127.0.0.1/);
+      await fixture.shows(/^127.0.0.1 alive applied: The agent uses the ID 127.0.0.1/);
     });
 
     test("a cloned machine resumes at the same offset with a new file ID, and its ledger balances", async () => {
@@ -130,7 +130,7 @@ inNamespace(import.meta.filename, () => {
       assert.equal(after?.id, before?.id);
       assert.notEqual(cloned?.id, before?.id);
       await fixture.shows(
-        /^clone alive applied: Its data folder comes from another machine.*\nweb alive applied: $/,
+        /^clone alive applied: The data directory comes from another host.*\nweb alive applied: $/,
       );
       await clone.stop();
       await checkWritten(nodeDisk, fixture.path("cloned/checkpoints"));

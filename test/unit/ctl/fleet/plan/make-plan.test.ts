@@ -66,7 +66,10 @@ suite("makePlan(): what changes", () => {
         },
       });
     assert.deepEqual([at(50).changes.length, at(100).changes.length], [1, 0]);
-    assert.match(at(50).warnings.join(), /rollout r1 is at 50%, and the values from before it count/);
+    assert.match(
+      at(50).warnings.join(),
+      /rollout r1 is at 50%, and this output is based on the values from before the rollout/,
+    );
   });
 });
 
