@@ -3,13 +3,13 @@ import { globSync, readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { packageVersion } from "../../../base/version.ts";
-import { typeReadmeCommands } from "./readme-commands.ts";
+import { typeFirstRollout, typeReadmeCommands } from "./readme-commands.ts";
 import { newUserShell, TEST_TIMEOUT_MS } from "./user-shell.ts";
 
 const root = path.resolve(import.meta.dirname, "../../..");
 
 suite("npm install --global of the packed file", () => {
-  test("installs the tested dependency versions, and the README's commands work", {
+  test("installs the tested dependency versions, and the commands of the README and the tutorial work", {
     timeout: TEST_TIMEOUT_MS,
   }, async (context) => {
     context.after(() => rmSync(path.join(root, "dist"), { recursive: true, force: true }));
@@ -19,6 +19,7 @@ suite("npm install --global of the packed file", () => {
     const installed = (await shell.run("npm", "root", "--global")).stdout.trim();
     assertTestedVersions(path.join(installed, "logagent"));
     await typeReadmeCommands(shell);
+    await typeFirstRollout(shell);
   });
 });
 

@@ -8,7 +8,7 @@ const root = path.resolve(import.meta.dirname, "../../../..");
 const json = (file: string) => JSON.parse(readFileSync(path.join(root, file), "utf8"));
 const LMDB = path.join(root, `node_modules/@lmdb/lmdb-linux-${process.arch}/node.napi.glibc.node`);
 
-// docs/getting-started/install.md lists the oldest supported systems. Update it when these versions change.
+// docs/reference/platforms.md lists the oldest supported systems. Update it when these versions change.
 test("the agent needs glibc 2.28, and the store, for its LMDB, glibc 2.34", () => {
   const node = elfRequirements([process.execPath]);
   assert.deepEqual(debDepends(node), ["libc6 (>= 2.28)", "libstdc++6 (>= 7)", "libgcc-s1 | libgcc1"]);
