@@ -45,7 +45,7 @@ export function HostCells({ row, nowMs, bytesMax, isCurrent }: Props) {
         {bytesBehind === undefined ? NONE : bytesText(bytesBehind)}
         {lags && <span class="bar" style={{ width: `${(100 * (bytesBehind ?? 0)) / bytesMax}%` }} />}
       </td>
-      <td class={`wait number ${lagClass}`} data-unit={waitMs < WAIT_MS_SHOWN_MIN ? undefined : "lag"}>
+      <td class={`wait number ${lagClass}`} data-unit={waitMs < WAIT_MS_SHOWN_MIN ? undefined : "unacked"}>
         {waitMs < WAIT_MS_SHOWN_MIN ? NONE : durationText(waitMs)}
       </td>
       <td class="age number muted" data-unit={asOfMs === undefined ? undefined : ""}>

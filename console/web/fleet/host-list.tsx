@@ -33,7 +33,7 @@ const COLUMNS = [
   { name: "groups", label: "Groups" },
   { name: "rate number", label: "Lines/s", sort: "rate" },
   { name: "behind number", label: "Backlog", sort: "behind" },
-  { name: "wait number", label: "Lag", sort: "wait" },
+  { name: "wait number", label: "Oldest unacked", sort: "wait" },
   { name: "age number", label: "Last report", sort: "age" },
 ] as const;
 

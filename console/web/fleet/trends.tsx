@@ -10,7 +10,7 @@ const GAP_MS = 5 * SAMPLE_INTERVAL_MS;
 const TRENDS = [
   { stat: "linesPerSecond", label: "Lines per second", text: rateText, scaleMin: 1 },
   { stat: "bytesBehind", label: "Backlog", text: bytesText, scaleMin: 1_000_000 },
-  { stat: "waitMs", label: "Max lag", text: durationText, scaleMin: 10_000 },
+  { stat: "waitMs", label: "Oldest unacked", text: durationText, scaleMin: 10_000 },
 ] as const;
 
 export function Trends({ samples }: { readonly samples: readonly Sample[] }) {

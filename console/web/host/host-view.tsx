@@ -152,8 +152,8 @@ function AgentStats({ agent }: { readonly agent: HostAgent }) {
         >
           delivered
         </Stat>
-        <Stat label="Lag" value={durationText(oldestUnackedAgeMs)}>
-          oldest unacknowledged line
+        <Stat label="Oldest unacked" value={durationText(oldestUnackedAgeMs)}>
+          waiting for the sink
         </Stat>
         <Stat label="Files" value={countText(files)}>
           being tailed

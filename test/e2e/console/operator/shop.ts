@@ -51,7 +51,8 @@ export class Shop {
     }
     const status = (number: number) => {
       const group = GROUPS[number % GROUPS.length] ?? "";
-      return { groups: [group], instance: { id: String(number), host: `${group}-${number + 1}`, pid: 1 } };
+      const variables = { hostname: `${group}-${number + 1}` };
+      return { groups: [group], accepts: { allow: ["/var/log/**"], variables } };
     };
     const shop = new Shop(topic, logs, await harness.simulate(OTHER_HOSTS, { status }));
     await shop.othersReport(0);
