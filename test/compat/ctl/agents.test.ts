@@ -138,7 +138,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal(code, 1);
       assert.match(
         stderr,
-        /entry 1 has the field "from", which agent elder \(version 0\.0\.1\) does not know/,
+        /entry 1 has the field "from", which agent elder \(version 0\.0\.1\) does not support/,
       );
       assert.equal((await client.get(key, { signal })).kv, undefined);
       await client.delete("/logagent/elder/status", { signal });

@@ -178,7 +178,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.equal(next, undefined);
       const page = await text("explain", "a");
       assert.match(page, /two\.log in \/groups\/web\/.*: disabled by \/a\/collect_config, revision \d+\n/);
-      assert.match(page, /one\.log of \/groups\/web\/.*: replaced by \/groups\/eu\/.*\n/);
+      assert.match(page, /one\.log in \/groups\/web\/.*: overridden by \/groups\/eu\/.*\n/);
       assert.match(page, /^conflicts:\n {2}groups eu and web have different entries/m);
     });
 
@@ -195,7 +195,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await client.compact(revision, { signal });
       assert.match(
         await fleet.text("explain", "b"),
-        /^runs: cannot be shown: .*compacted.*\n {2}\/groups\/web\//m,
+        /^running: cannot be shown: .*compacted.*\n {2}\/groups\/web\//m,
       );
       await fleet.remove("b/status");
       assert.match(

@@ -169,7 +169,7 @@ for (const [name, start] of Object.entries(STORES)) {
         fixture.context({ client: raced }),
         await fixture.request(ownLists(130, "new")),
       );
-      assert.match(ending.why ?? "", /stays: .*h7\/collect_config/);
+      assert.match(ending.why ?? "", /are kept: .*h7\/collect_config/);
       assert.deepEqual(await fixture.values(), {
         ...ownLists(130, "new"),
         "h7/collect_config": list("hand"),
