@@ -1,3 +1,5 @@
+import { describeLossReason } from "./loss-reasons.ts";
+
 /**
  * Every problem that an agent reports or that logctl derives from its status.
  *
@@ -98,7 +100,7 @@ const effectOnSenders = (protocol: string) =>
 function loss({ path, from, bytes, isFile, reason, at }: Loss): string {
   const unknown = isFile ? `possibly lost data after byte ${from} of ${path}` : `lost messages from ${path}`;
   const what = bytes === undefined ? unknown : `lost ${bytes} bytes of ${path}`;
-  return `${what}: ${reason}, detected ${at}`;
+  return `${what}: ${describeLossReason(reason)}, detected ${at}`;
 }
 
 /** Problems of the whole agent. A status lists their codes under `flags`. */

@@ -113,7 +113,7 @@ function classifyTask(
   limit: Written["rateLimit"],
 ): readonly [state: string, cause?: Finding | undefined] {
   const { path, state, bytesBehind = 0, oldestUnackedAgeMs = 0, isHeldByRate } = task;
-  if (state === "waiting") return ["cannot deliver"];
+  if (state === "waiting") return ["blocked"];
   if (problems.some(({ severity }) => severity === "error")) return ["error"];
   // The status reports this only after a minute, but a user who just mistyped a path should see it now.
   const hasNoFile =

@@ -1,6 +1,7 @@
 /** Builds the Host view. Findings come from `logctl agents`, and the entries' origins from `logctl explain`. */
 
 import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
+import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { definitionFor, type Finding, finding, worstFirst } from "../../../ctl/fleet/agents/findings.ts";
 import { readableFindings } from "../../../ctl/fleet/agents/readable-findings.ts";
@@ -14,15 +15,6 @@ import { explainsLag, type KnownTask, knownTasks } from "./host-tasks.ts";
 
 const TASKS_SHOWN_MAX = 200;
 const CAUSES_SHOWN_MAX = 10;
-/** Loss reasons are stored names. Those that aren't self-explanatory are described. */
-const LOSS_REASONS: ReadonlyMap<string, string> = new Map([
-  ["truncated below what was read", "truncated below the read offset"],
-  ["shortened before it was read", "truncated before it was read"],
-  ["gone while nobody held it", "removed while the agent did not have it open"],
-  ["deleted, and held for longer than there was room", "deleted, and deletedFiles.maxHeldBytes was exceeded"],
-  ["deleted, and left by its entry", "deleted, and no longer collected by any entry"],
-  ["compressed, and damaged", "the compressed file is corrupt"],
-]);
 
 export function hostView(report: AgentReport, explanation: Explanation, lastPoll: TaskPoll): HostView {
   const { id, status, configState } = report;
@@ -59,7 +51,7 @@ export function hostView(report: AgentReport, explanation: Explanation, lastPoll
       return {
         path,
         bytes: to === "unknown" ? undefined : to - from,
-        reason: LOSS_REASONS.get(reason) ?? reason,
+        reason: describeLossReason(reason),
         at,
       };
     }),

@@ -3,6 +3,7 @@ import { printable } from "../../../base/text/printable.ts";
 import { isDerivedPath } from "../../../conf/collect/entry.ts";
 import { interpolate } from "../../../conf/collect/variables.ts";
 import { type AgentStatus, STATUS_WORST_TASKS_MAX } from "../../../conf/diagnostics/agent-status.ts";
+import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
 import { pathValues } from "../../../conf/fleet/merge-lists.ts";
 import { formatBytes, formatSeconds } from "../../format/go-text.ts";
 import { drawTextTable } from "../../format/table.ts";
@@ -64,7 +65,7 @@ function lossLines({ status }: AgentReport): string[] {
     // Byte offsets mean nothing to the user for a journal or syslog input.
     const size = to === "unknown" ? "" : `, ${to - from} bytes`;
     return oneLine(
-      `${at} ${path}${isDerivedPath(path) ? size : to === "unknown" ? `, from byte ${from}` : `, bytes ${from} to ${to}`}: ${reason}`,
+      `${at} ${path}${isDerivedPath(path) ? size : to === "unknown" ? `, from byte ${from}` : `, bytes ${from} to ${to}`}: ${describeLossReason(reason)}`,
     );
   });
 }

@@ -6,6 +6,7 @@ import {
   STATUS_AGE_MAX_MS,
   type StatusLoss,
 } from "../../../conf/diagnostics/agent-status.ts";
+import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
 import {
   definitionOf,
   isProblemCode,
@@ -197,7 +198,7 @@ function lossFinding(loss: StatusLoss, { asOf }: AgentStatus): Finding {
   const { bytes, path, reason, at } = lost.params;
   const unknown = `${lost.params.isFile ? "possibly lost data" : "lost messages"} from ${path}`;
   const what = bytes === undefined ? unknown : `lost ${formatBytes(bytes)} of ${path}`;
-  const consoleText = `${what}: ${reason}, detected ${at.slice(0, 16).replace("T", " ")} UTC`;
+  const consoleText = `${what}: ${describeLossReason(reason)}, detected ${at.slice(0, 16).replace("T", " ")} UTC`;
   const isOld = asOf !== undefined && Date.parse(asOf) - Date.parse(at) > LOSS_RECENT_MS;
   return { ...finding(lost), consoleText, ...(isOld && { severity: "note" }) };
 }

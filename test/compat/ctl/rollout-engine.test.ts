@@ -352,7 +352,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.reportApplied("one", { totals: { ...statusOf().totals, bytesLost: 5_000 } });
       assert.match(
         (await resumeRollout(fixture.context()))?.why ?? "",
-        /at 100%, 1 of 1 updated host lost data: one\. one: 5\.0 kB/,
+        /at 100%, 1 of 1 updated host lost data: one: 5\.0 kB/,
       );
       assert.deepEqual(await fixture.values(), {});
       await fixture.assertOnlyHistoryIsLeft();

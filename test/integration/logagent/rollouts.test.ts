@@ -68,7 +68,7 @@ test("a bad pattern is stopped at the first step, and the other hosts never see 
   );
   assert.equal(code, 1, text);
   const [, tried] =
-    /rolled back.*at 0.001%, 1 of 1 updated host rejected the config: (\w+)\..*allow/.exec(text) ?? [];
+    /rolled back.*at 0.001%, 1 of 1 updated host rejected the config: (\w+): .*allow/.exec(text) ?? [];
   assert.deepEqual(
     NAMES.filter((name) => servers[name].running().output().includes("config rejected")),
     [tried],

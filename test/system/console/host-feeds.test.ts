@@ -141,7 +141,7 @@ suite("hostFeed()", { concurrency: true }, () => {
     await using viewer = host("db");
     await viewer.until(({ findings, tasks }) => {
       assert.match(findings[0]?.next ?? "", /that the brokers are running/);
-      assert.deepEqual([findings[0]?.lists, tasks[0]?.state], [[], "cannot deliver"]);
+      assert.deepEqual([findings[0]?.lists, tasks[0]?.state], [[], "blocked"]);
     });
   });
 

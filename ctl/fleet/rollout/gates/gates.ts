@@ -5,6 +5,7 @@
 
 import { counted, someOf } from "../../../../base/text/format.ts";
 import type { AgentStatus, ConfigFailure } from "../../../../conf/diagnostics/agent-status.ts";
+import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts";
 import { formatBytes, formatSeconds } from "../../../format/go-text.ts";
 import { taskFindings } from "../../agents/findings.ts";
 import { legacyRefusalReason } from "../../agents/legacy-problems.ts";
@@ -136,7 +137,8 @@ function findings(
     const [first] = affected;
     if (first === undefined) return [];
     const share = `${affected.length} of ${counted(reached.length, "updated host")}`;
-    const why = `${share} ${description}: ${someOf(affected.map(({ ip }) => ip))}. ${first.ip}: ${first.detail}`;
+    const example = affected.length === 1 ? "" : `${someOf(affected.map(({ ip }) => ip))}. For example, `;
+    const why = `${share} ${description}: ${example}${first.ip}: ${first.detail}`;
     const failure = { gate: name, why };
     if (affected.length <= allowed(gates[name], reached.length))
       return { ...failure, toleratedBecause: "within the limit" };
@@ -183,7 +185,7 @@ function loss({ before, isBeforeKnown, now }: ObservedHost): string | undefined 
   const listed = fresh.reduce((sum, { from, to }) => sum + (to === "unknown" ? 0 : to - from), 0);
   const { rise, usual } = riseOf(({ totals }) => totals.bytesLost, { before, isBeforeKnown, now });
   const bytes = Math.max(rise, listed);
-  const where = fresh[0] === undefined ? "" : ` of ${fresh[0].path} (${fresh[0].reason})`;
+  const where = fresh[0] === undefined ? "" : ` of ${fresh[0].path} (${describeLossReason(fresh[0].reason)})`;
   return bytes > usual ? formatBytes(bytes) + where : undefined;
 }
 

@@ -6,6 +6,7 @@ import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { counted } from "../../../../base/text/format.ts";
 import { printable } from "../../../../base/text/printable.ts";
 import { syslogPath } from "../../../../conf/collect/inputs/syslog.ts";
+import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts";
 import { dataPath } from "../../../state/data-files.ts";
 import { lostBytes } from "../../../state/losses/loss.ts";
 import { type JournaledLoss, weightOf } from "../../../state/losses/loss-codec.ts";
@@ -129,7 +130,7 @@ function portText({ entry, held, lost, lossesUnknown, losses }: PortAccount): st
   const where = losses.length > 0 ? ' (counted in the row "pruned")' : "";
   const lines = losses.slice(0, PORT_LOSSES_SHOWN_MAX).map((loss) => {
     const extent = loss.to === "unknown" ? "unknown size" : `${lostBytes(loss)} bytes`;
-    return `  ${new Date(loss.noticedAtMs).toISOString()}  ${extent}: ${loss.reason}\n`;
+    return `  ${new Date(loss.noticedAtMs).toISOString()}  ${extent}: ${describeLossReason(loss.reason)}\n`;
   });
   if (losses.length > lines.length)
     lines.push(`  and ${losses.length - lines.length} more; use -o json to list all\n`);

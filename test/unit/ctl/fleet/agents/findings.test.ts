@@ -85,7 +85,10 @@ suite("statusFindings()", () => {
     const known = loss({ path: "/b.log" });
     const [worst = ""] = findingsOf({ losses: [perhaps, known] });
     assert.match(worst, /^error lost 7 bytes of \/b\.log/);
-    assert.match(findingsOf({ losses: [perhaps] })[0] ?? "", /^note possibly lost data/);
+    assert.match(
+      findingsOf({ losses: [perhaps] })[0] ?? "",
+      /^note possibly lost data.*: truncated below the read offset,/,
+    );
     assert.match(
       findingsOf({ losses: [loss({ at: "2025-12-31T00:00:00.000Z" })] })[0] ?? "",
       /^note lost 7 bytes/,

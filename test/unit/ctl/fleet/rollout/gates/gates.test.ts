@@ -189,14 +189,14 @@ for (const [name, hosts, expected] of CASES) {
 test("failedGates() names the hosts, and accepts limits as host counts", () => {
   const hosts = [...many(7, host(GONE)), host()];
   const why =
-    "7 of 8 updated hosts went offline or restarted: a0, a1, a2, a3, a4 and 2 more. a0: the agent is offline";
+    "7 of 8 updated hosts went offline or restarted: a0, a1, a2, a3, a4 and 2 more. For example, a0: the agent is offline";
   assert.deepEqual(failedGates(hosts, { ...DEFAULT_GATES, dead: { hosts: 6 } }), [{ gate: "dead", why }]);
   assert.deepEqual(failedGates(hosts, { ...DEFAULT_GATES, dead: { hosts: 7 } }), []);
 });
 
 test("toleratedProblems() lists the tolerated problems with the reason", () => {
   assert.deepEqual(toleratedProblems([host(GONE), ...many(99, host())], DEFAULT_GATES), [
-    "within the limit: 1 of 100 updated hosts went offline or restarted: a. a: the agent is offline",
+    "within the limit: 1 of 100 updated hosts went offline or restarted: a: the agent is offline",
   ]);
   assert.match(
     toleratedProblems([host(GONE), other(GONE)], DEFAULT_GATES).join(),
