@@ -189,7 +189,7 @@ const AGENT = {
   "silent-since-change": {
     severity: "warning",
     summary:
-      "The agent has shipped [no lines since its collect config changed](../guides/rollouts.md#a-host-that-falls-silent). This clears with the next line, or after an hour.",
+      "The agent has shipped [no lines since its collect config changed](../guides/rollouts.md#hosts-that-stop-shipping). This clears with the next line, or after an hour.",
     message: () => "The agent shipped lines steadily until its collect config changed, and none since",
     advice: "check the change with logctl explain, and roll it back with logctl rollout undo if it is wrong",
     consoleAdvice:

@@ -1,4 +1,4 @@
-/** The layout of a fleet's keys in the store, shared by agents and `logctl`. See docs/guides/groups.md. */
+/** The layout of a fleet's keys in the store, shared by agents and `logctl`. See docs/reference/keys.md. */
 
 /** The group that every agent belongs to. */
 export const ALL = "all";

@@ -3,7 +3,7 @@ import type { Plan, PlannedChange } from "./make-plan.ts";
 import { actionOf } from "./plan-text.ts";
 import type { QueryResults } from "./query-hosts.ts";
 
-/** The plan for `-w json`. docs/guides/plan-and-apply.md lists the fields. */
+/** The plan for `-w json`. docs/reference/keys.md lists the fields. */
 export function planJson(plan: Plan, results?: QueryResults): object {
   const { fleet, changes, reach, unnamed, warnings, refusals } = plan;
   return {

@@ -23,7 +23,7 @@ export interface Run {
   readonly result: Result;
 }
 
-/** The `-w json` output of a mutating verb. docs/guides/plan-and-apply.md lists the fields. */
+/** The `-w json` output of a mutating verb. docs/reference/keys.md lists the fields. */
 interface Result {
   /** "unknown" means that the command was interrupted after a write. */
   outcome: ChangeRecord["outcome"] | "unchanged" | "paused" | "resumed" | "unknown";

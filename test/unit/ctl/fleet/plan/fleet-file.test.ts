@@ -18,11 +18,10 @@ suite("parseFleetFile()", () => {
     assert.equal(plan.changes.length, 7);
   });
 
-  test("reads the files in docs/guides/plan-and-apply.md", () => {
-    const page = readFileSync(
-      new URL("../../../../../docs/guides/plan-and-apply.md", import.meta.url),
-      "utf8",
-    );
+  test("reads the fleet files in the manual", () => {
+    const page = ["reference/fleet-file.md", "guides/plan-and-apply.md"]
+      .map((name) => readFileSync(new URL(`../../../../../docs/${name}`, import.meta.url), "utf8"))
+      .join("\n");
     const plans = [...page.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = ""]) => planOf(text));
     assert.deepEqual(
       plans.map(({ refusals }) => refusals),
