@@ -7,8 +7,9 @@ import { describeLossReason } from "./loss-reasons.ts";
  * logctl 0.2.0 classifies a task's problems by phrases in their messages, and its rollout gates depend on that. Those phrases must
  * stay (legacy-problems.test.ts, rollout-gates.test.ts). ctl/fleet/agents/readable-findings.ts replaces the awkward ones for display.
  *
- * A message states the problem, and `advice` says what to do. A message has advice of its own only if that needs a value.
- * docs/reference/problems.md is generated from this table by `npm run generate`.
+ * A message states the problem, and `advice` says what to do. A message has advice of its own only if that needs a value, and then
+ * its definition has `hasAdviceInMessage`.
+ * docs/reference/problems.md is generated from this table by `npm run generate:docs`.
  */
 
 /** Worst first. */
@@ -24,6 +25,8 @@ export interface ProblemDefinition {
   readonly summary: string;
   readonly message?: (params: never) => string;
   readonly advice: string;
+  /** The message ends with more specific advice, so `advice` is not shown next to it. */
+  readonly hasAdviceInMessage?: true;
   /** Replaces advice that names a logctl command for which the console has its own controls. */
   readonly consoleAdvice?: string;
   /** The fix is a change to the collect config, so the console links to the editor. */
@@ -193,7 +196,7 @@ const AGENT = {
     message: () => "The agent shipped lines steadily until its collect config changed, and none since",
     advice: "check the change with logctl explain, and roll it back with logctl rollout undo if it is wrong",
     consoleAdvice:
-      "check the host's last change in the history on the Change page, and roll it back there if it is wrong",
+      "check the host's last change in the history on the Config page, and roll it back there if it is wrong",
   },
   "kafka-throttled": {
     severity: "warning",
@@ -428,6 +431,7 @@ const FILES = {
     message: fileError,
     advice: "set networkMounts: true in the agent config, or remove the entry",
     isFixedInConfig: true,
+    hasAdviceInMessage: true,
   },
   "own-output": {
     severity: "warning",
@@ -481,6 +485,7 @@ const FILES = {
     message: ({ reason }: Reason) => `Cannot find a file: ${reason}`,
     advice: "escape the wildcard characters in the entry's path",
     isFixedInConfig: true,
+    hasAdviceInMessage: true,
   },
   "wrong-encoding": {
     severity: "error",
@@ -489,6 +494,7 @@ const FILES = {
       `Cannot read ${path} as ${encoding}: its text is in ${found}, ${reason}`,
     advice: "set the entry's encoding to that of the file",
     isFixedInConfig: true,
+    hasAdviceInMessage: true,
   },
   "no-topic-for-file": {
     severity: "error",
@@ -546,6 +552,7 @@ const SYSLOG = {
     advice:
       "free the port, grant CAP_NET_BIND_SERVICE for a port below 1024, or change the entry's listen address",
     isInputDown: true,
+    hasAdviceInMessage: true,
   },
   "syslog-tls-missing": {
     severity: "error",
@@ -653,6 +660,7 @@ const SYSLOG = {
     message: ({ bufferBytes }: { bufferBytes: number }) =>
       `Cannot keep all datagrams: the kernel dropped some. Send over TCP, or run "sysctl -w net.core.rmem_max=${bufferBytes}" and restart the agent`,
     advice: "raise net.core.rmem_max, or send over TCP",
+    hasAdviceInMessage: true,
   },
 } as const satisfies Record<string, ProblemDefinition>;
 
@@ -693,12 +701,14 @@ const SINK = {
     summary: "Kafka's ACLs do not allow the agent to write.",
     message: sinkError,
     advice: "grant the missing ACL to the agent's Kafka user",
+    hasAdviceInMessage: true,
   },
   "kafka-cluster-mismatch": {
     severity: "error",
     summary: "The brokers belong to a different cluster than before.",
     message: sinkError,
     advice: "check which cluster sink.brokers points to, and accept it only if it is yours",
+    hasAdviceInMessage: true,
   },
   "kafka-request-too-large": {
     severity: "warning",
@@ -726,6 +736,7 @@ const SINK = {
     summary: "The dead letter file has reached `sink.maxDeadLetterBytes`.",
     message: sinkError,
     advice: "move or delete the dead letter file; delivery resumes automatically",
+    hasAdviceInMessage: true,
   },
   "sink-disk-full": {
     severity: "error",
@@ -750,6 +761,7 @@ const SINK = {
     summary: "Kafka's ACLs do not allow the agent to use its transactional ID.",
     message: sinkError,
     advice: "grant the agent's Kafka user Write and Describe on the transactional ID",
+    hasAdviceInMessage: true,
   },
   "transaction-coordinator-unavailable": {
     severity: "error",
@@ -777,6 +789,7 @@ const SINK = {
     summary: "The positions were written by a newer version of the agent.",
     message: sinkError,
     advice: "upgrade the agent",
+    hasAdviceInMessage: true,
   },
 } as const satisfies Record<string, ProblemDefinition>;
 

@@ -60,8 +60,8 @@ export type Severity = "critical" | "error" | "warning" | "note";
 export interface HostFinding {
   readonly severity: Severity;
   readonly problem: string;
-  /** Advice. */
-  readonly next: string;
+  /** Advice, unless `problem` includes it. */
+  readonly next: string | undefined;
   /** The lists to edit, if the fix is a config change. */
   readonly lists: readonly ListName[];
 }

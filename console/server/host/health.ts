@@ -3,6 +3,7 @@
 import type { AgentStatus, StatusTask } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { definitionFor, type Finding, finding } from "../../../ctl/fleet/agents/findings.ts";
+import type { ReadableFinding } from "../../../ctl/fleet/agents/readable-findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import { formatBytes, formatSeconds } from "../../../ctl/format/go-text.ts";
 import type { Health } from "../../protocol/fleet.ts";
@@ -56,7 +57,9 @@ export function heldByRate(
 }
 
 /** Uses a finding's console wording, which points to the editor and the history instead of logctl commands. */
-export function consoleWording(finding: Finding): Pick<Finding, "severity" | "problem" | "next"> {
+export function consoleWording(
+  finding: ReadableFinding,
+): Pick<ReadableFinding, "severity" | "problem" | "next"> {
   return {
     severity: finding.severity,
     problem: finding.consoleText ?? finding.problem,

@@ -4,7 +4,7 @@ import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { definitionFor, type Finding, finding, worstFirst } from "../../../ctl/fleet/agents/findings.ts";
-import { readableFindings } from "../../../ctl/fleet/agents/readable-findings.ts";
+import { type ReadableFinding, readableFindings } from "../../../ctl/fleet/agents/readable-findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import type { Explanation } from "../../../ctl/fleet/explain/explanation.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
@@ -120,7 +120,7 @@ function findingsOf(
   const causes = tasks.flatMap(({ shown, cause }) => (reportedMissing.has(shown.path) ? [] : (cause ?? [])));
   const isLagExplained = tasks.some((task) => explainsLag(task) || task.shown.severity === "error");
   if (lag !== undefined && !isLagExplained) causes.unshift(lag);
-  const listsOf = (found: Finding): readonly ListName[] => {
+  const listsOf = (found: ReadableFinding): readonly ListName[] => {
     if (found.code === "config-refused") return changedLists(explanation);
     if (!definitionFor(found).isFixedInConfig) return [];
     const paths = found.paths ?? [found.params.path];

@@ -127,7 +127,7 @@ function Finding({ id, finding }: { readonly id: string; readonly finding: HostF
   return (
     <Notice tone={TONES[severity]} title={printable(sentence(problem))}>
       <p class="row next">
-        <span>{printable(sentence(next))}</span>
+        {next && <span>{printable(sentence(next))}</span>}
         {lists.map((list) => (
           <a key={list.group} href={editorHref(id, list)}>
             Edit {listText(list)}
@@ -175,11 +175,11 @@ function Notes({ notes }: { readonly notes: readonly HostFinding[] }) {
     <Card title="Notes">
       <dl class="host-notes">
         {[...Map.groupBy(notes, ({ next }) => next)].map(([next, same]) => (
-          <div key={next}>
+          <div key={next ?? ""}>
             {same.map(({ problem }) => (
               <dt key={problem}>{printable(sentence(problem))}</dt>
             ))}
-            <dd class="muted">{printable(sentence(next))}</dd>
+            <dd class="muted">{next && printable(sentence(next))}</dd>
           </div>
         ))}
       </dl>

@@ -11,8 +11,8 @@ import { oneLine } from "../../format/text.ts";
 import { machineNameOf, shownVariables } from "../hosts.ts";
 import { configText } from "./agent-format.ts";
 import type { AgentTask } from "./agent-tasks.ts";
-import { type Finding, isActionable, taskFindings, worstFirst } from "./findings.ts";
-import { readableFindings } from "./readable-findings.ts";
+import { isActionable, taskFindings, worstFirst } from "./findings.ts";
+import { type ReadableFinding, readableFindings } from "./readable-findings.ts";
 import type { AgentReport } from "./report.ts";
 import { shownState } from "./state-names.ts";
 
@@ -50,13 +50,13 @@ function identityLines(agent: AgentReport, configKey: string): string {
 }
 
 /** Findings of one severity with the same advice are listed together, above that advice. */
-function findingLines(findings: readonly Finding[]): string[] {
+function findingLines(findings: readonly ReadableFinding[]): string[] {
   const alike = Map.groupBy(findings, ({ severity, next }) => `${severity} ${next}`);
   return [...alike.values()].flatMap((same) => [
     ...same.map((found) =>
       oneLine(`${isActionable(found) ? `${found.severity}: ` : ""}${found.problem} [${found.code}]`),
     ),
-    `  → ${printable(same[0]?.next ?? "")}`,
+    ...(same[0]?.next === undefined ? [] : [`  → ${printable(same[0].next)}`]),
   ]);
 }
 

@@ -6,16 +6,22 @@
 import { isProblemCode } from "../../../conf/diagnostics/problems.ts";
 import { definitionFor, type Finding } from "./findings.ts";
 
+export interface ReadableFinding extends Omit<Finding, "next"> {
+  /** Undefined if `problem` already says what to do. */
+  readonly next: string | undefined;
+}
+
 /**
- * Keeps the order. In the result, `problem` is a sentence and never a flag, it contains no advice, and the flags of one
- * kind are merged into one finding that names their topics. Pass all findings of a host at once.
+ * Keeps the order. In the result, `problem` is a sentence and never a flag, and the flags of one kind are merged into
+ * one finding that names their topics. Pass all findings of a host at once.
  */
-export function readableFindings(findings: readonly Finding[]): Finding[] {
+export function readableFindings(findings: readonly Finding[]): ReadableFinding[] {
   const topics = topicsByCode(findings);
   return findings.flatMap((found) => {
     if (!isBareFlag(found)) return withAdviceOnce(found);
     const sentence = TOPIC_SENTENCES.get(found.code);
-    if (sentence === undefined) return { ...found, problem: flagSentence(found) };
+    if (sentence === undefined || found.params.topic === undefined)
+      return { ...found, problem: flagSentence(found) };
     const names = topics.get(found.code) ?? [];
     // The first flag of a kind stands for all of them.
     topics.delete(found.code);
@@ -37,14 +43,12 @@ const TOPIC_SENTENCES = new Map<string, (has: string) => string>([
 ]);
 
 /** Phrases that agents 0.1.0 and 0.2.0 send, or that current agents keep because logctl 0.2.0 matches them. */
-const RELEASED_PHRASES: readonly (readonly [RegExp, string])[] = [
+const RELEASED_PHRASES: readonly (readonly [RegExp | string, string])[] = [
   // These only repeat the advice of their code.
   [/; the agent's user must be able to read it$/, ""],
-  [/: create it, or (?:correct|fix) the name in the collect config$/, ""],
-  [/, or networkMounts: true in the agent's config$/, ""],
+  [/: create it, or correct the name in the collect config$/, ""],
   [/ \(see sink\.tls\)$/, ""],
-  [/: take the file away, and it goes on$/, ""],
-  [/\. To give it up, stop the agent and remove (.+)$/, ": $1"],
+  [". To give it up, stop the agent and remove ", ": "],
 
   [/; it is tried again, and nothing is skipped$/, "; the agent retries and skips nothing"],
   [/ refuses lines for good: /, " permanently rejects lines: "],
@@ -56,32 +60,13 @@ const RELEASED_PHRASES: readonly (readonly [RegExp, string])[] = [
   [/\bAnd (\d+) (problems|topics) more\b/, "And $1 more $2"],
 ];
 
-/**
- * An instruction at the end of a message, as a clause or in parentheses. Agents add one because their log and /readyz
- * have no separate advice. A match only moves text to the advice: the code and the severity never depend on it.
- */
-const VERBS =
-  "add|change|check|choose|correct|create|delete|enable|escape|free|give|grant|install|lower|move|name another|raise|remove|rename|report|run|send|set|spread|start|stop|turn|upgrade|use";
-const INSTRUCTION = `(?:(?:if|to) [^,;:]+, )?(?:${VERBS}) `;
-const OWN_ADVICE = new RegExp(
-  String.raw`(?:[.;:]|,(?: so)?(?= set ")) (${INSTRUCTION}.+)$| \((${INSTRUCTION}[^()]+)\)$`,
-  "i",
-);
-
-/** Their messages quote the collect config, whose text may look like an instruction. A console text is just shorter. */
+/** Their messages quote the collect config. The console's text for them is shorter. */
 const CONFIG_CODES = ["config-refused", "config-warning", "address-changed"];
 
-/** Advice in the message has the actual names and values, so it replaces the general advice of the code. */
-function withAdviceOnce(found: Finding): Finding {
+function withAdviceOnce(found: Finding): ReadableFinding {
   if (CONFIG_CODES.includes(found.code)) return { ...found, problem: found.consoleText ?? found.problem };
   const problem = RELEASED_PHRASES.reduce((text, [phrase, to]) => text.replace(phrase, to), found.problem);
-  const match = OWN_ADVICE.exec(problem);
-  const advice = match?.[1] ?? match?.[2];
-  // The advice may be cut off, or be part of a file name.
-  const isUsable = !problem.endsWith("…") && !found.paths?.some((path) => OWN_ADVICE.test(path));
-  if (match === null || advice === undefined || !isUsable) return { ...found, problem };
-  const next = advice.charAt(0).toLowerCase() + advice.slice(1).replace(/\.$/, "");
-  return { ...found, problem: problem.slice(0, match.index), next };
+  return { ...found, problem, next: definitionFor(found).hasAdviceInMessage ? undefined : found.next };
 }
 
 /** The agent sent no message with this flag. */
@@ -91,7 +76,9 @@ function isBareFlag({ code, problem, paths }: Finding): boolean {
 
 function topicsByCode(findings: readonly Finding[]): Map<string, string[]> {
   const topicsOf = (code: string) =>
-    findings.flatMap((found) => (found.code === code && isBareFlag(found) ? `${found.params.topic}` : []));
+    findings.flatMap((found) =>
+      found.code === code && isBareFlag(found) ? (found.params.topic?.toString() ?? []) : [],
+    );
   const topics = new Map([...TOPIC_SENTENCES.keys()].map((code) => [code, topicsOf(code)]));
   // With one replica, min.insync.replicas can only be 1. That is the same cause.
   const unreplicated = new Set(topics.get("topic-one-replica"));
@@ -102,7 +89,7 @@ function topicsByCode(findings: readonly Finding[]): Map<string, string[]> {
 function flagSentence(found: Finding): string {
   const { code, params, problem } = found;
   if (!isProblemCode(code)) return `The agent reports a problem that this version does not know: ${problem}`;
-  if (code === "more-topic-flags")
+  if (code === "more-topic-flags" && params.count !== undefined)
     return `The status omits ${params.count} more ${params.count === 1 ? "finding" : "findings"} about topics`;
   return definitionFor(found)
     .summary.replace(/\[([^\]]+)\]\([^)]+\)/g, "$1")

@@ -86,10 +86,23 @@ function passes(agent: AgentReport, { group, state, problem, behind }: Filters):
   );
 }
 
+/** What logctl 0.2.0 printed for these problems. It had no codes, so scripts search for these words. */
+const RELEASED_TEXTS: ReadonlyMap<string, string> = new Map([
+  ["agent-offline", "no living agent"],
+  ["config-refused", "refused"],
+  ["group-conflict", "disagree"],
+  ["group-without-list", "has no list"],
+  ["groups-key-layout", "it does not follow"],
+  ["groups-unsupported", "it does not follow"],
+  ["identity-duplicate", "has the same identity"],
+  ["status-stale", "its figures are"],
+]);
+
 function matchesProblem({ problems, findings }: AgentReport, text: string): boolean {
   if (findings.some(({ code }) => code === text)) return true;
   const sentences = [
     ...problems,
+    ...findings.flatMap(({ code }) => RELEASED_TEXTS.get(code) ?? []),
     ...[...findings, ...readableFindings(findings)].map(({ problem }) => problem),
   ];
   return sentences.some((sentence) => sentence.toLowerCase().includes(text.toLowerCase()));

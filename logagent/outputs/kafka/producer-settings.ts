@@ -30,7 +30,7 @@ export function clientIdOf({ clientId }: KafkaOptions, { variables }: Pick<SinkD
 export function missingTopic(topic: string, brokers: readonly string[]): DeliveryError {
   return new DeliveryError(
     "UNKNOWN_TOPIC_OR_PARTITION",
-    `Topic ${topic} does not exist on ${brokers.join(",")} and sink.createTopics is false: create it, or fix the name in the collect config`,
+    `Topic ${topic} does not exist on ${brokers.join(",")} and sink.createTopics is false`,
     { remedy: "wait" },
   );
 }

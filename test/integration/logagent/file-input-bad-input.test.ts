@@ -40,7 +40,7 @@ suite("TailSource with bad input", () => {
     await withoutPrivileges(() => fixture.step(running));
     assert.deepEqual(fixture.sink.lines(), ["b"]);
     assert.deepEqual(messagesOf(running.context.problems.list()), [
-      `Cannot open ${fixture.path("a.log")}: permission denied; give the agent's user read permission`,
+      `Cannot open ${fixture.path("a.log")}: permission denied`,
     ]);
     chmodSync(fixture.path("a.log"), 0o644);
     await withoutPrivileges(() => fixture.step(running, 1000));

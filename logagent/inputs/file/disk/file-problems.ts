@@ -12,16 +12,10 @@ export function fileErrorProblem(action: "open" | "stat" | "read", path: string,
   switch (errno) {
     case "EACCES":
     case "EPERM":
-      return problem(
-        "file-permission-denied",
-        because("permission denied; give the agent's user read permission"),
-      );
+      return problem("file-permission-denied", because("permission denied"));
     case "EMFILE":
     case "ENFILE":
-      return problem(
-        "out-of-descriptors",
-        because("too many open files; raise the agent's limit (ulimit -n, LimitNOFILE=)"),
-      );
+      return problem("out-of-descriptors", because("too many open files"));
     case "ELOOP":
       return problem("symlink-loop", because("its symlinks form a loop"));
     case "ENXIO":

@@ -74,6 +74,6 @@ function reasonOf({ protocol, host, port }: SyslogAddress, error: unknown): stri
     case "EAFNOSUPPORT":
       return `${host} is not an address of this host. Use one of its addresses, or 0.0.0.0`;
     default:
-      return errorMessage(error);
+      return `${errorMessage(error)}. Check the entry's listen address`;
   }
 }

@@ -18,7 +18,7 @@ const readable = (status: Partial<AgentStatus>) => readableFindings(statusFindin
 const sentences = (...flags: string[]) => readable({ flags }).map(({ problem }) => problem);
 
 /** The message and the advice for a task's problem, from an agent that sends no codes. */
-function shown(message: string, path = "/a.log"): readonly [string, string] {
+function shown(message: string, path = "/a.log"): readonly [string, string | undefined] {
   const worst = [{ path, topic: "t", state: "running", bytesBehind: 0, problems: [message] }];
   const { problem, next } = readable({ worst })[0] ?? assert.fail();
   return [problem, next];
@@ -81,20 +81,37 @@ suite("readableFindings()", () => {
       assert.deepEqual(shown(message), [statement, definitionOf(code).advice]);
   });
 
-  test("uses a message's own advice in place of the advice of the code", () => {
-    assert.deepEqual(shown('Cannot listen on tcp://a:1: the port is in use. Stop what "ss -lnpt" shows'), [
-      "/a.log: Cannot listen on tcp://a:1: the port is in use",
-      'stop what "ss -lnpt" shows',
-    ]);
-    const statement = "Cannot read /a.log as utf-8: its text is in utf-16le";
-    const advice = 'set "encoding": "utf-16le"';
-    for (const joint of [", ", ", so "])
-      assert.deepEqual(shown(statement + joint + advice), [statement, advice]);
+  test("adds no advice to a message that has its own", () => {
+    for (const message of [
+      'Cannot listen on tcp://a:1: the port is in use. Stop what "ss -lnpt" shows',
+      'Cannot read /a.log as utf-8: its text is in utf-16le, so set "encoding": "utf-16le"',
+    ])
+      assert.deepEqual(shown(message, "/*.log"), [`/*.log: ${message}`, undefined]);
   });
 
   test("does not take a part of a file name for advice", () => {
-    const path = "/todo: set up.log";
-    assert.equal(shown(`Cannot open ${path}: EIO`, path)[0], `Cannot open ${path}: EIO`);
+    const message = "Cannot ship /logs/Q3: report final.log from byte 5: EIO";
+    assert.deepEqual(shown(message, "/logs/*.log"), [
+      `/logs/*.log: ${message}`,
+      definitionOf("file-read-failed").advice,
+    ]);
+  });
+
+  test("has a sentence for a flag that lacks its value", () => {
+    const shownFlags = sentences("topic-waiting", "topic-waiting:a", "more-topic-flags");
+    assert.equal(shownFlags.length, 3);
+    assert.doesNotMatch(shownFlags.join(), /undefined/);
+  });
+
+  test("leaves --problem matching the words that logctl 0.2.0 printed", () => {
+    const config = { applied: 3, failed: { revision: 9, reason: "invalid JSON" } };
+    const keys = [
+      keyValue("/logagent/a/status", statusOf({ config }), 8),
+      keyValue("/logagent/b/collect_config", [], 9),
+    ];
+    const selected = (problem: string) =>
+      selectAgents(fleetReport("/logagent", keys, NOW_MS), { problem }).map(({ id }) => id);
+    assert.deepEqual([selected("refused"), selected("no living agent")], [["a"], ["b"]]);
   });
 
   test("replaces the phrases that agents keep for logctl 0.2.0", () => {

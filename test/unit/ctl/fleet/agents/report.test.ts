@@ -163,7 +163,10 @@ suite("fleetReport()", () => {
       list.map(({ problems }) => problems),
       [[], ["identity-awaited"]],
     );
-    assert.doesNotMatch(JSON.stringify(list), /set ip:/);
+    assert.deepEqual(
+      list.flatMap(({ findings }) => findings.map(({ code }) => code)),
+      ["identity-awaited"],
+    );
   });
 
   test("shows a duplicate identity as its own row, and as a problem of the first agent", () => {
