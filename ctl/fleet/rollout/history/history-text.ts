@@ -118,7 +118,9 @@ function listLines({ before, after }: Difference): readonly string[] {
     ...fields.map(fieldLine),
   ]);
   if (isReordered) lines.push("~ the order of the entries");
-  return lines.length > 0 ? lines : ["the same entries, formatted differently"];
+  if (lines.length > 0) return lines;
+  if (before === null || after === null) return [`${before === null ? "+" : "-"} an empty collect config`];
+  return ["the same entries, formatted differently"];
 }
 
 function fieldLine({ field, before, after }: FieldDiff): string {
