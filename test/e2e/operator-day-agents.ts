@@ -71,7 +71,7 @@ export class LoggingServer {
 
   /** The agent's log lines that report another agent with its identity. */
   identityConflicts(): string[] {
-    return this.#agent?.output().match(/^.*another agent has the same identity.*$/gm) ?? [];
+    return this.#agent?.output().match(/^.*another agent has the same agent ID.*$/gm) ?? [];
   }
 
   /** The tail of the agent's log, for failure messages. */

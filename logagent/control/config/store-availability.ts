@@ -72,7 +72,7 @@ export class StoreAvailability {
     if (signal.aborted) return;
     outage.isReported = true;
     const { sinceMs, reason } = outage;
-    this.#log.warn({ since: iso(sinceMs), reason }, "store not reached, trying again");
+    this.#log.warn({ since: iso(sinceMs), reason }, "cannot reach the store, retrying");
     this.#onChange();
   }
 }

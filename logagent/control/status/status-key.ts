@@ -139,7 +139,7 @@ export class KeyHolder {
     this.#state = silent;
     if (wasHeld || (await this.#showsLife(result, silent, signal))) {
       this.#state = { kind: "alive" };
-      log.error(fields, "another agent has the same identity, set ip: on one of them");
+      log.error(fields, "another agent has the same agent ID; set a different ip: on one of them");
     } else if (isNew)
       log.warn(
         fields,

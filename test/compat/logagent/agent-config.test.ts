@@ -211,12 +211,12 @@ suite("logagent run, with etcd as its store", () => {
     await killed.kill();
     await using agent = await fixture.start();
     await eventually(async () => assert.notEqual((await fixture.status(client)).startedAt, first.startedAt));
-    assert.doesNotMatch(agent.output(), /same identity/);
+    assert.doesNotMatch(agent.output(), /another agent has the same/);
 
     const twin = new AgentFixture(fixture.ip);
     await twin.prepare(etcd.endpoint);
     await using second = await twin.start();
-    const line = await second.waitForLine("another agent has the same identity");
+    const line = await second.waitForLine("another agent has the same agent ID");
     assert.equal((JSON.parse(line) as { level: number }).level, 50);
     const ready = await fetch(`http://127.0.0.1:${twin.httpPort}/readyz`);
     assert.equal(ready.status, 503);

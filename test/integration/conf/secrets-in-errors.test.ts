@@ -77,7 +77,7 @@ suite("the agent's config never echoes a password", () => {
   test("but still gives the error's position and a fix", () => {
     assert.match(
       shownOf("store: {password:zq7x}"),
-      /line 1, column 9: .*store\.password.*write "password: "/,
+      /line 1, column 9: .*store\.password.*write "password: <value>"/,
     );
     assert.match(shownOf("store: {endpoints: [http://a:b@etcd:2379]}"), /endpoints\[0\].*store\.username/);
     assert.match(shownOf("store: {endpoints: [etcd]}"), /is "etcd"/);

@@ -34,7 +34,7 @@ suite("an agent whose store goes offline", () => {
     await eventually(async () => assert.deepEqual(await get("/readyz"), { status: 200, text: "ok\n" }));
     assert.equal(await offlineSeconds(), 0);
     const output = agent.running().output();
-    assert.equal(output.split("store not reached, trying again").length - 1, 1, output);
+    assert.equal(output.split("cannot reach the store, retrying").length - 1, 1, output);
     assert.equal(output.split("store is reachable again").length - 1, 1, output);
     assert.ok(!output.includes("connection to the store lost"), output);
   });

@@ -294,12 +294,12 @@ suite("findJsonError()", () => {
       isJson = false;
     }
     const error = findJsonError(text);
-    if (error !== undefined && /there twice|may be two numbers/.test(error.reason)) return;
+    if (error !== undefined && /^duplicate field |is ambiguous/.test(error.reason)) return;
     assert.equal(error === undefined, isJson, `${JSON.stringify(text)}: ${error?.reason}`);
   };
 
   test("agrees with JSON.parse on JSON", () => {
-    fc.assert(fc.property(fc.json(), agrees));
+    fc.assert(fc.property(fc.json(), agrees), { examples: [['{"a":1,"a":2}']] });
   });
 
   test("agrees with JSON.parse on JSON with a character replaced, deleted or inserted", () => {

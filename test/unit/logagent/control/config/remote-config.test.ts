@@ -279,8 +279,8 @@ suite("RemoteConfig", () => {
         assert.deepEqual(applied, [["/a"], ["/b"]]);
         assert.deepEqual(remote.state.applied, applies(OTHER, 9, "store"));
         assert.deepEqual(
-          messages().filter((line) => /store (not reached|is reachable)/.test(line)),
-          ["warn store not reached, trying again", "info store is reachable again"],
+          messages().filter((line) => /reach the store|store is reachable/.test(line)),
+          ["warn cannot reach the store, retrying", "info store is reachable again"],
         );
       },
     ));
@@ -373,7 +373,7 @@ suite("RemoteConfig", () => {
       assert.equal(remote.state.storeAway, undefined);
       assert.deepEqual(applied, [["/a"]]);
       assert.deepEqual(messages().slice(-3), [
-        "warn store not reached, trying again",
+        "warn cannot reach the store, retrying",
         "info connected to the store",
         "info store is reachable again",
       ]);

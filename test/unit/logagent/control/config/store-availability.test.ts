@@ -31,11 +31,11 @@ suite("StoreAvailability", () => {
       await clock.advance(STORE_OUTAGE_AFTER_MS);
     }
     assert.deepEqual(availability.outage, { sinceMs, reason: "still refused" });
-    assert.deepEqual(logged(), ["store not reached, trying again"]);
+    assert.deepEqual(logged(), ["cannot reach the store, retrying"]);
     availability.succeeded();
     availability.succeeded();
     assert.equal(availability.outage, undefined);
-    assert.deepEqual(logged(), ["store not reached, trying again", "store is reachable again"]);
+    assert.deepEqual(logged(), ["cannot reach the store, retrying", "store is reachable again"]);
     assert.equal(changes(), 2);
   });
 

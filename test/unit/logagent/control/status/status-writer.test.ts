@@ -26,7 +26,7 @@ const KEY = "/logagent/a/status";
 const MINUTE_MS = 60_000;
 const STILL_HELD =
   "warn status key is held by another lease, possibly from a previous run; waiting for it to expire";
-const SAME_IDENTITY = "error another agent has the same identity, set ip: on one of them";
+const SAME_IDENTITY = "error another agent has the same agent ID; set a different ip: on one of them";
 
 /** A fake store for the status key and the keys below it. It counts writes. */
 class OneKeyStore {
