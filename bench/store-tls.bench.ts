@@ -3,7 +3,7 @@ import { etcdctl } from "../test/support/etcd/etcd.ts";
 import { TestCa } from "../test/support/store-tls.ts";
 import type { Benchmark, Row } from "./runner/benchmark.ts";
 import { interleave } from "./runner/interleave.ts";
-import { bothStores, type Cluster } from "./store/cluster.ts";
+import { bothStores, type Cluster, ourStore } from "./store/cluster.ts";
 import { MANY_CLIENTS, PUT, runEtcdTool } from "./store/etcd-tool.ts";
 import { runFleet } from "./store/fleet-load.ts";
 
@@ -20,7 +20,7 @@ export const benchmark: Benchmark = async (context) => {
       await requireLogins(cluster, ca);
       return measure(cluster);
     });
-    const { ours: plain } = await bothStores(context, { members }, measure);
+    const plain = await ourStore(context, { members }, measure);
     const results = await interleave({ ...secured, plain }, context);
     return (metric: Metric, row: Pick<Row, "work" | "unit" | "better">): Row[] => [
       {

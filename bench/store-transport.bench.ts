@@ -1,6 +1,6 @@
 import type { Benchmark } from "./runner/benchmark.ts";
 import { interleave } from "./runner/interleave.ts";
-import { bothStores } from "./store/cluster.ts";
+import { ourStore } from "./store/cluster.ts";
 import { runFleet } from "./store/fleet-load.ts";
 import { leanLoad, measureLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";
 
@@ -14,14 +14,14 @@ export const benchmark: Benchmark = async (context) => {
   const ms = context.isQuick ? 500 : 3000;
   const contestant = async (transport: string) => {
     const layout = { members: 1, flags: [`--grpc-transport=${transport}`] };
-    const { ours: requests } = await bothStores(context, layout, async (cluster) => {
+    const requests = await ourStore(context, layout, async (cluster) => {
       const { port } = await cluster.leader();
       await leanLoad(port, PUTS, (sent) => sent < KEYS.length);
       const put = await measureLoad(cluster, PUTS, ms);
       const range = await measureLoad(cluster, RANGES, ms);
       return { put: put.cpuRate, range: range.cpuRate };
     });
-    const { ours: fleet } = await bothStores(context, layout, (cluster) => runFleet(cluster, AGENTS));
+    const fleet = await ourStore(context, layout, (cluster) => runFleet(cluster, AGENTS));
     return async () => ({ ...(await requests()), kilobytes: (await fleet()).kilobytes });
   };
   const { own, library } = await interleave(

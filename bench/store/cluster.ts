@@ -33,9 +33,17 @@ export async function bothStores<Result>(
   measure: (cluster: Cluster) => Promise<Result>,
 ) {
   return {
-    ours: contestantOf([...(await context.command("logstore")), ...flags], layout, measure),
+    ours: await ourStore(context, { flags, ...layout }, measure),
     etcd: contestantOf([await etcdProgram("etcd"), ...flags], layout, measure),
   };
+}
+
+export async function ourStore<Result>(
+  context: BenchContext,
+  { flags = [], ...layout }: Layout & { readonly flags?: readonly string[] },
+  measure: (cluster: Cluster) => Promise<Result>,
+): Promise<() => Promise<Result>> {
+  return contestantOf([...(await context.command("logstore")), ...flags], layout, measure);
 }
 
 /** A third contestant: the no-op server, which measures the floor. */

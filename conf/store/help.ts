@@ -53,10 +53,17 @@ export function proxyHelp(kind: keyof typeof PROXY_SUMMARIES, shape: Shape): str
   ]);
 }
 
+/** A flag's default as a user would write it: `2h`, not the parsed milliseconds. */
+export function writtenDefault(schema: z.ZodType): unknown {
+  return schema instanceof z.ZodPrefault ? schema.def.defaultValue : schema.parse(undefined);
+}
+
 function flagLines(shape: Shape): string[] {
   return Object.entries(shape).flatMap(([name, schema]) => {
-    const value = schema instanceof z.ZodPrefault ? schema.def.defaultValue : schema.parse(undefined);
-    return [`  --${name} '${String(value)}'`, ...wrap(schema.description ?? "", DESCRIPTION_INDENT)];
+    return [
+      `  --${name} '${String(writtenDefault(schema))}'`,
+      ...wrap(schema.description ?? "", DESCRIPTION_INDENT),
+    ];
   });
 }
 

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import { z } from "zod";
+import type { z } from "zod";
 import { BOOLEAN_FLAGS } from "../../conf/store/etcd-flags.ts";
 import { COMMAND_FLAGS, FLAG_GROUPS } from "../../conf/store/flags.ts";
-import { PROXY_SUMMARIES } from "../../conf/store/help.ts";
+import { PROXY_SUMMARIES, writtenDefault } from "../../conf/store/help.ts";
 import { gatewayFlagsSchema, grpcProxyFlagsSchema } from "../../conf/store/proxy-flags.ts";
 import type { Io } from "../../ctl/cli/io.ts";
 import { Session } from "../../ctl/cli/session.ts";
@@ -142,7 +142,7 @@ function describeStore(): CommandInfo {
 
 function fromSchemas(shape: Readonly<Record<string, z.ZodType>>, group: string): Flag[] {
   return Object.entries(shape).map(([name, schema]) => {
-    const written = schema instanceof z.ZodPrefault ? schema.def.defaultValue : schema.parse(undefined);
+    const written = writtenDefault(schema);
     const shown = written === false || String(written) === "" ? "" : ` (default: \`${String(written)}\`)`;
     return {
       ...storeFlag(name, typeof written === "boolean"),
