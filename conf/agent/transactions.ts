@@ -46,13 +46,13 @@ export const transactionsSection = z.strictObject({
     .regex(/^[!-~]{1,512}$/, "1 to 512 ASCII characters without spaces")
     .optional()
     .describe(
-      "Kafka `transactional.id`, which must be unique to this agent. Defaults to `logagent-<agent ID>`.",
+      "Kafka `transactional.id`, which must be unique to this agent. Defaults to `logagent-<agent-id>`.",
     ),
   positionsTopic: z
     .string()
     .regex(/^(?!\.\.?$)[A-Za-z0-9._-]{1,249}$/, "a topic name with the characters a-z A-Z 0-9 . _ -")
     .optional()
     .describe(
-      "Compacted topic in which the agent commits its file positions. Several agents can share one. Defaults to `logagent-positions-<agent ID>`.",
+      "Compacted topic in which the agent commits its file positions. Several agents can share one. Defaults to `logagent-positions-<agent-id>`.",
     ),
 });

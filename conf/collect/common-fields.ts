@@ -75,7 +75,7 @@ const staticFields = z.record(z.string(), z.string().max(4096)).superRefine((fie
 /** The fields that entries of all input kinds share, along with {@link recordFields}. */
 export const commonFields = {
   topic: topicField.describe(
-    "Kafka topic to write to: 1 to 249 characters of `a-z A-Z 0-9 . _ -`. It may contain variables. With the `file` output, it names the output file.",
+    "Kafka topic to write to: 1 to 249 characters of `a-z A-Z 0-9 . _ -`. It may contain variables. With `sink.type: file`, it names the output file.",
   ),
   from: z
     .enum(["beginning", "end"])

@@ -916,13 +916,13 @@ const FLEET = {
     severity: "error",
     summary: "The agent has recorded a [loss](../concepts/delivery.md). After 24 hours this is a note.",
     message: loss,
-    advice: "run logagent audit on the host to list each lost byte range and its reason",
+    advice: "run logagent audit --config /etc/logagent/agent.yaml on the host to list the lost byte ranges",
   },
   "file-truncated": {
     severity: "note",
     summary: "A file was truncated or rewritten. Lines written just before that may be lost.",
     message: loss,
-    advice: "this is expected with logrotate's copytruncate; to rule out loss, rotate by renaming",
+    advice: "to rule out loss, rotate by renaming instead of truncating",
   },
   "sink-slow": {
     severity: "warning",
@@ -995,6 +995,13 @@ export type Problem<Code extends ProblemCode = ProblemCode> = {
 export function problem<Code extends ProblemCode>(code: Code, params: ParamsOf<Code>): Problem<Code> {
   const { message, summary } = definitionOf(code);
   return { code, params, message: message?.(params as never) ?? summary };
+}
+
+/** The summary without Markdown and without its final period. */
+export function plainSummary(code: ProblemCode): string {
+  return definitionOf(code)
+    .summary.replace(/\[([^\]]+)\]\([^)]+\)/g, "$1")
+    .replace(/`|\.$/g, "");
 }
 
 export function definitionOf(code: ProblemCode): ProblemDefinition {

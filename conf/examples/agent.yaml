@@ -140,11 +140,11 @@ sink:
     # open transaction blocks `read_committed` consumers for about this long.
     # integer, 1000 to 3600000 [LOGAGENT_SINK_TRANSACTIONS_TIMEOUT_MS]
     timeoutMs: 15000
-    # Kafka `transactional.id`, which must be unique to this agent. Defaults to `logagent-<agent ID>`.
+    # Kafka `transactional.id`, which must be unique to this agent. Defaults to `logagent-<agent-id>`.
     # string [LOGAGENT_SINK_TRANSACTIONS_ID]
     # id:
     # Compacted topic in which the agent commits its file positions. Several agents can share one. Defaults to
-    # `logagent-positions-<agent ID>`.
+    # `logagent-positions-<agent-id>`.
     # string [LOGAGENT_SINK_TRANSACTIONS_POSITIONS_TOPIC]
     # positionsTopic:
 

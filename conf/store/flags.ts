@@ -339,7 +339,9 @@ const MONITORING_FLAGS = {
     ),
   "log-level": oneOf("debug", "info", "warn", "error", "panic", "fatal")
     .default("info")
-    .describe("minimum log level: debug, info, warn, error, panic or fatal; logs are JSON lines on stderr"),
+    .describe(
+      "minimum log level: debug, info, warn, error, panic or fatal; logs go to stderr, as text in a terminal and as JSON lines otherwise",
+    ),
 };
 
 /**

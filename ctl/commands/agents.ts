@@ -26,9 +26,9 @@ interface AgentsRequest extends AgentsOptions {
   readonly ip: string | undefined;
 }
 
-/** `agents [ip] [options]` */
+/** `agents [agent-id] [options]` */
 export function addAgents(program: Command, session: Session): void {
-  const command = addAgentsOptions(program.command("agents [ip]")).description(
+  const command = addAgentsOptions(program.command("agents [agent-id]")).description(
     "Show the status of all agents, or the tasks and problems of one agent",
   );
   command.action(async (ip: string | undefined) => {

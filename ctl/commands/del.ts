@@ -48,7 +48,7 @@ export function describeDel(command: Command): Command {
     .option("--prefix", "delete all keys that have <key> as a prefix", false)
     .option("--from-key", "delete <key> and all keys after it in byte order", false)
     .option("--prev-kv", "print the deleted keys and values", false)
-    .option("--range", "delete a range without the 2-second delay", false);
+    .option("--range", "confirm that you mean to delete a range of keys, and skip the 2-second delay", false);
 }
 
 /** Throws UsageError for a missing key or conflicting options. */

@@ -7,10 +7,10 @@ import { explain } from "../fleet/explain/explanation.ts";
 import { explanationText } from "../fleet/explain/explanation-text.ts";
 import { readRunningLists } from "../fleet/running-lists.ts";
 
-/** `explain <ip> [--prefix /logagent]` */
+/** `explain <agent-id> [--prefix /logagent]` */
 export function addExplain(program: Command, session: Session): void {
   const command = program
-    .command("explain <ip>")
+    .command("explain <agent-id>")
     .description("Show the entries that an agent runs, and the key and revision that each comes from");
   addPrefixOption(command);
   command.action(async (ip: string) => {

@@ -32,8 +32,8 @@ export function addFleet(program: Command, session: Session): void {
     .description(
       "Create a store user and role with minimal permissions for one agent, and print the settings for its agent.yaml",
     )
-    .requiredOption("--ip <identity>", "agent ID: the agent's IP address or name")
-    .option("--name <user>", "user name (default: logagent-<identity>)")
+    .requiredOption("--ip <agent-id>", "agent ID: the agent's IP address or name")
+    .option("--name <user>", "user name (default: logagent-<agent-id>)")
     .addOption(
       literalNoFlag(
         "--no-password",

@@ -58,7 +58,7 @@ export function addRollout(program: Command, session: Session): void {
     .description("Control the running rollout, and show or undo earlier changes");
   const add = (usage: string, description: string, verb: Verb): Command => {
     const command = addPrefixOption(rollout.command(usage).description(description));
-    command.option("--host <ip>", "select a host's own collect config and groups instead of a group");
+    command.option("--host <agent-id>", "select a host's own collect config and groups instead of a group");
     return command.action(() => {
       const { host, ...flags } = command.opts<Flags & { readonly host?: string }>();
       const owner = ownerOf({ group: command.args[0], host });

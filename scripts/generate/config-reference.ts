@@ -41,7 +41,7 @@ allow: [/var/log/**]
 const COLLECT_INTRODUCTION = `# Collect config reference
 
 A collect config tells agents which logs to ship to which topics. It is a JSON list of up to ${ENTRIES_MAX.toLocaleString("en-US")} entries, kept in the
-store under \`/logagent/<agent ID>/collect_config\` for one host, or \`/logagent/groups/<group>/collect_config\` for a
+store under \`/logagent/<agent-id>/collect_config\` for one host, or \`/logagent/groups/<group>/collect_config\` for a
 [group](../guides/groups.md). A [fleet file](fleet-file.md) contains the same entries in YAML.
 
 \`\`\`json
@@ -185,7 +185,7 @@ export function fleetFileReference(): string {
     "## `groups`",
     fieldTable(rows("groups", "groups.<group>.")),
     "## `hosts`",
-    fieldTable(rows("hosts", "hosts.<agent ID>.")),
+    fieldTable(rows("hosts", "hosts.<agent-id>.")),
   ]);
 }
 

@@ -12,7 +12,7 @@ logctl agents --problem topic-not-found    # list the agents that have this prob
 
 | Source | Where the code appears |
 |---|---|
-| \`logctl agents <agent ID>\` | In brackets after the message |
+| \`logctl agents <agent-id>\` | In brackets after the message |
 | \`logctl agents -w json\` | \`findings[].code\`, with \`params\` such as \`path\`, \`topic\`, \`errno\` and the Kafka \`error\` |
 | The status key, and the agent's \`/tasks\` endpoint | \`flags\`, and each task's \`problemDetails[i]\`, which has the \`code\`, \`severity\` and \`params\` of \`problems[i]\` |
 | [Metrics](metrics.md) | \`logagent_task_problems{code}\` and \`logagent_flag{flag}\` |

@@ -108,7 +108,7 @@ const pathPatternField = patternField.superRefine((text, context) => {
 
 const deliveryField = z.enum(["at-least-once", "exactly-once"]).optional().meta({
   description:
-    "Delivery guarantee. `exactly-once` commits lines and their file position in one Kafka transaction. It requires the output type `kafka`, and consumers must use `isolation.level=read_committed`.",
+    "Delivery guarantee. `exactly-once` commits lines and their file position in one Kafka transaction. It requires `sink.type: kafka`, and consumers must use `isolation.level=read_committed`.",
   default: "at-least-once",
 });
 

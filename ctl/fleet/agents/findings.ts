@@ -99,7 +99,7 @@ export function statusFindings(status: AgentStatus): Finding[] {
     ...(failed === undefined ? [] : [refusalFinding(failed)]),
     ...warnings.map((reason) => finding(problem("config-warning", { revision: applied, reason }))),
     ...status.flags.map((flag) => flagFinding(flag, status)).filter((flag) => !isRedundant(flag, status)),
-    ...worstFirst((status.losses ?? []).map((loss) => lossFinding(loss, status))).slice(0, 1),
+    ...worstFirst(certainFirst(status.losses ?? []).map((loss) => lossFinding(loss, status))).slice(0, 1),
     ...sharedTaskFindings(status),
     ...missingFiles(
       status.worst
@@ -191,6 +191,11 @@ function isRedundant({ code, params }: Finding, { flags, worst }: AgentStatus): 
         [task.topic, found.params.topic].some((topic) => topic === params.topic),
       ),
   );
+}
+
+/** A deleted file has two records: the bytes that were seen, and whatever followed them. */
+function certainFirst(losses: readonly StatusLoss[]): StatusLoss[] {
+  return losses.toSorted((a, b) => Number(a.to === "unknown") - Number(b.to === "unknown"));
 }
 
 function lossFinding(loss: StatusLoss, { asOf }: AgentStatus): Finding {

@@ -36,7 +36,7 @@ export function addAgentsOptions(command: Command): Command {
     )
     .option("--problem [text]", "show only agents with a problem, optionally one with this code or text")
     .option(
-      "--behind [how]",
+      "--behind [size|age|config]",
       'show only agents with a backlog or an outdated config; narrow it with a minimum size (10MB), a minimum age (30s) or "config"',
       lagOption,
     )

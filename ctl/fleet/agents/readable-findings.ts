@@ -3,7 +3,7 @@
  * they are, one for each flag.
  */
 
-import { isProblemCode } from "../../../conf/diagnostics/problems.ts";
+import { isProblemCode, plainSummary } from "../../../conf/diagnostics/problems.ts";
 import { definitionFor, type Finding } from "./findings.ts";
 
 export interface ReadableFinding extends Omit<Finding, "next"> {
@@ -86,12 +86,9 @@ function topicsByCode(findings: readonly Finding[]): Map<string, string[]> {
   return topics.set("topic-min-insync-1", replicated);
 }
 
-function flagSentence(found: Finding): string {
-  const { code, params, problem } = found;
+function flagSentence({ code, params, problem }: Finding): string {
   if (!isProblemCode(code)) return `The agent reports a problem that this version does not know: ${problem}`;
   if (code === "more-topic-flags" && params.count !== undefined)
     return `The status omits ${params.count} more ${params.count === 1 ? "finding" : "findings"} about topics`;
-  return definitionFor(found)
-    .summary.replace(/\[([^\]]+)\]\([^)]+\)/g, "$1")
-    .replace(/`|\.$/g, "");
+  return plainSummary(code);
 }

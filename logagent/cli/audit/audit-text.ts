@@ -1,6 +1,11 @@
 import { counted } from "../../../base/text/format.ts";
 import { printable } from "../../../base/text/printable.ts";
+import { isDerivedPath } from "../../../conf/collect/entry.ts";
+import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
+import type { JournaledLoss } from "../../state/losses/loss-codec.ts";
 import type { Audit, AuditRow } from "./audit.ts";
+
+const LOSSES_SHOWN_MAX = 20;
 
 const COLUMNS = [
   "ID",
@@ -29,6 +34,18 @@ const STATE_LABELS: Readonly<Record<AuditRow["state"], string>> = {
 
 export function auditText(audit: Audit): string {
   return filesText(audit) + audit.sections.map(({ text }) => text).join("");
+}
+
+/** The newest loss records of files. Inputs with their own section list theirs there. */
+export function lossesText(losses: Iterable<JournaledLoss>): string {
+  const ofFiles = [...losses].filter(({ path }) => !isDerivedPath(path)).reverse();
+  if (ofFiles.length === 0) return "";
+  const lines = ofFiles.slice(0, LOSSES_SHOWN_MAX).map(({ noticedAtMs, path, from, to, reason }) => {
+    const range = to === "unknown" ? `from byte ${from}, unknown size` : `bytes ${from} to ${to}`;
+    return `  ${new Date(noticedAtMs).toISOString()}  ${printable(`${path}, ${range}: ${describeLossReason(reason)}`)}\n`;
+  });
+  const more = ofFiles.length - lines.length;
+  return `Loss records:\n${lines.join("")}${more > 0 ? `  and ${more} more; use -o json to list all\n` : ""}`;
 }
 
 /** The table: one row per file content, one for the removed checkpoints, and the totals. */

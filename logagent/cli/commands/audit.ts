@@ -10,7 +10,7 @@ import { inspect } from "../../inputs/file/inspect.ts";
 import { howToShip, unclearProblem } from "../../inputs/file/scanning/unclear-files.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { type Audit, audit } from "../audit/audit.ts";
-import { auditText } from "../audit/audit-text.ts";
+import { auditText, lossesText } from "../audit/audit-text.ts";
 import { locateFiles } from "../audit/file-locations.ts";
 import { readAccounts, type StoredAccounts } from "../audit/read-accounts.ts";
 import { loadConfig, withConfig } from "./config-option.ts";
@@ -47,9 +47,12 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
   const accounts = audit(written, { locations, hasAgent });
   const result = { ...accounts, problems: [...accounts.problems, ...(await unshippedFiles(config))] };
   if (output === "json") process.stdout.write(json(written, result));
-  else printLines(`${auditText(result)}${asOf(written)}`.split("\n"));
+  else printLines(`${auditText(result)}${lossesText(written.losses.values())}${asOf(written)}`.split("\n"));
   const { problems } = result;
-  if (problems.length === 0) return;
+  if (problems.length === 0) {
+    if (output === "table") printLines([verdict(result)]);
+    return;
+  }
   const shown = problems.slice(0, PROBLEMS_SHOWN_MAX);
   if (problems.length > shown.length) shown.push(`and ${problems.length - shown.length} more`);
   throw new MultilineError("EAUDIT", ["Audit failed:", ...shown]);
@@ -86,10 +89,15 @@ async function hasAgentIn(dataDir: string): Promise<boolean> {
   }
 }
 
+function verdict({ totals, unaccounted }: Audit): string {
+  const hasLosses = totals.lost + totals.lossesUnknown + unaccounted.records > 0;
+  return `Audit passed: the counts are consistent${hasLosses ? ", but there are loss records" : ""}`;
+}
+
 function asOf({ checkpoints, writtenAtMs }: StoredAccounts): string {
   const end = checkpoints.isClosed
     ? "the agent shut down cleanly"
-    : "the agent is running or has crashed; activity after this checkpoint is not included";
+    : "the time of the last checkpoint; later activity is not included";
   return `As of ${new Date(writtenAtMs).toISOString()}: ${end}`;
 }
 

@@ -258,7 +258,7 @@ export class RemoteConfig {
       const { revision } = lastGood;
       const lists = hostLists(host, withSaved(NO_KEYS, savedSources(lastGood)));
       const config = parse(lists, true);
-      log.warn({ revision }, "last good config used");
+      log.warn({ revision }, "using the last good config");
       this.#apply(config, { lists, revision, origin: "disk" });
     } catch (error) {
       log.error({ reason: errorMessage(error) }, "last good config rejected");

@@ -14,7 +14,7 @@ export const TASK_METRICS: readonly TaskMetric[] = [
   },
   {
     name: "logagent_oldest_unacked_age_seconds",
-    help: "Age of the oldest byte that has been read but not acknowledged. More than a few seconds indicates a problem with the output.",
+    help: "Age of the oldest byte that has been read but not acknowledged. More than a few seconds indicates a problem with the sink.",
     kind: "gauge",
     of: (task) => task.oldestUnackedAgeMs / 1000,
   },

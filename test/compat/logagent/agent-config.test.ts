@@ -436,7 +436,7 @@ suite("logagent run, with its store unavailable", () => {
       await eventually(async () => assert.equal(await fixture.delivered("t"), "1\n2\n"));
       await before.kill();
 
-      await using agent = await fixture.start({ readyLine: "last good config used" });
+      await using agent = await fixture.start({ readyLine: "using the last good config" });
       await fixture.append("a.log", "3\n");
       await eventually(async () => assert.match(await fixture.delivered("t"), /3\n$/));
       const ready = await fetch(`http://127.0.0.1:${fixture.httpPort}/readyz`);

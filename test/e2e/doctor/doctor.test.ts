@@ -21,7 +21,7 @@ test("logagent doctor detects a missing list and topic, changes nothing, and pas
   const empty = await fixture.doctor();
   empty.all("skipped", "sources", "topics", "open-files", "inotify");
   writeFileSync(
-    path.join(fixture.folder, "doctor-list.json"),
+    path.join(fixture.folder, "doctor-collect.json"),
     JSON.stringify([{ path: fixture.log("app.log"), topic }]),
   );
   await fixture.sh(empty.has("list", "failed", /no collect config/).commands, { EDITOR: "true" });

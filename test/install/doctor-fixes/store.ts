@@ -63,7 +63,7 @@ export function storeFixes(): void {
       const healthy = await withTls({ ca, ...agent });
       healthy.all("ok", "store", "login", "certificates");
       healthy.has("clock", "ok", /clock of https:/);
-      await fixture.sh([`echo [] > doctor-list.json`, ...healthy.has("list", "failed").commands], {
+      await fixture.sh([`echo [] > doctor-collect.json`, ...healthy.has("list", "failed").commands], {
         EDITOR: "true",
       });
     });

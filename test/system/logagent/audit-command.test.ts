@@ -96,6 +96,11 @@ suite("logagent audit", () => {
     assert.deepEqual([table.code, table.stderr], [0, ""]);
     assert.match(table.stdout, /^total \(2 files\) +- +29 +\d+ +\d+ +25 +0 +4 +\d+ +1 +0 +0$/m);
     assert.match(table.stdout, /^As of .*: the agent shut down cleanly$/m);
+    assert.match(
+      table.stdout,
+      new RegExp(`^Loss records:\\n(?: .*\\n)* .*${file}, bytes \\d+ to \\d+: truncated`, "m"),
+    );
+    assert.match(table.stdout, /^Audit passed: .* but there are loss records$/m);
 
     truncateSync(file, 2);
     const wrong = await audit(agent);
@@ -129,6 +134,11 @@ suite("logagent audit", () => {
     const { code, stdout, stderr } = await audit(agent);
     assert.equal(code, 1);
     assert.match(stdout, /the agent shut down cleanly$/m);
+    assert.match(
+      table.stdout,
+      new RegExp(`^Loss records:\\n(?: .*\\n)* .*${file}, bytes \\d+ to \\d+: truncated`, "m"),
+    );
+    assert.match(table.stdout, /^Audit passed: .* but there are loss records$/m);
     assert.match(
       stderr,
       /a\.log \(\w+\): 4 pending bytes cannot be shipped: no agent is running, and the file is missing;/,

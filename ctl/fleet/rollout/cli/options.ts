@@ -40,7 +40,7 @@ export interface PaceFlags extends Partial<Record<(typeof GATE_FLAGS)[number]["a
 const GATE_FLAGS = [
   { gate: "refused", flag: "--max-refused", attribute: "maxRefused", may: "reject the config" },
   { gate: "late", flag: "--max-late", attribute: "maxLate", may: "miss --apply-timeout" },
-  { gate: "sink", flag: "--max-failing", attribute: "maxFailing", may: "fail to ship" },
+  { gate: "sink", flag: "--max-failing", attribute: "maxFailing", may: "fail to deliver or stop shipping" },
   { gate: "lost", flag: "--max-losing", attribute: "maxLosing", may: "lose data" },
   { gate: "lag", flag: "--max-lagging", attribute: "maxLagging", may: "fall behind" },
   { gate: "dead", flag: "--max-dead", attribute: "maxDead", may: "go offline or restart" },

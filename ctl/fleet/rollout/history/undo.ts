@@ -32,8 +32,13 @@ export function planUndo(
 ): UndoPlan {
   const done = items.filter(({ outcome }) => outcome !== ROLLED_BACK);
   const last = done.at(-1);
-  if (last === undefined)
-    throw new CodedError("ENOREVISION", `the history has no applied change to ${ownerName(owner)}`);
+  if (last === undefined) {
+    const advice = "To revert a plain put, read the old value with logctl get --rev, and put it back";
+    throw new CodedError(
+      "ENOREVISION",
+      `the history has no applied change to ${ownerName(owner)}. ${advice}`,
+    );
+  }
   const at = to === undefined ? done.length - 2 : done.findLastIndex(({ revision }) => revision === to);
   if (to !== undefined && at === -1) {
     const known = someOf(done.flatMap(({ revision }) => revision?.toString() ?? []).toReversed());

@@ -3,6 +3,7 @@
 import { counted, someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
+import { isProblemCode, plainSummary } from "../../../../conf/diagnostics/problems.ts";
 import { type Finding, failed, ok, skipped, warning } from "../../../diagnostics/checks/finding.ts";
 import {
   edit,
@@ -16,7 +17,7 @@ import { command, durationText, sizeText } from "../../../diagnostics/checks/for
 import type { Target } from "../../../diagnostics/checks/target.ts";
 
 /** The scratch file for editing a list. It gets overwritten, so it has an unusual name. */
-const DRAFT = "doctor-list.json";
+const DRAFT = "doctor-collect.json";
 /** A line that is unacknowledged for this long is stuck. */
 const UNACKED_MS_MAX = 60_000;
 /** Status flags that other checks already cover, or that need no action. */
@@ -206,7 +207,9 @@ function checkStatus(
   { flags, details, totals, config }: AgentStatus,
   { page, target }: { page: string; target: Target },
 ): readonly Finding[] {
-  const problems = flags.filter((flag) => !IGNORED_FLAGS.test(flag)).map((flag) => details?.[flag] ?? flag);
+  const problems = flags
+    .filter((flag) => !IGNORED_FLAGS.test(flag))
+    .map((flag) => details?.[flag] ?? flagText(flag));
   if (totals.oldestUnackedAgeMs > UNACKED_MS_MAX)
     problems.push(`lines have been unacknowledged for ${durationText(totals.oldestUnackedAgeMs)}`);
   const audit = command("logagent", "audit", "--config", target.configFile);
@@ -228,4 +231,10 @@ function checkStatus(
           warning(`the agent has lost ${sizeText(totals.bytesLost)} since it started`, { commands: [audit] }),
         ]),
   ];
+}
+
+function flagText(flag: string): string {
+  const [code = "", topic] = flag.split(":");
+  if (code === "topic-waiting") return `topic ${topic} cannot be written to`;
+  return isProblemCode(code) ? plainSummary(code) : flag;
 }

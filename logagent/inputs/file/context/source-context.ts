@@ -105,6 +105,6 @@ export class SourceContext {
     this.totals.bytesLost += lostBytes(record);
     if (record.to === "unknown") this.totals.lossesUnknown += 1;
     if (record.to !== "unknown") this.logger.error({ loss: record }, "bytes are lost");
-    else this.logger.warn({ loss: record }, "file changed between two polls; bytes may be lost");
+    else this.logger.warn({ loss: record }, "possible data loss");
   }
 }

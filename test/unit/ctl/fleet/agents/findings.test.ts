@@ -85,6 +85,8 @@ suite("statusFindings()", () => {
     const known = loss({ path: "/b.log" });
     const [worst = ""] = findingsOf({ losses: [perhaps, known] });
     assert.match(worst, /^error lost 7 bytes of \/b\.log/);
+    const rest = loss({ path: "/b.log", to: "unknown", reason: "gone while nobody held it" });
+    assert.match(findingsOf({ losses: [rest, known] })[0] ?? "", /^error lost 7 bytes/);
     assert.match(
       findingsOf({ losses: [perhaps] })[0] ?? "",
       /^note possibly lost data.*: truncated below the read offset,/,

@@ -274,7 +274,7 @@ suite("RemoteConfig", () => {
         await clock.advance(200);
         assert.deepEqual(applied, [["/a"]]);
         assert.deepEqual(remote.state.applied, applies(GOOD, 7, "disk"));
-        assert.ok(messages().includes("warn last good config used"));
+        assert.ok(messages().includes("warn using the last good config"));
         await clock.advance(3_600_000);
         assert.deepEqual(applied, [["/a"], ["/b"]]);
         assert.deepEqual(remote.state.applied, applies(OTHER, 9, "store"));

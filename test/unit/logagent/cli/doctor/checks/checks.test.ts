@@ -222,3 +222,15 @@ test("checkIdentity() advises a new identity only if the key's holder is known t
   assert.match(adviceAt("identity-awaited"), /^Do not change the agent ID/);
   assert.match(adviceAt("identity-conflict"), /a different ip/);
 });
+
+test("checkIdentity() describes the agent's flags in words", () => {
+  const context = { store: agentConfigSchema.parse({}).store, target: TARGET };
+  const claimants = [
+    { status: statusOf({ flags: ["topic-waiting:a", "checkpoints-lost"] }), hasOurLease: true },
+  ];
+  const text = checkIdentity({ ip: "a", hostname: "web-1", warnings: [], claimants }, context)
+    .map((one) => one.text)
+    .join();
+  assert.match(text, /topic a cannot be written to/);
+  assert.doesNotMatch(text, /topic-waiting|checkpoints-lost/);
+});
