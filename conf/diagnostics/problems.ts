@@ -204,7 +204,7 @@ const AGENT = {
       "Kafka [throttles the agent](../troubleshooting/kafka.md#delivery-is-slow) because a quota is exceeded. Lines are delayed, not lost. This clears 30 s after the throttling ends.",
     message: ({ clientId }: { clientId: string }) =>
       `Kafka is throttling client ID ${clientId}: a quota is exceeded`,
-    advice: `raise the quota, or set sink.clientId to logagent-\${ip} in the agent config, because agents with the same client ID share one quota`,
+    advice: `raise the quota; if several agents share the client ID, and so the quota, set sink.clientId to logagent-\${ip} in the agent config`,
   },
   "folder-lock-weak": {
     severity: "warning",
@@ -782,7 +782,7 @@ const SINK = {
     summary: "The positions topic is missing, misconfigured or not readable.",
     message: sinkError,
     advice:
-      "check that the positions topic exists, has cleanup.policy=compact, and allows the agent Read, Write and DescribeConfigs",
+      "check that the positions topic exists, has cleanup.policy=compact, and allows the agent Read, Write and DescribeConfigs, or let the agent create it",
   },
   "positions-too-new": {
     severity: "error",
@@ -805,7 +805,8 @@ const DELIVERY = {
     severity: "error",
     summary: "The topic rejects lines because they are too large.",
     message: rejection,
-    advice: "raise the topic's max.message.bytes, or lower the entry's maxLineBytes",
+    advice:
+      "raise the topic's max.message.bytes, or lower the entry's maxLineBytes; the rejected lines are in dataDir/dead-letters",
     isFixedInConfig: true,
   },
   "lines-exceed-request-limit": {

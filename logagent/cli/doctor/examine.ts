@@ -175,7 +175,7 @@ async function examineCertificates(
   const unseen = [...unusable].map((section) => `${section}, because its files cannot be used`);
   const collect = (server: string, request: Promise<readonly CertificateFacts[]> | false) =>
     request === false
-      ? unseen.push(`${server}, because it did not respond`)
+      ? unseen.push(`${server}, because the connection failed`)
       : request.then(
           (chain) => found.push(...chain),
           (error: unknown) => unseen.push(`${server}: ${errorMessage(error)}`),

@@ -53,7 +53,7 @@ export class KafkajsDestination implements Destination {
   }
 
   async describe(topic: string): Promise<TopicInfo> {
-    const partitions = await this.#withAdmin(`Cannot find topic ${topic}`, async (admin) => {
+    const partitions = await this.#withAdmin(`Cannot get the metadata of topic ${topic}`, async (admin) => {
       try {
         return await partitionsOf(admin, topic);
       } catch (error) {

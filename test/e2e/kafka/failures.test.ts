@@ -225,7 +225,7 @@ describe("Kafka sink under failures", () => {
     await sink.flush({ signal: within(20_000) });
     await withAdmin(broker.kafka.brokers, (admin) => admin.deleteTopics({ topics: [topic] }));
     await sink.deliver(file.next(topic, ["new"]), { signal: within(20_000) });
-    assert.match(await reasonOf(sink, topic), /UNKNOWN_TOPIC_OR_PARTITION|does not exist/);
+    assert.match(await reasonOf(sink, topic), /UNKNOWN_TOPIC_(?:ID|OR_PARTITION)|does not exist/);
     await broker.kafka.createTopic(topic);
     await sink.flush({ signal: within(20_000) });
     file.assertComplete();

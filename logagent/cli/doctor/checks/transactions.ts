@@ -45,14 +45,20 @@ function checkPositions(topic: TopicFacts, context: Context): readonly Finding[]
   const { name, error, mayWrite, mayRead, settings } = topic;
   const policy = settings["cleanup.policy"];
   if (error === "UNKNOWN_TOPIC_OR_PARTITION")
-    return [skipped(`the positions topic ${name} does not exist yet; the agent will try to create it`)];
+    return [
+      skipped(
+        `the positions topic ${name} does not exist yet; the agent creates it, which needs the Create permission`,
+      ),
+    ];
   const lacksPermission =
     error === undefined && (mayWrite === false || mayRead === false || policy === undefined);
   if (lacksPermission || error === "TOPIC_AUTHORIZATION_FAILED") {
-    const commands = [grant(["Read", "Write", "DescribeConfigs"], `--topic=${name}`, context)];
+    // Without any permission on the topic, the broker doesn't reveal whether it exists.
+    const operations = ["Read", "Write", "DescribeConfigs", ...(lacksPermission ? [] : ["Create"])];
+    const commands = [grant(operations, `--topic=${name}`, context)];
     return [
       failed(
-        `${name}: ${context.principal} needs Read, Write and DescribeConfigs permissions on the positions topic`,
+        `${name}: ${context.principal} needs these permissions on the positions topic: ${operations.join(", ")}`,
         { commands },
       ),
     ];

@@ -278,7 +278,7 @@ export class Cluster {
     }
     const error = protocolError(
       errorCode || CODES.LEADER_NOT_AVAILABLE,
-      `Cannot find topic ${topic} on ${this.#name}`,
+      `Cannot get the metadata of topic ${topic} from ${this.#name}`,
     );
     this.#rotateMetadataBroker(METADATA_BROKER_KEPT_MS.needsOperator);
     if (error.remedy === "wait") this.#metadataBroker?.expireConnection();

@@ -77,7 +77,7 @@ function combinedError(failures: readonly Failure[], name: string): DeliveryErro
   invariant(first !== undefined, "the request was sent to at least one broker");
   if (errors.length === 1) return first;
   const what = failures.some(({ isRefusal }) => isRefusal)
-    ? "No usable response from any Kafka broker"
+    ? "The request failed on every Kafka broker"
     : "Cannot reach any Kafka broker";
   const why = [...new Set(errors.map(({ message }) => message))].slice(0, REASONS_MAX).join("; ");
   return new DeliveryError(first.code, `${what} of ${name}: ${why}`, {

@@ -27,7 +27,7 @@ const PROBE = { key: Buffer.from("logagent-probe"), value: undefined };
 /** Kafka with transactions. It has its own connections, which are opened on first use. */
 export class KafkaTransactionalDestination extends KafkaDestination implements TransactionalDestination {
   readonly #options: TransactionOptions;
-  readonly #brokers: readonly string[];
+  readonly #kafka: KafkaOptions;
   readonly #deps: SinkDeps;
   #producer: KafkaProducer | undefined;
   /** The end offset of the positions topic after the last fencing. Kept until the positions are read. */
@@ -36,7 +36,7 @@ export class KafkaTransactionalDestination extends KafkaDestination implements T
   constructor(kafka: KafkaOptions, options: TransactionOptions, deps: SinkDeps) {
     super(kafka, deps);
     this.#options = options;
-    this.#brokers = kafka.brokers;
+    this.#kafka = kafka;
     this.#deps = deps;
   }
 
@@ -112,6 +112,6 @@ export class KafkaTransactionalDestination extends KafkaDestination implements T
 
   #openPositions(cluster: Cluster, signal: AbortSignal): Promise<PositionsTopic> {
     const topic = this.#options.positionsTopic;
-    return PositionsTopic.open({ cluster, topic, brokers: this.#brokers, deps: this.#deps }, signal);
+    return PositionsTopic.open({ cluster, topic, kafka: this.#kafka, deps: this.#deps }, signal);
   }
 }

@@ -4,6 +4,7 @@ import { DeliveryError, type SendTarget } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import { ProducerLost } from "../../transactions/transactional-destination.ts";
 import type { Cluster, TopicMetadata } from "../cluster/cluster.ts";
+import type { KafkaOptions } from "../producer-settings.ts";
 import { DESCRIBE_CONFIGS } from "../protocol/topic-admin.ts";
 import { Retrier } from "./retrier.ts";
 
@@ -29,7 +30,7 @@ export interface PositionsTopicContext {
   readonly cluster: Cluster;
   readonly topic: string;
   /** For the commands suggested in error messages. */
-  readonly brokers: readonly string[];
+  readonly kafka: Pick<KafkaOptions, "brokers" | "tls" | "sasl">;
   readonly deps: SinkDeps;
 }
 
@@ -95,7 +96,7 @@ export class PositionsTopic {
 export function authorizationError(topic: string): DeliveryError {
   return new DeliveryError(
     "TOPIC_AUTHORIZATION_FAILED",
-    `Cannot use the positions topic ${topic}: TOPIC_AUTHORIZATION_FAILED (grant this agent Read, Write and DescribeConfigs on it)`,
+    `Cannot use the positions topic ${topic}: TOPIC_AUTHORIZATION_FAILED (grant this agent Read, Write and DescribeConfigs on it, and Create if it does not exist)`,
     { remedy: "wait", problemCode: "positions-topic-unusable" },
   );
 }
@@ -197,7 +198,9 @@ function tooFewReplicas(
 }
 
 /** Quotes the server list if it has an IPv6 address, because a shell would treat the brackets as a glob. */
-function command(tool: string, { brokers, topic }: PositionsTopicContext, words: string): string {
-  const servers = brokers.join(",");
-  return `kafka-${tool}.sh --bootstrap-server=${servers.includes("[") ? `'${servers}'` : servers} --topic=${topic} ${words}`;
+function command(tool: string, { kafka, topic }: PositionsTopicContext, words: string): string {
+  const servers = kafka.brokers.join(",");
+  const credentials =
+    !kafka.tls.enabled && kafka.sasl.mechanism === "none" ? "" : " --command-config=admin.properties";
+  return `kafka-${tool}.sh --bootstrap-server=${servers.includes("[") ? `'${servers}'` : servers}${credentials} --topic=${topic} ${words}`;
 }

@@ -91,6 +91,7 @@ suite("checkTransactions()", () => {
 
   test("gives the command that fixes a missing permission, or a topic that deletes by age", () => {
     assert.match(fixesOf({}, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"), /--transactional-id=a$/);
+    assert.match(fixesOf({ error: "TOPIC_AUTHORIZATION_FAILED" }), /--operation=Create --topic=p$/);
     assert.match(fixesOf({ mayRead: false }), /--operation=Read .*--topic=p$/);
     assert.match(fixesOf({ settings: { "cleanup.policy": "compact,delete" } }), /cleanup\.policy=compact$/);
   });

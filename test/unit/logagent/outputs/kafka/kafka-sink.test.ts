@@ -172,7 +172,7 @@ describe("Kafka sink, idempotent producer", () => {
     fixture.cluster.initProducerCode = COORDINATOR_NOT_AVAILABLE;
     await fixture.deliver(4);
     await fixture.reason(
-      /^No usable response from any Kafka broker of 127.*: Cannot get a producer ID from .*COORDINATOR_NOT_AVAILABLE/,
+      /^The request failed on every Kafka broker of 127.*: Cannot get a producer ID from .*COORDINATOR_NOT_AVAILABLE/,
     );
     fixture.cluster.initProducerCode = 0;
     await fixture.flush();

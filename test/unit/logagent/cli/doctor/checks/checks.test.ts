@@ -224,7 +224,8 @@ test("checkIdentity() advises a new identity only if the key's holder is known t
 });
 
 test("checkIdentity() describes the agent's flags in words", () => {
-  const context = { store: agentConfigSchema.parse({}).store, target: TARGET };
+  const running = { pid: 77, ownPid: 77 } as Target["running"];
+  const context = { store: agentConfigSchema.parse({}).store, target: { ...TARGET, running } };
   const claimants = [
     { status: statusOf({ flags: ["topic-waiting:a", "checkpoints-lost"] }), hasOurLease: true },
   ];
