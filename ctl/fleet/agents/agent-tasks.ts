@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { errorCode } from "../../../base/errors.ts";
+import { isDerivedPath } from "../../../conf/collect/entry.ts";
 import {
   type AgentStatus,
   STATUS_WORST_TASKS_MAX,
@@ -17,7 +18,7 @@ export interface AgentTask extends Readonly<ReportedProblems> {
   readonly topic: string;
   /** The group whose list has the entry. Absent for the host's own list, or if unknown. */
   readonly group?: string;
-  /** The reported state. A task that the status omits is "well", or "unknown" if the status was truncated. */
+  /** The reported state. A task that the status omits is "well", or "unknown" if it may have a problem or not run. */
   readonly state: string;
   /** Undefined if not reported. */
   readonly bytesBehind: number | undefined;
@@ -65,9 +66,10 @@ export function agentTasks(
   const isHealthy = status !== undefined && !isTruncated(status);
   const others = (entries ?? []).flatMap((listed, index): AgentTask[] => {
     if (seen.has(index + 1)) return [];
-    const stats = isHealthy
-      ? { state: "well", bytesBehind: 0, oldestUnackedAgeMs: undefined }
-      : { state: "unknown", bytesBehind: undefined, oldestUnackedAgeMs: undefined };
+    const stats =
+      isHealthy && isSupported(listed, status)
+        ? { state: "well", bytesBehind: 0, oldestUnackedAgeMs: undefined }
+        : { state: "unknown", bytesBehind: undefined, oldestUnackedAgeMs: undefined };
     return [{ entry: index + 1, ...listed, ...stats, problems: [] }];
   });
   return [...named, ...others];
@@ -85,6 +87,11 @@ function fromStatus(task: StatusTask, entry: number | undefined): AgentTask {
     problems,
     ...(problemDetails && { problemDetails }),
   };
+}
+
+/** After a downgrade, an agent runs its last good config without the kinds of input that it doesn't know. */
+function isSupported({ path }: ListedEntry, { knownFields }: AgentStatus): boolean {
+  return !isDerivedPath(path) || knownFields.some((field) => path.startsWith(`${field}:`));
 }
 
 /** Whether the status may omit some unhealthy tasks. */

@@ -46,6 +46,16 @@ async function agentOf(kvs: readonly KeyValue[], past?: KeyValue | ClientError) 
 }
 
 suite("logctl agents AGENT", () => {
+  test("does not show an input as healthy on an agent that was downgraded to a version without it", async () => {
+    const config = keyValue(CONFIG, [...list("/a.log"), { journal: {}, topic: "t" }], 7);
+    const statesWith = async (...knownFields: string[]) => {
+      const { tasks } = await agentOf([config, keyValue("/logagent/a/status", statusOf({ knownFields }), 8)]);
+      return tasks.map(({ state }) => state);
+    };
+    assert.deepEqual(await statesWith("path", "topic", "journal"), ["well", "well"]);
+    assert.deepEqual(await statesWith("path", "topic"), ["well", "unknown"]);
+  });
+
   test("shows the agent's identity, advice, and every task with its entry and lag", async () => {
     const flags = ["checkpoints-not-written", "topic-one-replica:t"];
     const { page } = await agentOf([
