@@ -223,6 +223,6 @@ suite("logctl --help and --version", () => {
       assert.doesNotMatch(stdout.toString(), /default:\s+(false|null|""|0)/);
     }
     const { stdout } = await logctl(["--help"]);
-    assert.match(stdout.toString(), /default: "simple"/);
+    assert.match(stdout.toString(), /default:\s+"simple"/);
   });
 });

@@ -134,7 +134,7 @@ test("a call beyond the member's stream limit is rejected instead of hanging", S
   using ann = new Peer(proxy.endpoint, { token: "ann" });
   using bob = new Peer(proxy.endpoint, { token: "bob" });
   const [anns] = [await ann.watch("/a"), await bob.watch("/a")];
-  await assert.rejects(ann.put("/a"), /8 .*only 3 streams/);
+  await assert.rejects(ann.put("/a"), /8 .*only 3 concurrent streams/);
   bob[Symbol.dispose]();
   await receivesRevisions(anns, [await eventually(() => ann.put("/a"), LONG_TIMEOUT)]);
 });

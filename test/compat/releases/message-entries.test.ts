@@ -174,10 +174,16 @@ suite("an agent with entries for a file, the journal and syslog", () => {
     await server.stop();
 
     server.write("a", "a4");
-    await server.start(await checkOutRelease());
-    await eventually(() => assert.match(server.output(), /last good config refused/), LONG_TIMEOUT);
-    await hasTasks([]);
+    // It is not ready until it has a config.
+    const ready = server.start(await checkOutRelease());
+    await eventually(
+      async () => assert.match(await ctl("agents", "one"), /rejected.*"lineTime"/),
+      LONG_TIMEOUT,
+    );
+    assert.deepEqual((await server.report()).tasks, []);
     await put({});
+    await ready;
+    assert.match(server.output(), /last good config refused/);
     await server.ships("a", ["a1", "a2", "a3", "a4"]);
   });
 });

@@ -145,7 +145,10 @@ test("logstore takes its settings from ETCD_ variables, or from a config file", 
       ETCD_LISTEN_PEER_URLS: "http://127.0.0.1:0",
     };
     await using _ = await spawnBin("logstore", [], { env, readyLine });
-    assert.deepEqual(await memberList(), [["by-variable", ["http://a.example:1"]]]);
+    // A member publishes its client URLs just after it is ready.
+    await eventually(async () =>
+      assert.deepEqual(await memberList(), [["by-variable", ["http://a.example:1"]]]),
+    );
   }
   const file = path.join(folder, "etcd.yaml");
   const settings = {
@@ -156,7 +159,7 @@ test("logstore takes its settings from ETCD_ variables, or from a config file", 
   };
   writeFileSync(file, JSON.stringify({ ...settings, "advertise-client-urls": url, "enable-pprof": true }));
   await using store = await spawnBin("logstore", ["--config-file", file, "--name=ignored"], { readyLine });
-  assert.deepEqual(await memberList(), [["by-file", [url]]]);
+  await eventually(async () => assert.deepEqual(await memberList(), [["by-file", [url]]]));
   const warnings = store
     .output()
     .split("\n")
@@ -220,7 +223,7 @@ test("logstore exits with 1 when a write to disk fails, and keeps acknowledged w
     }
   }
   assert.deepEqual(await limited.exited, { code: 1, signal: null });
-  assert.match(limited.output(), /"level":60.*"msg":"ending/);
+  assert.match(limited.output(), /"level":60.*"msg":"exiting after a failed disk write/);
   assert.ok(acknowledged.length > 10, `${acknowledged.length} puts`);
   await using store = await startLogstore({ folder });
   using client = new RawClient(store.endpoint);

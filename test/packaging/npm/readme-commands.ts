@@ -7,8 +7,6 @@ import type { UserShell } from "./user-shell.ts";
 const ROOT = path.resolve(import.meta.dirname, "../../..");
 const STOP_TIMEOUT_MS = 60_000;
 const ALL_TIMEOUT_MS = 180_000;
-/** The first block starts the store. A reader takes a moment before the next one. */
-const WAIT_FOR_STORE = "until npx logctl endpoint health >/dev/null 2>&1; do sleep 0.1; done\n";
 
 /** Runs the README's quick start verbatim. Checks that each step ships a line and that both daemons stop. */
 export async function typeReadmeCommands(shell: UserShell): Promise<void> {
@@ -41,15 +39,9 @@ function read(file: string): string {
 
 /** Types the `sh` blocks of `text` into one shell, which stops at the first failure. */
 async function typeBlocks(shell: UserShell, text: string) {
-  const [first, ...rest] = [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block]) => block);
-  assert.ok(rest.length > 0, "the text has commands to type");
-  const script = [
-    "set -e; trap 'kill $(jobs -p) 2>&-' EXIT\n",
-    first,
-    WAIT_FOR_STORE,
-    ...rest,
-    'wait; echo "all typed"',
-  ].join("");
+  const blocks = [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block]) => block);
+  assert.ok(blocks.length > 1, "the text has commands to type");
+  const script = ["set -e; trap 'kill $(jobs -p) 2>&-' EXIT\n", ...blocks, 'wait; echo "all typed"'].join("");
   const logFile = path.join(temporaryFolder("typed"), "output.log");
   const env = { ...shell.env, ...(await onFreePorts()) };
   const bash = await startProcess("bash", ["-c", script], { cwd: shell.folder, env, logFile });

@@ -115,7 +115,7 @@ suite("logagent check", () => {
     [
       "a bad pattern",
       'ip: a\nallow: ["/var/log/**", "/var/../etc/*"]\n',
-      'bad.yaml: line 2, column 24: field "allow[1]" is "/var/../etc/*": it has a ".." segment',
+      'bad.yaml: line 2, column 24: field "allow[1]" is "/var/../etc/*": it must not contain a ".." segment',
     ],
     [
       "a PEM file for the store that is not there",

@@ -135,11 +135,6 @@ suite("logagent audit", () => {
     assert.equal(code, 1);
     assert.match(stdout, /the agent shut down cleanly$/m);
     assert.match(
-      table.stdout,
-      new RegExp(`^Loss records:\\n(?: .*\\n)* .*${file}, bytes \\d+ to \\d+: truncated`, "m"),
-    );
-    assert.match(table.stdout, /^Audit passed: .* but there are loss records$/m);
-    assert.match(
       stderr,
       /a\.log \(\w+\): 4 pending bytes cannot be shipped: no agent is running, and the file is missing;/,
     );

@@ -84,7 +84,7 @@ test("a TLS port sends no session ticket, because a sender that closes without r
 test("a TLS port without a certificate names the options to set", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tls"));
-  await fixture.problem(/set syslog.tls.cert and syslog.tls.key/);
+  await fixture.problem(/syslog.tls.cert or syslog.tls.key is not set/);
 });
 
 test("a plain port rejects a TLS sender, and does not ship its handshake", async () => {
