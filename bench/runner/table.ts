@@ -14,7 +14,7 @@ export function tableOf(rows: readonly Row[]): string {
       named(floor),
     ];
   });
-  const head = ["work", "ratio", "ours", "peer", "goal", "floor"];
+  const head = ["Workload", "Ratio", "Ours", "Peer", "Goal", "Floor"];
   return [head, head.map(() => "---"), ...cells].map((line) => `| ${line.join(" | ")} |\n`).join("");
 }
 

@@ -13,7 +13,7 @@ export function verdictTable(outcomes: readonly Outcome[]): string {
   const shippers = [...new Set(outcomes.map(({ shipper }) => shipper))];
   const rows = [...Map.groupBy(outcomes, ({ fault }) => fault)];
   return markdown(
-    ["fault", ...shippers],
+    ["Fault", ...shippers],
     rows.map(([fault, row]) => [fault, ...row.map(verdictOf)]),
   );
 }
@@ -38,8 +38,8 @@ export function differences(outcomes: readonly Outcome[], recorded: readonly Out
 
 /** Replaces the fault table in `text`. */
 export function withTable(text: string, table: string): string {
-  const old = /^\| fault \|.*\n(?:\|.*\n)+/m;
-  if (!old.test(text)) throw new Error('The text has no table that begins with "| fault |"');
+  const old = /^\| Fault \|.*\n(?:\|.*\n)+/m;
+  if (!old.test(text)) throw new Error('The text has no table that begins with "| Fault |"');
   return text.replace(old, () => table);
 }
 
