@@ -66,6 +66,13 @@ suite("deploy/kubernetes", () => {
     );
   });
 
+  test("the secrets script says when it creates a CA", async () => {
+    const folder = path.join(temporaryFolder("certificates"), "new");
+    const stderrOfRun = async () => (await run(path.join(KUBERNETES, "secrets"), [folder])).stderr;
+    assert.match(await stderrOfRun(), /Creating a new CA/);
+    assert.doesNotMatch(await stderrOfRun(), /new CA/);
+  });
+
   test("the secrets script is idempotent, and prints nothing if a key is missing", async () => {
     const folder = path.join(temporaryFolder("certificates"), "with a blank");
     assert.equal(await renderSecrets(folder), await renderSecrets(folder));

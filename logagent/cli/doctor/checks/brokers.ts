@@ -68,7 +68,13 @@ function fixFor({ address, isConfigured }: BrokerFacts, failure: ErrorInfo, { ta
       target,
       "Set sink.sasl.mechanism to a mechanism that the broker supports on this port.",
     );
-  if (code === "SASL_AUTHENTICATION_FAILED" || code === "ETOKEN")
+  if (code === "ETOKEN")
+    return editOption(target, {
+      variable: "LOGAGENT_SINK_SASL_PASSWORD",
+      advice:
+        "Check the token options and credentials under sink.sasl. A token endpoint's CA must be one of the system's CAs.",
+    });
+  if (code === "SASL_AUTHENTICATION_FAILED")
     return editOption(target, {
       variable: "LOGAGENT_SINK_SASL_PASSWORD",
       advice: "Fix the credentials under sink.sasl.",
