@@ -291,7 +291,7 @@ suite("TailSource with fewer descriptors than files", () => {
     assert.deepEqual(shipped.sort(), Array.from({ length: 100 }, (_, i) => `line ${i}`).sort());
     assert.ok(open > 0 && open < 64, `${open}`);
     assert.ok(
-      problems.some((problem) => /too many open files; raise the agent's limit/.test(problem)),
+      problems.some((problem) => /^Cannot open .*: too many open files$/.test(problem)),
       `${problems}`,
     );
   });
