@@ -2,12 +2,9 @@ import { LeaseGrantRequest, LeaseKeepAliveRequest } from "../store/proto/gen/rpc
 import type { Benchmark } from "./runner/benchmark.ts";
 import { interleave } from "./runner/interleave.ts";
 import { bothStores, versusEtcd } from "./store/cluster.ts";
-import { leanLoad, measureLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";
+import { leanLoad, measureLoad, PUTS, RANGES } from "./store/lean-load.ts";
 
-const KEYS = numberedKeys(10_000);
 const LEASES = Array.from({ length: 1000 }, (_, i) => ({ ID: BigInt(i + 1) << 50n, TTL: 600 }));
-const PUTS = { method: "KV/Put", requests: KEYS.map((key) => putOf(key, Buffer.alloc(256, "v"))) };
-const RANGES = { method: "KV/Range", requests: KEYS.map((key) => rangeOf({ key: Buffer.from(key) })) };
 const GRANTS = {
   method: "Lease/LeaseGrant",
   requests: LEASES.map((lease) => LeaseGrantRequest.encode(lease).finish()),

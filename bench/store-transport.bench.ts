@@ -2,11 +2,8 @@ import type { Benchmark } from "./runner/benchmark.ts";
 import { interleave } from "./runner/interleave.ts";
 import { ourStore } from "./store/cluster.ts";
 import { runFleet } from "./store/fleet-load.ts";
-import { leanLoad, measureLoad, numberedKeys, putOf, rangeOf } from "./store/lean-load.ts";
+import { leanLoad, measureLoad, PUTS, RANGES } from "./store/lean-load.ts";
 
-const KEYS = numberedKeys(10_000);
-const PUTS = { method: "KV/Put", requests: KEYS.map((key) => putOf(key, Buffer.alloc(256, "v"))) };
-const RANGES = { method: "KV/Range", requests: KEYS.map((key) => rangeOf({ key: Buffer.from(key) })) };
 const AGENTS = 2000;
 
 /** Runs the same store on its own HTTP/2 and on `@grpc/grpc-js` (ADR 10). */
@@ -16,7 +13,7 @@ export const benchmark: Benchmark = async (context) => {
     const layout = { members: 1, flags: [`--grpc-transport=${transport}`] };
     const requests = await ourStore(context, layout, async (cluster) => {
       const { port } = await cluster.leader();
-      await leanLoad(port, PUTS, (sent) => sent < KEYS.length);
+      await leanLoad(port, PUTS, (sent) => sent < PUTS.requests.length);
       const put = await measureLoad(cluster, PUTS, ms);
       const range = await measureLoad(cluster, RANGES, ms);
       return { put: put.cpuRate, range: range.cpuRate };

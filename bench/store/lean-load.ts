@@ -13,6 +13,16 @@ export interface Load {
   readonly isStream?: boolean;
 }
 
+const KEYS = numberedKeys(10_000);
+export const PUTS: Load = {
+  method: "KV/Put",
+  requests: KEYS.map((key) => putOf(key, Buffer.alloc(256, "v"))),
+};
+export const RANGES: Load = {
+  method: "KV/Range",
+  requests: KEYS.map((key) => rangeOf({ key: Buffer.from(key) })),
+};
+
 /** Keeps 100 requests in flight on each of 10 connections while `shouldContinue`. Returns the count. Throws if one fails. */
 export async function leanLoad(
   port: number,
