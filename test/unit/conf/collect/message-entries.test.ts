@@ -1,5 +1,3 @@
-// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the variables of a collect config
-
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { errorMessage } from "../../../../base/errors.ts";

@@ -1,4 +1,3 @@
-// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the variables of a collect config
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { exportFleet, exportJson, exportText } from "../../../../../ctl/fleet/plan/export-fleet.ts";
