@@ -116,7 +116,7 @@ function NoLines({ isLive, isSearch }: { readonly isLive: boolean; readonly isSe
       </Empty>
     );
   return (
-    <Empty title={isLive ? "Waiting for the next line" : "Waiting for new lines"}>
+    <Empty title={isLive ? "Waiting for new lines" : "No lines yet"}>
       Lines appear here as the agent ships them, after redaction. Earlier lines are not shown. If nothing
       appears, check the host's page for delivery problems.
     </Empty>
