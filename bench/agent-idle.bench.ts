@@ -1,7 +1,7 @@
 // Measures lightly loaded agents: one quiet file, 10,000 idle files, and a steady load. They run concurrently, because
 // each needs five minutes to cover all its periodic work. BENCH_SECONDS=2400 makes the run longer.
-import { LOOK_IDLE_AFTER_MS } from "../logagent/inputs/file/held/look-times.ts";
-import { IN_FULL_MS } from "../logagent/inputs/file/held/quiet-files.ts";
+import { POLL_IDLE_AFTER_MS } from "../logagent/inputs/file/registry/poll-schedule.ts";
+import { IN_FULL_MS } from "../logagent/inputs/file/task/quiet-files.ts";
 import { costOver } from "./footprint/cost.ts";
 import { type Harness, openHarness } from "./footprint/harness.ts";
 import { type Load, makeLogs } from "./footprint/logs.ts";
@@ -23,7 +23,7 @@ export const benchmark: Benchmark = async (context) => {
   const times: Times = context.isQuick
     ? { warmSeconds: 1, seconds: 2 }
     : {
-        warmSeconds: LOOK_IDLE_AFTER_MS / 1000,
+        warmSeconds: POLL_IDLE_AFTER_MS / 1000,
         seconds: Number(process.env.BENCH_SECONDS ?? IN_FULL_MS / 1000),
       };
   if (!(times.seconds > 0)) throw new Error("Expected BENCH_SECONDS to be a number above 0");

@@ -6,14 +6,13 @@ import { systemClock as clock } from "../base/async/clock.ts";
 import { systemRandom as random } from "../base/random.ts";
 import { OPEN_FILES_DEFAULT_MAX } from "../conf/agent/config.ts";
 import { entrySchema } from "../conf/collect/entry.ts";
-import { SourceContext } from "../logagent/inputs/file/context/source-context.ts";
-import { compileAllowList } from "../logagent/inputs/file/disk/allow-list.ts";
-import { ChunkPool } from "../logagent/inputs/file/shared/chunk-pool.ts";
-import { DeletedFiles } from "../logagent/inputs/file/shared/deleted-files.ts";
-import { FileClaims } from "../logagent/inputs/file/shared/file-claims.ts";
-import { OpenFiles } from "../logagent/inputs/file/shared/open-files.ts";
-import { ScanQueue } from "../logagent/inputs/file/shared/scan-queue.ts";
+import { PathOwners } from "../logagent/inputs/file/discovery/owners.ts";
+import { ScanQueue } from "../logagent/inputs/file/discovery/scan-schedule.ts";
+import { compileAllowList } from "../logagent/inputs/file/fs/open.ts";
+import { FileRegistry } from "../logagent/inputs/file/registry/registry.ts";
 import { TailSource } from "../logagent/inputs/file/tail-source.ts";
+import { SourceContext } from "../logagent/inputs/file/task/context.ts";
+import { ChunkPool } from "../logagent/inputs/shared/chunk-pool.ts";
 import type { Delivery, Sink } from "../logagent/outputs/output.ts";
 import { CheckpointStore } from "../logagent/state/checkpoints/checkpoint-store.ts";
 import { nullDisk } from "../logagent/state/checkpoints/null-disk.ts";
@@ -38,11 +37,9 @@ try {
 async function measure(round: number): Promise<void> {
   const logger = pino({ level: "silent" });
   const scans = new ScanQueue();
-  const folders = scans.folders;
   const checkpoints = await CheckpointStore.open({
     folder,
     disk: nullDisk,
-    folders,
     clock,
     random,
     logger,
@@ -52,20 +49,19 @@ async function measure(round: number): Promise<void> {
     arrived += delivery.spans.count;
   });
   const allow = compileAllowList([`${folder}/**`]);
-  const claims = new FileClaims();
+  const owners = new PathOwners();
   const pools = {
-    openFiles: new OpenFiles(OPEN_FILES_DEFAULT_MAX),
+    registry: new FileRegistry({ checkpoints, owners, openFilesMax: OPEN_FILES_DEFAULT_MAX, clock, logger }),
     chunks: new ChunkPool(),
     scans,
-    deletedFiles: new DeletedFiles({ logger }),
   };
-  const deps = { ip: "bench", sink, checkpoints, claims, ...pools, allow, clock, logger };
+  const deps = { ip: "bench", sink, checkpoints, owners, ...pools, allow, clock, logger };
   const entry = entrySchema.parse({
     path: `${folder}/*.log`,
     topic: "bench",
     ...JSON.parse(process.argv[5] ?? "{}"),
   });
-  claims.add(entry.path);
+  owners.add(entry.path);
   const source = new TailSource(new SourceContext(entry, deps));
   const cpuBefore = process.cpuUsage();
   const startMs = performance.now();

@@ -26,17 +26,15 @@ import { statusLine } from "./control/status/readiness.ts";
 import { SilenceDetector } from "./control/status/silence-detector.ts";
 import { Throttling } from "./control/status/throttling.ts";
 import { openStoreClient } from "./control/store-client.ts";
-import { compileAllowList } from "./inputs/file/disk/allow-list.ts";
-import { MountTable } from "./inputs/file/disk/mount-table.ts";
+import { PathOwners } from "./inputs/file/discovery/owners.ts";
+import { ScanQueue } from "./inputs/file/discovery/scan-schedule.ts";
 import { followPaths } from "./inputs/file/follow-paths.ts";
-import { CHUNK_POOL_BYTES, ChunkPool } from "./inputs/file/shared/chunk-pool.ts";
-import { DeletedFiles } from "./inputs/file/shared/deleted-files.ts";
-import { FileClaims } from "./inputs/file/shared/file-claims.ts";
-import { LeftFiles } from "./inputs/file/shared/left-files.ts";
-import { OpenFiles } from "./inputs/file/shared/open-files.ts";
-import { RuleWorkers } from "./inputs/file/shared/rule-workers.ts";
-import { ScanQueue } from "./inputs/file/shared/scan-queue.ts";
+import { MountTable } from "./inputs/file/fs/mounts.ts";
+import { compileAllowList } from "./inputs/file/fs/open.ts";
+import { startPruning } from "./inputs/file/registry/pruner.ts";
+import { FileRegistry } from "./inputs/file/registry/registry.ts";
 import { openInputs } from "./inputs/kinds.ts";
+import { CHUNK_POOL_BYTES, ChunkPool } from "./inputs/shared/chunk-pool.ts";
 import type { BatchedSink } from "./outputs/batching/batched-sink.ts";
 import { clientIdOf } from "./outputs/kafka/producer-settings.ts";
 import { openSink } from "./outputs/open-sink.ts";
@@ -49,6 +47,7 @@ import { tuneHeap } from "./runtime/memory/heap-tuner.ts";
 import { fullBudgetBytes, MemoryLimit, memoryLimitBytes } from "./runtime/memory/memory-limit.ts";
 import { descriptorsOfProcess, openFilesLimit } from "./runtime/open-files-limit.ts";
 import { WrittenFiles } from "./runtime/own-files/written-files.ts";
+import { RuleWorkers } from "./runtime/rules/rule-workers.ts";
 import { Scheduler } from "./runtime/scheduler.ts";
 import { Supervisor } from "./runtime/supervisor.ts";
 import type { TailDeps } from "./runtime/task.ts";
@@ -96,7 +95,6 @@ export async function runAgent(
     await CheckpointStore.open({
       folder: dataPath(config.dataDir, "checkpoints"),
       disk,
-      folders: scans.folders,
       clock,
       random,
       logger: log,
@@ -120,10 +118,10 @@ export async function runAgent(
   const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
   const memory = sharesProcess ? undefined : resources.use(limitMemory(config, { chunks, sink, log }));
   const taps = new Taps();
-  const claims = new FileClaims();
+  const owners = new PathOwners();
   const isAlone = (): boolean => member.session?.isAlone === true;
-  const exactlyOnce = openExactlyOnce(config, sink, { checkpoints, claims, isAlone, logger: log });
-  const shared = { exactlyOnce, taps, claims, checkpoints, chunks, scans, own, log };
+  const exactlyOnce = openExactlyOnce(config, sink, { checkpoints, owners, isAlone, logger: log });
+  const shared = { exactlyOnce, taps, owners, checkpoints, chunks, scans, own, log };
   const supervisor = openSupervisor(config, { ...shared, sink: taps.wrap(sink) });
   const member: FleetMember = await FleetMember.open({
     config,
@@ -296,7 +294,7 @@ export function openSupervisor(
     readonly sink: TailDeps["sink"];
     readonly exactlyOnce: LazyExactlyOnce;
     readonly taps: Taps;
-    readonly claims: FileClaims;
+    readonly owners: PathOwners;
     readonly checkpoints: CheckpointStore;
     readonly chunks: ChunkPool;
     readonly scans: ScanQueue;
@@ -304,13 +302,21 @@ export function openSupervisor(
     readonly log: Logger;
   },
 ): Supervisor {
-  const { log: logger, claims, ...rest } = parts;
+  const { log: logger, owners, ...rest } = parts;
   const descriptors = descriptorsOfProcess();
   const { limit, warning } = openFilesLimit(config.openFilesMax, descriptors);
   if (warning !== undefined) logger.warn({ warning }, "config warning");
-  const openFiles = new OpenFiles(limit);
-  const deletedFiles = new DeletedFiles({ bytesMax: config.deletedFiles.maxHeldBytes, logger });
-  const leftFiles = new LeftFiles({ checkpoints: parts.checkpoints, claims, openFiles, clock, logger });
+  const { checkpoints, scans } = parts;
+  const deletedBytesMax = config.deletedFiles.maxHeldBytes;
+  const registry = new FileRegistry({
+    checkpoints,
+    owners,
+    openFilesMax: limit,
+    deletedBytesMax,
+    clock,
+    logger,
+  });
+  startPruning({ checkpoints, folders: scans.folders, clock, logger });
   const allow = compileAllowList(config.allow);
   const { machineName } = config;
   const workers = new RuleWorkers({
@@ -321,10 +327,8 @@ export function openSupervisor(
     ...rest,
     workers,
     machineName,
-    claims,
-    openFiles,
-    deletedFiles,
-    leftFiles,
+    owners,
+    registry,
     allow,
     clock,
     logger,
@@ -337,8 +341,8 @@ export function openSupervisor(
       parts.exactlyOnce.setEntries(entries, () => supervisor.settled());
       void followPaths(entries.filter(isFileEntry), deps);
     },
-    onClose: () => leftFiles.close(),
-    onClosed: () => leftFiles.sayAbandoned(),
+    onClose: () => registry.close(),
+    onClosed: () => registry.logAbandoned(),
     drainMs: config.shutdown.drainMs,
     clock,
     log: logger,
@@ -358,7 +362,7 @@ function openAgentSink(
 function openExactlyOnce(
   config: AgentConfig,
   host: BatchedSink,
-  deps: Pick<LazyExactlyOnceDeps, "checkpoints" | "claims" | "isAlone" | "logger">,
+  deps: Pick<LazyExactlyOnceDeps, "checkpoints" | "owners" | "isAlone" | "logger">,
 ): LazyExactlyOnce {
   const loadSink = async () => {
     const { openTransactions } = await import("./outputs/transactions/open-transactions.ts");

@@ -3,12 +3,12 @@
 import { deserialize, serialize } from "node:v8";
 import { parentPort } from "node:worker_threads";
 import { systemClock as clock } from "../base/async/clock.ts";
-import type { JobResult } from "./inputs/file/shared/rule-workers.ts";
-import { TimeBudget } from "./inputs/file/shared/time-budget.ts";
 import { parserFor } from "./inputs/parsers.ts";
 import { type MessageJob, MessageRules } from "./inputs/shared/message-rules.ts";
 import { type LineJob, LinePipeline } from "./pipeline/rules/line-pipeline.ts";
 import { garbageCollector } from "./runtime/memory/heap.ts";
+import type { JobResult } from "./runtime/rules/rule-workers.ts";
+import { TimeBudget } from "./runtime/rules/time-budget.ts";
 
 /** A job ends at the first record boundary after this time, so that its records ship and other entries get a turn. */
 const JOB_MS = 200;

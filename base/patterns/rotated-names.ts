@@ -205,3 +205,13 @@ function numbersIn(mark: string): readonly number[] {
   // Fast path: sorting calls this often, and most marks are a single number.
   return ONE_NUMBER.test(mark) ? [Number(mark)] : (mark.match(/\d+/g) ?? []).map(Number);
 }
+
+/** Whether a number in a name is too large to count rotations. */
+export function mayBePort(mark: string): boolean {
+  return NUMBER.test(mark) && !isDate(mark) && Number(mark) > SMALL_NUMBER_MAX;
+}
+
+/** A number up to this counts generations. A larger one may be a port or a process id. */
+const SMALL_NUMBER_MAX = 99;
+/** A plain number. Times have more digits, and only counters are padded with zeros. */
+const NUMBER = /^[1-9]\d{0,6}$/;

@@ -10,9 +10,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { nodeDisk } from "../../base/fs/node-disk.ts";
-import { SCAN_MS } from "../../logagent/inputs/file/context/scan-timing.ts";
-import { LOOK_MS } from "../../logagent/inputs/file/held/look-times.ts";
-import { FINGERPRINT_BYTES, TAIL_BYTES } from "../../logagent/inputs/file/identity/file-hash.ts";
+import { SCAN_MS } from "../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { FINGERPRINT_BYTES, TAIL_BYTES } from "../../logagent/inputs/file/fs/hash.ts";
+import { POLL_MS } from "../../logagent/inputs/file/registry/poll-schedule.ts";
 import { writeNewest } from "../../logagent/state/checkpoints/checkpoint-file.ts";
 import { CHECKPOINT_INTERVAL_MS } from "../../logagent/state/checkpoints/checkpoint-writer.ts";
 
@@ -51,7 +51,7 @@ setInterval(() => {
     file.offset += bytes.byteLength - known;
   }
   socket.write(gzipSync(batch.subarray(0, end), { level: 1 }));
-}, LOOK_MS);
+}, POLL_MS);
 setInterval(() => {
   for (const name of readdirSync(folder)) statSync(join(folder, name), { bigint: true });
 }, SCAN_MS);

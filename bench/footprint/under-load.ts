@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
-import { SWEEP_SILENT_MS } from "../../logagent/inputs/file/held/quiet-files.ts";
+import { SWEEP_SILENT_MS } from "../../logagent/inputs/file/task/quiet-files.ts";
 import { startProcess, temporaryFolder } from "../../test/support/process.ts";
 import { type Cost, costOver } from "./cost.ts";
 import type { Harness } from "./harness.ts";

@@ -8,7 +8,7 @@ import type { Scheduler } from "../runtime/scheduler.ts";
 import type { DetachedWork } from "../runtime/supervisor.ts";
 import type { InputTask, Sender, TailDeps, TaskDeps, TaskStatus } from "../runtime/task.ts";
 import type { JournaledLoss } from "../state/losses/loss-codec.ts";
-import type { OpenLimits } from "./file/disk/open-file.ts";
+import type { OpenLimits } from "./file/fs/open.ts";
 
 /** `E` is the kind's entry type. */
 export interface InputKind<E> {

@@ -3,7 +3,7 @@ import { sleepUnlessAborted } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
 import { problem } from "../../conf/diagnostics/problems.ts";
-import { newTotals } from "../inputs/file/context/totals.ts";
+import { newTotals } from "../inputs/shared/totals.ts";
 import type { InputTask, StartTask, TailDeps, TaskStatus } from "./task.ts";
 
 const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../base/async/clock.ts";
 import { TimeSlice } from "../../base/async/slice.ts";
 import type { Logger } from "../../base/log/logger.ts";
-import { FolderHints } from "../inputs/file/disk/folder-hints.ts";
+import { FolderHints } from "../inputs/file/discovery/watcher.ts";
 
 /** The minimum interval between rounds of ticks. It coalesces wakeups and still reacts quickly to inotify hints. */
 export const TICK_MIN_MS = 20;

@@ -2,7 +2,7 @@ import type { AgentConfig } from "../../conf/agent/config.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
 import type { Problem } from "../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-query.ts";
-import type { TailDeps } from "../inputs/file/context/tail-deps.ts";
+import type { TailDeps } from "../inputs/file/task/context.ts";
 
 export type { TailDeps };
 

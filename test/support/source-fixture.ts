@@ -8,17 +8,16 @@ import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import { OPEN_FILES_DEFAULT_MAX } from "../../conf/agent/config.ts";
 import { entrySchema, type FileEntry } from "../../conf/collect/entry.ts";
-import { SourceContext } from "../../logagent/inputs/file/context/source-context.ts";
-import type { TailDeps } from "../../logagent/inputs/file/context/tail-deps.ts";
-import { compileAllowList } from "../../logagent/inputs/file/disk/allow-list.ts";
-import type { MountTable } from "../../logagent/inputs/file/disk/mount-table.ts";
-import { ChunkPool } from "../../logagent/inputs/file/shared/chunk-pool.ts";
-import { DeletedFiles } from "../../logagent/inputs/file/shared/deleted-files.ts";
-import { FileClaims } from "../../logagent/inputs/file/shared/file-claims.ts";
-import { LeftFiles } from "../../logagent/inputs/file/shared/left-files.ts";
-import { OpenFiles } from "../../logagent/inputs/file/shared/open-files.ts";
-import { ScanQueue } from "../../logagent/inputs/file/shared/scan-queue.ts";
+import { PathOwners } from "../../logagent/inputs/file/discovery/owners.ts";
+import { ScanQueue } from "../../logagent/inputs/file/discovery/scan-schedule.ts";
+import type { MountTable } from "../../logagent/inputs/file/fs/mounts.ts";
+import { compileAllowList } from "../../logagent/inputs/file/fs/open.ts";
+import { startPruning } from "../../logagent/inputs/file/registry/pruner.ts";
+import { FileRegistry } from "../../logagent/inputs/file/registry/registry.ts";
 import { TailSource } from "../../logagent/inputs/file/tail-source.ts";
+import type { TailDeps } from "../../logagent/inputs/file/task/context.ts";
+import { SourceContext } from "../../logagent/inputs/file/task/context.ts";
+import { ChunkPool } from "../../logagent/inputs/shared/chunk-pool.ts";
 import { CheckpointStore } from "../../logagent/state/checkpoints/checkpoint-store.ts";
 import { ManualClock } from "./fakes/manual-clock.ts";
 import { MemorySink } from "./fakes/memory-sink.ts";
@@ -42,23 +41,22 @@ export class SourceFixture implements AsyncDisposable {
   readonly folder: string;
   readonly clock = new ManualClock();
   readonly sink: MemorySink;
-  readonly claims = new FileClaims();
-  readonly openFiles: OpenFiles;
+  readonly owners = new PathOwners();
   readonly chunks: ChunkPool;
-  readonly deletedFiles: DeletedFiles;
   readonly scans: ScanQueue;
   readonly logged: Logged[] = [];
   readonly logger: Logger;
   disk: Disk;
   checkpoints: CheckpointStore;
-  leftFiles: LeftFiles;
+  registry: FileRegistry;
+  readonly #options: FixtureOptions;
   readonly #random: Random;
   readonly #allow: readonly string[];
 
   private constructor(options: FixtureOptions, folder: string) {
+    this.#options = options;
     this.folder = folder;
     this.sink = new MemorySink({ autoAck: options.autoAck ?? true });
-    this.openFiles = new OpenFiles(options.openFilesMax ?? OPEN_FILES_DEFAULT_MAX);
     this.chunks = new ChunkPool(options.chunkPoolBytes);
     this.scans = new ScanQueue(options.mounts);
     this.disk = options.disk ?? nodeDisk;
@@ -68,9 +66,8 @@ export class SourceFixture implements AsyncDisposable {
       { base: null },
       { write: (line) => void this.logged.push(JSON.parse(line) as Logged) },
     );
-    this.deletedFiles = new DeletedFiles({ bytesMax: options.heldDeletedBytesMax, logger: this.logger });
     this.checkpoints = undefined as unknown as CheckpointStore;
-    this.leftFiles = undefined as unknown as LeftFiles;
+    this.registry = undefined as unknown as FileRegistry;
   }
 
   static async open(options: FixtureOptions = {}): Promise<SourceFixture> {
@@ -91,11 +88,9 @@ export class SourceFixture implements AsyncDisposable {
       ip: "10.0.0.1",
       sink: this.sink,
       checkpoints: this.checkpoints,
-      claims: this.claims,
-      openFiles: this.openFiles,
+      owners: this.owners,
       chunks: this.chunks,
-      deletedFiles: this.deletedFiles,
-      leftFiles: this.leftFiles,
+      registry: this.registry,
       scans: this.scans,
       allow: compileAllowList(this.#allow),
       clock: this.clock,
@@ -109,7 +104,7 @@ export class SourceFixture implements AsyncDisposable {
 
   start(fields: Partial<FileEntry> & { readonly path: string }): Running {
     const context = new SourceContext(this.entry(fields), this.deps);
-    this.claims.add(context.entry.path);
+    this.owners.add(context.entry.path);
     return { source: new TailSource(context), context };
   }
 
@@ -132,20 +127,21 @@ export class SourceFixture implements AsyncDisposable {
 
   /** Reloads the checkpoints, as after a restart. */
   async openCheckpoints(): Promise<void> {
-    this.leftFiles?.close();
+    this.registry?.close();
     this.checkpoints = await CheckpointStore.open({
       folder: join(this.folder, "checkpoints"),
       disk: this.disk,
-      folders: this.scans.folders,
       clock: this.clock,
       random: this.#random,
       logger: this.logger,
     });
-    this.leftFiles = new LeftFiles(this);
+    const { openFilesMax = OPEN_FILES_DEFAULT_MAX, heldDeletedBytesMax: deletedBytesMax } = this.#options;
+    this.registry = new FileRegistry({ ...this, openFilesMax, deletedBytesMax });
+    startPruning({ ...this, folders: this.scans.folders });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.leftFiles.close();
+    this.registry.close();
     await this.checkpoints.close();
     rmSync(this.folder, { recursive: true, force: true });
   }

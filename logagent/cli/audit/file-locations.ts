@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
+import type { FolderInodes, Folders } from "../../inputs/file/fs/directory-cache.ts";
+import { foldersOf } from "../../inputs/file/fs/directory-cache.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
-import type { FolderInodes, Folders } from "../../state/checkpoints/folder-inodes.ts";
-import { foldersOf } from "../../state/checkpoints/pruner.ts";
 
 /** Where a checkpoint's file is now. */
 export type FileLocation =

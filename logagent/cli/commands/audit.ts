@@ -4,10 +4,10 @@ import { isFolderLocked } from "../../../base/fs/folder-lock.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import { isFileEntry } from "../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
-import { FolderIndex } from "../../inputs/file/disk/folder-index.ts";
-import { MountTable } from "../../inputs/file/disk/mount-table.ts";
+import { FolderIndex } from "../../inputs/file/fs/directory-cache.ts";
+import { MountTable } from "../../inputs/file/fs/mounts.ts";
 import { inspect } from "../../inputs/file/inspect.ts";
-import { howToShip, unclearProblem } from "../../inputs/file/scanning/unclear-files.ts";
+import { howToShip, unclearProblem } from "../../inputs/file/scan/ambiguous-files.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { type Audit, audit } from "../audit/audit.ts";
 import { auditText, lossesText } from "../audit/audit-text.ts";
@@ -67,9 +67,9 @@ async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
     for (const entry of agent.entries.filter(isFileEntry)) {
       const { unclear, missed } = await inspect(entry, agent.deps);
       messages.push(...messagesOf(unclear.map(unclearProblem)));
-      for (const { path, lane } of missed)
+      for (const { path, logPath } of missed)
         messages.push(
-          `Not shipped: ${path} is a rotated file of ${lane} that the agent missed; ${howToShip(path)}`,
+          `Not shipped: ${path} is a rotated file of ${logPath} that the agent missed; ${howToShip(path)}`,
         );
     }
   } catch (error) {

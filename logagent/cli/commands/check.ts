@@ -10,8 +10,8 @@ import { type MergedConfig, parseCollectConfig, readEntries } from "../../../con
 import { mergeLists } from "../../../conf/fleet/merge-lists.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { entryChecks } from "../../control/config/entry-checks.ts";
-import { literalNameProblem } from "../../inputs/file/disk/literal-name.ts";
-import { MountTable } from "../../inputs/file/disk/mount-table.ts";
+import { literalNameProblem } from "../../inputs/file/discovery/glob-walk.ts";
+import { MountTable } from "../../inputs/file/fs/mounts.ts";
 import { readTokenFile } from "../../outputs/kafka/connection/oauth-tokens.ts";
 import { loadConfig, withConfig } from "./config-option.ts";
 import { printLines, printNote } from "./terminal.ts";

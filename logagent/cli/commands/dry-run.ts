@@ -9,15 +9,14 @@ import type { MergedList } from "../../../conf/fleet/merge-lists.ts";
 import { readLists, variablesOf } from "../../control/config/entry-checks.ts";
 import { lastGoodFile, savedLists } from "../../control/config/last-good.ts";
 import { identityFile } from "../../control/identity/stored-identity.ts";
-import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
-import { compileAllowList } from "../../inputs/file/disk/allow-list.ts";
-import { MountTable } from "../../inputs/file/disk/mount-table.ts";
+import { PathOwners } from "../../inputs/file/discovery/owners.ts";
+import { ScanQueue } from "../../inputs/file/discovery/scan-schedule.ts";
 import { followPaths } from "../../inputs/file/follow-paths.ts";
-import { ChunkPool } from "../../inputs/file/shared/chunk-pool.ts";
-import { DeletedFiles } from "../../inputs/file/shared/deleted-files.ts";
-import { FileClaims } from "../../inputs/file/shared/file-claims.ts";
-import { OpenFiles } from "../../inputs/file/shared/open-files.ts";
-import { ScanQueue } from "../../inputs/file/shared/scan-queue.ts";
+import { MountTable } from "../../inputs/file/fs/mounts.ts";
+import { compileAllowList } from "../../inputs/file/fs/open.ts";
+import { FileRegistry } from "../../inputs/file/registry/registry.ts";
+import type { TailDeps } from "../../inputs/file/task/context.ts";
+import { ChunkPool } from "../../inputs/shared/chunk-pool.ts";
 import { openFilesLimit } from "../../runtime/open-files-limit.ts";
 import { WrittenFiles } from "../../runtime/own-files/written-files.ts";
 import { CheckpointStore, type CheckpointStoreOptions } from "../../state/checkpoints/checkpoint-store.ts";
@@ -33,21 +32,16 @@ export async function dryRunDeps(
   const { ip, sink, logger, disk, folder } = parts;
   const clock = systemClock;
   const scans = new ScanQueue(new MountTable({ allowsNetwork: parts.networkMounts }));
+  const checkpoints = await CheckpointStore.open({ folder, disk, clock, random: systemRandom, logger });
+  const owners = new PathOwners();
+  const openFilesMax = openFilesLimit(undefined).limit;
   return {
     ip,
     sink,
-    checkpoints: await CheckpointStore.open({
-      folder,
-      disk,
-      folders: scans.folders,
-      clock,
-      random: systemRandom,
-      logger,
-    }),
-    claims: new FileClaims(),
-    openFiles: new OpenFiles(openFilesLimit(undefined).limit),
+    checkpoints,
+    owners,
+    registry: new FileRegistry({ checkpoints, owners, openFilesMax, clock, logger }),
     chunks: new ChunkPool(),
-    deletedFiles: new DeletedFiles({ logger }),
     scans,
     allow: compileAllowList(parts.allow),
     clock,

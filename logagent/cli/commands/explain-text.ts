@@ -3,22 +3,23 @@ import { dirname, relative } from "node:path";
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import { printable } from "../../../base/text/printable.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
-import { isCompressed } from "../../inputs/file/compressed/unpack.ts";
-import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
-import { openLogFile, peek } from "../../inputs/file/disk/open-file.ts";
-import type { Relative } from "../../inputs/file/finding/findings.ts";
-import { mayGoOn } from "../../inputs/file/identity/record-of-file.ts";
+import { isCompressed } from "../../inputs/file/fs/decompress.ts";
+import { contentOf } from "../../inputs/file/fs/hash.ts";
+import { openLogFile, peek } from "../../inputs/file/fs/open.ts";
 import type { Inspection } from "../../inputs/file/inspect.ts";
-import { compareAges } from "../../inputs/file/lanes/age.ts";
-import type { Action, Decision, Step } from "../../inputs/file/lanes/plan.ts";
-import type { Place } from "../../inputs/file/lanes/scan-result.ts";
-import { howToShip, type UnclearFile } from "../../inputs/file/scanning/unclear-files.ts";
+import type { Relative } from "../../inputs/file/rotation/findings.ts";
+import { howToShip, type UnclearFile } from "../../inputs/file/scan/ambiguous-files.ts";
+import type { Action, Decision, Step } from "../../inputs/file/scan/plan.ts";
+import type { Place } from "../../inputs/file/stream/age.ts";
+import { compareAges } from "../../inputs/file/stream/age.ts";
+import { continues, knownAtOpen } from "../../inputs/file/stream/compare.ts";
+import type { TailDeps } from "../../inputs/file/task/context.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 
 /** One file of a log, as `logagent explain` shows it. */
 export interface ExplainedFile {
-  readonly lane: string;
+  readonly logPath: string;
   /** Undefined if the file is gone. */
   readonly path: string | undefined;
   readonly kind: Place["kind"] | "missed" | "unclear" | "other";
@@ -48,7 +49,7 @@ const ACTION_LABELS: Readonly<Record<Action, string>> = {
   "write off": "record loss",
 };
 
-/** The generations of each lane, oldest first, followed by the files that only resemble generations. */
+/** The generations of each logPath, oldest first, followed by the files that only resemble generations. */
 export function rowsOf(
   { steps, relatives, unclear, missed }: Inspection,
   deps: TailDeps,
@@ -58,21 +59,21 @@ export function rowsOf(
     ...steps.flatMap(({ scanResult: { place } }) => (place.kind === "compressed" ? place.path : [])),
   ]);
   // A compressed file that the pattern matches is shown with the log that it belongs to.
-  const isShownElsewhere = ({ scanResult: { isMatched, lane } }: Step) =>
-    isMatched && isCompressedName(lane) && named.has(lane);
+  const isShownElsewhere = ({ scanResult: { isMatched, logPath } }: Step) =>
+    isMatched && isCompressedName(logPath) && named.has(logPath);
   const generations = steps
     .filter(
       (step) =>
         !isShownElsewhere(step) &&
         (step.scanResult.place.kind !== "gone" ||
           step.action !== "rest" ||
-          step.scanResult.record?.account.seen !== 0),
+          step.scanResult.checkpoint?.account.seen !== 0),
     )
     .sort(shippedByAge)
     .map((step) => rowOfStep(step, relatives, deps));
   const others = new Map<string | undefined, ExplainedFile>();
-  const add = ({ path, lane }: UnclearFile, kind: ExplainedFile["kind"], why: string) =>
-    others.set(path, { lane, path, kind, shipped: "-", action: "leave", why });
+  const add = ({ path, logPath }: UnclearFile, kind: ExplainedFile["kind"], why: string) =>
+    others.set(path, { logPath, path, kind, shipped: "-", action: "leave", why });
   for (const file of relatives)
     add(file, file.origin.kind === "copy" ? "compressed" : "other", whyLeft(file));
   for (const file of missed)
@@ -82,10 +83,14 @@ export function rowsOf(
   return [...generations, ...others.values()];
 }
 
-export function laneLines(entry: FileEntry, lane: string, rows: readonly ExplainedFile[]): readonly string[] {
-  const nameOf = (path: string | undefined) => (path === undefined ? "-" : relative(dirname(lane), path));
+export function pathLines(
+  entry: FileEntry,
+  logPath: string,
+  rows: readonly ExplainedFile[],
+): readonly string[] {
+  const nameOf = (path: string | undefined) => (path === undefined ? "-" : relative(dirname(logPath), path));
   const cells = rows
-    .filter((row) => row.lane === lane)
+    .filter((row) => row.logPath === logPath)
     .map(({ path, kind, shipped, action, why }) => [
       printable(nameOf(path)),
       STATE_LABELS[kind],
@@ -105,20 +110,20 @@ export function laneLines(entry: FileEntry, lane: string, rows: readonly Explain
       .trimEnd(),
   );
   return [
-    `${lane} is shipped to topic ${topicOfFile(entry, lane)} by entry ${entry.path}. Its files, oldest first:`,
+    `${logPath} is shipped to topic ${topicOfFile(entry, logPath)} by entry ${entry.path}. Its files, oldest first:`,
     ...lines,
   ];
 }
 
-/** Sorts fully shipped files first, by age, because a lane doesn't keep them in order. */
+/** Sorts fully shipped files first, by age, because a logPath doesn't keep them in order. */
 function shippedByAge(a: Step, b: Step): number {
-  const isShipped = ({ action, generation }: Step) => action === "rest" && !generation.isLive;
-  if (isShipped(a) && isShipped(b)) return compareAges(a.generation.age, b.generation.age);
+  const isShipped = ({ action, stream }: Step) => action === "rest" && !stream.isActive;
+  if (isShipped(a) && isShipped(b)) return compareAges(a.stream.age, b.stream.age);
   return Number(isShipped(b)) - Number(isShipped(a));
 }
 
 function rowOfStep(
-  { scanResult: { lane, place, record }, action, why }: Step,
+  { scanResult: { logPath, place, checkpoint }, action, why }: Step,
   relatives: readonly Relative[],
   deps: TailDeps,
 ): ExplainedFile {
@@ -126,17 +131,23 @@ function rowOfStep(
   const isPlain = place.kind === "live" || place.kind === "moved";
   const size = isPlain
     ? place.stats.size
-    : record?.isPacked === true && record.furthest === undefined
+    : checkpoint?.isPacked === true && checkpoint.furthest === undefined
       ? "?"
-      : record?.seen;
-  const row = { lane, path, kind: place.kind, shipped: `${record?.offset ?? 0} of ${size ?? "?"}`, action };
-  const opened = isPlain && action === "open" ? onOpening(place.path, record, deps) : undefined;
+      : checkpoint?.seen;
+  const row = {
+    logPath,
+    path,
+    kind: place.kind,
+    shipped: `${checkpoint?.offset ?? 0} of ${size ?? "?"}`,
+    action,
+  };
+  const opened = isPlain && action === "open" ? onOpening(place.path, checkpoint, deps) : undefined;
   if (opened !== undefined) return { ...row, ...opened };
   const evidence =
-    record === undefined && place.kind === "moved"
+    checkpoint === undefined && place.kind === "moved"
       ? relatives.find((one) => one.path === path)?.verdict
       : undefined;
-  const hasLoss = record !== undefined && record.account.lost + record.account.lossesUnknown > 0;
+  const hasLoss = checkpoint !== undefined && checkpoint.account.lost + checkpoint.account.lossesUnknown > 0;
   return {
     ...row,
     why: [why, evidence?.why ?? [], hasLoss ? "has a loss record (see logagent audit)" : []]
@@ -148,7 +159,7 @@ function rowOfStep(
 /** Runs the checks that the agent makes on opening a file. Returns undefined if they don't change the plan. */
 function onOpening(
   path: string,
-  record: Checkpoint | undefined,
+  checkpoint: Checkpoint | undefined,
   { allow, scans }: TailDeps,
 ): Decision | undefined {
   const limits = { allow, mounts: scans.mounts };
@@ -158,7 +169,8 @@ function onOpening(
   return peek(path, limits, ({ fd, stats }): Decision | undefined => {
     if (isCompressed(fd))
       return { action: "leave", why: "compressed, and not a rotated file that the agent missed" };
-    if (record === undefined || mayGoOn(record, fd, Number(stats.size))) return undefined;
+    if (checkpoint === undefined || continues(knownAtOpen(checkpoint), contentOf(fd, Number(stats.size))))
+      return undefined;
     return {
       action: "open",
       why: "truncated or rewritten; the old content is read from its copy, if one exists",

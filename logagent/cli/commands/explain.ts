@@ -5,18 +5,18 @@ import { parseRotatedName, uncompressedPath } from "../../../base/patterns/rotat
 import { type FileEntry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
-import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
-import { statOf } from "../../inputs/file/disk/stat-of.ts";
+import { LEFT_OUT } from "../../inputs/file/discovery/owners.ts";
+import { foldersOf } from "../../inputs/file/fs/directory-cache.ts";
+import { statOf } from "../../inputs/file/fs/stat.ts";
 import { inspect } from "../../inputs/file/inspect.ts";
-import { howToShip } from "../../inputs/file/scanning/unclear-files.ts";
-import { LEFT_OUT } from "../../inputs/file/shared/file-claims.ts";
+import { howToShip } from "../../inputs/file/scan/ambiguous-files.ts";
+import type { TailDeps } from "../../inputs/file/task/context.ts";
 import { keyOf } from "../../state/checkpoints/checkpoint.ts";
-import { foldersOf } from "../../state/checkpoints/pruner.ts";
 import { loadConfig, withConfig } from "./config-option.ts";
 import { type AgentOnDisk, readAgent } from "./dry-run.ts";
 import { isAboutMessages, messageBlocks, readerBlocks } from "./explain-messages.ts";
 import { originNotes, whyOff } from "./explain-origins.ts";
-import { laneLines, rowsOf } from "./explain-text.ts";
+import { pathLines, rowsOf } from "./explain-text.ts";
 import { printLines } from "./terminal.ts";
 
 /** One line, or the lines of a table. */
@@ -50,16 +50,16 @@ async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly Pa
   for (const entry of entriesNear(path, agent)) {
     const inspection = await inspect(entry, agent.deps);
     const rows = rowsOf(inspection, agent.deps);
-    const lanes = new Set(
+    const logPaths = new Set(
       rows
-        .filter((row) => path === entry.path || row.lane === path || isSameFileAs(row.path, path))
-        .map(({ lane }) => lane),
+        .filter((row) => path === entry.path || row.logPath === path || isSameFileAs(row.path, path))
+        .map(({ logPath }) => logPath),
     );
-    for (const lane of lanes) blocks.push(laneLines(entry, lane, rows));
-    const isOwner = agent.deps.claims.ownerOf(path) === entry.path;
-    if (isOwner && lanes.size === 0)
+    for (const logPath of logPaths) blocks.push(pathLines(entry, logPath, rows));
+    const isOwner = agent.deps.owners.ownerOf(path) === entry.path;
+    if (isOwner && logPaths.size === 0)
       blocks.push(`${path} matches entry ${entry.path}, but there is no readable file at that path.`);
-    if (isOwner || lanes.size > 0)
+    if (isOwner || logPaths.size > 0)
       blocks.push(...originNotes(entry, agent), ...messagesOf(inspection.problems));
   }
   if (blocks.length === 0) blocks.push(whyOff(path, agent) ?? whyUnclaimed(path, agent.deps));
@@ -70,7 +70,7 @@ async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly Pa
 function entriesNear(path: string, { entries, deps }: AgentOnDisk): readonly FileEntry[] {
   const folders = [dirname(path), dirname(dirname(path))];
   const logs = folders.flatMap((folder) => parseRotatedName(path).map(({ before }) => join(folder, before)));
-  const near = new Set([path, uncompressedPath(path), ...logs].map((one) => deps.claims.ownerOf(one)));
+  const near = new Set([path, uncompressedPath(path), ...logs].map((one) => deps.owners.ownerOf(one)));
   for (const record of deps.checkpoints.all())
     if (foldersOf(record).some((folder) => folders.includes(folder))) near.add(record.entry);
   return entries.filter(isFileEntry).filter((entry) => near.has(entry.path));
@@ -82,8 +82,8 @@ function isSameFileAs(found: string | undefined, requested: string): boolean {
   return one !== undefined && other !== undefined && keyOf(one) === keyOf(other);
 }
 
-function whyUnclaimed(path: string, { claims }: TailDeps): string {
-  if (claims.ownerOf(path) === LEFT_OUT)
+function whyUnclaimed(path: string, { owners }: TailDeps): string {
+  if (owners.ownerOf(path) === LEFT_OUT)
     return `${path} is not shipped: it matches the excludePaths of its entry.`;
   const stats = statOf(path);
   if (stats === undefined)

@@ -17,13 +17,12 @@ import {
   RESPONSE_NAMES_MAX,
   readMatchQuery,
 } from "../../../conf/fleet/query.ts";
-import { type AllowList, compileAllowList } from "../../inputs/file/disk/allow-list.ts";
-import { type FileStats, fileAt } from "../../inputs/file/disk/file-at.ts";
-import { type FoundFiles, findFiles } from "../../inputs/file/disk/find-files.ts";
-import { type MountRefusal, MountTable } from "../../inputs/file/disk/mount-table.ts";
-import type { OwnFiles } from "../../inputs/file/disk/own-files.ts";
-import { realPathOf } from "../../inputs/file/disk/stat-of.ts";
-import { fileKeyOf } from "../../inputs/file/lanes/scan-result.ts";
+import { type FoundFiles, fileAt, findFiles } from "../../inputs/file/discovery/glob-walk.ts";
+import { type MountRefusal, MountTable } from "../../inputs/file/fs/mounts.ts";
+import type { OwnFiles } from "../../inputs/file/fs/open.ts";
+import { type AllowList, compileAllowList } from "../../inputs/file/fs/open.ts";
+import { type FileStats, realPathOf } from "../../inputs/file/fs/stat.ts";
+import { fileKeyOf } from "../../inputs/file/fs/times.ts";
 
 /** For all entries of a query together. */
 const TIMEOUT_MS = 2_000;

@@ -1,8 +1,10 @@
 import { TimeSlice } from "../../../base/async/slice.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
-import type { TailDeps } from "./context/tail-deps.ts";
-import { LEFT_OUT } from "./shared/file-claims.ts";
+import { LEFT_OUT } from "./discovery/owners.ts";
+import { commit } from "./registry/commit.ts";
+import type { StreamEvent } from "./stream/transitions.ts";
+import type { TailDeps } from "./task/context.ts";
 
 /**
  * Sets the entry order of a new config synchronously. Then each file passes to the entry that now owns its first path. The rotated
@@ -11,28 +13,29 @@ import { LEFT_OUT } from "./shared/file-claims.ts";
  */
 export async function followPaths(
   entries: readonly (Pick<FileEntry, "path" | "topic"> & Partial<FileEntry>)[],
-  { checkpoints, claims, clock, scans }: Pick<TailDeps, "checkpoints" | "claims" | "clock" | "scans">,
+  { checkpoints, owners, clock, scans }: Pick<TailDeps, "checkpoints" | "owners" | "clock" | "scans">,
 ): Promise<void> {
   const widened = entries.filter(
-    (entry) => claims.leavesOutLess(entry) && checkpoints.wasApplied(entry.path),
+    (entry) => owners.leavesOutLess(entry) && checkpoints.wasApplied(entry.path),
   );
-  claims.setOrder(entries);
+  owners.setOrder(entries);
   // Files that were rotated while excluded are not searched for. The same holds for files rotated before the entry existed.
   for (const { path } of widened) checkpoints.markApplied(path);
   const byPath = new Map(entries.map((entry) => [entry.path, { fields: {}, ...entry }]));
   await scans.runFirst(async () => {
     const slice = new TimeSlice(clock);
-    for (const record of [...checkpoints.all()]) {
-      const entry = claims.heirOf(record);
-      const wasLeftOut = record.entry === LEFT_OUT;
+    for (const checkpoint of [...checkpoints.all()]) {
+      const entry = owners.heirOf(checkpoint);
+      const wasLeftOut = checkpoint.entry === LEFT_OUT;
       const heir = byPath.get(entry ?? "");
-      if (entry === LEFT_OUT) checkpoints.assign(record, { entry, topic: record.topic });
+      const dispatch = (event: StreamEvent) => commit(checkpoints, { checkpoint }, event);
+      if (entry === LEFT_OUT) dispatch({ kind: "reassigned", owner: { entry, topic: checkpoint.topic } });
       else if (heir !== undefined) {
-        checkpoints.assign(record, { entry: heir.path, topic: topicOfFile(heir, record.path) });
-        if (wasLeftOut) {
-          checkpoints.apply(record, { kind: "seen", atMs: clock.wallMs() });
-          checkpoints.apply(record, { kind: "gap closed" });
-        }
+        dispatch({
+          kind: "reassigned",
+          owner: { entry: heir.path, topic: topicOfFile(heir, checkpoint.path) },
+        });
+        if (wasLeftOut) dispatch({ kind: "searched", isAtPath: true, atMs: clock.wallMs() });
       }
       if (slice.isOver) await slice.yieldTurn();
     }

@@ -1,8 +1,14 @@
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
+import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { startLazyTask } from "../../runtime/lazy-task.ts";
+import { type ScheduledTask, Scheduler } from "../../runtime/scheduler.ts";
+import type { InputTask, TaskStatus } from "../../runtime/task.ts";
 import type { Input, InputDeps } from "../input.ts";
-import { startTailTask } from "./tail-task.ts";
+import type { Hint, HintTarget } from "./discovery/watcher.ts";
+import { tailStatus } from "./status.ts";
+import { TailSource } from "./tail-source.ts";
+import { SourceContext, type TailDeps } from "./task/context.ts";
 
 /** The exactly-once code is loaded on demand. */
 export function openFileInput(shared: InputDeps): Input<FileEntry> {
@@ -22,4 +28,92 @@ export function openFileInput(shared: InputDeps): Input<FileEntry> {
       });
     },
   };
+}
+
+/** Starts tailing an entry's files. File errors are reported in the status and retried, never thrown. */
+export function startTailTask(
+  entry: FileEntry,
+  deps: TailDeps,
+  /** Shared by all file tasks of an agent. */
+  scheduler: Scheduler = new Scheduler(deps),
+): InputTask {
+  return new RunningTailTask(entry, deps, scheduler);
+}
+
+class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
+  readonly entry: FileEntry;
+  readonly #context: SourceContext;
+  readonly #source: TailSource;
+  readonly #scheduler: Scheduler;
+  #lastTick: Promise<number> | undefined;
+  #isStarting = true;
+  #stopped: Promise<void> | undefined;
+
+  constructor(entry: FileEntry, deps: TailDeps, scheduler: Scheduler) {
+    this.entry = entry;
+    deps.owners.add(entry);
+    this.#context = new SourceContext(entry, deps);
+    this.#source = new TailSource(this.#context, scheduler.hints);
+    this.#scheduler = scheduler;
+    scheduler.add(this);
+  }
+
+  get status(): TaskStatus {
+    const state = this.#stopped !== undefined ? "stopped" : this.#isStarting ? "starting" : "running";
+    return tailStatus(state, this.#context, this.#source);
+  }
+
+  files(): readonly FileProgress[] {
+    return this.#source.progress;
+  }
+
+  rotatedFiles(): readonly RotatedFile[] {
+    return this.#source.rotated;
+  }
+
+  stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
+    this.#stopped ??= this.#stop(options);
+    return this.#stopped;
+  }
+
+  tick(): Promise<number> {
+    this.#lastTick = this.#poll();
+    return this.#lastTick;
+  }
+
+  onSlowTick(): void {
+    void this.#source.pollDuringScan();
+  }
+
+  hint(hint: Hint): void {
+    if (this.#source.hint(hint)) this.#scheduler.requestTick(this);
+  }
+
+  async #poll(): Promise<number> {
+    try {
+      await this.#source.poll();
+      this.#context.problems.clear("task");
+    } catch (error) {
+      this.#context.scanFailed("task", error);
+    }
+    this.#isStarting = false;
+    if (this.#stopped === undefined) this.#scheduler.hints.watch(this, this.#source.folders);
+    return this.#source.dueMs;
+  }
+
+  async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
+    this.#scheduler.remove(this);
+    this.#scheduler.hints.forget(this);
+    const { logger, deps } = this.#context;
+    await this.#source.stop();
+    await this.#lastTick;
+    try {
+      if (options.drain) await this.#source.settled(options);
+    } catch (error) {
+      if (!options.signal.aborted) throw error;
+      logger.warn("task stopped before everything was acknowledged; unacknowledged lines will be resent");
+    }
+    this.#source.close();
+    await deps.checkpoints.persisted();
+  }
 }

@@ -1,23 +1,21 @@
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Problem } from "../../../conf/diagnostics/problems.ts";
-import { CHECKPOINT_RETENTION_MS } from "../../state/checkpoints/pruner.ts";
-import { SourceContext } from "./context/source-context.ts";
-import type { TailDeps } from "./context/tail-deps.ts";
-import { msOf } from "./disk/kernel-tick.ts";
-import type { GapRule, PathFacts, Relative } from "./finding/findings.ts";
-import { HeldFiles } from "./held/held-files.ts";
-import { isBornSince, lastAtPathMs, wasAtPath } from "./lanes/gap.ts";
-import type { Step } from "./lanes/plan.ts";
-import { fileKeyOf } from "./lanes/scan-result.ts";
-import { FINISHED_KEPT_MAX } from "./scanning/bookkeeping.ts";
-import { Survey } from "./scanning/survey.ts";
-import { type UnclearFile, unclearFiles } from "./scanning/unclear-files.ts";
+import { fileKeyOf, msOf } from "./fs/times.ts";
+import { CHECKPOINT_RETENTION_MS } from "./registry/pruner.ts";
+import type { GapRule, PathFacts, Relative } from "./rotation/findings.ts";
+import { type UnclearFile, unclearFiles } from "./scan/ambiguous-files.ts";
+import { FINISHED_KEPT_MAX } from "./scan/apply.ts";
+import type { Step } from "./scan/plan.ts";
+import { Survey } from "./scan/survey.ts";
+import { isBornSince, lastAtPathMs, wasAtPath } from "./stream/blind-window.ts";
+import { SourceContext, type TailDeps } from "./task/context.ts";
+import { Streams } from "./task/streams.ts";
 
 /** The plan that an agent would make for the files of one entry if it started now. */
 export interface Inspection {
   readonly steps: readonly Step[];
-  /** Files without a record that are named like generations. */
+  /** Files without a checkpoint that are named like generations. */
   readonly relatives: readonly Relative[];
   readonly unclear: readonly UnclearFile[];
   /** Generations that no agent has shipped, and that none will look for any more. */
@@ -30,25 +28,25 @@ export interface Inspection {
 export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspection> {
   const context = new SourceContext(entry, deps);
   const { signal } = new AbortController();
-  const { findings, steps } = await new Survey(new HeldFiles(context)).take({ signal });
+  const { findings, steps } = await new Survey(new Streams(context)).take({ signal });
   const unclear = unclearFiles(findings, context);
   const packedSinceMs = recordsKeptSinceMs(steps, deps.clock.wallMs());
-  const past = await new Survey(new HeldFiles(context)).take({
+  const past = await new Survey(new Streams(context)).take({
     signal,
     gapOf: (facts) => allGaps(facts, packedSinceMs),
   });
   // Somebody may have compressed a shipped generation anew.
   const vanished = new Set(
-    steps.flatMap(({ scanResult: { place, record, lane } }) =>
-      place.kind === "gone" && (record?.isPacked === true || record?.packedAs !== undefined)
-        ? `${lane} ${record.fingerprint.hash}`
+    steps.flatMap(({ scanResult: { place, checkpoint, logPath } }) =>
+      place.kind === "gone" && (checkpoint?.isPacked === true || checkpoint?.packedAs !== undefined)
+        ? `${logPath} ${checkpoint.fingerprint.hash}`
         : [],
     ),
   );
-  const isMissed = ({ verdict, origin, path, stats, lane }: Relative) => {
+  const isMissed = ({ verdict, origin, path, stats, logPath }: Relative) => {
     if (
       verdict?.kind !== "generation" ||
-      past.findings.unsureLanes.has(lane) ||
+      past.findings.unsurePaths.has(logPath) ||
       unclear.some((file) => file.path === path)
     )
       return false;
@@ -57,32 +55,36 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
     )
       return false;
     if (isCompressedName(path))
-      return origin.kind === "new" && origin.head.length > 0 && !vanished.has(`${lane} ${origin.head.hash}`);
+      return (
+        origin.kind === "new" && origin.head.length > 0 && !vanished.has(`${logPath} ${origin.head.hash}`)
+      );
     return stats.size > 0n && !findings.scanResults.has(fileKeyOf(stats));
   };
   const { relatives } = past.findings;
   return { steps, relatives, unclear, missed: relatives.filter(isMissed), problems: context.problems.list() };
 }
 
-/** The agent searches the present gap of a lane. This rule also covers the earlier ones, between the files that it saw. */
+/** The agent searches the present gap of a logPath. This rule also covers the earlier ones, between the files that it saw. */
 function allGaps({ records }: PathFacts, packedSinceMs: number): ReturnType<GapRule> {
   // Older agents kept no records of copies and compressed files, so their time is left out.
-  const seen = records.filter((record) => wasAtPath(record) && record.foundAtMs !== undefined);
+  const seen = records.filter((checkpoint) => wasAtPath(checkpoint) && checkpoint.foundAtMs !== undefined);
   const sinceMs = seen.reduce(
-    (earliestMs, record) => Math.min(earliestMs, lastAtPathMs(record)),
+    (earliestMs, checkpoint) => Math.min(earliestMs, lastAtPathMs(checkpoint)),
     Number.POSITIVE_INFINITY,
   );
   return (file) => {
     if (isCompressedName(file.path)) return isBornSince(file, Math.max(sinceMs, packedSinceMs));
     const bornMs = msOf(file.stats.birthtimeNs);
     const isCovered = seen.some(
-      (record) => msOf(record.birthtimeNs) <= bornMs && bornMs < lastAtPathMs(record),
+      (checkpoint) => msOf(checkpoint.birthtimeNs) <= bornMs && bornMs < lastAtPathMs(checkpoint),
     );
-    return bornMs >= sinceMs && !isCovered && seen.some((record) => msOf(record.birthtimeNs) >= bornMs);
+    return (
+      bornMs >= sinceMs && !isCovered && seen.some((checkpoint) => msOf(checkpoint.birthtimeNs) >= bornMs)
+    );
   };
 }
 
-/** A compressed file from before this time may be made of a file whose record is forgotten. */
+/** A compressed file from before this time may be made of a file whose checkpoint is forgotten. */
 function recordsKeptSinceMs(steps: readonly Step[], nowMs: number): number {
   const deleted = steps.filter(
     ({ scanResult: { place } }) => place.kind === "gone" || place.kind === "compressed",

@@ -1,20 +1,22 @@
 import { untilAborted } from "../../../base/async/abort.ts";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { errorCode } from "../../../base/errors.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
-import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
+import type { Problem } from "../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";
-import type { SourceContext } from "./context/source-context.ts";
-import type { FolderHints, Hint } from "./disk/folder-hints.ts";
-import { type Backlog, backlogOf, progressOf, rotatedOf } from "./following/backlog.ts";
-import { closeFile } from "./following/closing.ts";
-import { Following } from "./following/following.ts";
-import { HeldFiles } from "./held/held-files.ts";
-import { nextLookMs } from "./held/look-times.ts";
-import type { TailedFile } from "./held/tailed-file.ts";
-import type { Generation } from "./lanes/generation.ts";
-import { Shipping } from "./reading/shipping.ts";
-import { Scanner } from "./scanning/scanner.ts";
+import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
+import { LEFT_OUT } from "./discovery/owners.ts";
+import type { FolderHints, Hint } from "./discovery/watcher.ts";
+import { closeFile } from "./reader/close.ts";
+import { Shipping } from "./reader/ship.ts";
+import { Tailer } from "./reader/tailer.ts";
+import type { OpenFile } from "./registry/open-file.ts";
+import { nextPollMs } from "./registry/poll-schedule.ts";
+import { Scanner } from "./scan/scanner.ts";
+import type { Stream } from "./stream/stream.ts";
+import type { SourceContext } from "./task/context.ts";
+import { type Backlog, backlogOf, progressOf, rotatedOf } from "./task/progress.ts";
+import { Streams } from "./task/streams.ts";
 
 /**
  * Finds the files of one entry, holds them open, and ships their new lines. Only `poll()` starts work, and it never waits for a sink.
@@ -23,41 +25,41 @@ import { Scanner } from "./scanning/scanner.ts";
 export class TailSource {
   readonly #context: SourceContext;
   readonly #shipping: Shipping;
-  readonly #held: HeldFiles;
+  readonly #streams: Streams;
   readonly #scanner: Scanner;
-  readonly #following: Following;
+  readonly #tailer: Tailer;
 
   #withoutFilesSinceMs: number | undefined;
-  #lookDuringScan: Promise<void> | undefined;
+  #pollDuringScan: Promise<void> | undefined;
   readonly #stopping = new AbortController();
 
   constructor(context: SourceContext, watches?: Pick<FolderHints, "silentSinceMs">) {
     this.#context = context;
-    this.#shipping = new Shipping(context);
-    this.#held = new HeldFiles(context, () => {
+    this.#streams = new Streams(context, () => {
       const { trustsFolders, folders } = this.#scanner.survey;
       return trustsFolders ? watches?.silentSinceMs(folders) : undefined;
     });
-    this.#scanner = new Scanner(this.#held);
-    this.#following = new Following(this.#held, this.#shipping, this.#stopping.signal);
+    this.#shipping = new Shipping(this.#streams);
+    this.#scanner = new Scanner(this.#streams);
+    this.#tailer = new Tailer(this.#shipping, this.#stopping.signal);
   }
 
-  get files(): Iterable<TailedFile> {
-    return this.#held.files.values();
+  get files(): Iterable<OpenFile> {
+    return this.#streams.files.values();
   }
 
   get openFiles(): number {
-    return this.#held.files.size;
+    return this.#streams.files.size;
   }
 
   /** The number of files that are watched by name. They have nothing to ship, or wait for a descriptor. */
   get closedFiles(): number {
-    return this.#count(({ state, isMatched }) => state === "waiting" || (state === "closed" && isMatched));
+    return this.#count(({ state, isMatched }) => state === "queued" || (state === "closed" && isMatched));
   }
 
   /** Closed files that have something to ship, and wait for their turn. */
   get waitingFiles(): number {
-    return this.#count(({ state }) => state === "waiting");
+    return this.#count(({ state }) => state === "queued");
   }
 
   /** The topics that are in use, or were used recently. */
@@ -66,15 +68,15 @@ export class TailSource {
   }
 
   get backlog(): Backlog {
-    return backlogOf(this.#held);
+    return backlogOf(this.#streams);
   }
 
   get progress(): readonly FileProgress[] {
-    return progressOf(this.#held);
+    return progressOf(this.#streams);
   }
 
   get rotated(): readonly RotatedFile[] {
-    return rotatedOf(this.#held);
+    return rotatedOf(this.#streams);
   }
 
   get cpuProblems(): readonly Problem[] {
@@ -95,15 +97,18 @@ export class TailSource {
     return this.#scanner.survey.folders;
   }
 
-  /** The time of the next poll, in monotonic milliseconds. It is at most LOOK_MS after the last one while lines are in flight. */
+  /** The time of the next poll, in monotonic milliseconds. It is at most POLL_MS after the last one while lines are in flight. */
   get dueMs(): number {
     const isBusy =
-      this.#shipping.topicTurns.isShipping ||
-      this.#context.settling.ledgers.size > 0 ||
-      this.#scanner.mayOpenMore;
-    const { lookedAtMs } = this.#following;
-    const busyMs = isBusy ? nextLookMs({ grownAtMs: lookedAtMs }, lookedAtMs) : Number.POSITIVE_INFINITY;
-    return Math.min(this.#context.timing.nextMs, this.#held.looks.firstMs, this.#held.quiet.dueMs, busyMs);
+      this.#shipping.topicTurns.isShipping || this.#streams.draining.size > 0 || this.#scanner.mayOpenMore;
+    const { polledAtMs } = this.#tailer;
+    const busyMs = isBusy ? nextPollMs({ grownAtMs: polledAtMs }, polledAtMs) : Number.POSITIVE_INFINITY;
+    return Math.min(
+      this.#context.timing.nextMs,
+      this.#streams.polls.firstMs,
+      this.#streams.quiet.dueMs,
+      busyMs,
+    );
   }
 
   /**
@@ -111,11 +116,11 @@ export class TailSource {
    * because its next round of looks is near.
    */
   hint(hint: Hint): boolean {
-    const isCrowded = this.#context.deps.clock.monotonicMs() < this.#following.crowdedUntilMs;
+    const isCrowded = this.#context.deps.clock.monotonicMs() < this.#tailer.crowdedUntilMs;
     let isOurs = hint.kind === "names";
     if (hint.kind !== "names") {
-      for (const file of this.#held.at(hint.path)) {
-        if (file.failedReads === 0) file.lookAt(0);
+      for (const file of this.#streams.filesAt(hint.path)) {
+        if (file.failedReads === 0) file.pollAt(0);
         isOurs = true;
       }
     }
@@ -133,31 +138,29 @@ export class TailSource {
       else if (this.#scanner.mayOpenMore) await this.#scanner.openMore(this.#stopping);
     } finally {
       // Open files are still read if the scan fails.
-      await this.#look();
+      await this.#pollFiles();
     }
   }
 
   /** Looks at the live files while a poll waits for its scan. A scan may take minutes, because it unpacks files. Never rejects. */
-  lookDuringScan(): Promise<void> {
-    if (!this.#following.isScanning) return Promise.resolve();
-    this.#lookDuringScan ??= this.#look()
-      .catch((error: unknown) =>
-        this.#context.problems.set("scan", problem("scan-failed", { reason: errorMessage(error) })),
-      )
+  pollDuringScan(): Promise<void> {
+    if (!this.#tailer.isScanning) return Promise.resolve();
+    this.#pollDuringScan ??= this.#pollFiles()
+      .catch((error: unknown) => this.#context.scanFailed("scan", error))
       .finally(() => {
-        this.#lookDuringScan = undefined;
+        this.#pollDuringScan = undefined;
       });
-    return this.#lookDuringScan;
+    return this.#pollDuringScan;
   }
 
   /** Resolves when all shipments have ended. All lines that the last poll saw are then delivered. */
   idle(): Promise<void> {
-    return this.#following.idle();
+    return this.#tailer.idle();
   }
 
   /** Ships a file to its end, including an unfinished line or record. */
-  shipWhole(file: TailedFile): Promise<void> {
-    this.#following.ship(file, FINAL_FLUSH);
+  shipWhole(file: OpenFile): Promise<void> {
+    this.#tailer.ship(file, FINAL_FLUSH);
     return this.idle();
   }
 
@@ -165,43 +168,43 @@ export class TailSource {
   async stop(): Promise<void> {
     const reason = new Error("the task is stopping");
     this.#stopping.abort(reason);
-    for (const file of this.#held.files.values()) file.shipment?.abort.abort(reason);
+    for (const { shipment } of this.#streams.all) shipment?.abort.abort(reason);
     await this.idle();
   }
 
   /** Resolves when everything delivered is acknowledged; rejects with the signal's reason. */
   async settled(options: { readonly signal: AbortSignal }): Promise<void> {
-    const ledgers = [
-      ...this.#held.files.values().map(({ cursor }) => cursor.ledger),
-      ...this.#context.settling.ledgers.values(),
-    ];
-    await untilAborted(Promise.all(ledgers.map((ledger) => ledger.whenSettled())), options);
+    const acks = this.#streams.all.flatMap(({ cursor }) =>
+      cursor === undefined ? [] : [cursor.acks.whenSettled()],
+    );
+    await untilAborted(Promise.all(acks), options);
   }
 
   /** Closes every file. Call this after `stop()`. Later acknowledgements move no checkpoint. */
   close(): void {
-    for (const file of [...this.#held.files.values()]) closeFile(file, this.#held);
-    for (const generation of this.#held.lanes.generations) {
-      this.#context.deps.openFiles.withdraw(generation.key);
-      this.#held.lanes.remove(generation);
-    }
-    const { entry, deps, settling } = this.#context;
-    // A commit after this would move no checkpoint, and the next task would find the same lines in a copy.
-    const files = isExactlyOnce(entry) ? [...settling.ledgers.values()] : settling.dispensable();
-    deps.sink.abandon?.({ topics: this.topics, files });
-    settling.close();
+    for (const file of [...this.#streams.files.values()]) closeFile(file, this.#streams);
+    this.#streams.settle();
+    const { entry, deps } = this.#context;
+    // The sink keeps lines that are in no file, if an entry still ships their path. With exactly-once delivery it keeps
+    // none: their commit would move no checkpoint, and the next task could find the same lines in a copy.
+    const isKept = ({ cutBy, path }: Checkpoint) =>
+      !isExactlyOnce(entry) && cutBy !== undefined && (deps.owners.ownerOf(path) ?? LEFT_OUT) !== LEFT_OUT;
+    const inFlight = [...this.#streams.draining].flatMap(({ cursor }) => cursor?.acks ?? []);
+    deps.sink.abandon?.({
+      topics: this.topics,
+      files: inFlight.filter(({ checkpoint }) => !isKept(checkpoint)),
+    });
+    this.#streams.clear();
   }
 
-  #count(isCounted: (generation: Generation) => boolean): number {
-    return this.#held.lanes.generations.reduce(
-      (count, generation) => count + Number(isCounted(generation)),
-      0,
-    );
+  #count(isCounted: (stream: Stream) => boolean): number {
+    return this.#streams.all.reduce((count, stream) => count + Number(isCounted(stream)), 0);
   }
 
-  async #look(): Promise<void> {
-    if (this.#context.deps.clock.monotonicMs() >= this.#held.quiet.dueMs) await this.#held.quiet.sweepDue();
-    await this.#following.look();
+  async #pollFiles(): Promise<void> {
+    if (this.#context.deps.clock.monotonicMs() >= this.#streams.quiet.dueMs)
+      await this.#streams.quiet.sweepDue();
+    await this.#tailer.pollDue();
   }
 
   /** Scans when the task has its turn. Does nothing if the task stops meanwhile. */
@@ -217,17 +220,17 @@ export class TailSource {
         this.#context.timing.scanned({ beganAtMs, endedAtMs, isStale: this.#scanner.isStale });
       }
     };
-    this.#following.scanBegins();
+    this.#tailer.scanStarted();
     try {
       await scans.run(scan, { signal });
       this.#context.problems.clear("scan");
     } catch (error) {
       if (signal.aborted) return;
       if (errorCode(error) === undefined) throw error;
-      this.#context.problems.set("scan", problem("scan-failed", { reason: errorMessage(error) }));
+      this.#context.scanFailed("scan", error);
     } finally {
-      while (this.#lookDuringScan !== undefined) await this.#lookDuringScan;
-      this.#following.scanEnds();
+      while (this.#pollDuringScan !== undefined) await this.#pollDuringScan;
+      this.#tailer.scanEnded();
     }
     this.#context.refusedLines.clearIfOver();
     const hasFiles = this.openFiles > 0 || this.closedFiles > 0;

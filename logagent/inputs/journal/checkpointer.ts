@@ -6,7 +6,7 @@ import type { Logger } from "../../../base/log/logger.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { dataPath } from "../../state/data-files.ts";
 import type { VersionedFile } from "../../state/versioned-file.ts";
-import type { Problems } from "../file/context/problems.ts";
+import type { Problems } from "../shared/problems.ts";
 import { parseCursor } from "./cursor.ts";
 import { cursorFile, cursorFileName, type StoredCursor } from "./cursor-file.ts";
 import { type JournalLosses, NO_LOSSES } from "./losses.ts";

@@ -1,6 +1,6 @@
 import type { LineSpans, PartMark } from "../../pipeline/framing/types.ts";
 import { ByteArena } from "../../pipeline/rules/byte-arena.ts";
-import type { Chunk } from "../file/shared/chunk-pool.ts";
+import type { Chunk } from "./chunk-pool.ts";
 import type { MessageRecord } from "./message-rules.ts";
 
 /** A batch is full at this many value bytes. */

@@ -1,8 +1,8 @@
 import type { ShippedFile } from "../../outputs/output.ts";
 import type { LineSpans } from "../../pipeline/framing/types.ts";
-import { AckedRanges } from "../file/context/acked-ranges.ts";
-import type { RefusedRange } from "../file/context/refused-lines.ts";
-import type { TailTotals } from "../file/context/totals.ts";
+import { AckedRanges } from "./acked-ranges.ts";
+import type { RefusedRange } from "./refused-lines.ts";
+import type { TailTotals } from "./totals.ts";
 
 /** Adjacent settled deliveries are merged at this many pending ones, and again whenever the remainder has doubled. */
 const MERGE_AT_MIN = 1_024;

@@ -7,15 +7,15 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { RateLimit } from "../../pipeline/rules/rate-limit.ts";
+import { RuleScheduler } from "../../runtime/rules/rule-scheduler.ts";
 import type { TaskStatus } from "../../runtime/task.ts";
-import { Problems } from "../file/context/problems.ts";
-import { RefusedLines } from "../file/context/refused-lines.ts";
-import { newTotals, type TailTotals } from "../file/context/totals.ts";
-import { type Chunk, SMALL_CHUNK_BYTES } from "../file/shared/chunk-pool.ts";
-import { RuleScheduler } from "../file/shared/rule-scheduler.ts";
+import { type Chunk, SMALL_CHUNK_BYTES } from "./chunk-pool.ts";
 import { MessageBatch } from "./message-batch.ts";
 import { MessageLedger, type Progress } from "./message-ledger.ts";
 import { MessageRules, type ProcessedMessage } from "./message-rules.ts";
+import { Problems } from "./problems.ts";
+import { RefusedLines } from "./refused-lines.ts";
+import { newTotals, type TailTotals } from "./totals.ts";
 import type { Message, MessageDeps, MessageParser } from "./types.ts";
 
 /** Backoff after an unexpected error, the same as for files. */

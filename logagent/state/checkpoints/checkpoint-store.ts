@@ -5,54 +5,30 @@ import { ignoreDiskFull } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import { type Loss, type LossRecord, lostBytes } from "../losses/loss.ts";
+import { countLoss, type Loss, type LossRecord } from "../losses/loss.ts";
 import { LossJournal } from "../losses/loss-journal.ts";
 import { addRemoved, newAccount, type RemovedTotals } from "./account.ts";
 import { AppliedEntries } from "./applied-entries.ts";
-import {
-  type BytesHash,
-  type Checkpoint,
-  type FileIdentity,
-  identityOf,
-  isDetached,
-  newFileId,
-} from "./checkpoint.ts";
+import { type Checkpoint, type FileIdentity, isDetached, newFileId } from "./checkpoint.ts";
 import { type CheckpointContent, encodeInSteps, snapshotOf } from "./checkpoint-codec.ts";
 import { CURRENT_FILE, readNewest, writeNewest } from "./checkpoint-file.ts";
 import { CheckpointWriter } from "./checkpoint-writer.ts";
-import type { Folders } from "./folder-inodes.ts";
-import { Pruner } from "./pruner.ts";
 import { Tombstones } from "./tombstones.ts";
-import {
-  advanceFurthest,
-  applyEvent,
-  type LifecycleEvent,
-  lowerSeen,
-  noteUnverifiedSize,
-  raiseSeen,
-  renewId,
-  rewindFurthest,
-  setFolder,
-  skipSeen,
-} from "./transitions.ts";
 
 export interface CheckpointStoreOptions {
   readonly folder: string;
   readonly disk: Disk;
-  /** Lists folders, so that pruning can confirm that a file is gone. */
-  readonly folders: Folders;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
 }
 
 /**
- * Keeps the shipping progress of each file, in memory and on disk. The task that owns a file mutates its checkpoint and
- * calls `touch()`. Writes are batched. A failed write does not stop shipping: it is logged, exposed as `failure`, and
+ * Keeps the shipping progress of each file, in memory and on disk. Writes are batched. A failed write does not stop shipping: it is logged, exposed as `failure`, and
  * retried.
  */
 export class CheckpointStore implements AsyncDisposable {
-  /** Since the agent started. */
+  /** The losses of files that no task owned, since the agent started. */
   readonly lossesWithoutTask = { bytesLost: 0, lossesUnknown: 0 };
   /** Checkpoint files existed, but all were corrupt. Every file is then read from the start, even with `from: end`. */
   readonly lostEverything: boolean;
@@ -60,6 +36,8 @@ export class CheckpointStore implements AsyncDisposable {
   readonly hadUncleanShutdown: boolean;
   /** Called with each added, changed or removed checkpoint, and with the path of each applied entry. */
   onChange: ((changed: Checkpoint | string) => void) | undefined;
+  /** Runs before each write, which includes its changes. */
+  beforeWrite: (() => Promise<void>) | undefined;
   readonly tombstones: Tombstones;
   readonly #options: CheckpointStoreOptions;
   readonly #index = new CheckpointIndex();
@@ -80,16 +58,13 @@ export class CheckpointStore implements AsyncDisposable {
     this.lostEverything = isLost;
     this.hadUncleanShutdown = !content.isClosed;
     this.#applied = new AppliedEntries(content.entries);
-    const pruner = new Pruner(options);
-    for (const checkpoint of content.files) {
-      if (!content.isClosed) checkpoint.isUnsure = true;
-      this.#index.add(checkpoint);
-    }
+    for (const checkpoint of content.files)
+      this.#index.add(content.isClosed ? checkpoint : { ...checkpoint, isUnsure: true });
     this.#writer = new CheckpointWriter({
       path: join(options.folder, CURRENT_FILE),
       clock: options.clock,
       logger: options.logger,
-      prepare: () => pruner.prune(this),
+      prepare: async () => this.beforeWrite?.(),
       write: (how) => this.#write(how),
       onFinished: (version) => this.#pending.written(version),
     });
@@ -135,13 +110,6 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#index.ofEntry(entryPath);
   }
 
-  /** Hands the file over to an entry. */
-  assign(checkpoint: Checkpoint, { entry, topic }: Pick<Checkpoint, "entry" | "topic">): void {
-    this.#index.assign(checkpoint, entry);
-    checkpoint.topic = topic;
-    this.touch(checkpoint);
-  }
-
   /** The checkpoints with this inode and btime, those on the same device first. */
   find(identity: FileIdentity): readonly Checkpoint[] {
     return this.#index.find(identity);
@@ -176,56 +144,13 @@ export class CheckpointStore implements AsyncDisposable {
     return !this.#pending.has(checkpoint);
   }
 
-  /** Like the id, the first fingerprint must be durable before a line is sent: an empty one matches any content. */
-  setFingerprint(checkpoint: Checkpoint, fingerprint: BytesHash): void {
-    if (checkpoint.fingerprint.length === 0) this.#pending.add(checkpoint, this.#writer.version + 1);
-    checkpoint.fingerprint = fingerprint;
-    this.touch(checkpoint);
-  }
-
-  apply(checkpoint: Checkpoint, event: LifecycleEvent): void {
-    if (applyEvent(checkpoint, event)) this.touch(checkpoint);
-  }
-
-  raiseSeen(checkpoint: Checkpoint, size: number): void {
-    if (raiseSeen(checkpoint, size)) this.touch(checkpoint);
-  }
-
-  /** Lowers the seen size, because the bytes after `size` are preallocated and not written yet. */
-  lowerSeen(checkpoint: Checkpoint, size: number): void {
-    if (lowerSeen(checkpoint, size)) this.touch(checkpoint);
-  }
-
-  /** Moves the offset past all seen bytes without shipping them. `tail` is the hash of the last ones. */
-  skipSeen(checkpoint: Checkpoint, tail: BytesHash): void {
-    skipSeen(checkpoint, tail);
-    this.touch(checkpoint);
-  }
-
-  /** Stores a size that was observed while the content could not be verified. */
-  noteUnverifiedSize(checkpoint: Checkpoint, size: number): void {
-    if (noteUnverifiedSize(checkpoint, size)) this.touch(checkpoint);
-  }
-
-  /** Counts the unverified size as seen. Call this when the file is gone. */
-  acceptUnverifiedSize(checkpoint: Checkpoint): void {
-    this.raiseSeen(checkpoint, checkpoint.doubted ?? 0);
-    delete checkpoint.doubted;
-  }
-
-  /** Stores the folder in which the file was found, under any name. */
-  setFolder(checkpoint: Checkpoint, folder: string): void {
-    if (setFolder(checkpoint, folder)) this.touch(checkpoint);
-  }
-
-  /** The file was sent or seen up to `to`. `tail` is the hash of the bytes before that offset. */
-  advanceFurthest(checkpoint: Checkpoint, to: number, tail: BytesHash): void {
-    if (advanceFurthest(checkpoint, to, tail)) this.touch(checkpoint);
-  }
-
-  /** The file was truncated to `size`. The bytes up to `read` are unchanged. */
-  rewindFurthest(checkpoint: Checkpoint, size: number, read: Pick<Checkpoint, "offset" | "tail">): void {
-    if (rewindFurthest(checkpoint, size, read)) this.touch(checkpoint);
+  /** Gives a checkpoint the fields of `next`, whose account includes `losses`. Loss records reach the disk first. */
+  update(checkpoint: Checkpoint, next: Checkpoint, losses: readonly Loss[] = []): readonly LossRecord[] {
+    // Like the id, the first fingerprint must be durable before a line is sent: an empty one matches any content.
+    if (checkpoint.fingerprint.length === 0 && next.fingerprint.length > 0)
+      this.#pending.add(checkpoint, this.#writer.version + 1);
+    if (this.#index.update(checkpoint, next) || losses.length > 0) this.touch(checkpoint);
+    return losses.map((loss) => this.#losses.append(checkpoint, loss, this.#options.clock.wallMs()));
   }
 
   /** The last few losses, newest first. */
@@ -233,29 +158,11 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#losses.newest;
   }
 
-  /** The loss record reaches the disk before any checkpoint that counts it. */
+  /** For inputs that have no state machine. A loss of known extent must end at the checkpoint's `seen`. */
   recordLoss(checkpoint: Checkpoint, loss: Loss): LossRecord {
+    countLoss(checkpoint, loss);
     this.touch(checkpoint);
     return this.#losses.append(checkpoint, loss, this.#options.clock.wallMs());
-  }
-
-  /** Like {@link recordLoss}, for a file that no task owns. No task counts such a loss, so the store does. */
-  recordLossWithoutTask(checkpoint: Checkpoint, loss: Loss): LossRecord {
-    this.lossesWithoutTask.bytesLost += lostBytes(loss);
-    if (loss.to === "unknown") this.lossesWithoutTask.lossesUnknown += 1;
-    return this.recordLoss(checkpoint, loss);
-  }
-
-  /** Hides a checkpoint from `find` while its replaced content waits for acknowledgements. */
-  setReplaced(checkpoint: Checkpoint, isReplaced: boolean): void {
-    this.#index.setReplaced(checkpoint, isReplaced);
-  }
-
-  /** The content has moved to the file with this identity. */
-  reidentify(checkpoint: Checkpoint, file: FileIdentity): void {
-    this.#index.reidentify(checkpoint, file);
-    applyEvent(checkpoint, { kind: "found" });
-    this.touch(checkpoint);
   }
 
   /** Removes the checkpoint of a file that is gone, or whose content was replaced. */
@@ -269,7 +176,14 @@ export class CheckpointStore implements AsyncDisposable {
 
   /** Gives every checkpoint a new id, and keeps the offsets. No task may be running. */
   renewIds(): void {
-    this.#index.rekey((checkpoint) => renewId(checkpoint, newFileId(this.#options.random), this.#removed));
+    this.#index.rekey((checkpoint) => {
+      // Loss records name the old id, so its account counts as removed.
+      const account = newAccount(checkpoint.seen, checkpoint.offset);
+      addRemoved(this.#removed, { ...checkpoint.account, seen: checkpoint.account.seen - account.seen });
+      Object.assign(checkpoint, { id: newFileId(this.#options.random), account });
+      delete checkpoint.mirrored;
+      delete checkpoint.committed;
+    });
     this.touch();
   }
 
@@ -366,15 +280,26 @@ class CheckpointIndex {
     addTo(this.#byEntry, checkpoint.entry, checkpoint);
   }
 
-  /** Hides a replaced checkpoint from `find`, or shows it again. */
-  setReplaced(checkpoint: Checkpoint, isReplaced: boolean): void {
-    if (isReplaced) this.#removeFromInode(checkpoint);
-    else if (this.#byId.has(checkpoint.id)) this.#addToInode(checkpoint);
-  }
-
-  reidentify(checkpoint: Checkpoint, file: FileIdentity): void {
-    this.setReplaced(checkpoint, true);
-    this.setReplaced(Object.assign(checkpoint, identityOf(file)), false);
+  /** Returns true if the change needs a write. New timestamps alone do not, or an idle agent would keep writing. */
+  update(checkpoint: Checkpoint, next: Checkpoint): boolean {
+    const isIndexed = this.#byId.get(checkpoint.id) === checkpoint;
+    const hasNewInode = isIndexed && checkpoint.ino !== next.ino;
+    const hasNewEntry = isIndexed && checkpoint.entry !== next.entry;
+    if (hasNewInode) this.#removeFromInode(checkpoint);
+    if (hasNewEntry) removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
+    let needsWrite = false;
+    const { account } = checkpoint;
+    for (const key in checkpoint) if (!(key in next)) needsWrite = Reflect.deleteProperty(checkpoint, key);
+    for (const key in next) {
+      const field = key as keyof Checkpoint;
+      if (field === "account" || checkpoint[field] === next[field]) continue;
+      Reflect.set(checkpoint, field, next[field]);
+      needsWrite ||= field !== "seenAtMs" && field !== "writtenAtMs";
+    }
+    Object.assign(account, next.account);
+    if (hasNewInode) this.#addToInode(checkpoint);
+    if (hasNewEntry) addTo(this.#byEntry, checkpoint.entry, checkpoint);
+    return needsWrite;
   }
 
   /** Calls `renew` to change the id of each checkpoint. */
@@ -392,13 +317,6 @@ class CheckpointIndex {
     this.#removeFromInode(checkpoint);
     removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
     return wasThere;
-  }
-
-  assign(checkpoint: Checkpoint, entryPath: string): void {
-    if (checkpoint.entry === entryPath) return;
-    removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
-    checkpoint.entry = entryPath;
-    if (this.#byId.has(checkpoint.id)) addTo(this.#byEntry, checkpoint.entry, checkpoint);
   }
 
   #addToInode(checkpoint: Checkpoint): void {

@@ -35,33 +35,33 @@ export function stableKeyOf({ ino, birthtimeNs }: Pick<FileIdentity, "ino" | "bi
  */
 export interface Checkpoint extends FileIdentity {
   /** The device when the file was last open. */
-  dev: bigint;
+  readonly dev: bigint;
   /** The part of the `pos` header before the colon. ASCII, and unique in the fleet. */
   readonly id: string;
   /** The path at which the file was first seen. It sets the `path` header and the partition, and survives renames. */
   readonly path: string;
   /** The folder where the file was last found, with symlinks resolved. Absent if it is the folder of `path`. */
-  folder?: string;
+  readonly folder?: string;
   /** `path` and `topic` of the entry that shipped it last. */
-  entry: string;
-  topic: string;
+  readonly entry: string;
+  readonly topic: string;
   /** The hash of the first bytes. It covers more bytes as the file grows, up to a limit. */
-  fingerprint: BytesHash;
+  readonly fingerprint: BytesHash;
   /** Everything before it is acknowledged. */
-  offset: number;
+  readonly offset: number;
   /** The hash of the bytes right before `offset`. */
-  tail: BytesHash;
+  readonly tail: BytesHash;
   /** The framing state at `offset`. Absent at the start of a line. */
-  position?: LinePosition;
+  readonly position?: LinePosition;
   /** The largest observed size. If the file disappears, the bytes from `offset` to here are lost. */
-  seen: number;
+  readonly seen: number;
   /** A larger size, observed while the file was unreadable. It may belong to different content. */
-  doubted?: number;
+  readonly doubted?: number;
   /**
    * The furthest offset that was sent, or seen in a waiting file, with the hash of the bytes before it. Bytes after `offset` may have
    * been sent under this id, so they must match too.
    */
-  furthest?: { readonly to: number; readonly tail: BytesHash };
+  readonly furthest?: { readonly to: number; readonly tail: BytesHash };
   /** When the file was last open or matched by a scan, in milliseconds since the Unix epoch. */
   readonly seenAtMs: number;
   /** When the file was last at its path, if it has moved. Other files may have been there since. */
@@ -75,7 +75,7 @@ export interface Checkpoint extends FileIdentity {
   /** It counts as deleted only because no search found it. It may have been moved elsewhere, and may return. */
   readonly isMissing?: boolean;
   /** The agent crashed and has not reopened the file since. More may have been sent than the checkpoint says. */
-  isUnsure?: boolean;
+  readonly isUnsure?: boolean;
   /** The file was already compressed when first seen. Offsets and sizes refer to the uncompressed content. */
   readonly isPacked?: boolean;
   /** The {@link stableKeyOf} of the compressed copy of this content. */
@@ -89,7 +89,7 @@ export interface Checkpoint extends FileIdentity {
   /** The writer reused this name and truncated the file. The content dates from this time, not from the btime. */
   readonly cameRoundAtMs?: number;
   /** Files that may be older generations of this path, or other programs' logs. They are not shipped. */
-  unclear?: readonly string[];
+  readonly unclear?: readonly string[];
   /** When the checkpoint was created, in milliseconds since the Unix epoch. Older agents did not write it. */
   readonly foundAtMs?: number;
   /** Exactly-once delivery: session → the last serial that this checkpoint reflects. At most three sessions. */
@@ -165,4 +165,23 @@ const ID_LENGTH = 14;
 export function newFileId(random: Random): string {
   const bits = ((random.uint64() << 64n) | random.uint64()) & ((1n << RANDOM_BITS) - 1n);
   return bits.toString(36).padStart(ID_LENGTH, "0");
+}
+
+export type KnownHashes = Pick<Checkpoint, "fingerprint" | "offset" | "tail"> & {
+  readonly furthest?: Checkpoint["furthest"];
+};
+
+/** The known hashes, each with the offset at which its bytes end. */
+export function hashesOf({
+  fingerprint,
+  offset,
+  tail,
+  furthest,
+}: KnownHashes): NonNullable<Checkpoint["furthest"]>[] {
+  const hashes = [];
+  if (fingerprint.length > 0) hashes.push({ to: fingerprint.length, tail: fingerprint });
+  if (tail.length > 0) hashes.push({ to: offset, tail });
+  if (furthest !== undefined && furthest.tail.length > 0 && (furthest.to !== offset || tail.length === 0))
+    hashes.push(furthest);
+  return hashes;
 }

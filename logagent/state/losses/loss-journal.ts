@@ -7,7 +7,7 @@ import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import type { CheckpointContent } from "../checkpoints/checkpoint-codec.ts";
 import { readError } from "../checkpoints/checkpoint-file.ts";
 import { truncateTornLine } from "../torn-line.ts";
-import { type Loss, type LossRecord, lostBytes } from "./loss.ts";
+import type { Loss, LossRecord } from "./loss.ts";
 import {
   decodeJournal,
   encodeLoss,
@@ -78,7 +78,7 @@ export class LossJournal {
     return this.#last;
   }
 
-  /** Also updates the checkpoint's account. A loss of known extent must end at the checkpoint's `seen`. */
+  /** The checkpoint's account must already include the loss. */
   append(checkpoint: Checkpoint, loss: Loss, noticedAtMs: number): LossRecord {
     const { id: file, path, entry, topic, offset: acked, account } = checkpoint;
     const lossRecord: LossRecord = { file, path, entry, topic, ...loss, noticedAtMs };
@@ -103,9 +103,6 @@ export class LossJournal {
     }
     this.#last = { last: this.#lastNumber, totals };
     this.#newest = [lossRecord, ...this.#newest].slice(0, LOSSES_NEWEST_MAX);
-    account.lost += lostBytes(loss);
-    if (loss.to === "unknown") account.lossesUnknown += 1;
-    else checkpoint.seen = loss.from;
     return lossRecord;
   }
 

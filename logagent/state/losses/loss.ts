@@ -23,8 +23,9 @@ export function lostBytes(loss: Pick<LossRecord, "from" | "to">): number {
   return loss.to === "unknown" ? 0 : loss.to - loss.from;
 }
 
-/** The losses of a file that is unreadable from `from` on: the seen bytes, and any unseen bytes after them. */
-export function lossesOfRest({ seen }: Checkpoint, from: number, reason: LossReason): readonly Loss[] {
-  const unseen: Loss = { from: Math.max(from, seen), to: "unknown", reason };
-  return seen > from ? [{ from, to: seen, reason }, unseen] : [unseen];
+/** Adds a loss to a checkpoint's account. The seen size drops to the start of a loss of known extent. */
+export function countLoss(checkpoint: Checkpoint, loss: Loss): void {
+  checkpoint.account.lost += lostBytes(loss);
+  if (loss.to === "unknown") checkpoint.account.lossesUnknown += 1;
+  else Object.assign(checkpoint, { seen: loss.from });
 }

@@ -8,16 +8,16 @@ import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { isCompressedName, unambiguousLivePaths } from "../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
-import { isCompressed } from "../../inputs/file/compressed/unpack.ts";
-import { SourceContext } from "../../inputs/file/context/source-context.ts";
-import type { EntryBeginning, TailDeps } from "../../inputs/file/context/tail-deps.ts";
-import { type OpenedFile, peek } from "../../inputs/file/disk/open-file.ts";
-import { Probe } from "../../inputs/file/disk/probe.ts";
-import { isAtItsPath } from "../../inputs/file/disk/stat-of.ts";
-import { firstLook, lastLineStart } from "../../inputs/file/identity/mint-record.ts";
-import { writtenSize } from "../../inputs/file/identity/written-end.ts";
-import { neverAtPathMs } from "../../inputs/file/lanes/gap.ts";
-import { PatternFiles } from "../../inputs/file/matching/pattern-files.ts";
+import { isCompressed } from "../../inputs/file/fs/decompress.ts";
+import { type OpenedFile, peek } from "../../inputs/file/fs/open.ts";
+import { Probe } from "../../inputs/file/fs/probe.ts";
+import { isAtItsPath } from "../../inputs/file/fs/stat.ts";
+import { writtenSize } from "../../inputs/file/fs/zero-padding.ts";
+import { PatternFiles } from "../../inputs/file/scan/matches.ts";
+import { neverAtPathMs } from "../../inputs/file/stream/blind-window.ts";
+import type { EntryBeginning, TailDeps } from "../../inputs/file/task/context.ts";
+import { SourceContext } from "../../inputs/file/task/context.ts";
+import { firstSample, lastLineStart } from "../../inputs/file/task/new-checkpoints.ts";
 import { isIgnoredByAge } from "../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
@@ -214,25 +214,24 @@ export class Beginning implements EntryBeginning {
   }
 
   /** Creates the checkpoints. Call this after the merge, if the entry is still new. The files may have changed since. */
-  enter(entry: FileEntry, { checkpoints, claims }: Pick<TailDeps, "checkpoints" | "claims">): void {
+  enter(entry: FileEntry, { checkpoints, owners }: Pick<TailDeps, "checkpoints" | "owners">): void {
     const knownPaths = new Set([...checkpoints.ofEntry(entry.path)].map(({ path }) => path));
     for (const { folder, ...fields } of this.stored.files) {
       const { path } = fields;
-      if (checkpoints.find(fields).length > 0 || claims.ownerOf(path) !== entry.path) continue;
+      if (checkpoints.find(fields).length > 0 || owners.ownerOf(path) !== entry.path) continue;
       // The first scan decides whether a file with a rotated name is a log of its own.
       const isLeftToScan = unambiguousLivePaths(path).length > 0 && isAtItsPath(fields);
       if (entry.from === "beginning" && (knownPaths.has(path) || isLeftToScan)) continue;
       const topic = topicOfFile(entry, path);
-      const checkpoint = checkpoints.create({
+      checkpoints.create({
         ...fields,
+        ...(folder !== dirname(path) && { folder }),
+        // Other files may have been at the path between the known ones and this one.
+        ...(knownPaths.has(path) && { leftAtMs: neverAtPathMs(fields) }),
         foundAtMs: fields.seenAtMs,
         entry: entry.path,
         topic,
       });
-      checkpoints.setFolder(checkpoint, folder);
-      // Other files may have been at the path between the known ones and this one.
-      if (knownPaths.has(path))
-        checkpoints.apply(checkpoint, { kind: "gap opened", sinceMs: neverAtPathMs(checkpoint) });
     }
   }
 }
@@ -248,7 +247,7 @@ function snapshotFile(
   const isTooOld = isIgnoredByAge(entry, { mtimeMs: probe.mtimeMs, nowMs, isKnown: false });
   if (isCompressed(probe) || (isTooOld && entry.from === "beginning")) return undefined;
   const offset = entry.from === "end" ? lastLineStart(probe, writtenSize(probe, probe.size)) : 0;
-  const initial = firstLook({ path, probe, identity: stats }, { offset, nowMs });
+  const initial = firstSample({ path, probe, identity: stats }, { offset, nowMs });
   return { ...initial, writtenAtMs: Math.ceil(probe.mtimeMs), folder: dirname(realPath) };
 }
 

@@ -1,3 +1,4 @@
+import { commit } from "../../inputs/file/registry/commit.ts";
 import { keyPrefixOf } from "../../outputs/output.ts";
 import { newAccount } from "../checkpoints/account.ts";
 import { type Checkpoint, isDetached } from "../checkpoints/checkpoint.ts";
@@ -125,10 +126,11 @@ function mergeFile(position: FilePosition, { files, unmirrored }: Sides, options
     } else overwrite(checkpoint, shared, checkpoints);
   }
   // The topic shows exactly what was sent.
-  if (checkpoint.offset === shared.offset) checkpoint.isUnsure = false;
+  const isUnsure = checkpoint.isUnsure === true && checkpoint.offset !== shared.offset;
   checkpoint.mirrored = { [writer]: serial };
   checkpoint.committed = { identity, serial };
-  checkpoints.assign(checkpoint, { entry: ownerOf(checkpoint), topic: checkpoint.topic });
+  checkpoints.update(checkpoint, { ...checkpoint, isUnsure, entry: ownerOf(checkpoint) });
+  checkpoints.touch(checkpoint);
 }
 
 /** Whether the checkpoint is newer than this position. It then has newer file state, but may lack the commit. */
@@ -164,8 +166,7 @@ function hasOvertaken({ offset, fingerprint }: Checkpoint, shared: SharedCheckpo
 
 /** Removes a checkpoint without reporting a loss: another checkpoint accounts for its bytes. */
 function forget(checkpoint: Checkpoint, checkpoints: CheckpointStore): void {
-  checkpoints.lowerSeen(checkpoint, checkpoint.offset);
-  checkpoints.remove(checkpoint);
+  commit(checkpoints, { checkpoint }, { kind: "forgotten" });
 }
 
 /** Takes the offset from the topic if it is further along. */
@@ -173,18 +174,15 @@ function advance(checkpoint: Checkpoint, { offset, tail, position }: SharedCheck
   if (offset <= checkpoint.offset) return;
   const bytes = offset - checkpoint.offset;
   Object.assign(checkpoint, { offset, tail, seen: Math.max(checkpoint.seen, offset) });
-  if (position === undefined) delete checkpoint.position;
-  else checkpoint.position = position;
+  if (position === undefined) Reflect.deleteProperty(checkpoint, "position");
+  else Object.assign(checkpoint, { position });
   settleAccount(checkpoint, bytes);
 }
 
 /** Replaces everything but the account and the entry with the topic's version. */
 function overwrite(checkpoint: Checkpoint, shared: SharedCheckpoint, checkpoints: CheckpointStore): void {
   const { account, entry, offset } = checkpoint;
-  checkpoints.reidentify(checkpoint, shared);
-  for (const field of Object.keys(checkpoint))
-    if (!(field in shared)) Reflect.deleteProperty(checkpoint, field);
-  Object.assign(checkpoint, shared, { account, entry });
+  checkpoints.update(checkpoint, { ...shared, account, entry });
   settleAccount(checkpoint, shared.offset - offset);
 }
 

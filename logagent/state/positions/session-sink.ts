@@ -1,6 +1,6 @@
 import { rejectWhenAborted } from "../../../base/async/abort.ts";
 import { invariant } from "../../../base/invariant.ts";
-import { ContentLedger } from "../../inputs/file/context/content-ledger.ts";
+import { AckTracker } from "../../inputs/file/stream/acks.ts";
 import type {
   Delivery,
   PositionedFile,
@@ -49,7 +49,7 @@ export class SessionSink implements Pick<Sink, "deliver" | "topic" | "abandon"> 
   #positioned(file: ShippedFile): PositionedFile {
     const known = this.#files.get(file);
     if (known !== undefined) return known;
-    invariant(file instanceof ContentLedger, "only the lines of files are shipped exactly once");
+    invariant(file instanceof AckTracker, "only the lines of files are shipped exactly once");
     const positioned = new PositionedLedger(file, this.#mirror);
     this.#files.set(file, positioned);
     return positioned;
@@ -61,40 +61,40 @@ class PositionedLedger implements PositionedFile {
   readonly ip: string;
   readonly partitionBy: string | undefined;
   readonly path: string;
-  readonly #ledger: ContentLedger;
+  readonly #acks: AckTracker;
   readonly #mirror: Mirror;
   #attempt: { readonly to: number; readonly of: Attempt } | undefined;
 
-  constructor(ledger: ContentLedger, mirror: Mirror) {
-    this.id = ledger.id;
-    this.ip = ledger.ip;
-    this.partitionBy = ledger.partitionBy;
-    this.path = ledger.path;
-    this.#ledger = ledger;
+  constructor(acks: AckTracker, mirror: Mirror) {
+    this.id = acks.id;
+    this.ip = acks.ip;
+    this.partitionBy = acks.partitionBy;
+    this.path = acks.path;
+    this.#acks = acks;
     this.#mirror = mirror;
   }
 
   get entry(): string {
-    return this.#ledger.entry;
+    return this.#acks.entry;
   }
 
   positionAt(to: number): readonly PositionWrite[] {
-    this.#attempt = { to, of: this.#mirror.put(this.#ledger.record, this.#ledger.recordAt(to)) };
+    this.#attempt = { to, of: this.#mirror.put(this.#acks.checkpoint, this.#acks.checkpointAt(to)) };
     return this.#attempt.of.writes;
   }
 
   acked(from: number, to: number, lines: number): void {
-    this.#ledger.acked(from, to, lines);
+    this.#acks.acked(from, to, lines);
     this.#noteCommit();
   }
 
   rejected(from: number, to: number, lines: number, error: Rejection): void {
-    this.#ledger.rejected(from, to, lines, error);
+    this.#acks.rejected(from, to, lines, error);
     this.#noteCommit();
   }
 
   #noteCommit(): void {
-    if (this.#attempt === undefined || this.#ledger.ackedTo < this.#attempt.to) return;
+    if (this.#attempt === undefined || this.#acks.ackedTo < this.#attempt.to) return;
     this.#attempt.of.committed();
     this.#attempt = undefined;
   }

@@ -1,7 +1,7 @@
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Problem } from "../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
-import { newTotals, type TailTotals } from "../../inputs/file/context/totals.ts";
+import { newTotals, type TailTotals } from "../../inputs/shared/totals.ts";
 import { initialStatus } from "../../runtime/lazy-task.ts";
 import type { InputTask, TailDeps, TaskStatus } from "../../runtime/task.ts";
 

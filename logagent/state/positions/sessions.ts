@@ -7,8 +7,8 @@ import type { Random } from "../../../base/random.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { Condition } from "../../control/status/agent-view.ts";
-import { isAtItsPath } from "../../inputs/file/disk/stat-of.ts";
-import type { FileClaims } from "../../inputs/file/shared/file-claims.ts";
+import type { PathOwners } from "../../inputs/file/discovery/owners.ts";
+import { isAtItsPath } from "../../inputs/file/fs/stat.ts";
 import {
   keyPrefixOf,
   type Position,
@@ -35,7 +35,7 @@ export interface SessionsDeps {
   /** The caller closes it. */
   readonly sink: TransactionalSink;
   readonly checkpoints: CheckpointStore;
-  readonly claims: Pick<FileClaims, "heirOf">;
+  readonly owners: Pick<PathOwners, "heirOf">;
   /** Undefined if the entry is not in the config. */
   readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
   /** Resolves when none of the agent's tasks is stopping. Undefined if the agent has no other tasks. */
@@ -166,7 +166,7 @@ export class Sessions {
   }
 
   #merge(found: readonly Position[]): Mirror {
-    const { identity, sink, checkpoints, claims, isExactlyOnce, random, logger } = this.#deps;
+    const { identity, sink, checkpoints, owners, isExactlyOnce, random, logger } = this.#deps;
     const positions = found.map(decodePosition);
     const unreadable = positions.filter(({ kind }) => kind === "unreadable");
     if (unreadable.length > 0)
@@ -177,7 +177,7 @@ export class Sessions {
     const merged = mergePositions(positions, {
       identity,
       checkpoints,
-      ownerOf: (checkpoint) => claims.heirOf(checkpoint) ?? checkpoint.entry,
+      ownerOf: (checkpoint) => owners.heirOf(checkpoint) ?? checkpoint.entry,
       isExactlyOnce,
       isAtItsPath,
     });

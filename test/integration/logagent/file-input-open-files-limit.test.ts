@@ -14,9 +14,9 @@ import {
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
-import { SEARCH_MS } from "../../../logagent/inputs/file/context/scan-timing.ts";
-import { TURN_MS } from "../../../logagent/inputs/file/shared/open-files.ts";
-import { tailStatus } from "../../../logagent/inputs/file/tail-status.ts";
+import { SEARCH_MS } from "../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { TURN_MS } from "../../../logagent/inputs/file/registry/descriptor-limit.ts";
+import { tailStatus } from "../../../logagent/inputs/file/status.ts";
 import { watchFs } from "../../simulation/file-input/watched-fs.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { type Running, SourceFixture } from "../../support/source-fixture.ts";

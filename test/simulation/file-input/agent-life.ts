@@ -5,18 +5,15 @@ import { invariant } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import { entrySchema, type FileEntry } from "../../../conf/collect/entry.ts";
-import { SourceContext } from "../../../logagent/inputs/file/context/source-context.ts";
-import type { TailDeps } from "../../../logagent/inputs/file/context/tail-deps.ts";
-import { compileAllowList } from "../../../logagent/inputs/file/disk/allow-list.ts";
-import { MountTable } from "../../../logagent/inputs/file/disk/mount-table.ts";
-import { ChunkPool } from "../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { DeletedFiles } from "../../../logagent/inputs/file/shared/deleted-files.ts";
-import { FileClaims } from "../../../logagent/inputs/file/shared/file-claims.ts";
-import { LeftFiles } from "../../../logagent/inputs/file/shared/left-files.ts";
-import { OpenFiles } from "../../../logagent/inputs/file/shared/open-files.ts";
+import { PathOwners } from "../../../logagent/inputs/file/discovery/owners.ts";
+import { MountTable } from "../../../logagent/inputs/file/fs/mounts.ts";
+import { compileAllowList } from "../../../logagent/inputs/file/fs/open.ts";
+import { FileRegistry } from "../../../logagent/inputs/file/registry/registry.ts";
 import { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
+import type { TailDeps } from "../../../logagent/inputs/file/task/context.ts";
+import { SourceContext } from "../../../logagent/inputs/file/task/context.ts";
+import { ChunkPool } from "../../../logagent/inputs/shared/chunk-pool.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { listInodes } from "../../../logagent/state/checkpoints/folder-inodes.ts";
 import { CountedScans } from "./counted-scans.ts";
 import { DyingDisk } from "./dying-disk.ts";
 
@@ -48,11 +45,11 @@ export class AgentLife {
   readonly disk: DyingDisk;
   source: TailSource | undefined;
   context: SourceContext | undefined;
-  readonly claims = new FileClaims();
+  readonly owners = new PathOwners();
   readonly #options: LifeOptions;
   readonly #scans: CountedScans;
   readonly #deps: TailDeps;
-  readonly #leftFiles: LeftFiles;
+  readonly #registry: FileRegistry;
 
   private constructor(options: LifeOptions, disk: DyingDisk, checkpoints: CheckpointStore) {
     this.#options = options;
@@ -62,19 +59,22 @@ export class AgentLife {
     this.#scans = new CountedScans(
       new MountTable({ read: () => `1 0 0:1 / ${logs} rw - ${options.isWide ? "ext4" : "overlay"} disk rw` }),
     );
-    const { claims } = this;
-    const openFiles = new OpenFiles(options.openFilesMax);
-    this.#leftFiles = new LeftFiles({ checkpoints, claims, openFiles, clock, logger });
+    const { owners } = this;
+    this.#registry = new FileRegistry({
+      checkpoints,
+      owners,
+      openFilesMax: options.openFilesMax,
+      clock,
+      logger,
+    });
     this.#deps = {
       ip: "10.0.0.1",
       ...(options.isWide && { wideFilesMin: 1 }),
       sink,
       checkpoints,
-      claims,
-      openFiles,
+      owners,
       chunks: new ChunkPool(options.chunkPoolBytes),
-      deletedFiles: new DeletedFiles({ logger }),
-      leftFiles: this.#leftFiles,
+      registry: this.#registry,
       scans: this.#scans,
       allow: compileAllowList([`${logs}/**`]),
       clock,
@@ -88,7 +88,6 @@ export class AgentLife {
     const checkpoints = await CheckpointStore.open({
       folder: `${options.logs}.c`,
       disk,
-      folders: { list: listInodes },
       clock,
       random,
       logger,
@@ -102,7 +101,7 @@ export class AgentLife {
 
   startSource(entry: FileEntry, sink: TailDeps["sink"]): TailSource {
     this.context = new SourceContext(entry, { ...this.#deps, sink });
-    this.claims.setOrder([entry.path]);
+    this.owners.setOrder([entry.path]);
     this.source = new TailSource(this.context);
     return this.source;
   }
@@ -121,20 +120,20 @@ export class AgentLife {
   async poll(): Promise<void> {
     if (this.source === undefined) return this.rest();
     // While its disk is dead it waits for ever.
-    await this.atRest(Promise.all([this.source.poll(), this.#lookDuringScan(this.source)]));
+    await this.atRest(Promise.all([this.source.poll(), this.#pollDuringScan(this.source)]));
   }
 
   /** Only in the first turns: how many more a scan takes depends on the thread pool, and a seed has to replay. */
-  async #lookDuringScan(source: TailSource): Promise<void> {
+  async #pollDuringScan(source: TailSource): Promise<void> {
     for (let turn = 0; turn < this.#options.looksDuringScan; turn += 1) {
-      await source.lookDuringScan();
+      await source.pollDuringScan();
       await nextTurn();
     }
   }
 
   /** All is written. */
   async stop(): Promise<void> {
-    this.#leftFiles.close();
+    this.#registry.close();
     await this.removeEntry();
     await this.atRest(this.checkpoints.close());
   }
@@ -142,7 +141,7 @@ export class AgentLife {
   /** Nothing is written any more, nothing read, nothing said. */
   async die(): Promise<void> {
     this.disk.dieAfter(0);
-    this.#leftFiles.close();
+    this.#registry.close();
     const { source } = this;
     this.source = undefined;
     this.context = undefined;

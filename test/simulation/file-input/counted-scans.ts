@@ -1,4 +1,4 @@
-import { ScanQueue } from "../../../logagent/inputs/file/shared/scan-queue.ts";
+import { ScanQueue } from "../../../logagent/inputs/file/discovery/scan-schedule.ts";
 
 /** Scans of which it is known how many go on: what they unpack takes its time in the thread pool. */
 export class CountedScans extends ScanQueue {

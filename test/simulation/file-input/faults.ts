@@ -1,17 +1,15 @@
 import crypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 import type { TestContext } from "node:test";
-import { AckedRanges } from "../../../logagent/inputs/file/context/acked-ranges.ts";
-import { SourceContext } from "../../../logagent/inputs/file/context/source-context.ts";
-import { MountTable } from "../../../logagent/inputs/file/disk/mount-table.ts";
-import { FolderView } from "../../../logagent/inputs/file/finding/folder-view.ts";
-import { Cursor } from "../../../logagent/inputs/file/held/cursor.ts";
-import { HeldFiles } from "../../../logagent/inputs/file/held/held-files.ts";
-import { TailedFile } from "../../../logagent/inputs/file/held/tailed-file.ts";
-import { hashHead } from "../../../logagent/inputs/file/identity/file-hash.ts";
-import { WrittenEnd } from "../../../logagent/inputs/file/identity/written-end.ts";
-import { Lane } from "../../../logagent/inputs/file/lanes/lane.ts";
-import { Lanes } from "../../../logagent/inputs/file/lanes/lanes.ts";
+import { hashHead } from "../../../logagent/inputs/file/fs/hash.ts";
+import { MountTable } from "../../../logagent/inputs/file/fs/mounts.ts";
+import { WrittenEnd } from "../../../logagent/inputs/file/fs/zero-padding.ts";
+import { OpenFile } from "../../../logagent/inputs/file/registry/open-file.ts";
+import { FolderView } from "../../../logagent/inputs/file/rotation/directory-view.ts";
+import { Cursor, LogPath, Stream } from "../../../logagent/inputs/file/stream/stream.ts";
+import type { StreamEvent } from "../../../logagent/inputs/file/stream/transitions.ts";
+import { Streams } from "../../../logagent/inputs/file/task/streams.ts";
+import { AckedRanges } from "../../../logagent/inputs/shared/acked-ranges.ts";
 import { NO_BYTES } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import type { CheckpointStoreOptions } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
@@ -25,7 +23,7 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
     const { advance } = Cursor.prototype;
     mock.method(Cursor.prototype, "advance", function (this: Cursor, ...args: Parameters<typeof advance>) {
       advance.apply(this, args);
-      Object.assign(this.ledger.record, { offset: this.offset, tail: this.tail });
+      Object.assign(this.acks.checkpoint, { offset: this.offset, tail: this.tail });
     });
   },
   "hashes that tell no bytes apart": (mock) => {
@@ -42,12 +40,13 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
     });
   },
   "a descriptor that is dropped on rename": (mock) => {
-    const { lostSight } = Lanes.prototype;
-    mock.method(Lanes.prototype, "lostSight", function (this: Lanes, ...args: Parameters<typeof lostSight>) {
-      lostSight.apply(this, args);
-      args[0].isLeaving = true;
+    const { moveTo } = Stream.prototype;
+    mock.method(Stream.prototype, "moveTo", function (this: Stream, ...args: Parameters<typeof moveTo>) {
+      moveTo.apply(this, args);
+      this.isLeaving ||= this.isOpen && !this.isActive;
     });
   },
+
   "a checkpoint that moves over a gap": (mock) => {
     const { add } = AckedRanges.prototype;
     mock.method(AckedRanges.prototype, "add", function (this: AckedRanges, _from: number, to: number) {
@@ -55,32 +54,34 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
     });
   },
   "a truncation that is not reported": (mock) =>
-    mock.method(SourceContext.prototype, "lostRest", SourceContext.prototype.lostSeen),
-  "a successor that ships before its turn": (mock) => mock.method(Lane.prototype, "mayShip", () => true),
+    changeEvents(mock, (event) => (event.kind === "truncated" ? { ...event, isComplete: true } : event)),
+  "a successor that ships before its turn": (mock) => mock.method(LogPath.prototype, "mayRead", () => true),
 
   "a deleted file that gives way before it is read": (mock) => {
-    const closeCost = Object.getOwnPropertyDescriptor(TailedFile.prototype, "closeCost")?.get;
-    mock.getter(TailedFile.prototype, "closeCost", function (this: TailedFile) {
+    const closeCost = Object.getOwnPropertyDescriptor(OpenFile.prototype, "closeCost")?.get;
+    mock.getter(OpenFile.prototype, "closeCost", function (this: OpenFile) {
       return this.isDeleted ? { kind: "lingering", sinceMs: 0 } : closeCost?.call(this);
     });
   },
   "unread bytes that are seen and forgotten": (mock) =>
-    mock.method(CheckpointStore.prototype, "advanceFurthest", () => undefined),
+    changeEvents(mock, (event) => (event.kind === "observed" ? { ...event, furthest: undefined } : event)),
   "a file that is read again before it is acknowledged": (mock) =>
-    mock.method(HeldFiles.prototype, "isInFlight", () => false),
+    mock.getter(Stream.prototype, "isInFlight", function (this: Stream) {
+      return this.isOpen;
+    }),
   "a file that gets no next look": (mock) => {
-    const { lookAt } = TailedFile.prototype;
-    mock.method(TailedFile.prototype, "lookAt", function (this: TailedFile, dueMs: number) {
-      lookAt.call(this, dueMs > 0 ? Number.POSITIVE_INFINITY : 0);
+    const { pollAt } = OpenFile.prototype;
+    mock.method(OpenFile.prototype, "pollAt", function (this: OpenFile, dueMs: number) {
+      pollAt.call(this, dueMs > 0 ? Number.POSITIVE_INFINITY : 0);
     });
   },
   "an id that is used before it is on disk": (mock) =>
     mock.method(CheckpointStore.prototype, "isDurable", () => true),
   "a file that is not held because it can't be read": (mock) => {
-    const { hold } = HeldFiles.prototype;
-    mock.method(HeldFiles.prototype, "hold", function (this: HeldFiles, ...args: Parameters<typeof hold>) {
-      hashHead(args[2].probe.fd);
-      return hold.apply(this, args);
+    const { open } = Streams.prototype;
+    mock.method(Streams.prototype, "open", function (this: Streams, ...args: Parameters<typeof open>) {
+      hashHead(args[1].probe.fd);
+      return open.apply(this, args);
     });
   },
   "a sibling that is taken for a generation by its name": (mock) => {
@@ -97,7 +98,7 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
     );
   },
   "noise that is not passed over": (mock) =>
-    mock.method(CheckpointStore.prototype, "skipSeen", () => undefined),
+    changeEvents(mock, (event) => (event.kind === "skipped" ? { kind: "ended" } : event)),
   "a copy-up that is taken for a new file": (mock) =>
     mock.method(MountTable.prototype, "mountOf", () => undefined),
   "preallocated zeros that count as written": (mock) =>
@@ -120,3 +121,15 @@ export const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "a file that is not held because it can't be read": 1589,
   "a copy-up that is taken for a new file": 100,
 };
+
+/** Changes each event on its way to the state machine. */
+export function changeEvents(mock: Mock, change: (event: StreamEvent) => StreamEvent): void {
+  const { dispatch } = Streams.prototype;
+  mock.method(
+    Streams.prototype,
+    "dispatch",
+    function (this: Streams, ...[checkpoint, event]: Parameters<typeof dispatch>) {
+      dispatch.call(this, checkpoint, change(event));
+    },
+  );
+}

@@ -1,4 +1,4 @@
-import { FINGERPRINT_BYTES } from "../../../logagent/inputs/file/identity/file-hash.ts";
+import { FINGERPRINT_BYTES } from "../../../logagent/inputs/file/fs/hash.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import type { Content } from "./content.ts";
 import type { Inode } from "./inode.ts";

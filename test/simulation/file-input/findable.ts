@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { KNOWN_BYTES_MIN } from "../../../logagent/inputs/file/copies/made-of.ts";
+import { KNOWN_BYTES_MIN } from "../../../logagent/inputs/file/rotation/match-copy.ts";
 import { type Checkpoint, isDistinct } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import type { Content } from "./content.ts";
 import { isRenumberedAndMoved } from "./exceptions.ts";

@@ -19,7 +19,7 @@ export function checkAccount({ ids, world }: Facts, { source, checkpoints }: Age
     );
   }
   for (const file of source?.files ?? []) {
-    const { id } = file.record;
+    const { id } = file.checkpoint;
     const contents = ids.contentsOf(id, world.contents);
     const isSent =
       file.cursor.offset === 0 || contents.some((content) => content.sent.has(0, file.cursor.offset));

@@ -166,9 +166,18 @@ export abstract class Lives {
       this.#minted(record);
       return record;
     };
-    const passOver = checkpoints.skipSeen.bind(checkpoints);
-    checkpoints.skipSeen = (record, tail) => {
-      passOver(record, tail);
+    const update = checkpoints.update.bind(checkpoints);
+    checkpoints.update = (record, next, losses) => {
+      const isSkipped =
+        next.offset > record.offset &&
+        next.account.acked === record.account.acked &&
+        next.id === record.id &&
+        next.account !== record.account;
+      const reported = update(record, next, losses);
+      if (isSkipped) passOver(record);
+      return reported;
+    };
+    const passOver = (record: Checkpoint) => {
       // A copy that is shorter than what was sent of its original. The original's record answers for these bytes.
       const { content } = world.inodes.find(({ ino }) => ino === record.ino) ?? {};
       if (content === undefined) return;

@@ -1,6 +1,6 @@
 import type { Random } from "../../../base/random.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
-import { CHUNK_POOL_BYTES, SMALL_CHUNK_BYTES } from "../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { CHUNK_POOL_BYTES, SMALL_CHUNK_BYTES } from "../../../logagent/inputs/shared/chunk-pool.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 
 /** What may happen, and how often, beside each other. */

@@ -1,6 +1,5 @@
 import type { Random } from "../../../base/random.ts";
-import { ROTATE_WAIT_MAX_MS } from "../../../logagent/inputs/file/held/rotation-times.ts";
-import { READ_RETRY_MAX_MS } from "../../../logagent/inputs/file/losses/read-trouble.ts";
+import { READ_RETRY_MAX_MS, ROTATE_WAIT_MAX_MS } from "../../../logagent/inputs/file/reader/tailer.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";

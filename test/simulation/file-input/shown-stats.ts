@@ -1,5 +1,5 @@
 import type { BigIntStats, Stats } from "node:fs";
-import { msOf, NS_PER_MS } from "../../../logagent/inputs/file/disk/kernel-tick.ts";
+import { msOf, NS_PER_MS } from "../../../logagent/inputs/file/fs/times.ts";
 import { IMAGE_BORN_NS } from "./file-operations.ts";
 import type { Inode } from "./inode.ts";
 import type { World } from "./world.ts";

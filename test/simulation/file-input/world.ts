@@ -1,8 +1,7 @@
 import { constants } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { ROTATE_WAIT_MAX_MS } from "../../../logagent/inputs/file/held/rotation-times.ts";
-import { READ_RETRY_MAX_MS } from "../../../logagent/inputs/file/losses/read-trouble.ts";
+import { READ_RETRY_MAX_MS, ROTATE_WAIT_MAX_MS } from "../../../logagent/inputs/file/reader/tailer.ts";
 import { Content } from "./content.ts";
 import { type Inode, isGone } from "./inode.ts";
 import { real } from "./watched-fs.ts";

@@ -15,7 +15,7 @@ import { lastGoodFile } from "../../../control/config/last-good.ts";
 import { identityFile } from "../../../control/identity/stored-identity.ts";
 import type { Account } from "../../../diagnostics/checks/target.ts";
 import { isDenial, obstacleAt } from "../../../diagnostics/facts/obstacles.ts";
-import { MountTable } from "../../../inputs/file/disk/mount-table.ts";
+import { MountTable } from "../../../inputs/file/fs/mounts.ts";
 import { pinFile } from "../../../outputs/kafka/cluster/cluster-pin.ts";
 import { readOnlyDisk as disk } from "../../../state/checkpoints/null-disk.ts";
 import { DATA_FILES, dataPath } from "../../../state/data-files.ts";

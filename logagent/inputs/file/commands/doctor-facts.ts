@@ -12,13 +12,11 @@ import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts"
 import { obstacleAt } from "../../../diagnostics/facts/obstacles.ts";
 import { textsOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { DoctorContext } from "../../input.ts";
-import { isCompressed } from "../compressed/unpack.ts";
-import { fileAt } from "../disk/file-at.ts";
-import { findFiles } from "../disk/find-files.ts";
-import { WATCHED_FOLDERS_MAX } from "../disk/folder-hints.ts";
-import { literalNameProblem } from "../disk/literal-name.ts";
-import { type OpenLimits, openLogFile } from "../disk/open-file.ts";
-import { fileKeyOf } from "../lanes/scan-result.ts";
+import { fileAt, findFiles, literalNameProblem } from "../discovery/glob-walk.ts";
+import { WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
+import { isCompressed } from "../fs/decompress.ts";
+import { type OpenLimits, openLogFile } from "../fs/open.ts";
+import { fileKeyOf } from "../fs/times.ts";
 import type { Denial, FileFacts } from "./doctor-checks.ts";
 
 export type FileProbe = Pick<DoctorContext, "limits" | "seen" | "signal">;

@@ -3,14 +3,14 @@ import { CodedError } from "../../../../base/errors.ts";
 import { counted } from "../../../../base/text/format.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import type { PreviewContext, RuleCounts } from "../../input.ts";
-import { SourceContext } from "../context/source-context.ts";
-import { LOOK_MS } from "../held/look-times.ts";
+import { POLL_MS } from "../registry/poll-schedule.ts";
 import { TailSource } from "../tail-source.ts";
+import { SourceContext } from "../task/context.ts";
 
 /** Throws CodedError "ENOFILE" if no file could be read. */
 export async function previewFiles(entry: FileEntry, preview: PreviewContext): Promise<RuleCounts> {
   const { deps, follow, signal, note } = preview;
-  deps.claims.add(entry);
+  deps.owners.add(entry);
   const context = new SourceContext(entry, deps);
   const source = new TailSource(context);
   try {
@@ -30,7 +30,7 @@ async function ship(source: TailSource, signal: AbortSignal, follow: boolean): P
   do {
     await source.poll();
     if (!follow) break;
-    await sleepUnlessAborted(clock, LOOK_MS, { signal });
+    await sleepUnlessAborted(clock, POLL_MS, { signal });
   } while (!signal.aborted);
   await source.idle();
 }
@@ -43,7 +43,7 @@ async function showHeld(source: TailSource, entry: FileEntry, preview: PreviewCo
     if (held <= 0 || file.hasUnread || signal.aborted) continue;
     const what = entry.multiline === undefined ? "line" : "record";
     note(
-      `${file.generation.lane}: the last ${what} (${counted(held, "byte")}) may be incomplete, so the agent would wait for the rest`,
+      `${file.stream.logPath}: the last ${what} (${counted(held, "byte")}) may be incomplete, so the agent would wait for the rest`,
     );
     await showIncomplete(() => source.shipWhole(file));
   }

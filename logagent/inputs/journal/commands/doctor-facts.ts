@@ -3,7 +3,7 @@ import { escapeGlob } from "../../../../base/patterns/glob.ts";
 import type { Journal, JournalEntry } from "../../../../conf/collect/inputs/journal.ts";
 import { outputOf, textOf } from "../../../diagnostics/facts/system.ts";
 import { collectFileFacts, type FileProbe } from "../../file/commands/doctor-facts.ts";
-import { compileAllowList } from "../../file/disk/allow-list.ts";
+import { compileAllowList } from "../../file/fs/open.ts";
 import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "../journal-scanner.ts";
 import type { JournalFacts } from "./doctor-checks.ts";
 

@@ -9,7 +9,7 @@ import type { SyslogEntry } from "../../../../conf/collect/inputs/syslog.ts";
 import { type SyslogAddress, syslogAddress } from "../../../../conf/collect/inputs/syslog.ts";
 import { textOf } from "../../../diagnostics/facts/system.ts";
 import { dataPath } from "../../../state/data-files.ts";
-import { statOf } from "../../file/disk/stat-of.ts";
+import { statOf } from "../../file/fs/stat.ts";
 import { bufferFolder } from "../buffer-folders.ts";
 import { SOCKET_TABLES, socketsAt } from "../listeners/socket-table.ts";
 import type { Listener, SyslogFacts } from "./doctor-checks.ts";

@@ -1,5 +1,5 @@
 import type { TestContext } from "node:test";
-import { ContentLedger } from "../../../../logagent/inputs/file/context/content-ledger.ts";
+import { AckTracker } from "../../../../logagent/inputs/file/stream/acks.ts";
 import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { Tombstones } from "../../../../logagent/state/checkpoints/tombstones.ts";
 import { Mirror } from "../../../../logagent/state/positions/mirror.ts";
@@ -17,16 +17,16 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "a position that lags behind its lines": {
     seed: 1,
     switchOn: (mock) =>
-      mock.method(ContentLedger.prototype, "recordAt", function (this: ContentLedger) {
-        return this.record;
+      mock.method(AckTracker.prototype, "checkpointAt", function (this: AckTracker) {
+        return this.checkpoint;
       }),
   },
   "a position that runs ahead of its lines": {
     seed: 195,
     switchOn(mock) {
-      const { recordAt } = ContentLedger.prototype;
-      mock.method(ContentLedger.prototype, "recordAt", function (this: ContentLedger) {
-        return recordAt.call(this, this.sentTo);
+      const { checkpointAt } = AckTracker.prototype;
+      mock.method(AckTracker.prototype, "checkpointAt", function (this: AckTracker) {
+        return checkpointAt.call(this, this.sentTo);
       });
     },
   },

@@ -36,7 +36,7 @@ export class OnceLife {
       identity: "10.0.0.1",
       sink: producer,
       checkpoints: life.checkpoints,
-      claims: life.claims,
+      owners: life.owners,
       isExactlyOnce: () => (this.#hasEntry ? true : undefined),
       isAlone: () => true,
       clock,
@@ -47,7 +47,7 @@ export class OnceLife {
 
   async addEntry(fields: ModelEntry): Promise<void> {
     const entry = entrySchema.parse({ ...fields, delivery: "exactly-once" });
-    this.parts.life.claims.setOrder([entry.path]);
+    this.parts.life.owners.setOrder([entry.path]);
     this.#hasEntry = true;
     this.#task ??= this.#sessions.startTask(entry, (sink) => this.#tailTask(entry, sink));
     await this.parts.life.rest();

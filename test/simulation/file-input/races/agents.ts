@@ -1,7 +1,7 @@
 import { pino } from "pino";
 import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
-import { CHUNK_POOL_BYTES } from "../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { CHUNK_POOL_BYTES } from "../../../../logagent/inputs/shared/chunk-pool.ts";
 import type { Checkpoint } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import type { LossRecord } from "../../../../logagent/state/losses/loss.ts";
 import type { MemoryDisk } from "../../../support/fakes/memory-disk.ts";

@@ -143,7 +143,7 @@ export class Race {
     const [commits, looks, dies] = [this.#chance(0.5), this.#chance(0.5), this.#chance(this.#faultChance)];
     setImmediate(() => {
       if (commits) this.#log.settleAll();
-      if (looks) void this.#agents.life?.source?.lookDuringScan();
+      if (looks) void this.#agents.life?.source?.pollDuringScan();
       if (dies) this.#do("kill", () => this.#agents.kill());
     });
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
+import { changeEvents } from "../faults.ts";
 import { runRace } from "./run-race.ts";
 
 const RACES = 150;
@@ -24,7 +24,7 @@ suite("an agent that races logrotate", () => {
   });
 
   test("is caught if it forgets which content a copy has", async (t) => {
-    t.mock.method(CheckpointStore.prototype, "reidentify", () => undefined);
+    changeEvents(t.mock, (event) => (event.kind === "copyFound" ? { kind: "ended" } : event));
     for (let seed = 1; seed <= RACES; seed += 1)
       if ((await runRace(seed)).violation instanceof Violation) return;
     assert.fail("no race broke an invariant");

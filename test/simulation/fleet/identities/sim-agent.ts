@@ -54,11 +54,9 @@ export class SimAgent {
       sleep: (ms, options) => fleet.clock.sleep(ms, options).finally(unlessDead),
     };
     const disk = server.disk.forProcess();
-    const folders = { list: async () => ({ files: new Map(), folders: [], isComplete: false }) };
     const checkpoints = await CheckpointStore.open({
       folder: `${DATA_DIR}/checkpoints`,
       disk,
-      folders,
       clock,
       random,
       logger: log,
@@ -137,9 +135,10 @@ export class SimAgent {
         seen: 0,
         seenAtMs: fleet.clock.wallMs(),
       });
-    for (; record.offset < server.lines; record.offset += 1) {
+    while (record.offset < server.lines) {
       fleet.shipped({ pos: `${record.id}:${record.offset}`, server, sender: task.sender });
-      checkpoints.raiseSeen(record, record.offset + 1);
+      const offset = record.offset + 1;
+      checkpoints.update(record, { ...record, offset, seen: offset });
     }
   }
 

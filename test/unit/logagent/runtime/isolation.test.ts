@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { systemClock } from "../../../../base/async/clock.ts";
-import { LARGE_CHUNK_BYTES } from "../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { LARGE_CHUNK_BYTES } from "../../../../logagent/inputs/shared/chunk-pool.ts";
 import { BatchedSink } from "../../../../logagent/outputs/batching/batched-sink.ts";
 import {
   type Batch,

@@ -6,7 +6,7 @@ import { systemClock } from "../../../../base/async/clock.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { type Entry, isFileEntry } from "../../../../conf/collect/entry.ts";
 import { followPaths } from "../../../../logagent/inputs/file/follow-paths.ts";
-import { startTailTask } from "../../../../logagent/inputs/file/tail-task.ts";
+import { startTailTask } from "../../../../logagent/inputs/file/input.ts";
 import { Scheduler } from "../../../../logagent/runtime/scheduler.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import { recordedLog } from "../../../support/fakes/recorded-log.ts";
@@ -35,8 +35,8 @@ function supervise(fixture: SourceFixture): Supervisor {
       return startTailTask(entry, deps, scheduler);
     },
     onConfig: (entries) => void followPaths(entries.filter(isFileEntry), fixture.deps),
-    onClose: () => deps.leftFiles?.close(),
-    onClosed: () => deps.leftFiles?.sayAbandoned(),
+    onClose: () => deps.registry.close(),
+    onClosed: () => deps.registry.logAbandoned(),
     drainMs: 10_000,
     clock: systemClock,
     log: recordedLog().log,

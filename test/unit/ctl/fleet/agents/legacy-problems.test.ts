@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type Problem, type ProblemCode, problem } from "../../../../../conf/diagnostics/problems.ts";
 import { legacyDetail } from "../../../../../ctl/fleet/agents/legacy-problems.ts";
-import { fileErrorProblem } from "../../../../../logagent/inputs/file/disk/file-problems.ts";
+import { fileErrorProblem } from "../../../../../logagent/inputs/file/fs/problems.ts";
 import { connectionError, protocolError } from "../../../../../logagent/outputs/kafka/kafka-errors.ts";
 import { missingTopic } from "../../../../../logagent/outputs/kafka/producer-settings.ts";
 import { authorizationError } from "../../../../../logagent/outputs/kafka/transactions/positions-topic.ts";

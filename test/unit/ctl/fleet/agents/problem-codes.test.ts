@@ -8,7 +8,7 @@ import { fleetReport } from "../../../../../ctl/fleet/agents/report.ts";
 import { selectAgents } from "../../../../../ctl/fleet/agents/selection.ts";
 import { buildStatus, encodeStatus } from "../../../../../logagent/control/status/build-status.ts";
 import { createMetrics } from "../../../../../logagent/control/status/metrics.ts";
-import { fileErrorProblem } from "../../../../../logagent/inputs/file/disk/file-problems.ts";
+import { fileErrorProblem } from "../../../../../logagent/inputs/file/fs/problems.ts";
 import { DeliveryError } from "../../../../../logagent/outputs/batching/destination.ts";
 import { connectionError, protocolError } from "../../../../../logagent/outputs/kafka/kafka-errors.ts";
 import { missingTopic } from "../../../../../logagent/outputs/kafka/producer-settings.ts";

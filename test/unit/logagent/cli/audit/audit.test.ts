@@ -9,10 +9,10 @@ import { type Audit, audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { auditText } from "../../../../../logagent/cli/audit/audit-text.ts";
 import { locateFiles } from "../../../../../logagent/cli/audit/file-locations.ts";
 import { readAccounts, type StoredAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
-import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
+import { listInodes } from "../../../../../logagent/inputs/file/fs/directory-cache.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
+import { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
 import type { Checkpoint } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
-import { listInodes } from "../../../../../logagent/state/checkpoints/folder-inodes.ts";
 import type { JournaledLoss } from "../../../../../logagent/state/losses/loss-codec.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
@@ -193,7 +193,7 @@ suite("audit()", () => {
       file.acked(spans.from, 3_001, 1);
       file.rejected(3_001, spans.to, 1, { code: "MESSAGE_TOO_LARGE", message: "too long" });
     };
-    fixture.claims.add(entry.path);
+    fixture.owners.add(entry.path);
     const context = new SourceContext(entry, fixture.deps);
     const running = { context, source: new TailSource(context) };
     await fixture.step(running);

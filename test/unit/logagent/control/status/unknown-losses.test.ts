@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { createMetrics } from "../../../../../logagent/control/status/metrics.ts";
-import { tailStatus } from "../../../../../logagent/inputs/file/tail-status.ts";
+import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 import { agentView } from "./task-status.ts";
 

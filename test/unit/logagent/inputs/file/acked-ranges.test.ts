@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { AckedRanges } from "../../../../../logagent/inputs/file/context/acked-ranges.ts";
+import { AckedRanges } from "../../../../../logagent/inputs/shared/acked-ranges.ts";
 
 suite("AckedRanges", () => {
   test("contiguousTo never passes a gap", () => {

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import {
   appendFileSync,
-  closeSync,
   linkSync,
   readdirSync,
   readlinkSync,
@@ -12,8 +11,8 @@ import {
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { followPaths } from "../../../../../logagent/inputs/file/follow-paths.ts";
-import { HANDOVER_WAIT_MS } from "../../../../../logagent/inputs/file/lanes/lane.ts";
-import { LEFT_MS } from "../../../../../logagent/inputs/file/shared/left-files.ts";
+import { ORPHAN_WAIT_MS } from "../../../../../logagent/inputs/file/registry/registry.ts";
+import { HANDOVER_WAIT_MS, LogPath } from "../../../../../logagent/inputs/file/stream/stream.ts";
 import type { Running } from "../../../../support/source-fixture.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
@@ -175,11 +174,11 @@ suite("A config that changes entries", () => {
     await using fixture = await SourceFixture.open();
     const [from, to] = [{ path: fixture.path("in-*.log") }, { path: fixture.path("out-*.log") }];
     await follow(fixture, [to]);
-    fixture.claims.setOrder([from.path, to.path]);
-    assert.equal(fixture.claims.heirOf({ path: fixture.path("in-1.log"), entry: to.path }), undefined);
-    assert.equal(fixture.claims.heirOf({ path: fixture.path("in-1.log"), entry: "/removed" }), from.path);
-    assert.equal(fixture.claims.heirOf({ path: fixture.path("in-1.log"), entry: from.path }), undefined);
-    assert.equal(fixture.claims.heirOf({ path: "/nobody's", entry: "/removed" }), undefined);
+    fixture.owners.setOrder([from.path, to.path]);
+    assert.equal(fixture.owners.heirOf({ path: fixture.path("in-1.log"), entry: to.path }), undefined);
+    assert.equal(fixture.owners.heirOf({ path: fixture.path("in-1.log"), entry: "/removed" }), from.path);
+    assert.equal(fixture.owners.heirOf({ path: fixture.path("in-1.log"), entry: from.path }), undefined);
+    assert.equal(fixture.owners.heirOf({ path: "/nobody's", entry: "/removed" }), undefined);
   });
 
   test("a topic that changes: a deleted file that is held is shipped to its end, to the new one", async () => {
@@ -275,7 +274,7 @@ suite("A config that changes entries", () => {
     await follow(fixture, []);
     await fixture.stop(before);
     assert.equal(openFds(fixture), 1);
-    fixture.clock.advance(LEFT_MS - 1);
+    fixture.clock.advance(ORPHAN_WAIT_MS - 1);
     await turns();
     assert.deepEqual(lossesOf(fixture), []);
     fixture.clock.advance(1);
@@ -288,7 +287,7 @@ suite("A config that changes entries", () => {
     ]);
     assert.deepEqual(fixture.checkpoints.lossesWithoutTask, { bytesLost: 4, lossesUnknown: 1 });
     assert.equal(openFds(fixture), 0);
-    assert.equal(fixture.openFiles.held, 0);
+    assert.equal(fixture.registry.descriptors.held, 0);
     for (const { account, seen, offset } of fixture.checkpoints.all()) {
       assert.equal(account.seen, account.acked + account.lost + (seen - offset));
     }
@@ -300,44 +299,39 @@ suite("A config that changes entries", () => {
     const before = await holdDeleted(fixture, { path: all.path });
     await follow(fixture, []);
     await fixture.stop(before);
-    fixture.clock.advance(LEFT_MS - 1_000);
+    fixture.clock.advance(ORPHAN_WAIT_MS - 1_000);
     await follow(fixture, [all]);
     const after = fixture.start(all);
-    await run(fixture, [after], LEFT_MS);
+    await run(fixture, [after], ORPHAN_WAIT_MS);
     assert.deepEqual(fixture.sink.lines("t2"), ["2", "3"]);
     assert.deepEqual(lossesOf(fixture), []);
     await fixture.stop(after);
   });
 
-  // Seed 16093 of the model: found first where it had been moved to, it waited for an entry that ships that path.
-  test("LeftFiles.takeFor() gives a file whose paths are nobody's to the entry it had", async () => {
+  test("a deleted file whose path matches no entry stays with the entry that had it", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("app.log");
     const before = await holdDeleted(fixture, { path });
     const [file] = before.source.files;
     assert.ok(file !== undefined);
-    const { dev, ino, birthtimeNs } = file.record;
-    const moved = fixture.path("app.log.4");
-    const record = { ...file.record, path: moved };
     await fixture.stop(before);
-    const { leftFiles } = fixture.deps;
-    assert.ok(leftFiles !== undefined);
-    for (const { fd } of leftFiles.takeFor(path)) {
-      leftFiles.leave({ fd, identity: { dev, ino, birthtimeNs }, record, lanePath: moved });
-    }
-    assert.deepEqual(leftFiles.takeFor(fixture.path("other.log")), []);
-    const taken = leftFiles.takeFor(path);
+    // As if the file had first been seen under its rotated name.
+    const moved = fixture.path("app.log.4");
+    Object.assign(file.checkpoint, { path: moved });
+    Object.assign(file.stream, { path: new LogPath(moved) });
+    assert.deepEqual(fixture.registry.takeOrphans(fixture.path("other.log")), []);
+    const taken = fixture.registry.takeOrphans(path);
     assert.equal(taken.length, 1);
-    for (const { fd } of taken) closeSync(fd);
+    for (const orphan of taken) orphan.file.release();
   });
 
-  test("LeftFiles.close() reports the loss of a deleted file that the new config excludes", async () => {
+  test("FileRegistry.close() reports the loss of a deleted file that the new config excludes", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("*.log");
     const before = await holdDeleted(fixture, { path });
     await followPaths([{ path, topic: "t", excludePaths: [fixture.path("app.log")] }], fixture.deps);
     await fixture.stop(before);
-    fixture.leftFiles.close();
+    fixture.registry.close();
     assert.equal(lossesOf(fixture).length, 2);
     assert.equal(openFds(fixture), 0);
   });
@@ -349,7 +343,7 @@ suite("A config that changes entries", () => {
       const before = await holdDeleted(fixture, all);
       await follow(fixture, isRemoved ? [] : [all]);
       await fixture.stop(before);
-      fixture.leftFiles.close();
+      fixture.registry.close();
       assert.equal(lossesOf(fixture).length, isRemoved ? 2 : 0);
       assert.equal(openFds(fixture), 0);
       const late = fixture.start(all);

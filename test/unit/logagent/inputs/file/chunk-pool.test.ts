@@ -4,7 +4,7 @@ import {
   ChunkPool,
   LARGE_CHUNK_BYTES,
   SMALL_CHUNK_BYTES,
-} from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
+} from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { fitSlotsTo } from "../../../../../logagent/pipeline/encode/slots.ts";
 
 const signal = new AbortController().signal;

@@ -2,15 +2,14 @@ import assert from "node:assert/strict";
 import { linkSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { OVERLAPS_LOOKED_AT_MAX } from "../../../../../logagent/inputs/file/matching/overlaps.ts";
-import { FileClaims } from "../../../../../logagent/inputs/file/shared/file-claims.ts";
+import { OVERLAPS_LOOKED_AT_MAX } from "../../../../../logagent/inputs/file/scan/matches.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
-suite("TailSource and FileClaims", () => {
+suite("TailSource and PathOwners", () => {
   test("a file ships once, by the first entry that matches, and the other says so", async () => {
     await using fixture = await SourceFixture.open();
     for (const name of ["a", "b", "c"]) writeFileSync(fixture.path(`${name}.log`), `${name}\n`);
-    fixture.claims.setOrder([fixture.path("a.log"), fixture.path("*.log")]);
+    fixture.owners.setOrder([fixture.path("a.log"), fixture.path("*.log")]);
     const all = fixture.start({ path: fixture.path("*.log"), topic: "all" });
     const one = fixture.start({ path: fixture.path("a.log"), topic: "one" });
     await fixture.step(all);
@@ -32,7 +31,7 @@ suite("TailSource and FileClaims", () => {
     symlinkSync("/dev/zero", fixture.path("zero.log"));
     mkdirSync(fixture.path("folder.log"));
     const owners = ["a-dangling.log", "b*.log", "c.log", "folder.log", "zero.log"].map(fixture.path, fixture);
-    fixture.claims.setOrder([...owners, fixture.path("*.log")]);
+    fixture.owners.setOrder([...owners, fixture.path("*.log")]);
     const all = fixture.start({ path: fixture.path("*.log") });
     const said = async () => {
       await fixture.step(all, 1000);
@@ -56,7 +55,7 @@ suite("TailSource and FileClaims", () => {
     await using fixture = await SourceFixture.open();
     const names = Array.from({ length: OVERLAPS_LOOKED_AT_MAX + 1 }, (_, n) => `n${10_000 + n}.log`);
     for (const name of names) writeFileSync(fixture.path(name), "");
-    fixture.claims.setOrder([fixture.path("n*.log"), fixture.path("*.log")]);
+    fixture.owners.setOrder([fixture.path("n*.log"), fixture.path("*.log")]);
     const all = fixture.start({ path: fixture.path("*.log") });
     await fixture.step(all);
     const [said = ""] = messagesOf(all.context.problems.list());
@@ -70,7 +69,7 @@ suite("TailSource and FileClaims", () => {
   test("says nothing of an entry before it whose name no file has", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("{a,b}.log");
-    fixture.claims.setOrder([fixture.path("a.log"), path]);
+    fixture.owners.setOrder([fixture.path("a.log"), path]);
     const both = fixture.start({ path });
     await fixture.step(both);
     assert.deepEqual(both.context.problems.list(), []);
@@ -82,7 +81,7 @@ suite("TailSource and FileClaims", () => {
     writeFileSync(fixture.path("a.log"), "1\n");
     const all = fixture.start({ path: fixture.path("*.log"), topic: "all" });
     await fixture.step(all);
-    fixture.claims.setOrder([fixture.path("a.log"), fixture.path("*.log")]);
+    fixture.owners.setOrder([fixture.path("a.log"), fixture.path("*.log")]);
     const one = fixture.start({ path: fixture.path("a.log"), topic: "one" });
     writeFileSync(fixture.path("a.log"), "2\n", { flag: "a" });
     await fixture.step(one);
@@ -112,18 +111,5 @@ suite("TailSource and FileClaims", () => {
     assert.deepEqual(fixture.sink.lines(), ["1", "2"]);
     assert.equal(running.source.openFiles, 1);
     await fixture.stop(running);
-  });
-
-  test("FileClaims.take() gives a file that has the inode of one that is gone to whoever found it", () => {
-    const claims = new FileClaims();
-    const [first, second] = [{}, {}];
-    const gone = { dev: 1n, ino: 2n, birthtimeNs: 10n };
-    const next = { ...gone, birthtimeNs: 20n };
-    assert.ok(claims.take(gone, first));
-    assert.ok(!claims.take(gone, second));
-    assert.ok(!claims.isHeldByOther(next, second));
-    assert.ok(claims.take(next, second));
-    claims.release("1:2", first);
-    assert.ok(claims.isHeldByOther(next, first));
   });
 });

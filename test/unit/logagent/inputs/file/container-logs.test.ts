@@ -68,7 +68,7 @@ suite("TailSource, for the logs of containers", () => {
       fixture.sink.ackAll();
       look();
       assert.deepEqual([...seen.values()].toSorted(), expected.toSorted());
-      assert.equal([...running.source.files][0]?.cursor.ledger.ackedTo, [...running.source.files][0]?.size);
+      assert.equal([...running.source.files][0]?.cursor.acks.ackedTo, [...running.source.files][0]?.size);
       await fixture.stop(running);
     });
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { LARGE_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { LARGE_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { openCase, whileDown } from "./reported-bugs/tail-case.ts";
 
 const DAYS = ["app-2026-12-30.log", "app-2026-12-31.log", "app-2027-01-01.log"];

@@ -6,8 +6,8 @@ import { pino } from "pino";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { locateFiles } from "../../../../../logagent/cli/audit/file-locations.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
-import { DeletedFiles, HELD_WARN_BYTES } from "../../../../../logagent/inputs/file/shared/deleted-files.ts";
-import { listInodes } from "../../../../../logagent/state/checkpoints/folder-inodes.ts";
+import { listInodes } from "../../../../../logagent/inputs/file/fs/directory-cache.ts";
+import { DeletedFiles, HELD_WARN_BYTES } from "../../../../../logagent/inputs/file/registry/deleted-files.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const ERROR = 50;
@@ -19,16 +19,16 @@ suite("a deleted file that is held for a destination that is away", () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     const running = await shipping(fixture, ["a.log"]);
     const { blocks } = statSync(fixture.path("a.log"));
-    assert.equal(fixture.deletedFiles.heldBytes, 0);
+    assert.equal(fixture.registry.deleted.heldBytes, 0);
     rmSync(fixture.path("a.log"));
     await fixture.step(running, 1_000);
-    assert.equal(fixture.deletedFiles.heldBytes, blocks * 512);
+    assert.equal(fixture.registry.deleted.heldBytes, blocks * 512);
     fixture.sink.ack(0, 100);
     await fixture.step(running, 1_000);
-    assert.equal(fixture.deletedFiles.heldBytes, blocks * 512, "a part frees nothing");
+    assert.equal(fixture.registry.deleted.heldBytes, blocks * 512, "a part frees nothing");
     fixture.sink.ackAll();
     await fixture.step(running, 1_000);
-    assert.equal(fixture.deletedFiles.heldBytes, 0);
+    assert.equal(fixture.registry.deleted.heldBytes, 0);
     await fixture.stop(running);
   });
 
@@ -48,8 +48,8 @@ suite("a deleted file that is held for a destination that is away", () => {
       await new Promise((resolve) => setImmediate(resolve));
     }
     assert.ok(
-      fixture.deletedFiles.heldBytes <= 2.5 * FILE_BYTES,
-      `${fixture.deletedFiles.heldBytes} bytes are held`,
+      fixture.registry.deleted.heldBytes <= 2.5 * FILE_BYTES,
+      `${fixture.registry.deleted.heldBytes} bytes are held`,
     );
     const reason = "deleted, and held for longer than there was room";
     assert.deepEqual(
@@ -85,7 +85,7 @@ suite("a deleted file that is held for a destination that is away", () => {
   test("keeps what was delivered of it when it is let go: that may still be acknowledged, and the rest is lost once", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false, heldDeletedBytesMax: FILE_BYTES / 2 });
     const running = await shipping(fixture, ["a.log"]);
-    const { id } = [...running.source.files][0]?.record ?? {};
+    const { id } = [...running.source.files][0]?.checkpoint ?? {};
     rmSync(fixture.path("a.log"));
     await fixture.run(running, 2_000);
     assert.equal(running.source.openFiles, 0);
@@ -117,10 +117,10 @@ suite("a deleted file that is held for a destination that is away", () => {
     await fixture.step(running, 1_000);
     for (const path of [done ?? "", first]) rmSync(path);
     await fixture.step(running, 1_000);
-    fixture.leftFiles.close();
+    fixture.registry.close();
     await fixture.stop(running);
-    fixture.leftFiles.sayAbandoned();
-    fixture.leftFiles.sayAbandoned();
+    fixture.registry.logAbandoned();
+    fixture.registry.logAbandoned();
     const said = fixture.logged.filter(({ level }) => level >= ERROR);
     assert.deepEqual(
       said.map(({ files, bytes, first }) => ({ files, bytes, first })),
@@ -145,9 +145,9 @@ suite("a deleted file that is held for a destination that is away", () => {
     const next = fixture.start({ path: fixture.path("*.log"), topic: "u" });
     await fixture.step(next);
     fixture.sink.ackAll();
-    fixture.leftFiles.close();
+    fixture.registry.close();
     await fixture.stop(next);
-    fixture.leftFiles.sayAbandoned();
+    fixture.registry.logAbandoned();
     assert.deepEqual(
       fixture.logged.filter(({ level }) => level >= ERROR),
       [],
@@ -180,8 +180,8 @@ suite("DeletedFiles", () => {
     const deleted = new DeletedFiles({
       logger: pino({ base: null }, { write: (line) => void logged.push(JSON.parse(line)) }),
     });
-    const file = { key: "1:1", heldDeletedBytes: 0, record: { path: "/var/log/a" } };
-    const other = { key: "1:2", heldDeletedBytes: HELD_WARN_BYTES / 4, record: { path: "/var/log/b" } };
+    const file = { key: "1:1", heldDeletedBytes: 0, checkpoint: { path: "/var/log/a" } };
+    const other = { key: "1:2", heldDeletedBytes: HELD_WARN_BYTES / 4, checkpoint: { path: "/var/log/b" } };
     const hold = (bytes: number) => {
       file.heldDeletedBytes = bytes;
       deleted.note(file);

@@ -3,8 +3,9 @@ import { closeSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { digestOfPacked, holdsRecord } from "../../../../../logagent/inputs/file/identity/digest.ts";
-import { hashOf } from "../../../../../logagent/inputs/file/identity/file-hash.ts";
+import { digestOfPacked } from "../../../../../logagent/inputs/file/fs/digest.ts";
+import { hashOf } from "../../../../../logagent/inputs/file/fs/hash.ts";
+import { continues } from "../../../../../logagent/inputs/file/stream/compare.ts";
 import type { Checkpoint } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 
@@ -22,10 +23,10 @@ async function matchesDuringAck(seen: Buffer): Promise<boolean> {
   Object.assign(record, shippedTo(13));
   const digest = await unpacking.finally(() => closeSync(fd));
   assert.ok(digest !== undefined);
-  return holdsRecord(digest, record, { mayBeShorter: false });
+  return continues(record, digest);
 }
 
-suite("holdsRecord(), when an acknowledgement arrives while a copy is unpacked", () => {
+suite("compare(), when an acknowledgement arrives while a copy is unpacked", () => {
   test("finds the copy", async () => {
     assert.equal(await matchesDuringAck(Buffer.from("first\nsecond\nth")), true);
   });

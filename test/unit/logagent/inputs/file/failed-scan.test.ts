@@ -3,7 +3,7 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { CodedError } from "../../../../../base/errors.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { SCAN_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
+import { SCAN_MS } from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 /** Counts the scans that begin from now on. */
@@ -34,7 +34,7 @@ suite("a scan that throws", () => {
     const running = fixture.start({ path: fixture.path("*.log") });
     await fixture.step(running);
     const scans = countScans(fixture);
-    fixture.claims.ownerOf = () => {
+    fixture.owners.ownerOf = () => {
       throw new CodedError("EMFILE", "EMFILE: too many open files");
     };
     await growFor(fixture, running, 20_000);
@@ -45,7 +45,7 @@ suite("a scan that throws", () => {
       "Cannot scan for files: EMFILE: too many open files",
     ]);
     assert.ok(running.source.dueMs > fixture.clock.monotonicMs(), "no poll is due at once");
-    Reflect.deleteProperty(fixture.claims, "ownerOf");
+    Reflect.deleteProperty(fixture.owners, "ownerOf");
     await fixture.run(running, 2 * SCAN_MS);
     assert.deepEqual(running.context.problems.list(), []);
     await fixture.stop(running);
@@ -57,14 +57,14 @@ suite("a scan that throws", () => {
     const running = fixture.start({ path: fixture.path("*.log") });
     await fixture.step(running);
     appendFileSync(fixture.path("live.log"), "live\n");
-    fixture.claims.ownerOf = () => {
+    fixture.owners.ownerOf = () => {
       throw new Error("a bug");
     };
     fixture.clock.advance(SCAN_MS);
     await assert.rejects(running.source.poll(), /a bug/);
     await running.source.idle();
     assert.equal(liveLines(fixture).length, 1);
-    Reflect.deleteProperty(fixture.claims, "ownerOf");
+    Reflect.deleteProperty(fixture.owners, "ownerOf");
     await fixture.stop(running);
   });
 });

@@ -3,9 +3,9 @@ import { appendFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { entrySchema } from "../../../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
-import { LINGER_MS } from "../../../../../logagent/inputs/file/held/rotation-times.ts";
+import { LINGER_MS } from "../../../../../logagent/inputs/file/reader/tailer.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
+import { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const MARK = "\ufeff";
@@ -18,7 +18,7 @@ const ENCODERS: Readonly<Record<string, (text: string) => Buffer>> = {
 function start(fixture: SourceFixture, fields: Readonly<Record<string, unknown>> = {}): Running {
   const entry = entrySchema.parse({ path: fixture.path("*.log"), topic: "t", ...fields });
   const context = new SourceContext(entry, fixture.deps);
-  fixture.claims.add(entry.path);
+  fixture.owners.add(entry.path);
   return { source: new TailSource(context), context };
 }
 
@@ -98,7 +98,7 @@ suite("TailSource, for files with a byte order mark", () => {
     await fixture.run(running, 20_000);
     assert.deepEqual(textsOf(fixture), []);
     assert.equal(running.context.totals.bytesLost, 0);
-    assert.equal([...running.source.files][0]?.record.offset, 3);
+    assert.equal([...running.source.files][0]?.checkpoint.offset, 3);
     await fixture.stop(running);
   });
 });

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { TURN_MS } from "../../../../../logagent/inputs/file/shared/open-files.ts";
+import { TURN_MS } from "../../../../../logagent/inputs/file/registry/descriptor-limit.ts";
+import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 const NAMES = ["a", "b", "c", "d"];

@@ -6,7 +6,7 @@ import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { pino } from "pino";
 import { systemClock as clock } from "../../../../../base/async/clock.ts";
-import { FolderHints, type Hint } from "../../../../../logagent/inputs/file/disk/folder-hints.ts";
+import { FolderHints, type Hint } from "../../../../../logagent/inputs/file/discovery/watcher.ts";
 
 const WAIT_MS = 10_000;
 const logger = pino({ level: "silent" });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { HELD_LINE_BYTES_PER_SECOND } from "../../../../../logagent/inputs/file/held/cursor.ts";
-import { LARGE_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { HELD_LINE_BYTES_PER_SECOND } from "../../../../../logagent/inputs/file/stream/stream.ts";
+import { LARGE_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { Likeness } from "../../../../../logagent/inputs/file/identity/same-file.ts";
-import { isSameFile } from "../../../../../logagent/inputs/file/identity/same-file.ts";
+import type { Likeness } from "../../../../../logagent/inputs/file/stream/compare.ts";
+import { isSameFile } from "../../../../../logagent/inputs/file/stream/compare.ts";
 
 const AS_IT_WAS: Likeness = {
-  holdsAll: true,
-  hasGrown: false,
+  comparison: "same",
+  wasEmpty: false,
   isWrittenSince: false,
   mayBeRenumbered: false,
 };
@@ -14,15 +14,19 @@ const CASES: readonly (readonly [name: string, likeness: Partial<Likeness>, isSa
   ["a copy that kept its times, on another volume or machine", {}, true],
   ["a job's file, which has the same bytes each night", { isWrittenSince: true }, false],
   ["a job's file on a mount that makes up numbers", { isWrittenSince: true, mayBeRenumbered: true }, false],
-  ["a job's file that begins as the last one, and has more", { isWrittenSince: true, hasGrown: true }, false],
-  ["a file that has more, and nobody says since when", { hasGrown: true }, false],
+  [
+    "a job's file that begins as the last one, and has more",
+    { isWrittenSince: true, comparison: "grown" },
+    false,
+  ],
+  ["a file that has more, and nobody says since when", { comparison: "grown" }, false],
   [
     "a file of an image that was copied up, and written",
-    { isWrittenSince: true, hasGrown: true, mayBeRenumbered: true },
+    { isWrittenSince: true, comparison: "grown", mayBeRenumbered: true },
     true,
   ],
   ["a file of an image that was copied up for a new owner", { mayBeRenumbered: true }, true],
-  ["a file that begins in another way", { holdsAll: false, hasGrown: true, mayBeRenumbered: true }, false],
+  ["a file that begins in another way", { comparison: "different", mayBeRenumbered: true }, false],
 ];
 
 suite("isSameFile()", () => {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { entrySchema } from "../../../../../conf/collect/entry.ts";
-import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
+import { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 test("the lines of an old file get their year from its modification time", async () => {
@@ -14,7 +14,7 @@ test("the lines of an old file get their year from its modification time", async
   utimesSync(path, modified, modified);
   const entry = entrySchema.parse({ path, topic: "t", format: "json", timeZone: "UTC" });
   const context = new SourceContext(entry, fixture.deps);
-  fixture.claims.add(entry.path);
+  fixture.owners.add(entry.path);
   await fixture.step({ source: new TailSource(context), context });
   assert.deepEqual(
     fixture.sink.lines().map((line) => JSON.parse(line).lineTime),

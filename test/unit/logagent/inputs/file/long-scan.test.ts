@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { appendFileSync, renameSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { SCAN_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
-import { Origins } from "../../../../../logagent/inputs/file/copies/origins.ts";
-import { LOOK_MS } from "../../../../../logagent/inputs/file/held/look-times.ts";
-import { startTailTask } from "../../../../../logagent/inputs/file/tail-task.ts";
+import { SCAN_MS } from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { startTailTask } from "../../../../../logagent/inputs/file/input.ts";
+import { POLL_MS } from "../../../../../logagent/inputs/file/registry/poll-schedule.ts";
+import { Origins } from "../../../../../logagent/inputs/file/rotation/origins.ts";
 import { eventually } from "../../../../support/process.ts";
 import { compress, kernelTick, linesAt, losses, openCase } from "./reported-bugs/tail-case.ts";
 
@@ -17,7 +17,7 @@ test("a task reads its live files while its scan unpacks a large file", async ({
       fixture.clock.advance(stepMs);
       assertion();
     });
-  await until(() => assert.equal(fixture.sink.lines().length, 2), LOOK_MS);
+  await until(() => assert.equal(fixture.sink.lines().length, 2), POLL_MS);
 
   const unpacked = Promise.withResolvers<void>();
   const { of } = Origins.prototype;
@@ -37,9 +37,9 @@ test("a task reads its live files while its scan unpacks a large file", async ({
     compress(fixture.path("app.log.1"), "gz");
     await until(() => assert.equal(asked.mock.callCount(), 1), SCAN_MS);
     appendFileSync(fixture.path("web.log"), "web 2\n");
-    await until(() => assert.deepEqual(linesAt(fixture, "web.log"), ["web 1", "web 2"]), LOOK_MS);
+    await until(() => assert.deepEqual(linesAt(fixture, "web.log"), ["web 1", "web 2"]), POLL_MS);
     unpacked.resolve();
-    await until(() => assert.deepEqual(linesAt(fixture, "app.log"), ["app 1", "app 2", "app 3"]), LOOK_MS);
+    await until(() => assert.deepEqual(linesAt(fixture, "app.log"), ["app 1", "app 2", "app 3"]), POLL_MS);
     assert.deepEqual(losses(fixture), []);
   } finally {
     unpacked.resolve();

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { LooksDue } from "../../../../../logagent/inputs/file/held/looks-due.ts";
+import { PollSchedule } from "../../../../../logagent/inputs/file/registry/poll-schedule.ts";
 import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
-suite("LooksDue", () => {
+suite("PollSchedule", () => {
   test("names those that are due, the longest first, and when the next one is", () => {
-    const looks = new LooksDue<string>();
+    const looks = new PollSchedule<string>();
     assert.equal(looks.firstMs, Number.POSITIVE_INFINITY);
     looks.set("later", 500);
     looks.set("due", 250);
@@ -25,7 +25,7 @@ suite("LooksDue", () => {
   });
 
   test("names the one that is always due, once and until it is not, and does not count it for when the next is due", () => {
-    const looks = new LooksDue<string>();
+    const looks = new PollSchedule<string>();
     looks.set("giving way", 500);
     looks.setAlways("giving way", true);
     assert.deepEqual([...looks.due(0)], ["giving way"]);
@@ -39,7 +39,7 @@ suite("LooksDue", () => {
   });
 
   test("names whoever becomes due meanwhile, and nobody twice", () => {
-    const looks = new LooksDue<string>();
+    const looks = new PollSchedule<string>();
     looks.set("predecessor", 0);
     looks.set("successor", 900);
     const came: string[] = [];
@@ -55,7 +55,7 @@ suite("LooksDue", () => {
     const seed = 7;
     const random = seededRandom(seed);
     const below = (n: number) => Math.floor(random.next() * n);
-    const looks = new LooksDue<number>();
+    const looks = new PollSchedule<number>();
     const list = new Map<number, number>();
     for (let step = 0; step < 5_000; step += 1) {
       const file = below(40);
@@ -83,10 +83,10 @@ test("TailSource.hint() makes the next poll ask the file that it is about, and n
   await fixture.step(running, 250);
   const asked: string[] = [];
   for (const file of running.source.files) {
-    const look = file.look.bind(file);
-    file.look = (nowMs) => {
-      asked.push(file.generation.lane);
-      return look(nowMs);
+    const poll = file.poll.bind(file);
+    file.poll = (nowMs) => {
+      asked.push(file.stream.logPath);
+      return poll(nowMs);
     };
   }
   await fixture.step(running);

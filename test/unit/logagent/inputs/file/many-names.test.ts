@@ -14,12 +14,16 @@ import { afterEach, beforeEach, suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { compileGlob } from "../../../../../base/patterns/glob.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { SCAN_MIN_MS, SCAN_MS, ScanTiming } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
-import { findFiles, type WalkOptions } from "../../../../../logagent/inputs/file/disk/find-files.ts";
-import { MountTable } from "../../../../../logagent/inputs/file/disk/mount-table.ts";
-import { LOOK_MS } from "../../../../../logagent/inputs/file/held/look-times.ts";
-import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { listInodes } from "../../../../../logagent/state/checkpoints/folder-inodes.ts";
+import { findFiles, type WalkOptions } from "../../../../../logagent/inputs/file/discovery/glob-walk.ts";
+import {
+  SCAN_MIN_MS,
+  SCAN_MS,
+  ScanTiming,
+} from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { listInodes } from "../../../../../logagent/inputs/file/fs/directory-cache.ts";
+import { MountTable } from "../../../../../logagent/inputs/file/fs/mounts.ts";
+import { POLL_MS } from "../../../../../logagent/inputs/file/registry/poll-schedule.ts";
+import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const NAMES = 5_000;
@@ -154,7 +158,7 @@ suite("a folder with very many names", () => {
       await running.source.idle();
       assert.equal(fixture.sink.lines().length, FILES);
       for (let i = 0; i < FILES; i += 1) appendFileSync(fixture.path(`${i}.log`), "more\n");
-      for (const file of running.source.files) file.lookAt(0);
+      for (const file of running.source.files) file.pollAt(0);
       const again = await turnsWhile(() => running.source.poll());
       assert.ok(again >= FILES / 11, `${again} turns`);
       await running.source.idle();
@@ -167,7 +171,7 @@ suite("a folder with very many names", () => {
       const running = holding(fixture);
       await fixture.step(running);
       while (fixture.clock.monotonicMs() < 100 * FILES);
-      for (const file of running.source.files) file.lookAt(Number.POSITIVE_INFINITY);
+      for (const file of running.source.files) file.pollAt(Number.POSITIVE_INFINITY);
       const turns = await turnsWhile(() => running.source.poll());
       // Those that are found, and those that are held.
       assert.ok(turns >= (2 * FILES) / 11, `${turns} turns`);
@@ -189,7 +193,7 @@ suite("a folder with very many names", () => {
         held = Math.max(held, chunks.heldBytes / SMALL_CHUNK_BYTES);
         return chunk;
       };
-      await fixture.step(running, LOOK_MS);
+      await fixture.step(running, POLL_MS);
       assert.equal(fixture.sink.lines().length, 2 * FILES);
       assert.ok(held > 0 && held < FILES / 4, `held ${held} chunks at a time for ${FILES} files`);
       await fixture.stop(running);
@@ -199,7 +203,7 @@ suite("a folder with very many names", () => {
       await using fixture = await SourceFixture.open();
       const running = holding(fixture);
       await fixture.step(running);
-      for (const file of running.source.files) file.lookAt(0);
+      for (const file of running.source.files) file.pollAt(0);
       const polled = running.source.poll();
       await nextTurn();
       running.source.close();

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { MOUNTS_AGE_MAX_MS, MountTable } from "../../../../../logagent/inputs/file/disk/mount-table.ts";
-import { NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
+import { MOUNTS_AGE_MAX_MS, MountTable } from "../../../../../logagent/inputs/file/fs/mounts.ts";
 import {
   CHECKPOINT_RETENTION_MS,
   PRUNE_INTERVAL_MS,
-} from "../../../../../logagent/state/checkpoints/pruner.ts";
+} from "../../../../../logagent/inputs/file/registry/pruner.ts";
+import { NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";

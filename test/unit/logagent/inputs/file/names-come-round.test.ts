@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { KERNEL_TICK_MS } from "../../../../../logagent/inputs/file/disk/kernel-tick.ts";
-import { compareAges, UNKNOWN_AGE } from "../../../../../logagent/inputs/file/lanes/age.ts";
+import { KERNEL_TICK_MS } from "../../../../../logagent/inputs/file/fs/times.ts";
+import { compareAges, UNKNOWN_AGE } from "../../../../../logagent/inputs/file/stream/age.ts";
 import { losses, openCase } from "./reported-bugs/tail-case.ts";
 
 const DAY_MS = 24 * 3_600_000;

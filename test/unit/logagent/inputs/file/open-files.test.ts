@@ -4,14 +4,14 @@ import {
   ASKED_AGAIN_MS,
   type CloseCost,
   type DescriptorHolder,
+  DescriptorLimit,
   EXHAUSTED_MS,
   filesToClose,
   LEAVING_AT_ONCE_MAX,
-  OpenFiles,
   ROOM_INTERVAL_MS,
   TURN_MS,
   TURN_PER_FILE_MS,
-} from "../../../../../logagent/inputs/file/shared/open-files.ts";
+} from "../../../../../logagent/inputs/file/registry/descriptor-limit.ts";
 
 class Held implements DescriptorHolder {
   readonly key: string;
@@ -27,7 +27,7 @@ class Held implements DescriptorHolder {
 const names = (files: readonly DescriptorHolder[]) => files.map(({ key }) => key);
 
 /** Opens files that nobody has to wait for. */
-function holdAll(openFiles: OpenFiles, files: readonly Held[]): void {
+function holdAll(openFiles: DescriptorLimit, files: readonly Held[]): void {
   for (const file of files) {
     assert.ok(openFiles.mayOpen(file.key, 0), file.key);
     openFiles.add(file);
@@ -62,9 +62,9 @@ suite("filesToClose()", () => {
   });
 });
 
-suite("OpenFiles", () => {
+suite("DescriptorLimit", () => {
   test("lets files be opened up to the limit, and the others wait in the order in which they asked", () => {
-    const openFiles = new OpenFiles(2);
+    const openFiles = new DescriptorLimit(2);
     const [a, b] = [new Held("a", { kind: "idle", sinceMs: 5 }), new Held("b", { kind: "idle", sinceMs: 0 })];
     holdAll(openFiles, [a, b]);
     assert.equal(openFiles.hasRoomFor(1), false);
@@ -85,7 +85,7 @@ suite("OpenFiles", () => {
   });
 
   test("passes over one that does not ask any more, which keeps its place", () => {
-    const openFiles = new OpenFiles(1);
+    const openFiles = new DescriptorLimit(1);
     const a = new Held("a", { kind: "idle", sinceMs: 0 });
     holdAll(openFiles, [a]);
     assert.equal(openFiles.mayOpen("silent", 0), false);
@@ -103,7 +103,7 @@ suite("OpenFiles", () => {
   });
 
   test("takes back what it kept for one that does not come for it", () => {
-    const openFiles = new OpenFiles(1);
+    const openFiles = new DescriptorLimit(1);
     const a = new Held("a", { kind: "idle", sinceMs: 0 });
     holdAll(openFiles, [a]);
     for (const key of ["gone", "b"]) assert.equal(openFiles.mayOpen(key, 0), false);
@@ -116,7 +116,7 @@ suite("OpenFiles", () => {
   });
 
   test("forgets one that is withdrawn, with what was kept for it", () => {
-    const openFiles = new OpenFiles(1);
+    const openFiles = new DescriptorLimit(1);
     assert.equal(openFiles.mayOpen("a", 0), true);
     assert.equal(openFiles.mayOpen("b", 0), false);
     openFiles.withdraw("a");
@@ -128,7 +128,7 @@ suite("OpenFiles", () => {
       { length: 2 * LEAVING_AT_ONCE_MAX },
       (_, i) => new Held(`f${i}`, { kind: "lingering", sinceMs: i }),
     );
-    const openFiles = new OpenFiles(files.length);
+    const openFiles = new DescriptorLimit(files.length);
     holdAll(openFiles, files);
     for (let i = 0; i < 3; i += 1) openFiles.mayOpen(`w${i}`, 0);
     openFiles.makeRoom(0);
@@ -145,7 +145,7 @@ suite("OpenFiles", () => {
       { length: 2 * LEAVING_AT_ONCE_MAX },
       (_, i) => new Held(`f${i}`, { kind: "idle", sinceMs: i }),
     );
-    const openFiles = new OpenFiles(files.length);
+    const openFiles = new DescriptorLimit(files.length);
     holdAll(openFiles, files);
     for (const { key } of files) openFiles.mayOpen(`after ${key}`, 0);
     openFiles.makeRoom(0);
@@ -154,7 +154,7 @@ suite("OpenFiles", () => {
 
   test("gives thousands of busy files a longer turn, so that each is read before it is closed", () => {
     const files = Array.from({ length: 3_000 }, (_, i) => new Held(`f${i}`, { kind: "busy", sinceMs: 0 }));
-    const openFiles = new OpenFiles(files.length);
+    const openFiles = new DescriptorLimit(files.length);
     holdAll(openFiles, files);
     openFiles.mayOpen("w", 0);
     openFiles.makeRoom(TURN_MS);
@@ -166,7 +166,7 @@ suite("OpenFiles", () => {
   test("tells others when the first do not come to it", () => {
     const stuck = new Held("stuck", { kind: "busy", sinceMs: 0 });
     const other = new Held("other", { kind: "busy", sinceMs: 1 });
-    const openFiles = new OpenFiles(2);
+    const openFiles = new DescriptorLimit(2);
     holdAll(openFiles, [stuck, other]);
     openFiles.mayOpen("w", TURN_MS + 1);
     openFiles.makeRoom(TURN_MS + 1);
@@ -179,7 +179,7 @@ suite("OpenFiles", () => {
 
   test("leaves everything open while nobody waits", () => {
     const a = new Held("a", { kind: "idle", sinceMs: 0 });
-    const openFiles = new OpenFiles(1);
+    const openFiles = new DescriptorLimit(1);
     holdAll(openFiles, [a]);
     openFiles.makeRoom(1_000_000);
     assert.deepEqual(leaving([a]), []);
@@ -187,7 +187,7 @@ suite("OpenFiles", () => {
 
   test("when the kernel has no descriptor left, holds a tenth less, and goes back to its limit later", () => {
     const files = Array.from({ length: 20 }, (_, i) => new Held(`f${i}`, { kind: "idle", sinceMs: i }));
-    const openFiles = new OpenFiles(100);
+    const openFiles = new DescriptorLimit(100);
     holdAll(openFiles, files);
     openFiles.exhausted(1_000);
     // The same trouble, told by another file.

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { SEARCH_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
-import { LOOK_MS } from "../../../../../logagent/inputs/file/held/look-times.ts";
-import { FINGERPRINT_BYTES } from "../../../../../logagent/inputs/file/identity/file-hash.ts";
+import { SEARCH_MS } from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { FINGERPRINT_BYTES } from "../../../../../logagent/inputs/file/fs/hash.ts";
+import { POLL_MS } from "../../../../../logagent/inputs/file/registry/poll-schedule.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 const BANNER = `${"#".repeat(FINGERPRINT_BYTES)}\n`;
@@ -18,7 +18,7 @@ test("a file that is overwritten behind its banner between the last look and the
   const persisted = mock.method(fixture.checkpoints, "persisted", () => written.promise).mock;
   const running = fixture.start({ path: fixture.path("a.log") });
   await running.source.poll();
-  fixture.clock.advance(LOOK_MS);
+  fixture.clock.advance(POLL_MS);
   await running.source.poll();
 
   writeFileSync(fixture.path("a.log"), `${BANNER}new\n`, { flag: "r+" });

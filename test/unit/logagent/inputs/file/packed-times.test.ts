@@ -1,11 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { PackedTimes } from "../../../../../logagent/inputs/file/compressed/packed-times.ts";
-import {
-  endedNs,
-  timesFitFile,
-  timesFitRecord,
-} from "../../../../../logagent/inputs/file/compressed/packed-times.ts";
+import type { PackedTimes } from "../../../../../logagent/inputs/file/fs/times.ts";
+import { endedNs, timesFitFile, timesFitRecord } from "../../../../../logagent/inputs/file/fs/times.ts";
 
 const SECOND_NS = 1_000_000_000n;
 const HOUR_NS = 3600n * SECOND_NS;

@@ -7,9 +7,9 @@ import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import {
   TOPIC_KEPT_MS,
   TOPICS_PER_ENTRY_MAX,
-} from "../../../../../logagent/inputs/file/reading/topic-turns.ts";
-import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { tailStatus } from "../../../../../logagent/inputs/file/tail-status.ts";
+} from "../../../../../logagent/inputs/file/reader/backpressure.ts";
+import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
+import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const PATTERN = "/pods/(?P<namespace>[^_]+)_(?P<pod>[^_]+)_";

@@ -12,10 +12,13 @@ import { suite, test } from "node:test";
 import { CodedError } from "../../../../../base/errors.ts";
 import { invariant } from "../../../../../base/invariant.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { SEARCH_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
+import { SEARCH_MS } from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import { followPaths } from "../../../../../logagent/inputs/file/follow-paths.ts";
-import { ROTATE_WAIT_MAX_MS } from "../../../../../logagent/inputs/file/held/rotation-times.ts";
-import { READ_RETRY_MAX_MS, READ_RETRY_MS } from "../../../../../logagent/inputs/file/losses/read-trouble.ts";
+import {
+  READ_RETRY_MAX_MS,
+  READ_RETRY_MS,
+  ROTATE_WAIT_MAX_MS,
+} from "../../../../../logagent/inputs/file/reader/tailer.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { checkWritten } from "../../../../simulation/file-input/written-accounts.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
@@ -177,8 +180,8 @@ suite("TailSource with a disk that cannot read", () => {
     fixture.chunks.resize(0);
     fixture.clock.advance(READ_RETRY_MS);
     await running.source.poll();
-    assert.notEqual(file.shipment, undefined);
-    file.shipment?.abort.abort(new Error("the topic takes nothing"));
+    assert.notEqual(file.stream.shipment, undefined);
+    file.stream.shipment?.abort.abort(new Error("the topic takes nothing"));
     await running.source.idle();
     assert.equal(file.failedReads, 1);
     assert.equal(running.context.problems.list().length, 1);
@@ -512,8 +515,8 @@ test("TailSource logs a bug in a look once with its stack, and ships the other f
   const running = fixture.start({ path: fixture.path("*.log") });
   await fixture.run(running, 1_000);
   const [file] = running.source.files;
-  assert.equal(file?.record.path, fixture.path("a.log"));
-  const broken = t.mock.method(file, "look", () => invariant(false, "a look works"));
+  assert.equal(file?.checkpoint.path, fixture.path("a.log"));
+  const broken = t.mock.method(file, "poll", () => invariant(false, "a look works"));
   appendFileSync(fixture.path("b.log"), "b\n");
   await fixture.run(running, 5_000);
   assert.deepEqual(fixture.sink.lines(), ["b"]);

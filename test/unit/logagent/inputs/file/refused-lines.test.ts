@@ -1,10 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import {
-  REFUSED_SHOWN_MS,
-  REFUSED_TELL_MS,
-} from "../../../../../logagent/inputs/file/context/refused-lines.ts";
+import { REFUSED_SHOWN_MS, REFUSED_TELL_MS } from "../../../../../logagent/inputs/shared/refused-lines.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 test("RefusedLines.add() says a run of refused lines at once and then once a minute, with their number", async () => {
@@ -16,14 +13,14 @@ test("RefusedLines.add() says a run of refused lines at once and then once a min
   assert.ok(file);
   for (let from = 0; from < 200; from += 2) {
     // No two of them give the same reason.
-    file.cursor.ledger.rejected(from, from + 2, 1, {
+    file.cursor.acks.rejected(from, from + 2, 1, {
       code: "MESSAGE_TOO_LARGE",
       message: `too large: ${from}`,
     });
     fixture.clock.advance(REFUSED_TELL_MS / 60);
   }
   const errors = fixture.logged.filter(({ level }) => level >= 50);
-  const range = { file: file.record.id, path: fixture.path("app.log") };
+  const range = { file: file.checkpoint.id, path: fixture.path("app.log") };
   assert.deepEqual(
     errors.map(({ file, path, from, to, lines }) => ({ file, path, from, to, lines })),
     [

@@ -5,11 +5,8 @@ import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import type { FileEntry } from "../../../../../conf/collect/entry.ts";
-import {
-  LARGE_CHUNK_BYTES,
-  SMALL_CHUNK_BYTES,
-} from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { tailStatus } from "../../../../../logagent/inputs/file/tail-status.ts";
+import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
+import { LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import type { LossRecord } from "../../../../../logagent/state/losses/loss.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { checkWritten } from "../../../../simulation/file-input/written-accounts.ts";
@@ -28,7 +25,7 @@ async function waitingForTopic(fields: Partial<FileEntry> = {}) {
   await running.source.poll();
   const [file] = running.source.files;
   assert.ok(file !== undefined, "it is held");
-  while (file.shipment?.deliveringSinceMs === undefined) await nextTurn();
+  while (file.stream.shipment?.deliveringSinceMs === undefined) await nextTurn();
   return { fixture, running, file, path, seen: statSync(path).size };
 }
 
@@ -60,7 +57,7 @@ suite("A file that is replaced while a delivery of it waits", () => {
   test("has lost at once what is not in the chunk that is delivered, and the rest arrives", async () => {
     const { fixture, running, file, path, seen } = await waitingForTopic();
     await using _ = fixture;
-    const before = file.record;
+    const before = file.checkpoint;
     copytruncate(path);
     await look(fixture, running);
     assert.deepEqual(said(fixture), [
@@ -113,10 +110,8 @@ suite("A file that is replaced while a delivery of it waits", () => {
     fixture.logged.length = 0;
     const next = fixture.start({ path });
     await next.source.poll();
-    assert.deepEqual(said(fixture), [
-      [0, LARGE_CHUNK_BYTES],
-      [LARGE_CHUNK_BYTES, "unknown"],
-    ]);
+    // The first run has already reported the loss of unknown size.
+    assert.deepEqual(said(fixture), [[0, LARGE_CHUNK_BYTES]]);
     assert.ok(seen > LARGE_CHUNK_BYTES);
     await assertAddsUp(fixture);
     await fixture.stop(next);

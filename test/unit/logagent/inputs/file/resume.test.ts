@@ -13,11 +13,11 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { SEARCH_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
-import { openAgain } from "../../../../../logagent/inputs/file/disk/open-file.ts";
-import { LINGER_MS } from "../../../../../logagent/inputs/file/held/rotation-times.ts";
+import { SEARCH_MS } from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { openAgain } from "../../../../../logagent/inputs/file/fs/open.ts";
+import { LINGER_MS } from "../../../../../logagent/inputs/file/reader/tailer.ts";
+import { CHECKPOINT_RETENTION_MS } from "../../../../../logagent/inputs/file/registry/pruner.ts";
 import { identityOf } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
-import { CHECKPOINT_RETENTION_MS } from "../../../../../logagent/state/checkpoints/pruner.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 /** Ends the source and starts another on the checkpoints that the first one left. */

@@ -6,16 +6,16 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { type Entry, type FileEntry, isOfKind } from "../../../../../conf/collect/entry.ts";
 import { syslogEntrySchema } from "../../../../../conf/collect/inputs/syslog.ts";
-import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
-import { CHUNK_QUOTA_BYTES } from "../../../../../logagent/inputs/file/reading/shipping.ts";
-import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { RuleScheduler } from "../../../../../logagent/inputs/file/shared/rule-scheduler.ts";
-import { RuleWorkers, WORKERS_MAX } from "../../../../../logagent/inputs/file/shared/rule-workers.ts";
-import { OverBudget, TimeBudget } from "../../../../../logagent/inputs/file/shared/time-budget.ts";
+import { CHUNK_QUOTA_BYTES } from "../../../../../logagent/inputs/file/reader/ship.ts";
+import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
-import { tailStatus } from "../../../../../logagent/inputs/file/tail-status.ts";
+import { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
+import { ChunkPool } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { MessageShipper } from "../../../../../logagent/inputs/shared/message-shipper.ts";
 import { type SyslogMessage, SyslogParser } from "../../../../../logagent/inputs/syslog/syslog-parser.ts";
+import { RuleScheduler } from "../../../../../logagent/runtime/rules/rule-scheduler.ts";
+import { RuleWorkers, WORKERS_MAX } from "../../../../../logagent/runtime/rules/rule-workers.ts";
+import { OverBudget, TimeBudget } from "../../../../../logagent/runtime/rules/time-budget.ts";
 import { startRuleWorker } from "../../../../../logagent/start-rule-worker.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { MemorySink } from "../../../../support/fakes/memory-sink.ts";
@@ -56,7 +56,7 @@ function poolOf(
 function start(fixture: SourceFixture, fields: object, workers?: RuleWorkers): Running {
   const entry = fixture.entry({ path: fixture.path("*.log"), ...fields } as FileEntry);
   const context = new SourceContext(entry, { ...fixture.deps, workers });
-  fixture.claims.add(entry.path);
+  fixture.owners.add(entry.path);
   return { source: new TailSource(context), context };
 }
 
@@ -170,7 +170,7 @@ suite("rules on files", () => {
       { ...fixture.entry({ path: fixture.path("*.log"), ...REDACT }), pathPattern, topic: "${name}" },
       fixture.deps,
     );
-    fixture.claims.add(context.entry.path);
+    fixture.owners.add(context.entry.path);
     const running = { source: new TailSource(context), context };
     await running.source.poll();
     writeFileSync(fixture.path("free-0.log"), "token=1\n");

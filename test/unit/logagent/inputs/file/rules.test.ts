@@ -4,9 +4,9 @@ import { hostname } from "node:os";
 import { suite, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { entrySchema } from "../../../../../conf/collect/entry.ts";
-import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
-import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
+import { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
+import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { GRANT_MIN_MS } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
@@ -15,7 +15,7 @@ import { type Running, SourceFixture } from "../../../../support/source-fixture.
 function start(fixture: SourceFixture, fields: Readonly<Record<string, unknown>>): Running {
   const entry = entrySchema.parse({ path: fixture.path("a.log"), topic: "t", ...fields });
   const context = new SourceContext(entry, fixture.deps);
-  fixture.claims.add(entry.path);
+  fixture.owners.add(entry.path);
   return { source: new TailSource(context), context };
 }
 
@@ -197,8 +197,8 @@ suite("TailSource with rules", () => {
     const [file] = running.source.files;
     const shared = { time, ip: "10.0.0.1", path, env: "prod", host: hostname() };
     assert.deepEqual(records, [
-      { ...shared, offset: 0, line: "pin=*** é", pos: `${file?.record.id}:0` },
-      { ...shared, offset: 26, line: "ok", pos: `${file?.record.id}:26` },
+      { ...shared, offset: 0, line: "pin=*** é", pos: `${file?.checkpoint.id}:0` },
+      { ...shared, offset: 26, line: "ok", pos: `${file?.checkpoint.id}:26` },
     ]);
     assert.deepEqual(
       fixture.sink.arrived.map(({ offset }) => offset),

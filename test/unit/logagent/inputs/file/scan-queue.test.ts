@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { SCANS_AT_ONCE_MAX, ScanQueue } from "../../../../../logagent/inputs/file/shared/scan-queue.ts";
+import { SCANS_AT_ONCE_MAX, ScanQueue } from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 const signal = new AbortController().signal;

@@ -3,9 +3,10 @@ import { closeSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { KERNEL_TICK_MS } from "../../../../../logagent/inputs/file/disk/kernel-tick.ts";
-import { Probe } from "../../../../../logagent/inputs/file/disk/probe.ts";
-import { SeenFile } from "../../../../../logagent/inputs/file/held/seen-file.ts";
+import { Probe } from "../../../../../logagent/inputs/file/fs/probe.ts";
+import { KERNEL_TICK_MS } from "../../../../../logagent/inputs/file/fs/times.ts";
+import { OpenFile } from "../../../../../logagent/inputs/file/registry/open-file.ts";
+import { LogPath, Stream } from "../../../../../logagent/inputs/file/stream/stream.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 
 const LATER_MS = 2 * KERNEL_TICK_MS;
@@ -15,34 +16,35 @@ async function openFile({ isStill }: { readonly isStill: boolean }) {
   writeFileSync(path, "first\n");
   await sleep(LATER_MS);
   const fd = openSync(path, "r");
-  const file = new SeenFile({ probe: new Probe(fd), isStill }, 0);
+  const stream = new Stream({ checkpoint: undefined, path: new LogPath(path), key: path }, 0);
+  const file = new OpenFile({ probe: new Probe(fd), isStill }, stream, 0);
   return { path, file, [Symbol.dispose]: () => closeSync(fd) };
 }
 
-suite("SeenFile", () => {
+suite("OpenFile", () => {
   test("has its content compared once more, unless it was still when it was opened", async () => {
     using fresh = await openFile({ isStill: false });
     using still = await openFile({ isStill: true });
-    assert.deepEqual([fresh.file.look(LATER_MS).touched, still.file.look(LATER_MS).touched], [true, false]);
+    assert.deepEqual([fresh.file.poll(LATER_MS).touched, still.file.poll(LATER_MS).touched], [true, false]);
   });
 
   test("shows that a still file was overwritten with as many bytes", async () => {
     using opened = await openFile({ isStill: true });
     writeFileSync(opened.path, "other\n", { flag: "r+" });
-    assert.equal(opened.file.look(1).touched, true);
+    assert.equal(opened.file.poll(1).touched, true);
   });
 
   test("has delivered bytes compared again only if they may have changed unseen", async () => {
     using opened = await openFile({ isStill: true });
     const { file, path } = opened;
-    file.refresh();
-    assert.equal(file.look(1).touched, false);
+    file.recheck();
+    assert.equal(file.poll(1).touched, false);
 
     writeFileSync(path, "other\n", { flag: "r+" });
-    file.look(2);
-    file.look(LATER_MS);
+    file.poll(2);
+    file.poll(LATER_MS);
     assert.equal(file.showsChanges, true);
-    file.refresh();
-    assert.equal(file.look(2 * LATER_MS).touched, true);
+    file.recheck();
+    assert.equal(file.poll(2 * LATER_MS).touched, true);
   });
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { mock, suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const FILES = 50;
@@ -15,7 +15,7 @@ async function deliveringToClosedTopic(): Promise<{ fixture: SourceFixture; runn
   const running = fixture.start({ path: fixture.path("*.log") });
   await running.source.poll();
   const isDelivering = () =>
-    [...running.source.files].every((file) => file.shipment?.deliveringSinceMs !== undefined);
+    [...running.source.files].every((file) => file.stream.shipment?.deliveringSinceMs !== undefined);
   while (!isDelivering()) await nextTurn();
   return { fixture, running };
 }
@@ -42,7 +42,7 @@ suite("TopicTurns", () => {
     const { fixture, running } = await deliveringToClosedTopic();
     await using _ = fixture;
     const files = [...running.source.files];
-    const shipping = () => files.filter((file) => file.shipment !== undefined).length;
+    const shipping = () => files.filter((file) => file.stream.shipment !== undefined).length;
     const { signal } = new AbortController();
     // Whoever waits for all of the pool waits for every chunk.
     const whole = () => fixture.chunks.acquire(FILES * SMALL_CHUNK_BYTES, { signal });
@@ -54,7 +54,8 @@ suite("TopicTurns", () => {
     fixture.clock.advance(250);
     await running.source.poll();
     assert.equal(shipping(), 1);
-    while (files.every(({ shipment }) => shipment?.deliveringSinceMs === undefined)) await nextTurn();
+    while (files.every(({ stream: { shipment } }) => shipment?.deliveringSinceMs === undefined))
+      await nextTurn();
     const second = whole();
     fixture.clock.advance(250);
     await running.source.poll();

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { LINGER_MS } from "../../../../../logagent/inputs/file/held/rotation-times.ts";
-import { MISSING_AFTER_MS, tailStatus } from "../../../../../logagent/inputs/file/tail-status.ts";
+import { LINGER_MS } from "../../../../../logagent/inputs/file/reader/tailer.ts";
+import { MISSING_AFTER_MS, tailStatus } from "../../../../../logagent/inputs/file/status.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 suite("tailStatus()", () => {

@@ -4,8 +4,8 @@ import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { systemClock } from "../../../../../base/async/clock.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { startTailTask } from "../../../../../logagent/inputs/file/tail-task.ts";
+import { startTailTask } from "../../../../../logagent/inputs/file/input.ts";
+import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import type { InputTask } from "../../../../../logagent/runtime/task.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 

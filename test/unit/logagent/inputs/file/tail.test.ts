@@ -75,7 +75,7 @@ suite("TailSource", () => {
     fixture.sink.closeTopic("t");
     await look();
     const [file] = running.source.files;
-    while (file?.shipment?.deliveringSinceMs === undefined) await nextTurn();
+    while (file?.stream.shipment?.deliveringSinceMs === undefined) await nextTurn();
     truncateSync(fixture.path("a.log"), 2);
     await look();
     appendFileSync(fixture.path("a.log"), "4\n5\n6\n");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, unlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { followPaths } from "../../../../../logagent/inputs/file/follow-paths.ts";
-import { LINGER_MS } from "../../../../../logagent/inputs/file/held/rotation-times.ts";
+import { LINGER_MS } from "../../../../../logagent/inputs/file/reader/tailer.ts";
 import type { Running, SourceFixture } from "../../../../support/source-fixture.ts";
 import {
   kernelTick,

@@ -12,30 +12,33 @@ import {
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { SCAN_MS, SEARCH_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
-import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
-import { KNOWN_BYTES_MIN } from "../../../../../logagent/inputs/file/copies/made-of.ts";
-import { FOLDER_SETTLED_MS, foldersStamp } from "../../../../../logagent/inputs/file/disk/folders-stamp.ts";
-import { KERNEL_TICK_MS } from "../../../../../logagent/inputs/file/disk/kernel-tick.ts";
-import { MountTable } from "../../../../../logagent/inputs/file/disk/mount-table.ts";
-import { statOf } from "../../../../../logagent/inputs/file/disk/stat-of.ts";
-import { CROWD_FILES_MIN } from "../../../../../logagent/inputs/file/following/following.ts";
 import {
-  LOOK_IDLE_AFTER_MS,
-  LOOK_IDLE_MS,
-  LOOK_MS,
-} from "../../../../../logagent/inputs/file/held/look-times.ts";
+  SCAN_MS,
+  ScanQueue,
+  SEARCH_MS,
+} from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { FINGERPRINT_BYTES } from "../../../../../logagent/inputs/file/fs/hash.ts";
+import { MountTable } from "../../../../../logagent/inputs/file/fs/mounts.ts";
+import { FOLDER_SETTLED_MS, foldersStamp, statOf } from "../../../../../logagent/inputs/file/fs/stat.ts";
+import { KERNEL_TICK_MS } from "../../../../../logagent/inputs/file/fs/times.ts";
+import { CROWD_FILES_MIN } from "../../../../../logagent/inputs/file/reader/tailer.ts";
+import { OpenFile } from "../../../../../logagent/inputs/file/registry/open-file.ts";
 import {
+  POLL_IDLE_AFTER_MS,
+  POLL_IDLE_MS,
+  POLL_MS,
+} from "../../../../../logagent/inputs/file/registry/poll-schedule.ts";
+import { KNOWN_BYTES_MIN } from "../../../../../logagent/inputs/file/rotation/match-copy.ts";
+import { PatternFiles } from "../../../../../logagent/inputs/file/scan/matches.ts";
+import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
+import { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
+import {
+  IDLE_MS,
   IN_FULL_MS,
   SWEEP_SILENT_MS,
   WIDE_FILES_MIN,
-} from "../../../../../logagent/inputs/file/held/quiet-files.ts";
-import { IDLE_MS } from "../../../../../logagent/inputs/file/held/rotation-times.ts";
-import { SeenFile } from "../../../../../logagent/inputs/file/held/seen-file.ts";
-import { FINGERPRINT_BYTES } from "../../../../../logagent/inputs/file/identity/file-hash.ts";
-import { PatternFiles } from "../../../../../logagent/inputs/file/matching/pattern-files.ts";
-import { ScanQueue } from "../../../../../logagent/inputs/file/shared/scan-queue.ts";
-import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
+} from "../../../../../logagent/inputs/file/task/quiet-files.ts";
+import type { LossRecord } from "../../../../../logagent/state/losses/loss.ts";
 import { eventually } from "../../../../support/process.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
@@ -105,7 +108,7 @@ suite("a wide task", () => {
     appendFileSync(fixture.path("f1x.log"), "hidden\n");
     await fixture.run(running, SWEEP_SILENT_MS);
     appendFileSync(fixture.path("f2x.log"), "soon\n");
-    await fixture.run(running, LOOK_MS);
+    await fixture.run(running, POLL_MS);
     assert.deepEqual(fixture.sink.lines(), ["hidden", "soon"]);
   });
 
@@ -121,7 +124,7 @@ suite("a wide task", () => {
       mountInfo += mounted(realpathSync(fixture.path(name)), type);
       await fixture.run(running, 2 * SCAN_MS);
       appendFileSync(fixture.path("f1x.log"), "soon\n");
-      await fixture.run(running, LOOK_MS);
+      await fixture.run(running, POLL_MS);
       assert.deepEqual(fixture.sink.lines(), ["soon"]);
     });
   }
@@ -143,7 +146,7 @@ suite("a wide task", () => {
     mkdirSync(fixture.path("logs"));
     const running = await startWithStillFiles(fixture, (file) => [`logs/f${file}x.log`, `${file}\n`]);
     await fixture.run(running, 5_000);
-    const open = [...running.source.files].map(({ record }) => record);
+    const open = [...running.source.files].map(({ checkpoint }) => checkpoint);
     renameSync(fixture.path("logs"), fixture.path("away"));
     symlinkSync(fixture.path("away"), fixture.path("logs"));
     await fixture.stop(running);
@@ -153,9 +156,7 @@ suite("a wide task", () => {
     );
   });
 
-  test("reports a file that is overwritten behind its first bytes while it waits in its series", async ({
-    mock,
-  }) => {
+  test("reports a file that is overwritten behind its first bytes while it waits in its series", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: WIDE_FILES_MIN });
     const banner = `${"#".repeat(FINGERPRINT_BYTES)}\n`;
     const nameOf = (file: number) => `app-2026-12-26.${file}.log`;
@@ -177,9 +178,8 @@ suite("a wide task", () => {
       }
       return deliver.call(fixture.sink, delivery, options);
     };
-    const lost = mock.method(fixture.checkpoints, "recordLoss").mock;
     await fixture.run(running, 120_000);
-    const reported = new Set(lost.calls.map(({ arguments: [record] }) => record.path));
+    const reported = new Set(fixture.logged.map(({ loss }) => (loss as LossRecord | undefined)?.path));
     const arrived = new Set(fixture.sink.lines());
     const unshipped = [...overwritten].filter((file) => !arrived.has(`old ${file}`));
     assert.ok(unshipped.length > 0);
@@ -196,8 +196,8 @@ suite("a wide task", () => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture, DEAF);
     const scans = mock.method(PatternFiles.prototype, "match").mock;
-    const looks = mock.method(SeenFile.prototype, "look").mock;
-    const stats = mock.method(SeenFile.prototype, "hasChanged").mock;
+    const looks = mock.method(OpenFile.prototype, "poll").mock;
+    const stats = mock.method(OpenFile.prototype, "hasChanged").mock;
     await fixture.run(running, 2 * SEARCH_MS);
     assert.deepEqual([scans.callCount(), looks.callCount()], [0, 0]);
     assert.ok(stats.callCount() <= 3 * running.source.openFiles);
@@ -211,7 +211,7 @@ suite("a wide task", () => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture, DEAF);
     await fixture.run(running, 2 * SEARCH_MS);
-    const stats = mock.method(SeenFile.prototype, "hasChanged", () => {
+    const stats = mock.method(OpenFile.prototype, "hasChanged", () => {
       // A sweep takes time.
       fixture.clock.advance(0.01);
       return false;
@@ -225,11 +225,11 @@ suite("a wide task", () => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture);
     appendFileSync(fixture.path("f1x.log"), "soon\n");
-    await fixture.run(running, LOOK_MS);
+    await fixture.run(running, POLL_MS);
     assert.deepEqual(fixture.sink.lines(), ["soon"]);
-    await fixture.run(running, LOOK_IDLE_AFTER_MS);
+    await fixture.run(running, POLL_IDLE_AFTER_MS);
     appendFileSync(fixture.path("f2x.log"), "late\n");
-    await fixture.run(running, LOOK_IDLE_MS);
+    await fixture.run(running, POLL_IDLE_MS);
     assert.deepEqual(fixture.sink.lines(), ["soon", "late"]);
   });
 
@@ -264,7 +264,7 @@ suite("a wide task", () => {
       link(far, fixture.path("link.log"));
       await using running = await startWide(fixture, DEAF);
       appendFileSync(far, "far\n");
-      await fixture.run(running, LOOK_MS);
+      await fixture.run(running, POLL_MS);
       assert.deepEqual(fixture.sink.lines(), ["far"]);
     });
   }
@@ -275,10 +275,10 @@ suite("a wide task", () => {
     const path = fixture.path("f0x.log");
     for (let file = 0; file < CROWD_FILES_MIN; file += 1)
       appendFileSync(fixture.path(`f${file}x.log`), "more\n");
-    await fixture.run(running, LOOK_MS);
+    await fixture.run(running, POLL_MS);
     assert.equal(running.source.hint({ kind: "content", path }), false);
     assert.equal(running.source.hint({ kind: "name", path }), true);
-    await fixture.run(running, 2 * LOOK_MS);
+    await fixture.run(running, 2 * POLL_MS);
     assert.equal(running.source.hint({ kind: "content", path }), true);
   });
 });

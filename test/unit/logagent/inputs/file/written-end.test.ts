@@ -10,7 +10,7 @@ import {
   WrittenEnd,
   writtenSize,
   ZEROS_PER_LOOK_BYTES,
-} from "../../../../../logagent/inputs/file/identity/written-end.ts";
+} from "../../../../../logagent/inputs/file/fs/zero-padding.ts";
 
 /** A file in which bytes stand at some places, and zeros everywhere else. */
 class Sparse implements Disposable {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newTotals } from "../../../../../logagent/inputs/file/context/totals.ts";
 import { MessageLedger } from "../../../../../logagent/inputs/shared/message-ledger.ts";
+import { newTotals } from "../../../../../logagent/inputs/shared/totals.ts";
 
 function behindOneThatWaits(deliveries: number) {
   const totals = newTotals();

@@ -4,7 +4,7 @@ import type { Clock } from "../../../../../base/async/clock.ts";
 import { systemClock } from "../../../../../base/async/clock.ts";
 import { entrySchema } from "../../../../../conf/collect/entry.ts";
 import { messagesOf, problem } from "../../../../../conf/diagnostics/problems.ts";
-import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { ChunkPool } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { MessageShipper } from "../../../../../logagent/inputs/shared/message-shipper.ts";
 import type { Message } from "../../../../../logagent/inputs/shared/types.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";

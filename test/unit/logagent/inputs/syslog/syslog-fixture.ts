@@ -9,8 +9,7 @@ import { systemRandom as random } from "../../../../../base/random.ts";
 import type { SyslogEntry } from "../../../../../conf/collect/inputs/syslog.ts";
 import { parseEntry } from "../../../../../conf/collect/parse-entry.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { ScanQueue } from "../../../../../logagent/inputs/file/shared/scan-queue.ts";
+import { ChunkPool } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { LazySyslog } from "../../../../../logagent/inputs/syslog/lazy-syslog.ts";
 import type { SyslogDeps } from "../../../../../logagent/inputs/syslog/types.ts";
 import { startLazyTask } from "../../../../../logagent/runtime/lazy-task.ts";
@@ -81,7 +80,6 @@ export class SyslogFixture implements AsyncDisposable {
       ...shared,
       disk: nodeDisk,
       folder: join(this.dataDir, "checkpoints"),
-      folders: new ScanQueue().folders,
     });
     const parts = {
       sink: this.sink,

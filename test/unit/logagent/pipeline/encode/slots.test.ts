@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32c } from "@node-rs/crc32";
-import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { ChunkPool } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { checksum } from "../../../../../logagent/pipeline/encode/checksum.ts";
 import { simdModule } from "../../../../../logagent/pipeline/encode/simd/module.ts";

@@ -18,17 +18,18 @@ import { pino } from "pino";
 import type { Disk } from "../../../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
+import { listInodes } from "../../../../../logagent/inputs/file/fs/directory-cache.ts";
+import {
+  CHECKPOINT_RETENTION_MS,
+  PRUNE_INTERVAL_MS,
+  startPruning,
+} from "../../../../../logagent/inputs/file/registry/pruner.ts";
 import { type Checkpoint, NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { CheckpointStore } from "../../../../../logagent/state/checkpoints/checkpoint-store.ts";
 import {
   CHECKPOINT_INTERVAL_MS,
   CHECKPOINT_RETRY_MS,
 } from "../../../../../logagent/state/checkpoints/checkpoint-writer.ts";
-import { listInodes } from "../../../../../logagent/state/checkpoints/folder-inodes.ts";
-import {
-  CHECKPOINT_RETENTION_MS,
-  PRUNE_INTERVAL_MS,
-} from "../../../../../logagent/state/checkpoints/pruner.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { CrashingDisk } from "../../../../support/faults/crashing-disk.ts";
 import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
@@ -44,7 +45,6 @@ function open(options: { readonly seed?: number; readonly disk?: Disk } = {}): P
   return CheckpointStore.open({
     folder,
     disk: options.disk ?? nodeDisk,
-    folders: { list: listInodes },
     clock,
     random: seededRandom(options.seed ?? 1),
     logger: pino({ base: null }, { write: (line) => void logged.push(JSON.parse(line)) }),
@@ -108,7 +108,7 @@ suite("checkpoints on disk", () => {
       if (!store.isDurable(checkpoint)) await store.persisted();
       const inode = statSync(current()).ino;
       for (let offset = 1; offset < 50; offset++) {
-        checkpoint.offset = offset;
+        Object.assign(checkpoint, { offset });
         store.touch();
         clock.advance(CHECKPOINT_INTERVAL_MS / 50);
         await quiet(disk);
@@ -135,7 +135,7 @@ suite("checkpoints on disk", () => {
       const store = await open();
       const checkpoint = store.create(fields("/var/log/a"));
       if (!store.isDurable(checkpoint)) await store.persisted();
-      checkpoint.offset = 5;
+      Object.assign(checkpoint, { offset: 5 });
       store.touch();
       await store.close();
       const whole = readFileSync(current());
@@ -203,7 +203,7 @@ suite("checkpoints on disk", () => {
         const second = await open({ disk });
         const [same] = second.find(checkpoint);
         assert.ok(same);
-        same.offset = 9;
+        Object.assign(same, { offset: 9 });
         second.touch();
         disk.dieAfter(operations);
         void second.persisted();
@@ -271,7 +271,8 @@ suite("checkpoints on disk", () => {
       const second = await open({ seed: 2 });
       assert.deepEqual(unsure(second), ["/var/log/gone", "/var/log/held"]);
       // The file input clears this flag when it opens a file.
-      for (const checkpoint of second.all()) checkpoint.isUnsure = checkpoint.path === "/var/log/gone";
+      for (const checkpoint of second.all())
+        Object.assign(checkpoint, { isUnsure: checkpoint.path === "/var/log/gone" });
       second.create(fields("/var/log/new", 9n));
       await second.close();
       for (let run = 0; run < 2; run += 1) {
@@ -302,6 +303,12 @@ suite("checkpoints on disk", () => {
       await store.close();
       clock.advance(2 * CHECKPOINT_RETENTION_MS);
       store = await open();
+      startPruning({
+        checkpoints: store,
+        folders: { list: listInodes },
+        clock,
+        logger: pino({ level: "silent" }),
+      });
       store.touch();
       await store.persisted();
       assert.deepEqual(
@@ -317,6 +324,12 @@ suite("checkpoints on disk", () => {
 
     test("prunes a checkpoint only after its file has been gone for the retention period", async () => {
       const store = await open();
+      startPruning({
+        checkpoints: store,
+        folders: { list: listInodes },
+        clock,
+        logger: pino({ level: "silent" }),
+      });
       const stays = join(folder, "stays.log");
       const goes = join(folder, "goes.log");
       for (const path of [stays, goes]) {

@@ -24,7 +24,6 @@ import {
   NEW_ID_BYTES_PER_SECOND_MAX,
   WriteRateLimiter,
 } from "../../../../../logagent/state/checkpoints/checkpoint-writer.ts";
-import { listInodes } from "../../../../../logagent/state/checkpoints/folder-inodes.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
@@ -54,7 +53,7 @@ function fields(file: number): Omit<Checkpoint, "id" | "account"> {
 /** Acknowledges the whole file, as its ledger would. */
 function ackAll(one: Checkpoint): void {
   one.account.acked += SIZE - one.offset;
-  one.offset = SIZE;
+  Object.assign(one, { offset: SIZE });
 }
 
 const contentOf = (files: Iterable<Checkpoint>) => ({
@@ -144,7 +143,6 @@ suite("CheckpointStore with thousands of checkpoints", () => {
     CheckpointStore.open({
       folder,
       disk: options.disk ?? nodeDisk,
-      folders: { list: listInodes },
       clock: options.clock ?? new ManualClock(),
       random: seededRandom(1),
       logger: pino({ enabled: false }),
@@ -208,7 +206,7 @@ suite("CheckpointStore with thousands of checkpoints", () => {
     const one = store.create({ ...fields(1), fingerprint: NO_BYTES });
     const written = store.persisted();
     while (syncs === 0) await new Promise((resolve) => setImmediate(resolve));
-    store.setFingerprint(one, { length: SIZE, hash: "fedcba9876543210" });
+    store.update(one, { ...one, fingerprint: { length: SIZE, hash: "fedcba9876543210" } });
     gate.resolve();
     await written;
     if (!store.isDurable(one)) await store.persisted(one);

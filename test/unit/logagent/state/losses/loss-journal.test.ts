@@ -17,10 +17,16 @@ import type { Disk } from "../../../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
+import { listInodes } from "../../../../../logagent/inputs/file/fs/directory-cache.ts";
+import { commit } from "../../../../../logagent/inputs/file/registry/commit.ts";
+import {
+  CHECKPOINT_RETENTION_MS,
+  PRUNE_INTERVAL_MS,
+  startPruning,
+} from "../../../../../logagent/inputs/file/registry/pruner.ts";
 import { type Checkpoint, NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { decodeCheckpoints } from "../../../../../logagent/state/checkpoints/checkpoint-codec.ts";
 import { CheckpointStore } from "../../../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { listInodes } from "../../../../../logagent/state/checkpoints/folder-inodes.ts";
 import { decodeLosses, encodeLoss } from "../../../../../logagent/state/losses/loss-codec.ts";
 import {
   LOSSES_NEWEST_MAX,
@@ -43,7 +49,6 @@ function open(disk: Disk = nodeDisk): Promise<CheckpointStore> {
   return CheckpointStore.open({
     folder,
     disk,
-    folders: { list: listInodes },
     clock,
     random: seededRandom(1),
     logger: logger(),
@@ -95,7 +100,7 @@ suite("the loss journal on disk", () => {
       );
       const [found] = again.all();
       assert.ok(found !== undefined);
-      again.raiseSeen(found, 60);
+      commit(again, { checkpoint: found }, { kind: "observed", size: 60 });
       again.recordLoss(found, { from: 40, to: 60, reason: "rewritten in place" });
       await again.close();
       assert.deepEqual(await auditedHere(), []);
@@ -300,10 +305,13 @@ suite("the loss journal on disk", () => {
     });
 
     test("pruning a file with unshipped bytes writes a loss record", async () => {
-      const { PRUNE_INTERVAL_MS, CHECKPOINT_RETENTION_MS } = await import(
-        "../../../../../logagent/state/checkpoints/pruner.ts"
-      );
       const store = await open();
+      startPruning({
+        checkpoints: store,
+        folders: { list: listInodes },
+        clock,
+        logger: pino({ level: "silent" }),
+      });
       createCheckpoint(store, 100);
       await store.persisted();
       clock.advance(CHECKPOINT_RETENTION_MS + PRUNE_INTERVAL_MS);

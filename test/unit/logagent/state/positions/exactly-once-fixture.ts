@@ -14,9 +14,9 @@ import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { locateFiles } from "../../../../../logagent/cli/audit/file-locations.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
 import { Taps } from "../../../../../logagent/control/queries/taps.ts";
-import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { FileClaims } from "../../../../../logagent/inputs/file/shared/file-claims.ts";
-import { ScanQueue } from "../../../../../logagent/inputs/file/shared/scan-queue.ts";
+import { PathOwners } from "../../../../../logagent/inputs/file/discovery/owners.ts";
+import { ScanQueue } from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { ChunkPool } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { TransactionSink } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { LazyExactlyOnce } from "../../../../../logagent/runtime/lazy-exactly-once.ts";
 import { WrittenFiles } from "../../../../../logagent/runtime/own-files/written-files.ts";
@@ -98,10 +98,10 @@ export class ExactlyOnceFixture implements AsyncDisposable {
     const dataDir = join(this.folder, data);
     const config = agentConfigSchema.parse({ dataDir, allow: [this.path("**")], shutdown: { drainMs } });
     const logger = pino({ base: null }, { write: (line) => void this.logged.push(JSON.parse(line)) });
-    const [scans, claims, taps] = [new ScanQueue(), new FileClaims(), new Taps()];
+    const [scans, owners, taps] = [new ScanQueue(), new PathOwners(), new Taps()];
     const deps = { clock: systemClock, random, logger };
     const folder = join(dataDir, "checkpoints");
-    const checkpoints = await CheckpointStore.open({ ...deps, folder, disk, folders: scans.folders });
+    const checkpoints = await CheckpointStore.open({ ...deps, folder, disk });
     const limits = { lingerMs: 1, bytes: 1 << 20 };
     const world = { isAlone: false, sender: { ip: IDENTITY, partitionBy: IDENTITY } };
     const exactlyOnce = new LazyExactlyOnce({
@@ -109,13 +109,13 @@ export class ExactlyOnceFixture implements AsyncDisposable {
       clock: fastClock,
       disk,
       checkpoints,
-      claims,
+      owners,
       isAlone: () => world.isAlone,
       loadSink: async () => (identity) =>
         new TransactionSink({ identity, destination: this.broker.connect(), limits, deps }),
     });
     const own = WrittenFiles.open(config, { isAgent: true });
-    const parts = { exactlyOnce, taps, claims, checkpoints, scans, own, log: logger };
+    const parts = { exactlyOnce, taps, owners, checkpoints, scans, own, log: logger };
     const supervisor = openSupervisor(config, { ...parts, sink: this.plain, chunks: new ChunkPool() });
     const apply = (...entries: readonly Partial<FileEntry>[]) => {
       const usual = { path: this.path(), topic: "t", delivery: "exactly-once" };

@@ -242,7 +242,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     await flush();
     const { commits } = fixture.broker;
     for (const checkpoint of checkpoints.all()) {
-      checkpoints.apply(checkpoint, { kind: "seen", atMs: Date.now() + 1 });
+      checkpoints.update(checkpoint, { ...checkpoint, seenAtMs: Date.now() + 1 });
       checkpoints.touch(checkpoint);
     }
     await flush();

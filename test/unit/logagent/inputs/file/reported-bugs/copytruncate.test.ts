@@ -11,8 +11,8 @@ import {
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
-import { SEARCH_MS } from "../../../../../../logagent/inputs/file/context/scan-timing.ts";
-import { Origins } from "../../../../../../logagent/inputs/file/copies/origins.ts";
+import { SEARCH_MS } from "../../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { Origins } from "../../../../../../logagent/inputs/file/rotation/origins.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import { copyTruncate, kernelTick, losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
 

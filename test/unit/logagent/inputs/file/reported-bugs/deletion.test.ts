@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { appendFileSync, closeSync, openSync, unlinkSync, writeFileSync, writeSync } from "node:fs";
 import { suite, test } from "node:test";
-import { SEARCH_MS } from "../../../../../../logagent/inputs/file/context/scan-timing.ts";
-import { LINGER_MS } from "../../../../../../logagent/inputs/file/held/rotation-times.ts";
+import { SEARCH_MS } from "../../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { LINGER_MS } from "../../../../../../logagent/inputs/file/reader/tailer.ts";
 import { losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
 
 suite("a file that is deleted", () => {

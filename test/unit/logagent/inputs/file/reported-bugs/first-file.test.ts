@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { Survey } from "../../../../../../logagent/inputs/file/scanning/survey.ts";
+import { Survey } from "../../../../../../logagent/inputs/file/scan/survey.ts";
 import {
   afterKill,
   compress,

@@ -5,7 +5,7 @@ import {
   REST_MAX_MS,
   ScanTiming,
   SEARCH_MS,
-} from "../../../../../../logagent/inputs/file/context/scan-timing.ts";
+} from "../../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import {
   compress,

@@ -11,9 +11,9 @@ import {
 } from "node:fs";
 import { test } from "node:test";
 import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
-import { SEARCH_MS } from "../../../../../../logagent/inputs/file/context/scan-timing.ts";
-import { Origins } from "../../../../../../logagent/inputs/file/copies/origins.ts";
-import { Relatives } from "../../../../../../logagent/inputs/file/finding/relatives.ts";
+import { SEARCH_MS } from "../../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { Relatives } from "../../../../../../logagent/inputs/file/rotation/candidates.ts";
+import { Origins } from "../../../../../../logagent/inputs/file/rotation/origins.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import {
   compress,

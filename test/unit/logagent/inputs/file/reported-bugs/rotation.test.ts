@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, linkSync, mkdirSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { LINGER_MS } from "../../../../../../logagent/inputs/file/held/rotation-times.ts";
+import { LINGER_MS } from "../../../../../../logagent/inputs/file/reader/tailer.ts";
 import { kernelTick, linesAt, losses, numbered, openCase, rotate, SETTLED_MS, text } from "./tail-case.ts";
 
 suite("a file that is rotated by renaming", () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, unlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { LINGER_MS } from "../../../../../../logagent/inputs/file/held/rotation-times.ts";
+import { LINGER_MS } from "../../../../../../logagent/inputs/file/reader/tailer.ts";
 import { real } from "../../../../../simulation/file-input/watched-fs.ts";
 import type { SourceFixture } from "../../../../../support/source-fixture.ts";
 import { Days } from "./days.ts";

@@ -3,7 +3,7 @@ import { appendFileSync, mkdirSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import { isCompressedName, uncompressedPath } from "../../../../../../base/patterns/rotated-names.ts";
 import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
-import { SEARCH_MS } from "../../../../../../logagent/inputs/file/context/scan-timing.ts";
+import { SEARCH_MS } from "../../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import { compress, kernelTick, losses, openCase, SETTLED_MS, whileDown } from "./tail-case.ts";
 

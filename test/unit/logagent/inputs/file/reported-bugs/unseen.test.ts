@@ -13,8 +13,8 @@ import {
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
-import { LINGER_MS } from "../../../../../../logagent/inputs/file/held/rotation-times.ts";
-import { UNPACKED_MAX } from "../../../../../../logagent/inputs/file/scanning/scanner.ts";
+import { LINGER_MS } from "../../../../../../logagent/inputs/file/reader/tailer.ts";
+import { UNPACKED_MAX } from "../../../../../../logagent/inputs/file/scan/scanner.ts";
 import { real, watchFs } from "../../../../../simulation/file-input/watched-fs.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import {
@@ -152,7 +152,7 @@ suite("generations that nobody saw at their path", () => {
       let most = 0;
       for (let steps = 0; steps < 100 && fixture.sink.lines().length < 120; steps += 1) {
         await fixture.run(running, 1_000);
-        const unpacked = [...running.source.files].filter(({ isUnpacked }) => isUnpacked).length;
+        const unpacked = [...running.source.files].filter(({ isDecompressed }) => isDecompressed).length;
         most = Math.max(most, unpacked);
       }
       const read = fixture.logged.filter(({ msg }) => msg === "reading compressed file").length;
@@ -473,7 +473,7 @@ suite("generations that nobody saw at their path", () => {
 
   test("are told from a log that another entry ships", async () => {
     await using fixture = await openCase();
-    fixture.claims.setOrder([fixture.path("app-*.log")]);
+    fixture.owners.setOrder([fixture.path("app-*.log")]);
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     let running = fixture.start({ path: fixture.path("app.log") });
     await fixture.step(running);

@@ -1,0 +1,184 @@
+import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
+import { unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
+import type { FileEntry } from "../../../../conf/collect/entry.ts";
+import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
+import { ENTRIES_MAX } from "../../../../conf/collect/parse-config.ts";
+import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+
+interface Claimant {
+  readonly path: string;
+  /** Its place in the config. */
+  readonly place: number;
+  readonly globs: readonly Glob[];
+  readonly excludePaths: readonly string[];
+  /** Undefined: no path is excluded. */
+  readonly excluded: ExcludedPaths | undefined;
+}
+
+/** The fields that decide which files an entry owners. */
+type Claiming = Pick<FileEntry, "path"> & Partial<Pick<FileEntry, "excludePaths">>;
+
+/** The owner of a file that every matching entry excludes. No real entry has this path. */
+export const LEFT_OUT = "left out";
+
+/** The cache of compiled patterns fits all current entries and the remembered ones of earlier configs. It is cleared when full. */
+const PATTERNS_MAX = ENTRIES_MAX + APPLIED_ENTRIES_MAX;
+/** The size of the cache of owners by path. It is cleared when it is full or the order changes. */
+const OWNER_CACHE_MAX = 200_000;
+
+/**
+ * Decides which entry ships a path: the first one in the config that matches it and does not exclude it. An entry is
+ * identified by its `path`, which is unique within a config.
+ */
+export class PathOwners {
+  #version = 0;
+  /** By the path of the entry, in config order. */
+  #order: ReadonlyMap<string, Claimant> = new Map();
+  #byFolder = new PatternIndex<Claimant>();
+  readonly #patterns = new Map<string, readonly Glob[]>();
+  readonly #owners = new Map<string, string | undefined>();
+
+  /** Sets the order. `followPaths` calls it with every entry before the tasks of a config start or stop. */
+  setOrder(entries: readonly (string | Claiming)[]): void {
+    this.#setOrder(entries.map((entry, place) => this.#claimantOf(entry, place)));
+  }
+
+  /** Would this entry claim files that it excludes now? Call this before `setOrder`. */
+  leavesOutLess({ path, excludePaths = [] }: Claiming): boolean {
+    const now = this.#order.get(path)?.excludePaths ?? [];
+    return now.some((pattern) => !excludePaths.includes(pattern));
+  }
+
+  /** Goes up each time the order is set. */
+  get version(): number {
+    return this.#version;
+  }
+
+  /** Appends an entry, unless it is already in the order. */
+  add(entry: string | Claiming): void {
+    const path = typeof entry === "string" ? entry : entry.path;
+    if (!this.#order.has(path))
+      this.#setOrder([...this.#order.values(), this.#claimantOf(entry, this.#order.size)]);
+  }
+
+  #setOrder(claimants: readonly Claimant[]): void {
+    this.#order = new Map(claimants.map((claimant) => [claimant.path, claimant]));
+    this.#byFolder = new PatternIndex();
+    for (const claimant of claimants) this.#byFolder.add(claimant.globs, claimant);
+    this.#owners.clear();
+    this.#version += 1;
+  }
+
+  #claimantOf(entry: string | Claiming, place: number): Claimant {
+    const { path, excludePaths = [] } = typeof entry === "string" ? { path: entry } : entry;
+    const excluded = excludedPaths({ excludePaths });
+    return { path, place, globs: this.globsOf(path), excludePaths, excluded };
+  }
+
+  /** The patterns of an entry, whether it is in the config or not. */
+  globsOf(path: string): readonly Glob[] {
+    const known = this.#patterns.get(path);
+    if (known !== undefined) return known;
+    const globs = compileGlob(path);
+    if (this.#patterns.size >= PATTERNS_MAX) this.#patterns.clear();
+    this.#patterns.set(path, globs);
+    return globs;
+  }
+
+  /** The `path` of the entry that a file at `path` belongs to, or LEFT_OUT. */
+  ownerOf(path: string): string | undefined {
+    if (this.#owners.has(path)) return this.#owners.get(path);
+    const owner = this.#find(path);
+    if (this.#owners.size >= OWNER_CACHE_MAX) this.#owners.clear();
+    this.#owners.set(path, owner);
+    return owner;
+  }
+
+  /** Returns the `path` of an entry if the entry is still in the config. */
+  known(entry: string): string | undefined {
+    return this.#order.get(entry)?.path;
+  }
+
+  #find(path: string): string | undefined {
+    let isLeftOut = false;
+    const claimants = [...this.#byFolder.leadingTo(path)].sort((a, b) => a.place - b.place);
+    for (const claimant of claimants) {
+      if (!matchesAny(claimant.globs, path)) continue;
+      if (claimant.excluded?.has(path) !== true) return claimant.path;
+      isLeftOut = true;
+    }
+    if (!isLeftOut) return undefined;
+    // A rotated file of a shipped log still belongs to that log, under any name. Its lines were not excluded.
+    return unambiguousLivePaths(path).some((one) => this.#isShipped(one)) ? undefined : LEFT_OUT;
+  }
+
+  #isShipped(path: string): boolean {
+    const owner = this.ownerOf(path);
+    return owner !== undefined && owner !== LEFT_OUT;
+  }
+
+  /**
+   * The entry that takes over a file from its current entry, or LEFT_OUT. Undefined: the file keeps its entry. If the entry found the
+   * file under a later name, it keeps the file for as long as it is in the config.
+   */
+  heirOf({ path, entry }: Pick<Checkpoint, "path" | "entry">): string | undefined {
+    const claimant = this.#order.get(entry);
+    if (claimant !== undefined && !matchesAny(claimant.globs, path)) return undefined;
+    const owner = this.ownerOf(path);
+    return owner === entry ? undefined : owner;
+  }
+}
+
+/**
+ * Indexes values by the folders of their patterns. A lookup returns the candidates for a path, instead of all ten thousand values.
+ * The caller must still check whether a pattern matches.
+ */
+export class PatternIndex<Value> {
+  /** By the folder below which a pattern matches, or the path that it names. */
+  readonly #byPrefix = new Map<string, Value[]>();
+  /** The sorted keys. Undefined: they are not sorted yet. */
+  #prefixes: readonly string[] | undefined;
+
+  add(globs: readonly Glob[], value: Value): void {
+    for (const prefix of new Set(globs.map(({ literalPrefix }) => literalPrefix))) {
+      const values = this.#byPrefix.get(prefix);
+      if (values === undefined) this.#byPrefix.set(prefix, [value]);
+      else values.push(value);
+    }
+    this.#prefixes = undefined;
+  }
+
+  /** The values of the folders that lead to a path. */
+  leadingTo(path: string): ReadonlySet<Value> {
+    const found = new Set<Value>();
+    for (let end = path.length; end > 0; end = path.lastIndexOf("/", end - 1))
+      for (const value of this.#byPrefix.get(path.slice(0, end)) ?? []) found.add(value);
+    for (const value of this.#byPrefix.get("/") ?? []) found.add(value);
+    return found;
+  }
+
+  /** The values whose patterns may overlap with these patterns. */
+  besides(globs: readonly Glob[]): ReadonlySet<Value> {
+    const found = new Set<Value>();
+    for (const { literalPrefix } of globs) {
+      for (const value of this.leadingTo(literalPrefix)) found.add(value);
+      for (const prefix of this.#below(literalPrefix))
+        for (const value of this.#byPrefix.get(prefix) ?? []) found.add(value);
+    }
+    return found;
+  }
+
+  *#below(folder: string): Iterable<string> {
+    this.#prefixes ??= [...this.#byPrefix.keys()].sort();
+    const prefixes = this.#prefixes;
+    const start = folder === "/" ? "/" : `${folder}/`;
+    let from = 0;
+    for (let to = prefixes.length; from < to; ) {
+      const middle = (from + to) >>> 1;
+      if ((prefixes[middle] ?? "") < start) from = middle + 1;
+      else to = middle;
+    }
+    for (let at = from; prefixes[at]?.startsWith(start) === true; at += 1) yield prefixes[at] ?? "";
+  }
+}

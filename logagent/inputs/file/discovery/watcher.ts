@@ -1,0 +1,154 @@
+import { type FSWatcher, statSync, watch } from "node:fs";
+import { join } from "node:path";
+import type { Clock } from "../../../../base/async/clock.ts";
+import { errorMessage } from "../../../../base/errors.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
+import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { statOf } from "../fs/stat.ts";
+import { KERNEL_TICK_MS } from "../fs/times.ts";
+
+/** One task watches at most this many folders. Changes in the others are noticed one tick later. */
+export const WATCHED_FOLDERS_MAX = 64;
+
+/** Something that happened in a folder. */
+export type Hint =
+  /** Something was written into the file that has this name. */
+  | { readonly kind: "content"; readonly path: string }
+  /** This name was added or removed. */
+  | { readonly kind: "name"; readonly path: string }
+  /** Unknown names were added or removed. */
+  | { readonly kind: "names" };
+
+/** Receives every hint for its folders, including hints about unrelated files. */
+export interface HintTarget {
+  hint(hint: Hint): void;
+}
+
+interface Folder {
+  readonly targets: Set<HintTarget>;
+  watcher: FSWatcher | undefined;
+  /** The kernel's time of the last added or removed name. Undefined: the time is not reliable. */
+  changedAtNs: bigint | undefined;
+  /** Which folder the watch is on, and since when in monotonic milliseconds. */
+  watched?: { readonly key: string; readonly sinceMs: number };
+}
+
+/**
+ * Watches folders for all tasks of an agent. The kernel's events are only hints: no line depends on them. A watch ends at its first
+ * event, and `watchAgain` restarts it. So a busy file costs one event per beat, not one per write. The folder's modification time
+ * covers the pause between two watches, so added or removed names are never missed.
+ */
+export class FolderHints {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #folders = new Map<string, Folder>();
+  readonly #wanted = new Map<HintTarget, readonly string[]>();
+  /** Folders whose watch has ended with an event. */
+  readonly #ended = new Set<string>();
+  #isWarned = false;
+  /** All watches share one queue in the kernel. So events of any folder may have crowded out those of another. */
+  #lastEventAtMs = 0;
+
+  constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
+    this.#clock = options.clock;
+    this.#logger = options.logger;
+  }
+
+  /** Sets the folders that `target` gets hints for. Retries those that could not be watched before. */
+  watch(target: HintTarget, folders: readonly string[]): void {
+    const wanted = folders.length > WATCHED_FOLDERS_MAX ? folders.slice(0, WATCHED_FOLDERS_MAX) : folders;
+    const before = this.#wanted.get(target) ?? [];
+    this.#wanted.set(target, wanted);
+    for (const path of before) if (!wanted.includes(path)) this.#leave(target, path);
+    for (const path of wanted) {
+      const folder = this.#folders.get(path) ?? {
+        targets: new Set(),
+        watcher: undefined,
+        changedAtNs: undefined,
+      };
+      this.#folders.set(path, folder);
+      folder.targets.add(target);
+      if (folder.watcher === undefined && !this.#ended.has(path)) this.#open(path, folder);
+    }
+  }
+
+  /** Stops all hints to `target`. */
+  forget(target: HintTarget): void {
+    for (const path of this.#wanted.get(target) ?? []) this.#leave(target, path);
+    this.#wanted.delete(target);
+  }
+
+  /** Restarts the watches that have ended. Sends a hint if names were added or removed meanwhile. */
+  watchAgain(): void {
+    for (const path of this.#ended) {
+      const folder = this.#folders.get(path);
+      if (folder !== undefined) this.#open(path, folder);
+    }
+    this.#ended.clear();
+  }
+
+  /** Since when all these folders are watched and no folder had an event, in monotonic milliseconds. Undefined: they are not. */
+  silentSinceMs(paths: readonly string[]): number | undefined {
+    let sinceMs: number | undefined;
+    for (const path of paths) {
+      const { watcher, watched } = this.#folders.get(path) ?? {};
+      // A link or a mount may have put another folder at the path.
+      const stats = watcher === undefined ? undefined : statOf(path);
+      if (stats === undefined || keyOf(stats) !== watched?.key) return undefined;
+      sinceMs = Math.max(sinceMs ?? this.#lastEventAtMs, watched.sinceMs);
+    }
+    return sinceMs;
+  }
+
+  #leave(target: HintTarget, path: string): void {
+    const folder = this.#folders.get(path);
+    if (folder === undefined) return;
+    folder.targets.delete(target);
+    if (folder.targets.size > 0) return;
+    folder.watcher?.close();
+    this.#folders.delete(path);
+    this.#ended.delete(path);
+  }
+
+  #open(path: string, folder: Folder): void {
+    try {
+      const watcher = watch(path, { persistent: false });
+      watcher.on("change", (event, name) => {
+        this.#end(path, folder, watcher);
+        const kind = event === "rename" ? "name" : "content";
+        this.#tell(folder, { kind, path: join(path, String(name)) });
+      });
+      watcher.on("error", () => this.#end(path, folder, watcher));
+      folder.watcher = watcher;
+      this.#lookForNames(path, folder);
+    } catch (error) {
+      // The folder is missing, access is denied, or no inotify watches are left. Polling finds the changes instead.
+      if (this.#isWarned) return;
+      this.#isWarned = true;
+      this.#logger.debug(
+        { folder: path, reason: errorMessage(error) },
+        "cannot watch directory, falling back to polling",
+      );
+    }
+  }
+
+  #end(path: string, folder: Folder, watcher: FSWatcher): void {
+    watcher.close();
+    this.#lastEventAtMs = this.#clock.monotonicMs();
+    if (folder.watcher !== watcher) return;
+    folder.watcher = undefined;
+    this.#ended.add(path);
+  }
+
+  #lookForNames(path: string, folder: Folder): void {
+    const { mtimeNs, mtimeMs, dev, ino } = statSync(path, { bigint: true });
+    folder.watched = { key: keyOf({ dev, ino }), sinceMs: this.#clock.monotonicMs() };
+    if (mtimeNs !== folder.changedAtNs) this.#tell(folder, { kind: "names" });
+    const isSettled = this.#clock.wallMs() - Number(mtimeMs) >= KERNEL_TICK_MS;
+    folder.changedAtNs = isSettled ? mtimeNs : undefined;
+  }
+
+  #tell(folder: Folder, hint: Hint): void {
+    for (const target of folder.targets) target.hint(hint);
+  }
+}

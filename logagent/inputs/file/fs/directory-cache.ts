@@ -1,0 +1,177 @@
+import type { Dirent } from "node:fs";
+import { dirname, join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { errorCode } from "../../../../base/errors.ts";
+import { statFile } from "../../../../base/fs/file-stats.ts";
+import { readFolder } from "../../../../base/fs/read-folder.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import type { MountTable } from "./mounts.ts";
+
+/** The search for rotated files covers this many direct subfolders of a log's folder. */
+export const SUBFOLDERS_MAX = 100;
+/** The cache holds this many folders. The oldest are dropped first. */
+const FOLDERS_MAX = 1_000;
+
+interface Known {
+  /** When a name was last added or removed. */
+  readonly mtimeNs: bigint | undefined;
+  /** The folder did not change between two looks. So no change is hidden in the clock tick of the first look. */
+  readonly isSure: boolean;
+  readonly inodes: FolderInodes;
+}
+
+/** Caches folder listings for all tasks of an agent. A folder is read again only when names were added or removed. */
+export class FolderIndex {
+  readonly #known = new Map<string, Known>();
+  readonly #mounts: MountTable;
+
+  constructor(mounts: MountTable) {
+    this.#mounts = mounts;
+  }
+
+  /** Drops a listing that has turned out to be stale. */
+  forget(folder: string): void {
+    this.#known.delete(folder);
+  }
+
+  async list(folder: string): Promise<FolderInodes> {
+    const mayFollow = (path: string) => this.#mounts.refusalBehind(path) === undefined;
+    if (!mayFollow(folder)) return { files: new Map(), folders: [], isComplete: false };
+    const mtimeNs = folderMtimeNs(folder);
+    const known = this.#known.get(folder);
+    const isSame = mtimeNs !== undefined && known?.mtimeNs === mtimeNs;
+    if (isSame && known.isSure) return known.inodes;
+    const inodes = await listInodes(folder, { mayFollow });
+    this.#known.delete(folder);
+    this.#known.set(folder, { mtimeNs, isSure: isSame && inodes.isComplete, inodes });
+    for (const oldest of this.#known.keys()) {
+      if (this.#known.size <= FOLDERS_MAX) break;
+      this.#known.delete(oldest);
+    }
+    return inodes;
+  }
+}
+
+/** Names processed between yields to the event loop. */
+const NAMES_PER_TURN = 1_000;
+/** Bounds memory, because the path of every regular file is kept. */
+const NAMES_PER_FOLDER_MAX = 100_000;
+
+/** A folder that changes during the listing is read up to this many times. The last result is used as it is. */
+const TRIES_MAX = 3;
+
+export interface FoundInode {
+  readonly path: string;
+  readonly dev: bigint;
+  readonly birthtimeNs: bigint;
+  /** Hard links and symlinks to it in the same folder. */
+  readonly otherPaths?: readonly string[];
+}
+
+export interface FolderInodes {
+  /** Regular files, by inode. */
+  readonly files: ReadonlyMap<bigint, FoundInode>;
+  /** Paths of the subfolders. */
+  readonly folders: readonly string[];
+  /** False if the folder or one of its names was unreadable, or there were too many names. `files` may then lack some. */
+  readonly isComplete: boolean;
+  /** Paths that were listed, but gone by the time of the stat. */
+  readonly vanished?: readonly string[];
+}
+
+/** Lists folders. The agent's implementation, FolderIndex, checks the mount table first. */
+export interface Folders {
+  list(folder: string): Promise<FolderInodes>;
+}
+
+/**
+ * Lists a folder's files by inode. A missing folder is empty. The listing is repeated if the folder changes meanwhile,
+ * because a concurrent rename can hide a file from it.
+ */
+export async function listInodes(folder: string, options: ListOptions = {}): Promise<FolderInodes> {
+  for (let tries = 1; ; tries += 1) {
+    const { hasChanged, ...inodes } = await readOnce(folder, options);
+    if (!hasChanged || tries === TRIES_MAX) return inodes;
+  }
+}
+
+export interface ListOptions {
+  /** Decides whether to follow a symlink. By default all are followed. */
+  readonly mayFollow?: (path: string) => boolean;
+  /** Defaults to NAMES_PER_FOLDER_MAX. */
+  readonly namesMax?: number;
+}
+
+async function readOnce(
+  folder: string,
+  { mayFollow, namesMax = NAMES_PER_FOLDER_MAX }: ListOptions,
+): Promise<FolderInodes & { readonly hasChanged: boolean }> {
+  const files = new Map<bigint, FoundInode>();
+  const folders: string[] = [];
+  const vanished: string[] = [];
+  const changedNs = folderMtimeNs(folder);
+  const names = await namesIn(folder, namesMax);
+  if (names === undefined) return { files, folders, isComplete: false, hasChanged: false };
+  let isComplete = names.length <= namesMax;
+  for (const [index, entry] of names.slice(0, namesMax).entries()) {
+    if (index % NAMES_PER_TURN === NAMES_PER_TURN - 1) await nextTurn();
+    const path = join(folder, entry.name);
+    if (entry.isSymbolicLink() && mayFollow?.(path) === false) continue;
+    // Do not stat a subfolder: it may be the mount point of a filesystem that hangs.
+    if (entry.isDirectory()) folders.push(path);
+    if (entry.isDirectory()) continue;
+    try {
+      const stats = statFile(path);
+      if (stats?.isFile()) files.set(stats.ino, withPath(files.get(stats.ino), path, stats));
+      else if (stats?.isDirectory()) folders.push(path);
+      else if (stats === undefined && !entry.isSymbolicLink()) vanished.push(path);
+    } catch (error) {
+      // A symlink loop, or a link into a folder without permission. Continue with the other names.
+      if (errorCode(error) === undefined) throw error;
+      isComplete = false;
+    }
+  }
+  const hasChanged = vanished.length > 0 || folderMtimeNs(folder) !== changedNs;
+  return { files, folders, isComplete, vanished, hasChanged };
+}
+
+function withPath(
+  known: FoundInode | undefined,
+  path: string,
+  { dev, birthtimeNs }: Pick<FoundInode, "dev" | "birthtimeNs">,
+): FoundInode {
+  if (known?.dev !== dev || known.birthtimeNs !== birthtimeNs) return { path, dev, birthtimeNs };
+  return { ...known, otherPaths: [...(known.otherPaths ?? []), path] };
+}
+
+/** The folder's mtime, which changes when a name is added or removed. Undefined if the stat fails. */
+export function folderMtimeNs(folder: string): bigint | undefined {
+  try {
+    return statFile(folder)?.mtimeNs;
+  } catch (error) {
+    // The listing that follows reports the error.
+    if (errorCode(error) !== undefined) return undefined;
+    throw error;
+  }
+}
+
+/** Undefined if the folder is unreadable. */
+async function namesIn(folder: string, namesMax: number): Promise<readonly Dirent[] | undefined> {
+  const names: Dirent[] = [];
+  try {
+    for await (const entries of readFolder(folder)) {
+      names.push(...entries);
+      if (names.length > namesMax) break;
+    }
+    return names;
+  } catch (error) {
+    if (errorCode(error) === "ENOENT") return [];
+    if (errorCode(error) !== undefined) return undefined;
+    throw error;
+  }
+}
+
+/** The directories in which the checkpoint's file has been found. */
+export function foldersOf({ path, folder }: Checkpoint): readonly string[] {
+  return folder === undefined ? [dirname(path)] : [dirname(path), folder];
+}

@@ -1,0 +1,111 @@
+import { type BigIntStats, fstatSync, readSync } from "node:fs";
+import { errorCode } from "../../../../base/errors.ts";
+import { msOf } from "./times.ts";
+
+/** A probe keeps this much of the start of a file, and this much of its end. */
+export const PROBE_BYTES = 4096;
+
+/** What the checks of a content read from: a descriptor, or a probe at its file. */
+export type FileBytes = number | Probe;
+
+/** Reads like `pread`, and returns the number of bytes. Throws what `read` throws. */
+export function readBytes(file: FileBytes, into: Buffer, range: ReadRange): number {
+  if (typeof file !== "number") return file.read(into, range);
+  return readSync(file, into, range.offset, range.length, range.position);
+}
+
+/** Returns a new buffer, which is shorter if the file ends earlier. Throws what `read` throws. */
+export function bytesAt(file: FileBytes, position: number, length: number): Buffer {
+  const bytes = Buffer.allocUnsafe(length);
+  return bytes.subarray(0, readBytes(file, bytes, { offset: 0, length, position }));
+}
+
+export function descriptorOf(file: FileBytes): number {
+  return typeof file === "number" ? file : file.fd;
+}
+
+interface ReadRange {
+  /** In the buffer. */
+  readonly offset: number;
+  readonly length: number;
+  /** In the file. */
+  readonly position: number;
+}
+
+/** Bytes that all glances take turns to use. */
+class Window {
+  readonly bytes = Buffer.allocUnsafeSlow(PROBE_BYTES);
+  owner: Probe | undefined;
+  /** False: the read failed, or the file no longer had the size of the probe. */
+  isWhole = false;
+}
+
+const [head, end] = [new Window(), new Window()];
+
+/**
+ * An open file at one moment. To recognize a file takes ten checks of its first and last bytes, and a probe reads each end once
+ * for all of them. So a probe must not be kept over an `await`, or used to see a change.
+ */
+export class Probe {
+  readonly fd: number;
+  readonly size: number;
+  /** The same numbers as `fstat` gives without `bigint`. */
+  readonly blocks: number;
+  readonly mtimeMs: number;
+  readonly ctimeMs: number;
+
+  /** `stats` must be of just now. Throws what `fstat` throws. */
+  constructor(fd: number, stats: BigIntStats = fstatSync(fd, { bigint: true })) {
+    this.fd = fd;
+    this.size = Number(stats.size);
+    this.blocks = Number(stats.blocks);
+    this.mtimeMs = msOf(stats.mtimeNs);
+    this.ctimeMs = msOf(stats.ctimeNs);
+  }
+
+  /** A range that lies in neither end is read from the file. So is one in an end that has a bad page, or another length by now. */
+  read(into: Buffer, { offset, length, position }: ReadRange): number {
+    const to = Math.min(position + length, this.size);
+    const window = to <= PROBE_BYTES ? head : end;
+    const from = window === head ? 0 : this.size - PROBE_BYTES;
+    if (position < from || position > to || !this.#fill(window, from))
+      return readSync(this.fd, into, offset, length, position);
+    return window.bytes.copy(into, offset, position - from, to - from);
+  }
+
+  #fill(window: Window, from: number): boolean {
+    if (window.owner === this) return window.isWhole;
+    window.owner = this;
+    window.isWhole = false;
+    try {
+      const got = readSync(this.fd, window.bytes, 0, PROBE_BYTES, from);
+      window.isWhole = got === Math.min(this.size, PROBE_BYTES);
+    } catch (error) {
+      if (errorCode(error) === undefined) throw error;
+    }
+    return window.isWhole;
+  }
+}
+
+const HEAD_BYTES = 1024;
+/** One random byte in ten is a control character. Text has hardly any. */
+const CONTROL_SHARE_MAX = 0.04;
+/** There are 27 kinds. A log that separates its fields with control characters uses only a few. */
+const CONTROL_KINDS_MIN = 10;
+
+/** Does a file begin with random bytes, as `shred` writes them? Throws what `read` throws. */
+export function isNoise(file: FileBytes): boolean {
+  const head = bytesAt(file, 0, HEAD_BYTES);
+  const controls = head.filter(isControl);
+  // Text in UTF-16 has such bytes too, but many different ones only in one half of its units.
+  const kindsIn = (half: number) =>
+    new Set(head.filter((byte, at) => at % 2 === half && isControl(byte))).size;
+  return (
+    controls.length > head.length * CONTROL_SHARE_MAX && Math.min(kindsIn(0), kindsIn(1)) >= CONTROL_KINDS_MIN
+  );
+}
+
+/** Tabs, line ends, colours and zeros are normal in logs. */
+function isControl(byte: number): boolean {
+  return byte > 0 && byte < 32 && byte !== 9 && byte !== 10 && byte !== 13 && byte !== 27;
+}

@@ -1,0 +1,158 @@
+import type { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
+import { textsOfFile, topicOfFile } from "../../../pipeline/rules/path-variables.ts";
+import { keyOfAll, type RecordKeys, recordKeys } from "../../../pipeline/rules/record-key.ts";
+import type { SourceContext } from "../task/context.ts";
+import type { Shipment } from "./read-chunk.ts";
+
+/** A delivery that waits this long releases its chunk if others need one. It does so at once if the sink knows why it waits. */
+const STUCK_AFTER_MS = 2_000;
+/** One entry may ship to this many topics. Each topic needs separate buffers and metrics. */
+export const TOPICS_PER_ENTRY_MAX = 256;
+/** A topic that was unused for this long makes room for another one. */
+export const TOPIC_KEPT_MS = 3_600_000;
+
+type Reading = Pick<Shipment, "checkpoint" | "cursor">;
+
+interface Topic {
+  readonly shipping: Set<Shipment>;
+  /** The topic has accepted nothing for a while. */
+  isStuck: boolean;
+  usedAtMs: number;
+}
+
+/**
+ * Tracks the shipping files of one task by topic. When a topic accepts nothing, its files release the chunks that others need.
+ * Then one file at a time retries with a small chunk, until the topic accepts lines again.
+ */
+export class TopicTurns {
+  readonly #context: SourceContext;
+  readonly #topics = new Map<string, Topic>();
+  readonly #keys: RecordKeys;
+  readonly #chunkQuota: ByteSemaphore;
+  #shipping = 0;
+
+  constructor(context: SourceContext, chunkQuota: ByteSemaphore) {
+    this.#chunkQuota = chunkQuota;
+    this.#context = context;
+    this.#keys = recordKeys(context.entry);
+  }
+
+  /** The topics that are in use, or were used recently. */
+  get names(): readonly string[] {
+    const { entry } = this.#context;
+    return entry.pathPattern === undefined ? [entry.topic] : [...this.#topics.keys()];
+  }
+
+  /** Has the file's topic accepted nothing for a while? Then the caller should read little. */
+  isStuckFor(shipment: Shipment): boolean {
+    return this.#topicOf(shipment)?.isStuck === true && !this.#canAccept(shipment);
+  }
+
+  get isShipping(): boolean {
+    return this.#shipping > 0;
+  }
+
+  /** May another file begin to ship? If files can have different topics, `hasTurn` decides for each file. */
+  mayShip(shipment: Reading): boolean {
+    const { entry } = this.#context;
+    if (entry.pathPattern !== undefined) return true;
+    const topic = this.#topics.get(entry.topic);
+    return topic === undefined || !topic.isStuck || topic.shipping.size === 0 || this.#canAccept(shipment);
+  }
+
+  began(shipment: Shipment): void {
+    this.#shipping += 1;
+    const { entry, deps } = this.#context;
+    const found = textsOfFile(entry, shipment.checkpoint.path);
+    if ("problem" in found) return;
+    const name = found.texts.topic;
+    const nowMs = deps.clock.monotonicMs();
+    if (!this.#topics.has(name) && !this.#hasRoom(nowMs)) return;
+    const topic = this.#topics.get(name) ?? { shipping: new Set(), isStuck: false, usedAtMs: nowMs };
+    topic.usedAtMs = nowMs;
+    topic.shipping.add(shipment);
+    this.#topics.set(name, topic);
+  }
+
+  /** Call this after `began`. False: the file has no topic (this is reported), or another file is retrying the topic. */
+  hasTurn(shipment: Shipment): boolean {
+    const topic = this.#topicOf(shipment);
+    if (topic?.shipping.has(shipment) !== true) {
+      this.#sayWhy(shipment);
+      return false;
+    }
+    return !this.isStuckFor(shipment) || topic.shipping.values().next().value === shipment;
+  }
+
+  ended(shipment: Shipment): void {
+    this.#shipping -= 1;
+    this.#topicOf(shipment)?.shipping.delete(shipment);
+  }
+
+  /** Call this when the file's topic has accepted a delivery. */
+  took(shipment: Shipment): void {
+    const topic = this.#topicOf(shipment);
+    // A file in a healthy partition says nothing of the stuck ones.
+    if (topic?.isStuck === true && !this.#canAccept(shipment)) topic.isStuck = false;
+  }
+
+  /** Aborts shipments that wait for a topic and hold chunks that others need. They are retried later. Call this once per poll. */
+  abortStuck(nowMs: number): void {
+    const { deps } = this.#context;
+    if (deps.chunks.waiting + this.#chunkQuota.waiting === 0) return;
+    for (const [name, topic] of this.#topics) {
+      if (topic.shipping.size === 0) continue;
+      const isKnown = deps.sink.topic(name).kind === "waiting";
+      const holdsUpOthers = ({ deliveringSinceMs }: Shipment) =>
+        deliveringSinceMs !== undefined && (isKnown || nowMs - deliveringSinceMs >= STUCK_AFTER_MS);
+      const waiting = [...topic.shipping]
+        .filter(
+          (shipment) =>
+            !this.#canAccept(shipment) || nowMs - (shipment.deliveringSinceMs ?? nowMs) >= STUCK_AFTER_MS,
+        )
+        .filter(({ abort }) => !abort.signal.aborted);
+      if (!waiting.some(holdsUpOthers)) continue;
+      topic.isStuck = true;
+      // All shipments share one error, because a stack trace is expensive.
+      const reason = new Error("the topic is not accepting records");
+      for (const { abort } of waiting) abort.abort(reason);
+    }
+  }
+
+  /** Is its topic stuck only in other partitions? Lines with a key each go to all of them. */
+  #canAccept({ checkpoint: { path }, cursor }: Reading): boolean {
+    const { entry, deps } = this.#context;
+    const found = textsOfFile(entry, path);
+    if ("problem" in found || this.#keys.kind === "of each") return false;
+    const { topic, fields } = found.texts;
+    const { keys } = keyOfAll(this.#keys, { path, fields });
+    return (
+      deps.sink.canAccept?.(topic, cursor.acks, keys) === true && deps.sink.topic(topic).kind === "waiting"
+    );
+  }
+
+  #topicOf(shipment: Shipment): Topic | undefined {
+    return this.#topics.get(topicOfFile(this.#context.entry, shipment.checkpoint.path));
+  }
+
+  #hasRoom(nowMs: number): boolean {
+    if (this.#topics.size < TOPICS_PER_ENTRY_MAX) return true;
+    for (const [name, { shipping, usedAtMs }] of this.#topics) {
+      if (shipping.size === 0 && nowMs - usedAtMs >= TOPIC_KEPT_MS) this.#topics.delete(name);
+    }
+    return this.#topics.size < TOPICS_PER_ENTRY_MAX;
+  }
+
+  #sayWhy(shipment: Shipment): void {
+    const found = textsOfFile(this.#context.entry, shipment.checkpoint.path);
+    const why =
+      "problem" in found
+        ? found.problem
+        : `its topic ${found.texts.topic} would exceed the limit of ${TOPICS_PER_ENTRY_MAX} topics per entry`;
+    this.#context.problems.set(
+      shipment.stream.logPath,
+      problem("no-topic-for-file", { path: shipment.stream.logPath, reason: why }),
+    );
+  }
+}

@@ -1,0 +1,236 @@
+import { fstatSync } from "node:fs";
+import { isNamedAfter, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
+import {
+  type BytesHash,
+  type Checkpoint,
+  hasEndedInPlace,
+  hasSeenPastHeader,
+  isWrittenUnseen,
+  type LossReason,
+  NO_BYTES,
+} from "../../../state/checkpoints/checkpoint.ts";
+import {
+  contentOf,
+  FINGERPRINT_BYTES,
+  firstSize,
+  hashBefore,
+  holdsBefore,
+  longerHead,
+  TAIL_BYTES,
+} from "../fs/hash.ts";
+import { presentPath } from "../fs/open.ts";
+import { descriptorOf, type FileBytes, isNoise } from "../fs/probe.ts";
+import type { OpenFile, Poll, Usage } from "../registry/open-file.ts";
+import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
+import { lastAtPathMs } from "../stream/blind-window.ts";
+import { continues } from "../stream/compare.ts";
+import { createSuccessor } from "../task/new-checkpoints.ts";
+import { IDLE_MS } from "../task/quiet-files.ts";
+import type { Streams } from "../task/streams.ts";
+
+/** A rotated file that has not grown for this long has no bytes that a poll has missed. */
+export const ROTATE_QUIET_MS = 2_000;
+
+/** Compares a polled file with its stream, and reports what has happened to it. Throws what `read` throws. */
+export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void {
+  const { stream, checkpoint } = file;
+  const { isActive, location, logPath } = stream;
+  // Some network file systems report a link count of zero for every file.
+  if (file.isDeleted && (location === "rotated" || (isActive && file.statAt(logPath) === undefined)))
+    streams.dispatch(checkpoint, { kind: "deleted" });
+  if (file.usage === "overwritten" && !isActive && file.statAt(logPath) === undefined) {
+    if (poll.touched) replaceStream(file, "rewritten in place", streams);
+    return;
+  }
+
+  const isWritten = isWrittenUnseen(checkpoint, file.mtimeMs);
+  // Between two polls, an empty file may have been filled, copied and truncated.
+  const wasEmpty = checkpoint.seen === 0 && (file.size > 0 || isWritten);
+  if (wasEmpty) streams.dispatch(checkpoint, { kind: "unwatched" });
+  // So may a file with only a header, if it got the same header again.
+  const hadOnlyHeader = isWritten && !hasSeenPastHeader(checkpoint);
+  const { fingerprint: formerHead, writtenAtMs = 0 } = checkpoint;
+
+  const reason = observePoll(file, poll, streams);
+  if (reason !== undefined) {
+    replaceStream(file, reason, streams);
+    return;
+  }
+  file.usage = usageOf(file, poll.atMs);
+  if (wasEmpty) file.size = checkpoint.seen;
+  if (!stream.isActive || !(wasEmpty || hadOnlyHeader)) return;
+  // The last search has explained all older files.
+  const sinceMs = Math.max(writtenAtMs, lastAtPathMs(checkpoint));
+  const waits = wasEmpty && isCopiedSince(checkpoint, sinceMs, streams.context) === true;
+  streams.awaitSearch(stream, { waits, formerHead: wasEmpty ? NO_BYTES : formerHead });
+}
+
+/** Ends the stream of a truncated or rewritten file, and starts a new one. Throws what `read` throws, before any change. */
+export function replaceStream(file: OpenFile, reason: LossReason, streams: Streams): void {
+  const { context } = streams;
+  const { checkpoint: before, usage } = file;
+  const isOverwrite = reason === "rewritten in place" ? isOverwritten(file) : isShredded(file);
+  const noise = isOverwrite ? hashBefore(file.fd, file.size) : NO_BYTES;
+  const wasQuiet = wasAtRest(file);
+  const hasLeftPath = isRotated(file);
+  if (usage === "idle") streams.dispatch(before, { kind: "ended", isCyclic: true });
+  const successor = createSuccessor(before, { fd: file.fd, identity: before }, context);
+
+  if (isOverwrite)
+    streams.dispatch(successor, { kind: "skipped", tail: successor.seen === file.size ? noise : NO_BYTES });
+  // `shred` finally empties the file.
+  else if (successor.seen === 0 && hasLeftPath) streams.dispatch(successor, { kind: "ended" });
+  if (isOverwrite && usage !== "overwritten")
+    context.logger.info(
+      { path: before.path, file: before.id, bytes: file.size },
+      "rotated file was overwritten; its new content is not shipped",
+    );
+
+  const mayBeCopied = usage !== "overwritten" && mayHaveCopy(before, context);
+  // If no poll saw a byte of the stream, its copy is shipped as a stream of its own.
+  const isComplete = wasQuiet || (mayBeCopied && before.seen === 0 && file.failedReads === 0);
+  file.usage = isOverwrite ? "overwritten" : "in use";
+  streams.switchTo(file, successor);
+  truncate(before, { reason, isComplete, mayBeCopied, successor }, streams);
+  if (mayBeCopied) streams.awaitSearch(file.stream, { waits: true });
+}
+
+interface Truncation {
+  readonly reason: LossReason;
+  readonly isComplete: boolean;
+  /** False if the quick search has ruled out a copy. The rest of the stream is then reported as lost at once. */
+  readonly mayBeCopied: boolean;
+  readonly successor: Checkpoint | undefined;
+}
+
+/** Separates a stream from its file, and starts the search for a copy. */
+export function truncate(
+  checkpoint: Checkpoint,
+  { reason, isComplete, mayBeCopied, successor }: Truncation,
+  streams: Streams,
+): void {
+  streams.dispatch(checkpoint, { kind: "truncated", reason, isComplete });
+  if (!mayBeCopied) {
+    streams.dispatch(checkpoint, { kind: "searchEnded", sentTo: streams.sentTo(checkpoint) });
+    return;
+  }
+  // The file may have had other streams between these two.
+  if (successor !== undefined)
+    streams.dispatch(successor, { kind: "unwatched", sinceMs: checkpoint.leftAtMs ?? checkpoint.seenAtMs });
+  streams.context.timing.searchSoon();
+}
+
+/** Returns a reason if the file has another stream. Otherwise reports its size. */
+function observePoll(file: OpenFile, poll: Poll, streams: Streams): LossReason | undefined {
+  const { checkpoint, cursor, size, mtimeMs } = file;
+  if (size < Math.max(cursor.offset, cursor.sentTo)) return "truncated below what was read";
+  if (poll.touched) {
+    const isShreddedUnseen = checkpoint.fingerprint.length === 0 && size > 0 && isShredded(file);
+    if (isShreddedUnseen || !continues(cursor.known, contentOf(file.fd, size))) return "rewritten in place";
+    // The unfinished last line may have been completed in place.
+    if (!file.hasUnread) cursor.rewind();
+  }
+  // A read may have seen more than the poll before it.
+  if (size < Math.max(poll.sizeBefore, checkpoint.seen)) {
+    const paddedTo = size < poll.sizeBefore && file.failedReads === 0 ? undefined : file.paddedTo;
+    streams.dispatch(checkpoint, {
+      kind: "shrank",
+      size,
+      sizeBefore: poll.sizeBefore,
+      read: cursor,
+      paddedTo,
+    });
+  }
+  if (
+    !poll.touched &&
+    size === checkpoint.seen &&
+    checkpoint.fingerprint.length >= Math.min(size, FINGERPRINT_BYTES)
+  )
+    return undefined;
+  try {
+    const head = sampleHead(file.fd, size, checkpoint);
+    if (head === undefined) return "rewritten in place";
+    streams.dispatch(checkpoint, { kind: "observed", ...head, mtimeMs });
+    return undefined;
+  } catch (error) {
+    // The first bytes are unreadable, and nothing suggests that they have changed.
+    streams.dispatch(checkpoint, { kind: "observed", size });
+    throw error;
+  }
+}
+
+/**
+ * The size of a file, and its fingerprint if that can be extended. The file may wait long, and only its hashes would show
+ * a replacement. Undefined if its first bytes have changed. Throws what `read` throws.
+ */
+export function sampleHead(
+  file: FileBytes,
+  size: number,
+  { fingerprint: known }: Checkpoint,
+): { readonly size: number; readonly fingerprint: BytesHash } | undefined {
+  const length = Math.min(size, FINGERPRINT_BYTES);
+  const fingerprint = length > known.length ? longerHead(file, known, length) : known;
+  if (fingerprint === undefined) return undefined;
+  if (known.length > 0) return { size, fingerprint };
+  // The file may have been truncated since its stat.
+  return {
+    size: firstSize(file, fingerprint, fingerprint.length < length ? fingerprint.length : size),
+    fingerprint,
+  };
+}
+
+/** Hashes the end of a file that has to wait, so that a replacement is noticed later. Throws what `read` throws. */
+export function observeEnd(file: FileBytes, size: number, checkpoint: Checkpoint, streams: Streams): void {
+  const { fingerprint, furthest } = checkpoint;
+  if (size <= (furthest?.to ?? 0)) return;
+  const tail = hashBefore(file, size);
+  // After a truncation these bytes belong to the next stream, and no copy of this one would match their hash.
+  if (
+    tail.length === Math.min(size, TAIL_BYTES) &&
+    holdsBefore(descriptorOf(file), fingerprint, fingerprint.length)
+  )
+    streams.dispatch(checkpoint, { kind: "observed", size: 0, furthest: { to: size, tail } });
+}
+
+function usageOf(file: OpenFile, nowMs: number): Usage {
+  const quietMs = nowMs - file.grownAtMs;
+  if (!file.stream.isActive && hasRotatedName(file))
+    return quietMs >= ROTATE_QUIET_MS ? "at rest" : "rotated";
+  return quietMs >= IDLE_MS ? "idle" : "in use";
+}
+
+/** Whether a file was rotated before it was rewritten. It then has no new lines: it was shredded or redacted. */
+function isOverwritten(file: OpenFile): boolean {
+  const wasRotated = file.usage !== "in use" && file.usage !== "idle";
+  return (wasRotated && hasRotatedName(file) && !hasSecondName(file)) || isShredded(file);
+}
+
+/** Whether it is a rotated file with random bytes. The glob may have first matched it under its rotated name. */
+function isShredded(file: OpenFile): boolean {
+  if (!isNoise(file.fd)) return false;
+  const path = presentPath(file.fd);
+  return path === undefined || isRotated(file) || unambiguousLivePaths(path).length > 0;
+}
+
+/** Whether the last poll saw all that the file had before it changed. */
+function wasAtRest(file: OpenFile): boolean {
+  const { usage, stream, checkpoint } = file;
+  if (usage === "idle" || usage === "overwritten" || (stream.isActive && hasEndedInPlace(checkpoint)))
+    return true;
+  return usage === "at rest" && isRotated(file) && !hasSecondName(file);
+}
+
+/** Asks the kernel, because the file may have moved back to its path since the last scan. */
+function isRotated(file: OpenFile): boolean {
+  return file.isDeleted || hasRotatedName(file);
+}
+
+/** With a second name, it may be the active file of another log. */
+function hasSecondName({ fd }: OpenFile): boolean {
+  return fstatSync(fd).nlink > 1;
+}
+
+function hasRotatedName({ fd, stream, isDecompressed }: OpenFile): boolean {
+  const path = isDecompressed ? undefined : presentPath(fd);
+  return path !== undefined && isNamedAfter(path, { log: stream.logPath });
+}

@@ -1,0 +1,86 @@
+import { errorCode } from "../../../../base/errors.ts";
+import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
+import { isDistinct } from "../../../state/checkpoints/checkpoint.ts";
+import type { FileStamp } from "../fs/times.ts";
+import type { OpenFile } from "../registry/open-file.ts";
+import { mayHaveCopy } from "../rotation/quick-search.ts";
+import type { SourceContext } from "../task/context.ts";
+import type { Streams } from "../task/streams.ts";
+import { checkContent, observeEnd } from "./check-content.ts";
+
+/** Closes a file that has no shipment. A scan reopens it if it differs from `stamp`, or has bytes left. */
+export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): void {
+  const { context } = streams;
+  const { checkpoints, clock, registry } = context.deps;
+  if (stamp !== undefined) noteStamp(file, stamp, context);
+  const atMs = clock.wallMs();
+  pollOnceMore(file, streams);
+  const { checkpoint, stream, isDeleted } = file;
+  if (stream.pendingSearch?.waitsUntilMs !== undefined) stream.lastClose = undefined;
+  streams.dispatch(checkpoint, { kind: "unreadable", size: file.unverifiedSize });
+  // Other files may have been at the path since a rotated file left it. Only a search can rule that out.
+  const isAtPath = stream.isActive && !isDeleted && file.statAt(checkpoint.path) !== undefined;
+  const isOrphan = isDeleted && file.size !== checkpoint.offset;
+  const isDeletedAndShipped = isDeleted && file.isShipped;
+  streams.close(file);
+  streams.dispatch(checkpoint, {
+    kind: "closed",
+    atPathMs: isAtPath ? atMs : undefined,
+    isDeletedAndShipped,
+  });
+  // New timestamps alone do not schedule a write.
+  checkpoints.touch(checkpoint);
+  if (isOrphan && !registry.isClosed) {
+    registry.keepOrphan(file);
+    return;
+  }
+  if (isOrphan && !mayHaveCopy(checkpoint, context)) registry.abandon(checkpoint);
+  file.release();
+}
+
+/** Closes a file to free its descriptor, if a scan can find it again. Returns false if it stays open. */
+export function yieldDescriptor(file: OpenFile, streams: Streams): boolean {
+  const { checkpoint, closeCost, stream } = file;
+  file.givesWaySinceMs = undefined;
+  if (closeCost.kind === "bound" || (!isDistinct(checkpoint) && checkpoint.seen + file.unverifiedSize > 0))
+    return false;
+  const stamp = closeCost.kind === "lingering" ? file.stamp() : file.statAt(stream.logPath);
+  if (stamp === undefined) return false;
+  // It has not lingered long enough to rule out late writes.
+  if (!stream.isActive && !file.isDeleted && !file.isDecompressed)
+    streams.dispatch(checkpoint, { kind: "inUse" });
+  closeFile(file, streams, stamp);
+  if (!isDistinct(checkpoint) && checkpoint.seen === 0) streams.dispatch(checkpoint, { kind: "forgotten" });
+  return true;
+}
+
+/** Closes a deleted file to free its disk space. Its rest is lost. */
+export function evict(file: OpenFile, streams: Streams): void {
+  const { checkpoint, cursor } = file;
+  streams.close(file);
+  streams.dispatch(checkpoint, { kind: "evicted", sentTo: cursor.offset });
+  file.release();
+}
+
+function noteStamp(file: OpenFile, stamp: FileStamp, { entry }: SourceContext): void {
+  const { cursor, grownAtMs, checkpoint, size, stream } = file;
+  // Text may replace the trailing zeros of an active file, and no stamp shows that.
+  const readTo = stream.isActive || file.hasUnread ? cursor.readTo : (file.paddedTo ?? size);
+  if (Number(stamp.size) !== readTo) return;
+  const waitMs =
+    size > cursor.offset
+      ? nextFlushMs(timeoutsOfFile(entry, checkpoint.path), file.flushed)
+      : Number.POSITIVE_INFINITY;
+  stream.lastClose = { stamp, grownAtMs, flushAtMs: grownAtMs + waitMs };
+}
+
+/** The file may have changed since the last poll. */
+function pollOnceMore(file: OpenFile, streams: Streams): void {
+  try {
+    checkContent(file, file.poll(streams.context.deps.clock.monotonicMs()), streams);
+    observeEnd(file.fd, file.size, file.checkpoint, streams);
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    file.pollFailed();
+  }
+}

@@ -1,0 +1,100 @@
+import { UTF_16 } from "../../../../conf/collect/encodings.ts";
+import type { FileEntry } from "../../../../conf/collect/entry.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
+import {
+  encodingOfFile,
+  HEAD_BYTES,
+  otherEncoding,
+  UTF_32,
+} from "../../../pipeline/framing/file-encoding.ts";
+import { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
+import type { WorkBudget } from "../../../pipeline/rules/work-budget.ts";
+import type { Problems } from "../../shared/problems.ts";
+import { readOnce, type Shipment } from "./read-chunk.ts";
+
+/** A wrong encoding is reported for at most this many paths at a time. The latest ones are kept. */
+const TOLD_MAX = 10;
+/** The prefix of the subject of an encoding problem. The path follows it. */
+export const ABOUT_ENCODING = "encoding of ";
+
+/** Chooses the encoding of each file of an entry, from the entry's setting or the file's byte order mark. */
+export class FileEncodings {
+  readonly #entry: FileEntry;
+  readonly #problems: Problems;
+  readonly #budget: WorkBudget;
+  readonly #own: LinePipeline;
+  /** By encoding. */
+  readonly #others = new Map<string, LinePipeline>();
+  readonly #told = new Set<string>();
+
+  /** Throws PatternError. */
+  constructor(entry: FileEntry, problems: Problems, budget: WorkBudget) {
+    this.#budget = budget;
+    this.#entry = entry;
+    this.#problems = problems;
+    this.#own = new LinePipeline(entry, budget);
+  }
+
+  /** The pipeline for the file's encoding, as far as that is known yet. */
+  pipelineOf({ cursor }: Shipment): LinePipeline {
+    return cursor.encoding?.pipeline ?? this.#own;
+  }
+
+  /** Reads the first bytes of a file whose cursor is past them. Undefined: they can give no more information. */
+  async readHead({ file, cursor }: Shipment): Promise<Buffer | undefined> {
+    if (cursor.encoding !== undefined) return undefined;
+    const head = Buffer.alloc(HEAD_BYTES);
+    try {
+      return head.subarray(0, await readOnce(file, head, 0));
+    } catch (error) {
+      // Only UTF-16 needs the first bytes, for the byte order. Other encodings can be read without them.
+      if (this.#entry.encoding === UTF_16) throw error;
+      return undefined;
+    }
+  }
+
+  /** `head` has the known bytes from the start of the content. It is undefined if they can give no more information. */
+  pipelineFor(shipment: Shipment, head: Buffer | undefined): LinePipeline {
+    const headBytes = Math.min(head?.length ?? 0, HEAD_BYTES);
+    if (head === undefined || shipment.cursor.encoding?.headBytes === headBytes) {
+      return this.pipelineOf(shipment);
+    }
+    const encoding = encodingOfFile(this.#entry.encoding, head);
+    const pipeline = this.#pipelineIn(encoding);
+    shipment.cursor.encoding = { pipeline, headBytes };
+    this.#compare(shipment.stream.logPath, encoding, head.subarray(0, headBytes));
+    return pipeline;
+  }
+
+  #pipelineIn(encoding: string): LinePipeline {
+    if (encoding === this.#entry.encoding) return this.#own;
+    const pipeline =
+      this.#others.get(encoding) ?? new LinePipeline({ ...this.#entry, encoding }, this.#budget);
+    this.#others.set(encoding, pipeline);
+    return pipeline;
+  }
+
+  /** Reports a problem if the text is clearly not in the encoding that is used to read it. */
+  #compare(path: string, encoding: string, head: Buffer): void {
+    const about = (of: string) => `${ABOUT_ENCODING}${of}`;
+    const seen = otherEncoding(encoding, head);
+    if (seen === undefined) {
+      if (this.#told.delete(path)) this.#problems.clear(about(path));
+      return;
+    }
+    const advice =
+      seen === UTF_32
+        ? "which is not supported: configure the application to write UTF-8"
+        : `so set "encoding": "${seen}"`;
+    this.#told.delete(path);
+    this.#told.add(path);
+    this.#problems.set(
+      about(path),
+      problem("wrong-encoding", { path, encoding, found: seen, reason: advice }),
+    );
+    const [oldest] = this.#told;
+    if (this.#told.size <= TOLD_MAX || oldest === undefined) return;
+    this.#told.delete(oldest);
+    this.#problems.clear(about(oldest));
+  }
+}

@@ -1,0 +1,139 @@
+import type { Clock } from "../../../../base/async/clock.ts";
+import { LargeReads, readInPool, readNow } from "../../../pipeline/encode/read-bytes.ts";
+import type { Flush } from "../../../pipeline/framing/types.ts";
+import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
+import { type Content, FINGERPRINT_BYTES, hashOf, holdsRead, isSameBytes, TAIL_BYTES } from "../fs/hash.ts";
+import type { OpenFile } from "../registry/open-file.ts";
+import { continues } from "../stream/compare.ts";
+import type { ShipmentState } from "../stream/stream.ts";
+import type { Streams } from "../task/streams.ts";
+
+/** A stream that is being shipped from an open file. After a truncation, the file has another stream. */
+export interface Shipment extends ShipmentState, Pick<OpenFile, "stream" | "checkpoint" | "cursor"> {
+  readonly file: OpenFile;
+  /** Whether to ship an unfinished last line or record too. */
+  readonly flush: Flush;
+}
+
+interface ReadBytes {
+  /** How many bytes of the buffer are filled. */
+  readonly end: number;
+  /** The error that stopped the read after these bytes. */
+  readonly failure?: unknown;
+}
+
+export interface ChunkRead extends ReadBytes {
+  /** The offset in the file of the buffer's first byte. */
+  readonly base: number;
+  /** Milliseconds since the Unix epoch. Bytes that the read did not find were written later. */
+  readonly readAtMs: number;
+  /** No byte of the chunk was written later. */
+  readonly modifiedAtMs: number;
+}
+
+/**
+ * Reads at the file's cursor, and updates the checkpoint. The read starts a little before the cursor, and checks that those bytes are
+ * unchanged. So it notices a file that was truncated and has grown again.
+ */
+export async function readChunk(
+  { file, stream, checkpoint, cursor }: Shipment,
+  buffer: Buffer,
+  streams: Streams,
+): Promise<ChunkRead | "replaced"> {
+  const { clock } = streams.context.deps;
+  const sizeBefore = file.size;
+  const mtimeMs = file.archiveMtimeMs ?? file.mtimeMs;
+  const base = cursor.offset - cursor.tail.length;
+  const readAtMs = clock.wallMs();
+  const { end: readEnd, failure } = await readInto(file, buffer, base, clock);
+  if (file.stream !== stream) return "replaced";
+
+  const end = writtenEnd(file, buffer.subarray(0, readEnd), base);
+  const bytes = buffer.subarray(0, end);
+  if (
+    failure !== undefined &&
+    end < Math.max(cursor.tail.length, base === 0 ? checkpoint.fingerprint.length : 0)
+  )
+    throw failure;
+  const size = end < buffer.byteLength && failure === undefined ? base + end : Number.POSITIVE_INFINITY;
+  if (!continues(cursor.known, chunkContent(bytes, base, size))) return "replaced";
+  // The kernel reads page by page. If the first bytes have changed by now, the last ones may belong to the next stream.
+  if (!holdsRead(file.fd, bytes, base)) return "replaced";
+
+  // A poll during the read may have found the file longer, or may have reported already that it is shorter.
+  if (size < Math.min(sizeBefore, file.size)) {
+    streams.dispatch(checkpoint, { kind: "shrank", size, sizeBefore: 0, read: cursor, paddedTo: undefined });
+    file.size = size;
+  }
+  const isHeadLonger = base === 0 && checkpoint.fingerprint.length < Math.min(end, FINGERPRINT_BYTES);
+  streams.dispatch(checkpoint, {
+    kind: "observed",
+    size: base + end,
+    fingerprint: isHeadLonger ? hashOf(bytes.subarray(0, FINGERPRINT_BYTES)) : undefined,
+    furthest: { to: base + end, tail: hashOf(bytes.subarray(-TAIL_BYTES)) },
+  });
+  // The last stat says nothing about bytes that came after it, and writes through mmap may not update the mtime.
+  const isStatCurrent = base + end <= sizeBefore && file.paddedTo === undefined;
+  return { base, end, failure, readAtMs, modifiedAtMs: isStatCurrent ? mtimeMs : readAtMs };
+}
+
+/** Hashes outside the chunk count as matching. Polls check those. */
+function chunkContent(bytes: Buffer, base: number, size: number): Content {
+  return {
+    size,
+    matches(expected, end) {
+      const [from, to] = [end - expected.length - base, end - base];
+      return from < 0 || to > bytes.byteLength || isSameBytes(expected, bytes.subarray(from, to));
+    },
+  };
+}
+
+/** How many of the bytes at `base` are written. In a preallocated file, new text counts only up to its first zero. */
+function writtenEnd({ size, paddedTo }: OpenFile, bytes: Buffer, base: number): number {
+  const known = Math.max(0, size - base);
+  if (bytes.byteLength <= known || (paddedTo === undefined && bytes.at(-1) !== 0)) return bytes.byteLength;
+  const zero = bytes.indexOf(0, known);
+  return zero === -1 ? bytes.byteLength : zero;
+}
+
+/**
+ * Fills the buffer, or reads to the end of the file. A short read may mean an unreadable page or a truncation. Only the next read
+ * tells which. Rejects if no byte could be read.
+ */
+async function readInto(file: OpenFile, bytes: Buffer, position: number, clock: Clock): Promise<ReadBytes> {
+  const { size } = file;
+  let end = 0;
+  try {
+    for (let got = -1; got !== 0 && end < bytes.byteLength && (got === -1 || position + end < size); ) {
+      const rest = bytes.subarray(end);
+      const isLarge = rest.byteLength > SMALL_CHUNK_BYTES && file.failedReads === 0;
+      got = await (isLarge
+        ? largeReadsOf(file, clock).read(file.fd, rest, position + end)
+        : readOnce(file, rest, position + end));
+      end += got;
+    }
+  } catch (error) {
+    if (end === 0) throw error;
+    return { end, failure: error };
+  }
+  return { end };
+}
+
+/** It has only the files that have had a backlog. */
+const largeReads = new WeakMap<OpenFile, LargeReads>();
+
+function largeReadsOf(file: OpenFile, clock: Clock): LargeReads {
+  const reads = largeReads.get(file) ?? new LargeReads(clock);
+  largeReads.set(file, reads);
+  return reads;
+}
+
+/** A large read, or a read from a failing disk, could block the event loop. So these go to the thread pool. */
+export function readOnce(
+  { fd, failedReads }: OpenFile,
+  bytes: Buffer,
+  position: number,
+): number | Promise<number> {
+  const isQuick = bytes.byteLength <= SMALL_CHUNK_BYTES && failedReads === 0;
+  return isQuick ? readNow(fd, bytes, position) : readInPool(fd, bytes, position);
+}

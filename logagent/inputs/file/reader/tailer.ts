@@ -1,0 +1,406 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { TimeSlice } from "../../../../base/async/slice.ts";
+import { errorCode, errorMessage } from "../../../../base/errors.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
+import { FINAL_FLUSH, type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
+import { flushDue, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
+import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
+import { RULE_WORKER_FAILED } from "../../../runtime/rules/rule-workers.ts";
+import { OpenFile } from "../registry/open-file.ts";
+import { nextPollMs, POLL_MS } from "../registry/poll-schedule.ts";
+import { neverAtPathMs } from "../stream/blind-window.ts";
+import type { ShipmentState, Stream } from "../stream/stream.ts";
+import type { SourceContext } from "../task/context.ts";
+import { IDLE_MS, IN_FULL_MS } from "../task/quiet-files.ts";
+import type { Streams } from "../task/streams.ts";
+import { checkContent, observeEnd, ROTATE_QUIET_MS, replaceStream } from "./check-content.ts";
+import { closeFile, evict, yieldDescriptor } from "./close.ts";
+import type { Shipment } from "./read-chunk.ts";
+import { type Shipping, shipFile } from "./ship.ts";
+
+/** A rotated file that is unreadable, or keeps growing, delays its successor by at most this long. */
+export const ROTATE_WAIT_MAX_MS = 60_000;
+/** A rotated file stays open until it has not grown for this long. */
+export const LINGER_MS = 60_000;
+/** An unreadable file is retried after this delay, which doubles up to the maximum. */
+export const READ_RETRY_MS = 1_000;
+export const READ_RETRY_MAX_MS = 30_000;
+/** A task is crowded while one round of polls finds this many files with new bytes. */
+export const CROWD_FILES_MIN = 16;
+/** The prefix of the subject of a read problem. */
+export const ABOUT_READ = "read of ";
+
+/** Polls the open files of a task, ships their new lines, and closes them when they are done. Times are monotonic. */
+export class Tailer {
+  polledAtMs = 0;
+  /** Until this time, an early poll of one file gains little and costs an extra batch. */
+  crowdedUntilMs = 0;
+  /** While a scan runs: the files that were polled meanwhile. */
+  #polledDuringScan: Set<OpenFile> | undefined;
+  readonly #context: SourceContext;
+  readonly #streams: Streams;
+  readonly #shipping: Shipping;
+  /** Aborted when the task stops. */
+  readonly #signal: AbortSignal;
+  readonly #seriesSlice: TimeSlice;
+  /** Reused, because a new controller costs more than reading a few lines. */
+  #spareAbort: AbortController | undefined;
+  readonly #running = new Set<Promise<void>>();
+  readonly #warnedLate = new WeakSet<OpenFile>();
+
+  constructor(shipping: Shipping, signal: AbortSignal) {
+    this.#streams = shipping.streams;
+    this.#context = shipping.context;
+    this.#shipping = shipping;
+    this.#signal = signal;
+    this.#seriesSlice = new TimeSlice(shipping.context.deps.clock);
+  }
+
+  get isScanning(): boolean {
+    return this.#polledDuringScan !== undefined;
+  }
+
+  /** A scan compares open files and adds streams. Until it ends, no file is closed, and only those in order are read. */
+  scanStarted(): void {
+    this.#polledDuringScan = new Set();
+  }
+
+  /** The scan may have found a file larger than a poll during it did, so those files are due again. */
+  scanEnded(): void {
+    const nowMs = this.#context.deps.clock.monotonicMs();
+    for (const file of this.#polledDuringScan ?? []) file.pollAt(nowMs);
+    this.#polledDuringScan = undefined;
+  }
+
+  /** Polls the files that are due, and touches no others: a task may have thousands. */
+  async pollDue(): Promise<void> {
+    const { clock, registry } = this.#context.deps;
+    const { polls } = this.#streams;
+    const slice = new TimeSlice(clock);
+    let nowMs = clock.monotonicMs();
+    this.polledAtMs = nowMs;
+    if (this.#signal.aborted) return;
+    registry.descriptors.makeRoom(nowMs);
+    const evicted = this.isScanning ? undefined : this.#evictDeleted();
+    let grown = 0;
+    for (const file of polls.due(nowMs)) {
+      if (this.#signal.aborted) return;
+      if (polls.isDue(file, nowMs) && evicted?.has(file) !== true) this.#follow(file, nowMs);
+      if (file.grownAtMs === nowMs) grown += 1;
+      // Let the shipment run first, so that its chunk is free for the next file.
+      if (file.stream.shipment !== undefined) await afterMicrotasks();
+      if (!slice.isOver) continue;
+      await slice.yieldTurn();
+      nowMs = clock.monotonicMs();
+    }
+    if (grown >= CROWD_FILES_MIN) this.crowdedUntilMs = nowMs + 2 * POLL_MS;
+    this.#shipping.topicTurns.abortStuck(nowMs);
+    this.#streams.settle();
+  }
+
+  /** Starts shipping a file to its end. `flush` says whether to include an unfinished last line or record. */
+  ship(file: OpenFile, flush: Flush): void {
+    if (this.#signal.aborted || !this.#shipping.topicTurns.mayShip(file)) return;
+    const { stream, checkpoint, cursor } = file;
+    if (stream.state === "lingering") this.#warnLate(file);
+    if (checkpoint.isResting === true) this.#streams.dispatch(checkpoint, { kind: "inUse" });
+    const abort = this.#spareAbort ?? new AbortController();
+    this.#spareAbort = undefined;
+    const shipment = {
+      file,
+      stream,
+      checkpoint,
+      cursor,
+      flush,
+      abort,
+      chunkTo: 0,
+      deliveringSinceMs: undefined,
+    };
+    stream.shipment = shipment;
+    this.#shipping.topicTurns.began(shipment);
+    const running = this.#shipToEnd(shipment).finally(() => this.#running.delete(running));
+    this.#running.add(running);
+  }
+
+  /** Resolves when no shipment is running. */
+  async idle(): Promise<void> {
+    while (this.#running.size > 0) await Promise.all(this.#running);
+  }
+
+  /** Handles a file, and then the files of its series that waited for it. */
+  #follow(first: OpenFile, nowMs: number): void {
+    for (let file: OpenFile | undefined = first; file !== undefined; file = this.#nextInSeries(file)) {
+      if (this.isScanning && !this.#isInOrder(file)) {
+        this.#postpone(file);
+        return;
+      }
+      const isReadable = this.#poll(file, nowMs);
+      const { shipment } = file.stream;
+      if (shipment !== undefined) this.#interrupt(file, shipment);
+      else if (mustYield(file) && (this.isScanning || yieldDescriptor(file, this.#streams))) return;
+      else if (isReadable) this.#advance(file, nowMs);
+      else if (isOverdue(file, nowMs)) this.#linger(file, nowMs);
+      if (!file.stream.isOpen) return;
+      if (file.hasUnread || file.stream.shipment !== undefined) return;
+      this.#leaveToSweeps(file, nowMs);
+    }
+  }
+
+  /** Whether it is an active file that stays with this task, and is behind no file that a scan has yet to open or link. */
+  #isInOrder(file: OpenFile): boolean {
+    const { stream } = file;
+    if (!stream.isActive || stream.isLeaving || this.#streams.series.isWaiting(file)) return false;
+    return !stream.path.hasOlder(stream, ({ state }) => state === "queued" || state === "pending");
+  }
+
+  /** A file that waits in its series is not due until the scan ends. Otherwise each round would visit thousands. */
+  #postpone(file: OpenFile): void {
+    if (!this.#streams.series.isWaiting(file)) return;
+    file.pollAt(Number.POSITIVE_INFINITY);
+    this.#polledDuringScan?.add(file);
+  }
+
+  /** Returns false if the file is unreadable. */
+  #poll(file: OpenFile, nowMs: number): boolean {
+    const streams = this.#streams;
+    streams.quiet.delete(file);
+    try {
+      const poll = file.poll(nowMs);
+      file.pollAt(nextPollMs(file, nowMs));
+      this.#polledDuringScan?.add(file);
+      // A write can show that the previous file of the series has ended.
+      if (file.size !== poll.sizeBefore) streams.quiet.wake(streams.series.before(file));
+      this.#context.deps.registry.deleted.note(file);
+      checkContent(file, poll, streams);
+    } catch (error) {
+      file.pollFailed();
+      this.#failed(file, error);
+      return false;
+    }
+    const isShipping = file.stream.shipment !== undefined;
+    if (!isShipping && file.failedReads > 0 && !file.hasUnread) this.#recovered(file);
+    if (isShipping || mustYield(file)) this.#observeEnd(file);
+    return true;
+  }
+
+  /** Aborts a shipment that blocks others. If its topic accepts lines, it stops by itself after its chunk. */
+  #interrupt(file: OpenFile, { abort }: ShipmentState): void {
+    const { entry, deps } = this.#context;
+    if (file.stream.isLeaving) abort.abort(new Error("another entry ships the file"));
+    if (file.givesWaySinceMs === undefined) return;
+    if (deps.sink.topic(topicOfFile(entry, file.checkpoint.path)).kind === "waiting")
+      abort.abort(new Error("another file is waiting to be opened"));
+  }
+
+  #advance(file: OpenFile, nowMs: number): void {
+    const streams = this.#streams;
+    const { stream, cursor } = file;
+    if (stream.isLeaving) {
+      // The next task must find the oldest file first.
+      if (cursor.acks.isSettled && streams.filesAt(stream.logPath)[0] === file) closeFile(file, streams);
+    } else if (file.hasUnread) {
+      if (isOverdue(file, nowMs)) this.#linger(file, nowMs);
+      if (mayRead(file, nowMs) && streams.series.mayRead(file) && !cursor.isPaused(nowMs))
+        this.ship(file, NO_FLUSH);
+      else this.#observeEnd(file);
+    } else if (stream.isActive) this.#flush(file, nowMs);
+    else if (stream.state === "lingering" || mayRead(file, nowMs)) this.#finishRotated(file, nowMs);
+  }
+
+  /** Ships the unfinished line or record at the end of an active file once its timeout has expired. */
+  #flush(file: OpenFile, nowMs: number): void {
+    const { cursor, grownAtMs, flushed } = file;
+    if (file.size === cursor.offset || !mayRead(file, nowMs)) return;
+    const flush = flushDue(timeoutsOfFile(this.#context.entry, file.checkpoint.path), nowMs - grownAtMs);
+    if (flush.partialLine === flushed.partialLine && flush.group === flushed.group) return;
+    this.ship(file, flush);
+    if (file.stream.shipment !== undefined) cursor.flushed = { grownAtMs, flush };
+  }
+
+  #finishRotated(file: OpenFile, nowMs: number): void {
+    const next = nextForRotated(file, nowMs);
+    if (next === "flush") this.ship(file, FINAL_FLUSH);
+    if (next === "linger") this.#linger(file, nowMs);
+    // If it is deleted while no agent runs, the next run reports no loss.
+    if (file.stream.state === "lingering" && file.checkpoint.isResting !== true)
+      this.#streams.dispatch(file.checkpoint, { kind: "ended" });
+    if (next === "close") closeFile(file, this.#streams, file.stamp());
+  }
+
+  /** Lets the next stream of the path proceed. */
+  #linger(file: OpenFile, nowMs: number): void {
+    const { stream } = file;
+    if (stream.state !== "reading" || stream.isActive || !mayRead(file, nowMs)) return;
+    stream.become("lingering", nowMs);
+    for (const other of this.#streams.filesAt(stream.logPath)) other.pollAt(0);
+  }
+
+  /** A wide task polls a quiet file only rarely, and otherwise leaves it to the cheaper sweeps. */
+  #leaveToSweeps(file: OpenFile, nowMs: number): void {
+    const { isWide, polls, series, quiet } = this.#streams;
+    if (!isWide || !file.isQuiet || polls.isDue(file, nowMs) || series.isWaiting(file)) return;
+    quiet.add(file, nowMs);
+    const fullMs = nextPollMs(file, nowMs) + IN_FULL_MS;
+    file.pollAt(file.usage === "idle" ? fullMs : Math.min(fullMs, file.grownAtMs + IDLE_MS));
+  }
+
+  #warnLate(file: OpenFile): void {
+    const { checkpoint, stream } = file;
+    if (this.#warnedLate.has(file) || this.#streams.filesAt(stream.logPath).at(-1) === file) return;
+    this.#warnedLate.add(file);
+    this.#context.logger.warn(
+      { path: checkpoint.path, file: checkpoint.id },
+      "rotated file is growing again; its lines may be out of order with those of the newer file",
+    );
+  }
+
+  async #shipToEnd(shipment: Shipment): Promise<void> {
+    const { clock } = this.#context.deps;
+    const { file, stream, checkpoint, cursor } = shipment;
+    const { offset } = cursor;
+    try {
+      const end = await shipFile(shipment, this.#shipping);
+      if (file.stream === stream) {
+        // A shipment may be stopped before its first read.
+        if (end !== "stopped" || cursor.offset > offset) this.#recovered(file);
+        if (end === "stopped") cursor.flushed = undefined;
+        if (end === "at end") cursor.caughtUp(clock.monotonicMs());
+        if (end === "at end" && shipment.flush.final) this.#linger(file, clock.monotonicMs());
+        if (end === "replaced") replaceStream(file, "rewritten in place", this.#streams);
+      }
+    } catch (error) {
+      if (file.stream === stream) this.#failed(file, error);
+      else if (errorCode(error) === undefined) this.#reportFailure(file, error);
+    } finally {
+      stream.shipment = undefined;
+      this.#shipping.topicTurns.ended(shipment);
+      if (!shipment.abort.signal.aborted) this.#spareAbort = shipment.abort;
+    }
+    if (file.stream === stream) {
+      if (!file.hasUnread) await this.#passTurn(file);
+      return;
+    }
+    // The loss record left out the chunk in memory. Its unfinished line is lost too.
+    if (stream.location === "done")
+      this.#streams.dispatch(checkpoint, { kind: "searchEnded", sentTo: stream.sentTo });
+    file.pollAt(0);
+  }
+
+  #nextInSeries(file: OpenFile): OpenFile | undefined {
+    const { series } = this.#streams;
+    const end = series.endOf(file);
+    if (end !== undefined) this.#streams.dispatch(file.checkpoint, { kind: "ended", ...end });
+    return series.reachedEnd(file);
+  }
+
+  /** Thousands of files in a series may wait for each other, so the next one does not wait for its poll. */
+  async #passTurn(file: OpenFile): Promise<void> {
+    // The file may have grown since it was read. Its next poll will tell.
+    if (this.#streams.polls.isDue(file, 0)) return;
+    const next = this.#nextInSeries(file);
+    if (next === undefined) return;
+    // With one file per turn of the event loop, polling the waiting files would take nearly all the time.
+    if (!this.#streams.isWide) await nextTurn();
+    else if (this.#seriesSlice.isOver) await this.#seriesSlice.yieldTurn();
+    if (this.#streams.files.get(next.stream) === next && !this.#signal.aborted)
+      this.#follow(next, this.#context.deps.clock.monotonicMs());
+  }
+
+  /** Closes this task's deleted files that exceed the limit on disk space. Returns the files that must not ship again. */
+  #evictDeleted(): ReadonlySet<object> {
+    const files = new Set(this.#context.deps.registry.deleted.mustGo());
+    for (const file of files) {
+      if (!(file instanceof OpenFile) || this.#streams.files.get(file.stream) !== file) continue;
+      const { shipment } = file.stream;
+      if (shipment === undefined) evict(file, this.#streams);
+      else shipment.abort.abort(new Error("releasing the deleted file to free disk space"));
+    }
+    return files;
+  }
+
+  #observeEnd(file: OpenFile): void {
+    try {
+      observeEnd(file.fd, file.size, file.checkpoint, this.#streams);
+    } catch (error) {
+      this.#failed(file, error);
+    }
+  }
+
+  /** A poll, read or delivery failed. The file is retried at the same offset for as long as it takes, and blocks no other. */
+  #failed(file: OpenFile, error: unknown): void {
+    this.#reportFailure(file, error);
+    const { cursor, failedReads, stream } = file;
+    cursor.rewind();
+    cursor.flushed = undefined;
+    const nowMs = this.#context.deps.clock.monotonicMs();
+    const retryMs = nowMs + Math.min(READ_RETRY_MS * 2 ** failedReads, READ_RETRY_MAX_MS);
+    const overdueMs = stream.movedAtMs === undefined ? retryMs : stream.movedAtMs + ROTATE_WAIT_MAX_MS;
+    file.pollAt(overdueMs > nowMs ? Math.min(retryMs, overdueMs) : retryMs);
+    file.failedReads += 1;
+  }
+
+  /** An error without a code is a bug, and is logged with its stack. */
+  #reportFailure({ stream }: OpenFile, error: unknown): void {
+    const { problems } = this.#context;
+    const about = aboutRead(stream);
+    const params = { path: stream.logPath, reason: errorMessage(error) };
+    if (errorCode(error) === undefined) problems.set(about, problem("internal-error", params), error);
+    else if (errorCode(error) === RULE_WORKER_FAILED)
+      problems.set(about, problem("rule-worker-failed", params));
+    else problems.set(about, problem("file-read-failed", { ...params, offset: stream.cursor?.offset ?? 0 }));
+  }
+
+  #recovered(file: OpenFile): void {
+    const { problems } = this.#context;
+    if (file.failedReads > 0) problems.clear(aboutRead(file.stream));
+    file.failedReads = 0;
+    // The path has a problem while its lines wait for a topic.
+    problems.clear(file.stream.logPath);
+  }
+}
+
+/** The subject of a read problem. Each file has its own, so a healthy file never clears the problem of another. */
+export function aboutRead({ logPath, key }: Stream): string {
+  return `${ABOUT_READ}${logPath} (${key})`;
+}
+
+function mayRead({ stream }: OpenFile, nowMs: number): boolean {
+  return stream.path.mayRead(stream, nowMs);
+}
+
+function mustYield({ stream, givesWaySinceMs }: OpenFile): boolean {
+  return givesWaySinceMs !== undefined || stream.path.mustYield(stream);
+}
+
+/** The next step for a rotated file without unread bytes. Its unfinished last line is flushed once the file is quiet. */
+function nextForRotated(file: OpenFile, nowMs: number): "wait" | "flush" | "linger" | "close" {
+  const { state, sinceMs, movedAtMs = nowMs } = file.stream;
+  const { checkpoint, grownAtMs, isDecompressed } = file;
+  const hasUnfinishedLine = file.size > file.cursor.offset;
+  if (state === "lingering") {
+    if (hasUnfinishedLine) return nowMs - grownAtMs >= ROTATE_QUIET_MS ? "flush" : "wait";
+    // A search finds late writes to a copy, or to a file that was rotated unseen.
+    const mayGrow = !isDecompressed && (file.isDeleted || checkpoint.leftAtMs !== neverAtPathMs(checkpoint));
+    return file.isShipped && (!mayGrow || nowMs - Math.max(sinceMs, grownAtMs) >= LINGER_MS)
+      ? "close"
+      : "wait";
+  }
+  const isQuiet = isDecompressed || nowMs - Math.max(grownAtMs, movedAtMs) >= ROTATE_QUIET_MS;
+  if (!isQuiet && nowMs - Math.max(movedAtMs, sinceMs) < ROTATE_WAIT_MAX_MS) return "wait";
+  return hasUnfinishedLine ? "flush" : "linger";
+}
+
+/** Whether a rotated file has delayed its successor too long, by growing or being unreadable. A backlog does not count. */
+function isOverdue(
+  { stream: { movedAtMs }, cursor, failedReads, grownAtMs }: OpenFile,
+  nowMs: number,
+): boolean {
+  if (movedAtMs === undefined || nowMs - movedAtMs < ROTATE_WAIT_MAX_MS) return false;
+  // Rereading an unfinished line is not growth.
+  return failedReads > 0 || (cursor.caughtUpAtMs >= movedAtMs && grownAtMs >= cursor.caughtUpAtMs);
+}
+
+/** Node runs a tick only after the pending microtasks. */
+function afterMicrotasks(): Promise<void> {
+  return new Promise((resolve) => process.nextTick(resolve));
+}

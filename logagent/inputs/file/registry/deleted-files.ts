@@ -1,0 +1,75 @@
+import type { Logger } from "../../../../base/log/logger.ts";
+
+/** A WARN is logged when deleted files use this much disk space, and again each time the amount doubles. */
+export const HELD_WARN_BYTES = 1024 ** 3;
+
+/** The fields of a held file that this module needs. */
+export interface DiskHolder {
+  /** The disk space of the file if it is deleted and has unacknowledged bytes. Otherwise 0. */
+  readonly heldDeletedBytes: number;
+  readonly checkpoint: { readonly path: string };
+}
+
+/**
+ * Tracks the deleted files that stay open because the destination has not accepted their lines. It counts their disk space.
+ * If that space is limited, it picks the files to give up. All tasks of an agent share one instance.
+ */
+export class DeletedFiles {
+  readonly #bytesMax: number;
+  readonly #logger: Logger;
+  /** The bytes of each file, in order of deletion. */
+  readonly #held = new Map<DiskHolder, number>();
+  #heldBytes = 0;
+  #warnFromBytes = HELD_WARN_BYTES;
+
+  constructor(options: { readonly bytesMax?: number | undefined; readonly logger: Logger }) {
+    this.#bytesMax = options.bytesMax ?? Number.POSITIVE_INFINITY;
+    this.#logger = options.logger;
+  }
+
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
+  /** Call this after each look at a file, whether it is deleted or not. */
+  note(file: DiskHolder): void {
+    const bytes = file.heldDeletedBytes;
+    const before = this.#held.get(file) ?? 0;
+    if (bytes === before) return;
+    this.#heldBytes += bytes - before;
+    if (bytes > 0) this.#held.set(file, bytes);
+    else this.#held.delete(file);
+    this.#warn();
+  }
+
+  /** Call this when the file is no longer held. */
+  forget(file: DiskHolder): void {
+    this.#heldBytes -= this.#held.get(file) ?? 0;
+    this.#held.delete(file);
+    this.#warn();
+  }
+
+  /** The oldest files, across all tasks, that must be closed to get within the limit. */
+  mustGo(): readonly DiskHolder[] {
+    const going: DiskHolder[] = [];
+    let excessBytes = this.#heldBytes - this.#bytesMax;
+    for (const [file, bytes] of this.#held) {
+      if (excessBytes <= 0) break;
+      // It may have been acknowledged since the last look.
+      if (file.heldDeletedBytes > 0) going.push(file);
+      excessBytes -= bytes;
+    }
+    return going;
+  }
+
+  #warn(): void {
+    if (this.#heldBytes < HELD_WARN_BYTES / 2) this.#warnFromBytes = HELD_WARN_BYTES;
+    if (this.#heldBytes < this.#warnFromBytes) return;
+    while (this.#warnFromBytes <= this.#heldBytes) this.#warnFromBytes *= 2;
+    const [oldest] = this.#held.keys();
+    this.#logger.warn(
+      { heldBytes: this.#heldBytes, files: this.#held.size, oldest: oldest?.checkpoint.path },
+      "deleted files are kept open until the sink acknowledges them, and still use disk space",
+    );
+  }
+}

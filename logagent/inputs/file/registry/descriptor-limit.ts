@@ -1,0 +1,220 @@
+/** A file that is still busy after this time gives its descriptor to the file that has waited longest. */
+export const TURN_MS = 2_000;
+/** With thousands of open files a turn is this long for each of them. Else they would be closed before their first read. */
+export const TURN_PER_FILE_MS = 2;
+/** Files that are told to give way at one time, not counting idle ones: those lose nothing. */
+export const LEAVING_AT_ONCE_MAX = 256;
+/** The minimum time between two searches for held files that can be closed. */
+export const ROOM_INTERVAL_MS = 250;
+/** A waiting file asks again at each scan. If it has not asked for this long, it is skipped but keeps its place. */
+export const ASKED_AGAIN_MS = 30_000;
+/** The limit stays lower for this long after the kernel has run out of descriptors. */
+export const EXHAUSTED_MS = 10_000;
+/** This share of the held descriptors is then freed for sockets, checkpoints and folders. */
+const SPARED_OF_HELD = 0.1;
+
+/** The cost of closing a held file. Times are monotonic milliseconds. */
+export type CloseCost =
+  /** It loses nothing: it is at its path, fully read and acknowledged. `sinceMs`: when it last grew. */
+  | { readonly kind: "idle"; readonly sinceMs: number }
+  /** It is rotated and drained. Only a search would find late writes. */
+  | { readonly kind: "lingering"; readonly sinceMs: number }
+  /** It loses its read position. It is at its path, so it is found again. `sinceMs`: when it was opened. */
+  | { readonly kind: "busy"; readonly sinceMs: number }
+  /** It may lose bytes, because it may not be found again. */
+  | { readonly kind: "bound" };
+
+/** A file that takes up a descriptor. */
+export interface DescriptorHolder {
+  /** Unique among all files. */
+  readonly key: string;
+  readonly closeCost: CloseCost;
+  /** Set when the file must be closed as soon as possible. The source that holds it closes it. */
+  givesWaySinceMs: number | undefined;
+}
+
+interface Waiter {
+  askedAtMs: number;
+  /** When a descriptor was reserved for it. */
+  grantedAtMs: number | undefined;
+}
+
+/**
+ * Decides which files of an agent are open when not all can be. Closed files with data to ship wait in one queue for all tasks.
+ * Held files make room for them. This class only decides: the task that holds a file closes it.
+ */
+export class DescriptorLimit {
+  /** The configured limit. */
+  readonly limitMax: number;
+  readonly #held = new Set<DescriptorHolder>();
+  /** By file key, in order of arrival. */
+  readonly #queue = new Map<string, Waiter>();
+  #limit: number;
+  #loweredAtMs: number | undefined;
+  #roomAtMs = Number.NEGATIVE_INFINITY;
+  #granted = 0;
+  /** Each file that asks has its descriptor reserved. So a request need not go through the queue. */
+  #areAllServed = true;
+  #hasWarned = false;
+
+  constructor(limit: number) {
+    this.limitMax = limit;
+    this.#limit = limit;
+  }
+
+  /** Files that may be open now. */
+  get limit(): number {
+    return this.#limit;
+  }
+
+  get held(): number {
+    return this.#held.size;
+  }
+
+  /** Descriptors that are neither held nor reserved. */
+  get free(): number {
+    return this.#limit - this.#held.size - this.#granted;
+  }
+
+  get waiting(): number {
+    return this.#queue.size;
+  }
+
+  /** Can any task open this many files now? */
+  hasRoomFor(files: number): boolean {
+    return this.#held.size + files <= this.#limit && this.#queue.size === 0;
+  }
+
+  /** Returns true only once: the first time that files have to wait. */
+  takeFirstWait(): boolean {
+    if (this.#hasWarned || this.#queue.size === 0) return false;
+    this.#hasWarned = true;
+    return true;
+  }
+
+  /** May the file be opened now? If not, it stays in the queue from its first request until it is held or withdrawn. */
+  mayOpen(key: string, nowMs: number): boolean {
+    const waiter = this.#queue.get(key) ?? { askedAtMs: nowMs, grantedAtMs: undefined };
+    waiter.askedAtMs = nowMs;
+    this.#queue.set(key, waiter);
+    if (waiter.grantedAtMs === undefined)
+      this.#grant(this.#areAllServed ? [waiter] : this.#queue.values(), nowMs);
+    return waiter.grantedAtMs !== undefined;
+  }
+
+  /** Removes a file from the queue. */
+  withdraw(key: string): void {
+    if (this.#queue.get(key)?.grantedAtMs !== undefined) this.#granted -= 1;
+    this.#queue.delete(key);
+  }
+
+  /** Call this when a file was opened. */
+  add(file: DescriptorHolder): void {
+    this.withdraw(file.key);
+    this.#held.add(file);
+  }
+
+  /** Call this when a file was closed. */
+  delete(file: DescriptorHolder): void {
+    this.#held.delete(file);
+  }
+
+  /** Call this when the kernel has no descriptor left. It lowers the limit below the number of held files. */
+  exhausted(nowMs: number): void {
+    if (this.#loweredAtMs !== undefined && nowMs - this.#loweredAtMs < ROOM_INTERVAL_MS) return;
+    this.#loweredAtMs = nowMs;
+    this.#limit = Math.max(1, Math.floor(this.#held.size * (1 - SPARED_OF_HELD)));
+  }
+
+  /** Tells files to give way to those that wait. Call it often. */
+  makeRoom(nowMs: number): void {
+    if (nowMs - this.#roomAtMs < ROOM_INTERVAL_MS) return;
+    this.#roomAtMs = nowMs;
+    if (this.#loweredAtMs !== undefined && nowMs - this.#loweredAtMs >= EXHAUSTED_MS) {
+      this.#loweredAtMs = undefined;
+      this.#limit = this.limitMax;
+    }
+    if (this.#queue.size === 0 && this.#held.size <= this.#limit) return;
+    this.#takeBack(nowMs);
+    let count = this.#held.size - this.#limit;
+    for (const waiter of this.#queue.values()) if (isAsking(waiter, nowMs)) count += 1;
+    // A file that was told to close no longer counts if it takes too long.
+    for (const { givesWaySinceMs } of this.#held) {
+      if (givesWaySinceMs !== undefined && nowMs - givesWaySinceMs < TURN_MS) count -= 1;
+    }
+    const staying = [...this.#held].filter((file) => file.givesWaySinceMs === undefined);
+    const turnMs = Math.max(TURN_MS, this.#held.size * TURN_PER_FILE_MS);
+    let others = 0;
+    for (const file of filesToClose(staying, { count, nowMs, turnMs })) {
+      if (file.closeCost.kind !== "idle") others += 1;
+      if (others > LEAVING_AT_ONCE_MAX) return;
+      file.givesWaySinceMs = nowMs;
+    }
+  }
+
+  #grant(waiters: Iterable<Waiter>, nowMs: number): void {
+    this.#areAllServed = false;
+    // Even the first step through the queue passes all the places that files have left.
+    if (this.free <= 0) return;
+    for (const waiter of waiters) {
+      if (this.free <= 0) return;
+      if (waiter.grantedAtMs !== undefined || !isAsking(waiter, nowMs)) continue;
+      waiter.grantedAtMs = nowMs;
+      this.#granted += 1;
+    }
+    this.#areAllServed = true;
+  }
+
+  /** Frees the descriptors that are reserved for files that have stopped asking. */
+  #takeBack(nowMs: number): void {
+    for (const waiter of this.#queue.values()) {
+      if (waiter.grantedAtMs === undefined || isAsking(waiter, nowMs)) continue;
+      waiter.grantedAtMs = undefined;
+      this.#granted -= 1;
+    }
+  }
+}
+
+/**
+ * Picks the files to close: idle files first, then lingering rotated files, then busy files that have had their turn.
+ * Within each group, the file that has been in that state longest comes first.
+ */
+export function filesToClose<File extends Pick<DescriptorHolder, "closeCost">>(
+  files: Iterable<File>,
+  {
+    count,
+    nowMs,
+    turnMs = TURN_MS,
+  }: { readonly count: number; readonly turnMs?: number; readonly nowMs: number },
+): File[] {
+  if (count <= 0) return [];
+  const leaving = [...files].flatMap((file) => {
+    const { closeCost } = file;
+    const rank = rankOf(closeCost, nowMs - turnMs);
+    return rank === undefined || closeCost.kind === "bound"
+      ? []
+      : [{ file, rank, sinceMs: closeCost.sinceMs }];
+  });
+  leaving.sort((a, b) => a.rank - b.rank || a.sinceMs - b.sinceMs);
+  return leaving.slice(0, count).map(({ file }) => file);
+}
+
+/** Undefined: the file stays open. A busy file has had its turn if it was opened by `openedByMs`. */
+function rankOf(closeCost: CloseCost, openedByMs: number): number | undefined {
+  switch (closeCost.kind) {
+    case "idle":
+      return 0;
+    case "lingering":
+      return 1;
+    case "busy":
+      return closeCost.sinceMs <= openedByMs ? 2 : undefined;
+    case "bound":
+      return undefined;
+    default:
+      return closeCost satisfies never;
+  }
+}
+
+function isAsking({ askedAtMs }: Waiter, nowMs: number): boolean {
+  return nowMs - askedAtMs <= ASKED_AGAIN_MS;
+}

@@ -1,0 +1,270 @@
+import { closeSync, fstatSync } from "node:fs";
+import { invariant } from "../../../../base/invariant.ts";
+import { type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import type { FileBytes, Probe } from "../fs/probe.ts";
+import { statOf } from "../fs/stat.ts";
+import { type FileStamp, KERNEL_TICK_MS } from "../fs/times.ts";
+import { WrittenEnd } from "../fs/zero-padding.ts";
+import type { Cursor, Stream } from "../stream/stream.ts";
+import type { CloseCost, DescriptorHolder } from "./descriptor-limit.ts";
+import type { PollSchedule } from "./poll-schedule.ts";
+
+/** The unit of `st_blocks`, whatever the file system's block size. */
+const BLOCK_BYTES = 512;
+
+/** The result of a poll, compared with the previous one. */
+export interface Poll {
+  /** Monotonic milliseconds. */
+  readonly atMs: number;
+  /** The largest size since the content was last compared. */
+  readonly sizeBefore: number;
+  /** The mtime or ctime changed, or the last poll came too soon after a change to rule out another. */
+  readonly touched: boolean;
+}
+
+/** A file that was just opened. */
+export interface NewlyOpen {
+  readonly probe: Probe;
+  /** Set for decompressed content: the mtime of the archive. */
+  readonly archiveMtimeMs?: number;
+  /** Its content was compared a full kernel tick after its times were first seen, so the times will show any change. */
+  readonly isStill?: boolean;
+}
+
+/** How the file was used as of the last poll. This decides what a change of its content means. */
+export type Usage =
+  | "in use"
+  /** It has not been written for a long time. */
+  | "idle"
+  /** It has the name of a rotated file. */
+  | "rotated"
+  /** It is rotated, and has not been written since. */
+  | "at rest"
+  /** It was rotated and then shredded or redacted, so it gets no more lines. */
+  | "overwritten";
+
+/** A descriptor, and the state of its file at the last poll. Times are monotonic milliseconds, except the file's own. */
+export class OpenFile implements DescriptorHolder {
+  readonly fd: number;
+  readonly archiveMtimeMs: number | undefined;
+  /** The stream that is in the file now. A truncation replaces it. */
+  stream: Stream;
+  /** The written size. Trailing zeros are preallocated space, and do not count. */
+  size: number;
+  /** When `size` last changed. */
+  grownAtMs: number;
+  /** Its link count is zero. */
+  isDeleted = false;
+  /** A size that was seen while the content could not be compared. It may belong to another stream. */
+  unverifiedSize = 0;
+  usage: Usage = "in use";
+  /** The number of consecutive failed reads. */
+  failedReads = 0;
+  /** Undefined while no task polls the file. */
+  schedule: PollSchedule<OpenFile> | undefined;
+  readonly #writtenEnd = new WrittenEnd();
+  /** The size including trailing zeros. */
+  #fileSize: number;
+  #paddedTo: number | undefined;
+  #sizeBefore = 0;
+  #diskBytes: number;
+  /** The file has changed, and no poll has followed a full kernel tick later. Another change in that tick may be unseen. */
+  #isFresh: boolean;
+  /** See `NewlyOpen`. It lasts until the times change. */
+  #isStill: boolean;
+  /** When the current mtime and ctime were first seen. */
+  #timesSinceMs: number;
+  #mtimeMs: number;
+  #ctimeMs: number;
+  #givesWaySinceMs: number | undefined;
+  /** The task, and each read in progress. */
+  #references = 1;
+
+  constructor({ probe, archiveMtimeMs, isStill = false }: NewlyOpen, stream: Stream, nowMs: number) {
+    this.fd = probe.fd;
+    this.stream = stream;
+    this.archiveMtimeMs = archiveMtimeMs;
+    this.#isFresh = !isStill;
+    this.#isStill = isStill;
+    this.grownAtMs = nowMs;
+    this.#timesSinceMs = nowMs;
+    this.#fileSize = probe.size;
+    this.size = this.#writtenSize(probe, probe.size, { touched: true, nowMs });
+    this.#diskBytes = probe.blocks * BLOCK_BYTES;
+    this.#mtimeMs = probe.mtimeMs;
+    this.#ctimeMs = probe.ctimeMs;
+  }
+
+  get key(): string {
+    return this.stream.key;
+  }
+
+  get cursor(): Cursor {
+    const { cursor } = this.stream;
+    invariant(cursor !== undefined, "the stream of an open file has a cursor");
+    return cursor;
+  }
+
+  get checkpoint(): Checkpoint {
+    const { checkpoint } = this.stream;
+    invariant(checkpoint !== undefined, "the stream of an open file has a checkpoint");
+    return checkpoint;
+  }
+
+  /** The file is the content of an archive, and has no name. */
+  get isDecompressed(): boolean {
+    return this.archiveMtimeMs !== undefined;
+  }
+
+  /** Milliseconds since the Unix epoch. */
+  get mtimeMs(): number {
+    return this.#mtimeMs;
+  }
+
+  /** The end of the trailing zeros, if there are any. Text can replace them without changing the file's times. */
+  get paddedTo(): number | undefined {
+    return this.#paddedTo;
+  }
+
+  /** Whether it has bytes that were not searched for lines yet. */
+  get hasUnread(): boolean {
+    return this.size > this.cursor.readTo;
+  }
+
+  /** Whether every byte is acknowledged. */
+  get isShipped(): boolean {
+    const { offset, acks } = this.cursor;
+    return offset >= this.size && acks.isSettled;
+  }
+
+  /** Whether its size or times will show the next write. */
+  get showsChanges(): boolean {
+    return !this.#isFresh && this.#paddedTo === undefined;
+  }
+
+  /** Whether it is an active file that needs no work until its size or times change. */
+  get isQuiet(): boolean {
+    return this.showsChanges && this.stream.isOpen && this.closeCost.kind === "idle";
+  }
+
+  /** Which parts of its unfinished end were shipped since it last grew. */
+  get flushed(): Flush {
+    const { flushed } = this.cursor;
+    return flushed?.grownAtMs === this.grownAtMs ? flushed.flush : NO_FLUSH;
+  }
+
+  /** The disk space that it takes only because it is not acknowledged. */
+  get heldDeletedBytes(): number {
+    return this.isDeleted && this.size > this.checkpoint.offset ? this.#diskBytes : 0;
+  }
+
+  get closeCost(): CloseCost {
+    const { state, sinceMs, isActive, isLeaving, shipment } = this.stream;
+    if (isLeaving) return { kind: "bound" };
+    // An unreadable file may have another stream, whatever its size.
+    const isAtEnd = shipment === undefined && this.isShipped && this.failedReads === 0;
+    if (state === "lingering" && isAtEnd) return { kind: "lingering", sinceMs };
+    if (!isActive || this.isDeleted) return { kind: "bound" };
+    // A stat does not show text that is written over preallocated zeros.
+    return isAtEnd && this.#paddedTo === undefined
+      ? { kind: "idle", sinceMs: this.grownAtMs }
+      : { kind: "busy", sinceMs };
+  }
+
+  get givesWaySinceMs(): number | undefined {
+    return this.#givesWaySinceMs;
+  }
+
+  set givesWaySinceMs(sinceMs: number | undefined) {
+    this.#givesWaySinceMs = sinceMs;
+    this.schedule?.setAlways(this, sinceMs !== undefined);
+  }
+
+  /** Sets the time of the next poll. 0 means as soon as possible. */
+  pollAt(dueMs: number): void {
+    this.schedule?.set(this, dueMs);
+  }
+
+  /** Throws what `fstat` throws. */
+  poll(nowMs: number): Poll {
+    const stats = fstatSync(this.fd);
+    const sizeBefore = this.size;
+    const isChanged = stats.mtimeMs !== this.#mtimeMs || stats.ctimeMs !== this.#ctimeMs;
+    const touched = isChanged || this.#isFresh;
+    if (isChanged) this.#timesSinceMs = nowMs;
+    this.#isStill &&= !isChanged;
+    this.#isFresh = touched && nowMs - this.#timesSinceMs < KERNEL_TICK_MS;
+    this.size = this.#writtenSize(this.fd, stats.size, { touched, nowMs });
+    if (this.size !== sizeBefore) this.grownAtMs = nowMs;
+    this.#diskBytes = stats.blocks * BLOCK_BYTES;
+    this.#mtimeMs = stats.mtimeMs;
+    this.#ctimeMs = stats.ctimeMs;
+    this.isDeleted = stats.nlink === 0 && !this.isDecompressed;
+    this.#sizeBefore = Math.max(sizeBefore, this.unverifiedSize);
+    this.unverifiedSize = 0;
+    return { atMs: nowMs, sizeBefore: this.#sizeBefore, touched };
+  }
+
+  /** Call this if the last poll could not compare the content. The next poll then starts from the state before it. */
+  pollFailed(): void {
+    this.#isFresh = true;
+    this.unverifiedSize = Math.max(this.size, this.#sizeBefore);
+  }
+
+  /** Call this after a delivery. The bytes read may have changed within the kernel tick of the last poll. */
+  recheck(): void {
+    this.#isFresh ||= !this.#isStill;
+  }
+
+  /** A cheap check of whether a poll would find a change, or fail. */
+  hasChanged(): boolean {
+    try {
+      const { size, mtimeMs, ctimeMs, nlink } = fstatSync(this.fd);
+      return size !== this.#fileSize || mtimeMs !== this.#mtimeMs || ctimeMs !== this.#ctimeMs || nlink === 0;
+    } catch {
+      return true;
+    }
+  }
+
+  /** A scan has seen this size. The file may be truncated before its next poll, so poll it now or remember the size. */
+  noteScannedSize(size: number): void {
+    if (this.#paddedTo !== undefined) return;
+    if (this.failedReads > 0) this.unverifiedSize = Math.max(this.unverifiedSize, size);
+    else if (size > this.size) this.pollAt(0);
+  }
+
+  /** Throws what `fstat` throws. */
+  stamp(): FileStamp {
+    const { size, mtimeNs, ctimeNs, birthtimeNs } = fstatSync(this.fd, { bigint: true });
+    return { size, mtimeNs, ctimeNs, birthtimeNs };
+  }
+
+  /** Undefined if the file is not at this path. */
+  statAt(path: string): FileStamp | undefined {
+    const stats = statOf(path);
+    return stats?.ino === this.checkpoint.ino && stats.dev === this.checkpoint.dev ? stats : undefined;
+  }
+
+  /** Keeps the descriptor open until a matching `release()`. A read on the thread pool can outlast its stream. */
+  retain(): void {
+    this.#references += 1;
+  }
+
+  release(): void {
+    this.#references -= 1;
+    if (this.#references === 0) closeSync(this.fd);
+  }
+
+  #writtenSize(
+    file: FileBytes,
+    fileSize: number,
+    options: { readonly touched: boolean; readonly nowMs: number },
+  ): number {
+    const isUnchanged = !options.touched && fileSize === this.#fileSize && this.#paddedTo === undefined;
+    const written = isUnchanged ? fileSize : this.#writtenEnd.look(file, fileSize, options);
+    this.#fileSize = fileSize;
+    this.#paddedTo = written < fileSize ? fileSize : undefined;
+    return written;
+  }
+}

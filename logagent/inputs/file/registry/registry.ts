@@ -1,0 +1,209 @@
+import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
+import { newAccount } from "../../../state/checkpoints/account.ts";
+import {
+  type Checkpoint,
+  type FileIdentity,
+  isDetached,
+  keyOf,
+} from "../../../state/checkpoints/checkpoint.ts";
+import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
+import { LEFT_OUT, type PathOwners } from "../discovery/owners.ts";
+import { commitWithoutTask } from "./commit.ts";
+import { DeletedFiles } from "./deleted-files.ts";
+import { DescriptorLimit } from "./descriptor-limit.ts";
+import type { OpenFile } from "./open-file.ts";
+
+/** A deleted file stays open this long after its task has ended, for the next task to take over. */
+export const ORPHAN_WAIT_MS = 60_000;
+
+export interface FileRegistryOptions {
+  readonly checkpoints: CheckpointStore;
+  readonly owners: PathOwners;
+  readonly openFilesMax: number;
+  /** `deletedFiles.maxHeldBytes`. */
+  readonly deletedBytesMax?: number | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** A deleted file with unshipped bytes that a task takes over. */
+export interface Orphan {
+  readonly file: OpenFile;
+  readonly checkpoint: Checkpoint;
+  readonly logPath: string;
+}
+
+/**
+ * Every file that the agent has open, and the task that reads it. A file has one reader, whatever its names, and a stream
+ * is not resumed while another task waits for its acknowledgments. A deleted file outlives its task here, because the next
+ * task could not find it by name.
+ */
+export class FileRegistry {
+  readonly descriptors: DescriptorLimit;
+  readonly deleted: DeletedFiles;
+  readonly #options: FileRegistryOptions;
+  /** By device and inode. `task` is undefined for an orphan. */
+  readonly #files = new Map<string, { readonly file: OpenFile; readonly task: object | undefined }>();
+  /** The task of each stream that is in flight without a named file: decompressed, or closed and not acknowledged. */
+  readonly #inFlight = new Map<string, object>();
+  /** Oldest first. The controller cancels the timeout. */
+  readonly #orphans = new Map<OpenFile, AbortController>();
+  readonly #abandoned = { files: 0, bytes: 0, first: "" };
+  #isClosed = false;
+
+  constructor(options: FileRegistryOptions) {
+    this.#options = options;
+    this.descriptors = new DescriptorLimit(options.openFilesMax);
+    this.deleted = new DeletedFiles({ bytesMax: options.deletedBytesMax, logger: options.logger });
+  }
+
+  /** True once the agent is stopping, so that no task will take over a file. */
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  add(file: OpenFile, task: object): void {
+    if (file.isDecompressed) this.addInFlight(file.checkpoint, task);
+    else this.#files.set(keyOf(file.checkpoint), { file, task });
+    this.descriptors.add(file);
+  }
+
+  /** Unregisters a file, but does not close it. */
+  remove(file: OpenFile): void {
+    const key = keyOf(file.checkpoint);
+    if (this.#files.get(key)?.file === file) this.#files.delete(key);
+    this.descriptors.delete(file);
+    this.deleted.forget(file);
+  }
+
+  addInFlight({ id }: Checkpoint, task: object): void {
+    this.#inFlight.set(id, task);
+  }
+
+  removeInFlight({ id }: Checkpoint, task: object): void {
+    if (this.#inFlight.get(id) === task) this.#inFlight.delete(id);
+  }
+
+  isOpenElsewhere(identity: FileIdentity, task: object): boolean {
+    const open = this.#files.get(keyOf(identity));
+    return (
+      open !== undefined && open.task !== task && open.file.checkpoint.birthtimeNs === identity.birthtimeNs
+    );
+  }
+
+  /** Whether another task reads this stream, or waits for its acknowledgments. */
+  isBusyElsewhere(checkpoint: Checkpoint, task: object): boolean {
+    if ((this.#inFlight.get(checkpoint.id) ?? task) !== task) return true;
+    return !isDetached(checkpoint) && this.isOpenElsewhere(checkpoint, task);
+  }
+
+  /** Keeps a deleted file open after its task has removed it. */
+  keepOrphan(file: OpenFile): void {
+    const timeout = new AbortController();
+    this.#files.set(keyOf(file.checkpoint), { file, task: undefined });
+    this.#orphans.set(file, timeout);
+    this.descriptors.add(file);
+    void this.#expire(file, timeout.signal);
+  }
+
+  /** The orphans that belong to an entry, oldest first. The caller must add them again. */
+  takeOrphans(entryPath: string): readonly Orphan[] {
+    return [...this.#orphans.keys()].flatMap((file) => {
+      const orphan = this.#resolve(file);
+      if (orphan === undefined || this.#ownerOf(orphan) !== entryPath) return [];
+      this.#removeOrphan(file);
+      return orphan;
+    });
+  }
+
+  /** Counts a deleted file that is closed with unshipped bytes because the agent is stopping. */
+  abandon({ path, seen, offset }: Checkpoint): void {
+    if (this.#abandoned.files === 0) this.#abandoned.first = path;
+    this.#abandoned.files += 1;
+    this.#abandoned.bytes += Math.max(0, seen - offset);
+  }
+
+  /** Logs one line for all abandoned files. Call this when all tasks have ended. */
+  logAbandoned(): void {
+    if (this.#abandoned.files === 0) return;
+    this.#options.logger.error(
+      { ...this.#abandoned },
+      "closing deleted files with unshipped lines at shutdown; the lines are lost unless a compressed copy is found at the next start",
+    );
+    Object.assign(this.#abandoned, { files: 0, bytes: 0 });
+  }
+
+  /** Closes the orphans. The next run reports those that an entry owns, because it may find a compressed copy. Idempotent. */
+  close(): void {
+    this.#isClosed = true;
+    for (const file of [...this.#orphans.keys()]) {
+      const orphan = this.#resolve(file);
+      if (orphan === undefined) continue;
+      if (this.#ownerOf(orphan) === undefined)
+        commitWithoutTask(this.#options, orphan.checkpoint, { kind: "unowned" });
+      else this.abandon(orphan.checkpoint);
+      this.#closeOrphan(file);
+    }
+  }
+
+  async #expire(file: OpenFile, signal: AbortSignal): Promise<void> {
+    await sleepUnlessAborted(this.#options.clock, ORPHAN_WAIT_MS, { signal });
+    const orphan = signal.aborted ? undefined : this.#resolve(file);
+    if (orphan === undefined) return;
+    commitWithoutTask(this.#options, orphan.checkpoint, { kind: "unowned" });
+    this.#closeOrphan(file);
+  }
+
+  /**
+   * Finds an orphan's current checkpoint. With exactly-once delivery, the positions of another agent process may have
+   * replaced it. If they left none, the file is closed, because shipping it could duplicate lines.
+   */
+  #resolve(file: OpenFile): Orphan | undefined {
+    const { checkpoints, owners } = this.#options;
+    const own = checkpoints.get(file.checkpoint.id);
+    // A process that saw the file gone may have shipped a later stream from a copy.
+    const others = checkpoints.find(file.checkpoint).filter(({ isGone }) => isGone !== true);
+    const [newest] = [own ?? [], others].flat().sort((a, b) => (b.foundAtMs ?? 0) - (a.foundAtMs ?? 0));
+    if (newest === undefined) {
+      this.#closeForgotten(file);
+      return undefined;
+    }
+    const checkpoint = own !== undefined && own.mirrored === undefined ? own : newest;
+    const logPath = owners.ownerOf(checkpoint.path) === undefined ? file.stream.logPath : checkpoint.path;
+    return { file, checkpoint, logPath };
+  }
+
+  /** How far the other process got is unknown. The old account is already among the removed ones. */
+  #closeForgotten(file: OpenFile): void {
+    const { checkpoints, logger } = this.#options;
+    const { doubted: _, ...old } = file.checkpoint;
+    const rest = { ...old, seen: old.offset, account: newAccount(old.offset, old.offset) };
+    logger.warn(
+      { path: rest.path, file: rest.id },
+      "closing a deleted file because another agent process has taken over; bytes may be lost",
+    );
+    checkpoints.adopt(rest);
+    commitWithoutTask(this.#options, rest, { kind: "unowned" });
+    commitWithoutTask(this.#options, rest, { kind: "forgotten" });
+    this.#closeOrphan(file);
+  }
+
+  /** A file that was first seen after its rotation has no path that an entry matches. It stays with its entry. */
+  #ownerOf({ logPath, checkpoint }: Orphan): string | undefined {
+    const { owners } = this.#options;
+    const owner = owners.ownerOf(logPath) ?? owners.known(checkpoint.entry);
+    return owner === LEFT_OUT ? undefined : owner;
+  }
+
+  #closeOrphan(file: OpenFile): void {
+    this.#removeOrphan(file);
+    file.release();
+  }
+
+  #removeOrphan(file: OpenFile): void {
+    this.#orphans.get(file)?.abort();
+    this.#orphans.delete(file);
+    this.remove(file);
+  }
+}

@@ -1,0 +1,98 @@
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { unlessSystemError } from "../../../../base/errors.ts";
+import { statFile } from "../../../../base/fs/file-stats.ts";
+import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
+import {
+  type Checkpoint,
+  hasEndedInPlace,
+  isDone,
+  isWrittenUnseen,
+} from "../../../state/checkpoints/checkpoint.ts";
+import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
+import { foldersOf, SUBFOLDERS_MAX } from "../fs/directory-cache.ts";
+import type { MountTable } from "../fs/mounts.ts";
+import { statOf } from "../fs/stat.ts";
+import { type FileStamp, msOf, type NamedFile } from "../fs/times.ts";
+import { lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
+import type { SourceContext } from "../task/context.ts";
+
+/** A copy is made right before its file is truncated. A large one takes this long at most. */
+const COPY_TAKES_MS = 600_000;
+
+/** A larger folder is not read here, because thousands of its files may be truncated at once. The next search reads it once for all. */
+const FOLDER_BYTES_MAX = 8n * 1024n;
+
+/** May this content have a copy? The check uses only names and times. */
+export function mayHaveCopy(checkpoint: Checkpoint, { deps }: SourceContext): boolean {
+  // `rotatelogs -n` has come round to its first name. The files beside it are separate logs.
+  if (hasEndedInPlace(checkpoint) && isKnownLog(`${checkpoint.path}.1`, deps.checkpoints)) return false;
+  // Without births a copy may have the number of any file that is gone.
+  const recordsOf = ({ stats }: NamedFile) => (stats.birthtimeNs === 0n ? [] : deps.checkpoints.find(stats));
+  const isCandidate = (file: NamedFile) =>
+    mayBeCopyByTime(file.stats, checkpoint) &&
+    (isCompressedName(file.path) ||
+      recordsOf(file).every((known) => known !== checkpoint && isWrittenAgain(known, file.stats)));
+  return hasNamesake(checkpoint, isCandidate, deps.scans.mounts) !== false;
+}
+
+/** Was a file with the name of a generation made since this time? A renamed log does not count. Undefined: its folder is too large to tell. */
+export function isCopiedSince(
+  checkpoint: Checkpoint,
+  sinceMs: number,
+  { deps }: SourceContext,
+): boolean | undefined {
+  const isFresh = ({ stats }: NamedFile) =>
+    Math.ceil(copiedAtMs(stats)) >= sinceMs &&
+    stats.ino !== checkpoint.ino &&
+    !deps.checkpoints.find(stats).some(wasAtPath);
+  return hasNamesake(checkpoint, isFresh, deps.scans.mounts);
+}
+
+/** Tests the files that are named like generations of the checkpoint's path. Undefined: a folder is too large to be read here. */
+function hasNamesake(
+  checkpoint: Checkpoint,
+  test: (file: NamedFile) => boolean,
+  mounts: MountTable,
+): boolean | undefined {
+  const logs = [checkpoint.path, mounts.linkTarget(checkpoint.path) ?? []].flat();
+  let isComplete = true;
+  const passes = (path: string) => {
+    if (!logs.some((log) => isNamedAfter(path, { log }))) return false;
+    const found = unlessSystemError(() => ({ stats: statFile(path) }));
+    // A name that has just gone is rotated or compressed right now.
+    return found !== undefined && (found.stats === undefined || test({ path, stats: found.stats }));
+  };
+  const isIn = (folder: string, depth: number): boolean => {
+    if (mounts.refusalBehind(folder) !== undefined) return false;
+    if ((statOf(folder)?.size ?? 0n) > FOLDER_BYTES_MAX) {
+      isComplete = false;
+      return false;
+    }
+    const entries = unlessSystemError(() => readdirSync(folder, { withFileTypes: true })) ?? [];
+    if (entries.some((entry) => entry.isFile() && passes(join(folder, entry.name)))) return true;
+    const below = depth === 0 ? [] : entries.filter((entry) => entry.isDirectory()).slice(0, SUBFOLDERS_MAX);
+    return below.some(({ name }) => isIn(join(folder, name), depth - 1));
+  };
+  return foldersOf(checkpoint).some((folder) => isIn(folder, 1)) || (isComplete ? false : undefined);
+}
+
+/** An older copy belongs to an earlier content, even if it has the same bytes. */
+export function mayBeCopyByTime(stats: FileStamp, checkpoint: Checkpoint): boolean {
+  return copiedAtMs(stats) >= lastAtPathMs(checkpoint) - COPY_TAKES_MS;
+}
+
+/** When a copy was made. It may have been written into an older file. */
+export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number {
+  return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs));
+}
+
+/** Was a file written after it had been shipped to its end? */
+export function isWrittenAgain(checkpoint: Checkpoint, { mtimeNs }: FileStamp): boolean {
+  return isDone(checkpoint) && isWrittenUnseen(checkpoint, msOf(mtimeNs));
+}
+
+function isKnownLog(path: string, checkpoints: CheckpointStore): boolean {
+  const stats = statOf(path);
+  return stats !== undefined && checkpoints.find(stats).some((checkpoint) => checkpoint.path === path);
+}

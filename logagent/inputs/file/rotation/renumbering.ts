@@ -1,0 +1,218 @@
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
+import { statOpenFile } from "../../../../base/fs/file-stats.ts";
+import { type Checkpoint, type FileIdentity, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { foldersOf } from "../fs/directory-cache.ts";
+import { contentOf, hashHead } from "../fs/hash.ts";
+import { peek } from "../fs/open.ts";
+import { mayRenumber } from "../fs/renumbering.ts";
+import { statOf } from "../fs/stat.ts";
+import { fileKeyOf } from "../fs/times.ts";
+import type { OpenFile } from "../registry/open-file.ts";
+import { compare, isSameFile, isWrittenSince } from "../stream/compare.ts";
+import type { SourceContext } from "../task/context.ts";
+import type { Streams } from "../task/streams.ts";
+import { FolderView } from "./directory-view.ts";
+import type { Present } from "./findings.ts";
+
+/**
+ * Updates the records of an entry with the current identities of their files. overlayfs copies a file at its first write. Some mounts
+ * generate inode numbers. Birth times depend on the kernel, and a volume may have been copied. Rejects with the signal's reason.
+ */
+export async function renewIdentities(
+  present: ReadonlyMap<string, Present>,
+  streams: Streams,
+  options: Abortable,
+): Promise<void> {
+  const { context } = streams;
+  for (const file of streams.files.values())
+    if (!file.isDecompressed && !present.has(file.key)) renewHeld(file, streams);
+  if (isEmpty(context.deps.checkpoints.ofEntry(context.entry.path))) return;
+  const newPaths = pathsOfNewFiles(present, streams);
+  // A task without open files continues even so, because its files may have left the pattern.
+  if (newPaths.size === 0 && streams.files.size > 0) return;
+  const records = missingRecords(present, streams);
+  const view = new FolderView(context);
+  const areAllNew =
+    newPaths.size > 0 &&
+    streams.files.size === 0 &&
+    present.values().every(({ paths }) => newPaths.has(paths[0] ?? ""));
+  const copied = areAllNew ? await renewCopies(records, { view, context, streams }, options) : new Set();
+  const slice = new TimeSlice(context.deps.clock);
+  for (const checkpoint of records.filter((one) => !copied.has(one))) {
+    if (slice.isOver) await slice.yieldTurn(options);
+    const renamed =
+      checkpoint.isResting === true ? [] : await pathsWithItsNumber(checkpoint, { view, context, streams });
+    const paths =
+      checkpoint.leftAtMs === undefined && newPaths.has(checkpoint.path)
+        ? [...renamed, checkpoint.path]
+        : renamed;
+    await renewFrom(paths, checkpoint, { view, context, streams, isCopied: copied.size > 0 });
+    options.signal.throwIfAborted();
+  }
+}
+
+function isEmpty(records: Iterable<Checkpoint>): boolean {
+  return records[Symbol.iterator]().next().done === true;
+}
+
+interface Parts {
+  readonly view: FolderView;
+  readonly context: SourceContext;
+  readonly streams: Streams;
+  /** The volume was copied, so a file that has grown since may be a copy too. */
+  readonly isCopied?: boolean;
+}
+
+/** On a copied volume all files are new, also the rotated ones. They keep their sizes, first bytes and times. Returns the renewed records. */
+async function renewCopies(
+  records: readonly Checkpoint[],
+  parts: Parts,
+  options: Abortable,
+): Promise<ReadonlySet<Checkpoint>> {
+  const { deps, openLimits } = parts.context;
+  const slice = new TimeSlice(deps.clock);
+  const bySize = Map.groupBy(
+    records.filter(({ seen }) => seen > 0),
+    ({ seen }) => seen,
+  );
+  const byContent = Map.groupBy(records, ({ seen, fingerprint }) => `${seen} ${fingerprint.hash}`);
+  const renewed = new Set<Checkpoint>();
+  for (const folder of new Set(records.flatMap(foldersOf))) {
+    for (const [ino, { path, ...file }] of (await parts.view.list(folder)).files) {
+      if (slice.isOver) await slice.yieldTurn(options);
+      const size = deps.checkpoints.find({ ...file, ino }).length === 0 ? Number(statOf(path)?.size ?? 0) : 0;
+      const head = bySize.has(size) ? peek(path, openLimits, ({ fd }) => hashHead(fd).hash) : undefined;
+      const alike = byContent.get(`${size} ${head}`)?.filter((checkpoint) => !renewed.has(checkpoint)) ?? [];
+      const checkpoint =
+        alike.find((one) => one.path === path) ?? alike.find((one) => foldersOf(one).includes(folder));
+      if (checkpoint === undefined || (await parts.view.locate(checkpoint)) !== "gone") continue;
+      if (await renewFrom([path], checkpoint, parts)) renewed.add(checkpoint);
+    }
+  }
+  return renewed;
+}
+
+/** Renews a checkpoint if one of these files matches it, and its old identity leads to no matching file. */
+async function renewFrom(paths: readonly string[], checkpoint: Checkpoint, parts: Parts): Promise<boolean> {
+  const { view, context } = parts;
+  for (const path of paths) {
+    const identity = identityIfSame(path, checkpoint, parts);
+    if (
+      identity === undefined ||
+      context.deps.checkpoints.find(identity).some((other) => other.path === checkpoint.path)
+    )
+      continue;
+    const there = await view.locate(checkpoint);
+    // A listing from before a copy-up still has the old identity, so `moving` counts as gone.
+    if (there === "unknown") return false;
+    // Without births another file may have its old number.
+    if (
+      typeof there !== "string" &&
+      (checkpoint.birthtimeNs !== 0n ||
+        (there.path !== path && identityIfSame(there.path, checkpoint, parts)))
+    )
+      return false;
+    parts.streams.dispatch(checkpoint, { kind: "renumbered", identity });
+    afterRenumbering(checkpoint, context);
+    return true;
+  }
+  return false;
+}
+
+/** The kernel tells the new identity of an open file. */
+function renewHeld(file: OpenFile, streams: Streams): void {
+  const { context } = streams;
+  // The file's next poll reports an error.
+  const identity = unlessSystemError(() => statOpenFile(file.fd));
+  if (identity === undefined || streams.openAs(fileKeyOf(identity)) !== undefined) return;
+  if (context.deps.registry.isOpenElsewhere(identity, context)) return;
+  streams.renumber(file, identity);
+  afterRenumbering(file.checkpoint, context);
+}
+
+/** Without births a checkpoint counts only at its own path, because another file may have had the number before. */
+function isAt(checkpoint: Checkpoint, paths: readonly string[] | undefined): boolean {
+  return paths !== undefined && (checkpoint.birthtimeNs !== 0n || paths.includes(checkpoint.path));
+}
+
+function pathsOfNewFiles(present: ReadonlyMap<string, Present>, streams: Streams): ReadonlySet<string> {
+  const isNew = ([key, { paths, stats }]: [string, Present]) =>
+    streams.openAs(key) === undefined &&
+    !streams.context.deps.checkpoints.find(stats).some((checkpoint) => isAt(checkpoint, paths));
+  return new Set(
+    present
+      .entries()
+      .filter(isNew)
+      .flatMap(([, { paths }]) => paths),
+  );
+}
+
+/** The records of plain files that are neither open nor matched, the last seen first. */
+function missingRecords(
+  present: ReadonlyMap<string, Present>,
+  { files, context }: Streams,
+): readonly Checkpoint[] {
+  const inUse = new Set(files.values().map(({ checkpoint }) => checkpoint));
+  const matched = new Map(present.values().map(({ paths, stats }) => [stableKeyOf(stats), paths]));
+  return [...context.deps.checkpoints.ofEntry(context.entry.path)]
+    .filter(
+      ({ isPacked, isGone, cutBy, packedAs }) =>
+        isPacked !== true && isGone !== true && (cutBy ?? packedAs) === undefined,
+    )
+    .filter((checkpoint) => !inUse.has(checkpoint) && !isAt(checkpoint, matched.get(stableKeyOf(checkpoint))))
+    .sort((a, b) => b.seenAtMs - a.seenAtMs);
+}
+
+/** Unknown files with the inode number of a checkpoint, and another birth. */
+async function pathsWithItsNumber(
+  checkpoint: Checkpoint,
+  { view, context: { deps } }: Parts,
+): Promise<readonly string[]> {
+  const paths: string[] = [];
+  for (const folder of foldersOf(checkpoint)) {
+    const file = (await view.list(folder)).files.get(checkpoint.ino);
+    if (file !== undefined && deps.checkpoints.find({ ...file, ino: checkpoint.ino }).length === 0)
+      paths.push(file.path);
+  }
+  return paths;
+}
+
+/** The identity of the file at a path, if it is the file of the checkpoint. */
+function identityIfSame(
+  path: string,
+  checkpoint: Checkpoint,
+  { context, isCopied = false }: Parts,
+): FileIdentity | undefined {
+  return peek(path, context.openLimits, ({ fd, stats, path: realPath }) => {
+    const size = Number(stats.size);
+    const hasLostBirth =
+      stats.ino === checkpoint.ino && (checkpoint.birthtimeNs === 0n || stats.birthtimeNs === 0n);
+    const mount = context.deps.scans.mounts.mountOf(realPath);
+    const mayBeRenumbered =
+      isCopied || hasLostBirth || (mount !== undefined && mayRenumber(mount, checkpoint));
+    // A copy that keeps its times has a last write from before its birth. A new birth may be earlier, if the clock was set back.
+    const isWrittenAnew =
+      checkpoint.birthtimeNs !== 0n &&
+      stats.birthtimeNs !== 0n &&
+      stats.birthtimeNs !== checkpoint.birthtimeNs &&
+      stats.mtimeNs >= stats.birthtimeNs;
+    const isSame = isSameFile({
+      comparison: compare(checkpoint, contentOf(fd, size)),
+      wasEmpty: checkpoint.seen === 0,
+      isWrittenSince: isWrittenSince(checkpoint, stats) || (isWrittenAnew && !mayBeRenumbered),
+      mayBeRenumbered,
+    });
+    return isSame ? stats : undefined;
+  });
+}
+
+function afterRenumbering(checkpoint: Checkpoint, { deps, logger }: SourceContext): void {
+  logger.info(
+    { path: checkpoint.path, file: checkpoint.id },
+    "file has a new device or inode number, resuming at its checkpoint",
+  );
+  // A copy-up changes no name, so the cached listing would stay.
+  for (const folder of foldersOf(checkpoint)) deps.scans.folders.forget(folder);
+}

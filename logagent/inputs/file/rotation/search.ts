@@ -1,0 +1,200 @@
+import { TimeSlice } from "../../../../base/async/slice.ts";
+import {
+  isCompressedName,
+  isNamedAfter,
+  keysOfLog,
+  parseRotatedName,
+} from "../../../../base/patterns/rotated-names.ts";
+import {
+  type Checkpoint,
+  type FileIdentity,
+  isDetached,
+  isDone,
+  isUnreadCompressed,
+  stableKeyOf,
+} from "../../../state/checkpoints/checkpoint.ts";
+import { fileKeyOf } from "../fs/times.ts";
+import type { Place } from "../stream/age.ts";
+import type { Stream } from "../stream/stream.ts";
+import type { SourceContext } from "../task/context.ts";
+import type { Streams } from "../task/streams.ts";
+import { Relatives } from "./candidates.ts";
+import { FolderView } from "./directory-view.ts";
+import {
+  type Findings,
+  type GapRule,
+  mayReuseInode,
+  type PathFacts,
+  type Present,
+  type ScanResult,
+} from "./findings.ts";
+import type { Whereabouts } from "./match-copy.ts";
+import { AlikeNames, DatedTargets, findOtherNames } from "./other-names.ts";
+
+export interface SearchOptions {
+  readonly signal: AbortSignal;
+  readonly gapOf: GapRule;
+  /** The time of the last complete search, in milliseconds since the Unix epoch. */
+  readonly searchedAtMs: number;
+  /** The folders in which the pattern could match further names. */
+  readonly patternFolders: Iterable<string>;
+}
+
+/**
+ * Adds the files that the pattern does not find: moved files, their copies, and unseen generations. It only reads. Rejects with the
+ * signal's reason.
+ */
+export async function search(findings: Findings, streams: Streams, options: SearchOptions): Promise<void> {
+  const { context } = streams;
+  const view = new FolderView(context);
+  const places = await locateRecords(findings, streams, view, options);
+  const paths = pathsOf(findings, places.keys());
+  const relatives = new Relatives({ findings, view, places, paths, context }, options);
+  const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
+  const slice = new TimeSlice(context.deps.clock);
+  const wanted: { readonly facts: PathFacts; readonly isInGap: ReturnType<GapRule> }[] = [];
+  for (const facts of paths.values()) {
+    if (slice.isOver) await slice.yieldTurn(options);
+    if (context.isForeign(facts.path)) continue;
+    const isInGap = options.gapOf(facts);
+    const missesFile = facts.records.some(
+      (checkpoint) => places.get(checkpoint)?.kind === "gone" || isUnreadCompressed(checkpoint),
+    );
+    const hasNewRelative =
+      facts.records.length > 0 && newNames.size > 0 && keysOfLog(facts.path).some((key) => newNames.has(key));
+    if (isInGap !== undefined || missesFile || hasNewRelative) wanted.push({ facts, isInGap });
+  }
+  // The shorter name has the first pick. `app.0.log` may be a log by itself, but `app.1.log` is rather a generation of `app.log`.
+  wanted.sort((a, b) => a.facts.path.length - b.facts.path.length);
+  for (const { facts, isInGap = () => false } of wanted) {
+    if (slice.isOver) await slice.yieldTurn(options);
+    await relatives.findNamedAfter(facts, isInGap);
+  }
+  const searched = wanted.map(({ facts }) => facts.path);
+  await findOtherNames(relatives, searched, options);
+  const alikeNames = new AlikeNames(relatives, options.searchedAtMs);
+  const datedTargets = new DatedTargets(relatives, options);
+  for (const { facts, isInGap } of wanted) {
+    if (slice.isOver) await slice.yieldTurn(options);
+    if (isInGap === undefined) continue;
+    await alikeNames.find(facts, isInGap);
+    await datedTargets.find(facts, isInGap);
+  }
+}
+
+function pathsOf({ scanResults }: Findings, records: Iterable<Checkpoint>): ReadonlyMap<string, PathFacts> {
+  const paths = new Map<string, PathFacts>();
+  for (const [path, ofPath] of Map.groupBy(records, (checkpoint) => checkpoint.path))
+    paths.set(path, { path, records: ofPath, live: undefined });
+  for (const scanResult of scanResults.values()) {
+    const { logPath: path, place } = scanResult;
+    if (place.kind !== "live" || (isCompressedName(path) && !paths.has(path))) continue;
+    paths.set(path, { path, records: paths.get(path)?.records ?? [], live: { ...scanResult, place } });
+  }
+  return paths;
+}
+
+/** The names of the logs that a new file of the pattern may be a generation of. */
+function logsOfNewFiles(paths: ReadonlyMap<string, PathFacts>): ReadonlySet<string> {
+  const news = paths.values().filter(({ live }) => live !== undefined && live.checkpoint === undefined);
+  return new Set(
+    news.flatMap(({ path }) => parseRotatedName(path).flatMap(({ before, gap }) => [before, gap])),
+  );
+}
+
+/** The scan result of a file that the pattern matches. Its logPath follows from its history, and not from the name that matched. */
+export function sightMatch(key: string, { paths, stats }: Present, streams: Streams): ScanResult {
+  const { context } = streams;
+  const [first = ""] = paths;
+  const open = streams.openAs(key);
+  const checkpoint = open?.checkpoint ?? recordOfFile(stats, context);
+  const stream = open ?? streams.find(key, checkpoint);
+  const logPath = open?.logPath ?? laneOfClosed({ paths, checkpoint, stream }, context);
+  const place: Place = paths.includes(logPath)
+    ? { kind: "live", path: logPath, stats }
+    : { kind: "moved", path: first, stats };
+  return {
+    key,
+    logPath,
+    checkpoint,
+    place,
+    isMatched: true,
+    formerHead: stream?.pendingSearch?.formerHead,
+  };
+}
+
+/** Finds where the content of each checkpoint is, and adds a scan result for those that are neither open nor matched. */
+async function locateRecords(
+  findings: Findings,
+  streams: Streams,
+  view: FolderView,
+  options: { readonly signal: AbortSignal },
+): Promise<ReadonlyMap<Checkpoint, Whereabouts>> {
+  const { context } = streams;
+  const { checkpoints, registry, clock } = context.deps;
+  const slice = new TimeSlice(clock);
+  const places = new Map<Checkpoint, Whereabouts>();
+  const matched = new Map<string, Place>();
+  for (const { place } of findings.scanResults.values())
+    if ("stats" in place) matched.set(stableKeyOf(place.stats), place);
+  for (const { key, fd, checkpoint } of streams.files.values()) {
+    const place = findings.scanResults.get(key)?.place;
+    places.set(checkpoint, place?.kind === "live" ? place : { kind: "open", fd });
+  }
+  for (const checkpoint of [...checkpoints.ofEntry(context.entry.path)]) {
+    if (slice.isOver) await slice.yieldTurn(options);
+    if (places.has(checkpoint)) continue;
+    const isTaken = registry.isBusyElsewhere(checkpoint, context);
+    const hasPlainFile = !isTaken && checkpoint.isPacked !== true && !isDetached(checkpoint);
+    const match = hasPlainFile ? matched.get(stableKeyOf(checkpoint)) : undefined;
+    const place = match ?? (isTaken ? { kind: "taken" } : await placeOf(checkpoint, view, findings));
+    places.set(checkpoint, place);
+    if (match !== undefined) continue;
+    const key = place.kind === "moved" ? fileKeyOf(place.stats) : checkpoint.id;
+    // After a crash a file may have several records. Only opening it tells which one goes on.
+    findings.scanResults.set(key, {
+      key,
+      logPath: checkpoint.path,
+      checkpoint: findings.scanResults.has(key) ? undefined : checkpoint,
+      place,
+      isMatched: false,
+    });
+  }
+  return places;
+}
+
+async function placeOf(checkpoint: Checkpoint, view: FolderView, { unsurePaths }: Findings): Promise<Place> {
+  const there = isDetached(checkpoint) ? "gone" : await view.locate(checkpoint);
+  const isReused =
+    typeof there !== "string" && checkpoint.isPacked !== true && mayReuseInode(there.path, checkpoint);
+  const own = isReused ? "gone" : there;
+  const [ino, birthtimeNs] = checkpoint.packedAs?.split(":").map(BigInt) ?? [];
+  const isInCopy = own === "gone" && ino !== undefined && birthtimeNs !== undefined;
+  const found = isInCopy ? await view.locate(checkpoint, { ino, birthtimeNs }) : own;
+  if (found === "moving") unsurePaths.add(checkpoint.path);
+  if (typeof found === "string") return { kind: found === "gone" ? "gone" : "unknown" };
+  return { kind: isInCopy || checkpoint.isPacked === true ? "compressed" : "moved", ...found };
+}
+
+/** A file may have had several contents. The last one may still be in it. */
+function recordOfFile(file: FileIdentity, { deps }: SourceContext): Checkpoint | undefined {
+  const records = deps.checkpoints.find(file).filter(({ isPacked }) => isPacked !== true);
+  return records.findLast(({ dev }) => dev === file.dev) ?? records.at(-1);
+}
+
+function laneOfClosed(
+  file: {
+    readonly paths: readonly string[];
+    readonly checkpoint: Checkpoint | undefined;
+    readonly stream: Stream | undefined;
+  },
+  { entry, deps }: SourceContext,
+): string {
+  const { paths, checkpoint, stream } = file;
+  const [first = ""] = paths;
+  if (checkpoint === undefined) return first;
+  const known = stream?.logPath ?? checkpoint.path;
+  if (deps.owners.ownerOf(known) !== entry.path) return first;
+  // A file that was renamed to the name of another log is that log's live file, once it is done in its old logPath.
+  return isDone(checkpoint) && !paths.includes(known) && !isNamedAfter(first, { log: known }) ? first : known;
+}

@@ -1,0 +1,55 @@
+import { escapeGlob } from "../../../../base/patterns/glob.ts";
+import { isCompressedName, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
+import { statOf } from "../fs/stat.ts";
+import type { Findings, Relative } from "../rotation/findings.ts";
+import type { SourceContext } from "../task/context.ts";
+import type { Streams } from "../task/streams.ts";
+
+/** A checkpoint remembers at most this many unclear files. */
+const UNCLEAR_PER_RECORD_MAX = 20;
+
+/** A file that may be a rotated file of the log at `logPath`, or another program's log. Only a person knows its topic. */
+export type UnclearFile = Pick<Relative, "path" | "logPath">;
+
+/** Shows a note for each unclear file after a search. The live file's checkpoint keeps their paths after the gap has ended. */
+export function reportUnclear(findings: Findings, streams: Streams): void {
+  const { context } = streams;
+  const files = unclearFiles(findings, context);
+  for (const [logPath, ofLane] of Map.groupBy(files, (file) => file.logPath)) {
+    const checkpoint = streams.path(logPath)?.streams.at(-1)?.checkpoint;
+    const paths = ofLane.slice(0, UNCLEAR_PER_RECORD_MAX).map(({ path }) => path);
+    if (checkpoint === undefined || paths.every((path) => checkpoint.unclear?.includes(path))) continue;
+    streams.dispatch(checkpoint, { kind: "ambiguousFiles", paths });
+  }
+  context.problems.replace("unclear ", new Map(files.map((file) => [file.path, unclearProblem(file)])));
+}
+
+/** Returns the unclear files of this search and of earlier ones, until they are shipped, renamed or deleted. */
+export function unclearFiles(
+  { relatives, unsurePaths }: Findings,
+  { entry, deps }: SourceContext,
+): readonly UnclearFile[] {
+  const lanes = new Map<string, string>();
+  for (const checkpoint of deps.checkpoints.ofEntry(entry.path))
+    for (const path of checkpoint.unclear ?? []) lanes.set(path, checkpoint.path);
+  for (const { verdict, path, logPath } of relatives)
+    if (verdict?.kind === "unclear" && !unsurePaths.has(logPath)) lanes.set(path, logPath);
+  return [...lanes].flatMap(([path, logPath]) => {
+    const isSettled = !isCompressedName(path) && deps.owners.ownerOf(path) !== undefined;
+    const stats = isSettled ? undefined : statOf(path);
+    return stats === undefined || stats.size === 0n || deps.checkpoints.find(stats).length > 0
+      ? []
+      : { path, logPath };
+  });
+}
+
+export function unclearProblem({ path, logPath }: UnclearFile): Problem {
+  return problem("possibly-rotated-file", { path, log: logPath, reason: howToShip(path) });
+}
+
+/** The second half of a message on a file that is not shipped. */
+export function howToShip(path: string): string {
+  const entry = JSON.stringify({ path: escapeGlob(uncompressedPath(path)), topic: "…" });
+  return `to ship it, ${isCompressedName(path) ? "decompress it and " : ""}add the entry ${entry}`;
+}

@@ -1,0 +1,379 @@
+// Turns what a scan and its search have found into events.
+
+import { TimeSlice } from "../../../../base/async/slice.ts";
+import { invariant } from "../../../../base/invariant.ts";
+import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
+import type { Problem } from "../../../../conf/diagnostics/problems.ts";
+import {
+  type Checkpoint,
+  identityOf,
+  isDone,
+  isWrittenUnseen,
+  NO_BYTES,
+} from "../../../state/checkpoints/checkpoint.ts";
+import { presentPath } from "../fs/open.ts";
+import { statOf } from "../fs/stat.ts";
+import { fileKeyOf, msOf, type NamedFile } from "../fs/times.ts";
+import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
+import type { Findings, Relative, ScanResult } from "../rotation/findings.ts";
+import type { Origin } from "../rotation/origins.ts";
+import { ageOf, type Place, UNKNOWN_AGE } from "../stream/age.ts";
+import type { Stream } from "../stream/stream.ts";
+import type { SourceContext } from "../task/context.ts";
+import { createUnseen } from "../task/new-checkpoints.ts";
+import type { Streams } from "../task/streams.ts";
+import type { Step } from "./plan.ts";
+
+/** An entry keeps at most this many checkpoints of shipped and deleted files. The oldest are dropped first. */
+export const FINISHED_KEPT_MAX = 1_000;
+
+/** Applies the search's verdicts on files without a checkpoint. Each stream among them gets a scan result. */
+export function applyCandidates(findings: Findings, streams: Streams): void {
+  for (const relative of findings.relatives) {
+    const { origin, verdict, path, stats } = relative;
+    if (origin.kind === "copy") applyCopy(relative, origin, findings, streams);
+    else if (origin.kind === "being made") {
+      const match = isCompressedName(path) ? undefined : findings.scanResults.get(fileKeyOf(stats));
+      if (match !== undefined)
+        findings.scanResults.set(match.key, { ...match, place: { kind: "copying", path, stats } });
+    } else if (origin.kind !== "changing" && verdict?.kind === "generation")
+      applyUnseen(relative, findings, streams);
+  }
+  reportUnreadable(findings, streams.context);
+  if (findings.overrunPaths.size > 0) reportOverruns(findings, streams);
+}
+
+function applyCopy(
+  copy: Relative,
+  { checkpoint, digest, isOriginalGone }: Extract<Origin, { kind: "copy" }>,
+  findings: Findings,
+  streams: Streams,
+): void {
+  const { context } = streams;
+  const { deps, totals, logger } = context;
+  const { path, stats } = copy;
+  const isArchive = isCompressedName(path);
+  for (const earlier of deps.checkpoints.find(stats)) {
+    if (earlier.isPacked === true) streams.dispatch(earlier, { kind: "forgotten" });
+    else if (isArchive) continue;
+    else {
+      // The copy was written over this stream's file.
+      const ending = { isComplete: isDone(earlier), mayBeCopied: false, successor: undefined };
+      truncate(earlier, { reason: "gone while nobody held it", ...ending }, streams);
+    }
+    findings.scanResults.delete(earlier.id);
+  }
+  // No tool can see the lines between a copy and the truncation. Usually there are none, so there is no loss record.
+  if (checkpoint.cutBy !== undefined && checkpoint.isResting !== true) {
+    totals.lossesUnknown += 1;
+    totals.copyTruncations += 1;
+    const fields = { path: checkpoint.path, file: checkpoint.id, copy: path, bytes: digest?.size };
+    logger.info(fields, "file was truncated, resuming in its copy");
+  }
+
+  const sentTo = streams.sentTo(checkpoint);
+  if (isArchive) {
+    logger.info({ path, file: checkpoint.id }, "compressed file is a copy of a known file");
+    streams.dispatch(checkpoint, {
+      kind: "archiveFound",
+      archive: stats,
+      end: digest,
+      hasFile: !isOriginalGone,
+      sentTo,
+    });
+    if (isOriginalGone) addResult(checkpoint, { kind: "compressed", path, stats }, findings);
+    return;
+  }
+  invariant(digest !== undefined, "a plain copy has a digest");
+  const { size, tail } = digest;
+  const file = size < sentTo ? undefined : { ...identityOf(stats), mtimeMs: msOf(stats.mtimeNs) };
+  streams.dispatch(checkpoint, { kind: "copyFound", end: digest, file, atMs: deps.clock.wallMs() });
+  if (file !== undefined) {
+    findings.scanResults.delete(checkpoint.id);
+    addFileResult(copy, checkpoint, findings);
+    return;
+  }
+  // The whole copy was already sent from the original. A checkpoint of its own keeps it from being shipped.
+  const fingerprint = size < checkpoint.fingerprint.length ? tail : checkpoint.fingerprint;
+  const own = createUnseen(copy, { fingerprint, seen: size, furthest: { to: size, tail } }, context);
+  streams.dispatch(own, { kind: "skipped", tail });
+  addFileResult(copy, own, findings);
+}
+
+/** A rotated file that no poll has seen. */
+function applyUnseen(relative: Relative, findings: Findings, streams: Streams): void {
+  const { context } = streams;
+  const { path, stats, origin, logPath } = relative;
+  if (!isCompressedName(path)) {
+    addFileResult(relative, undefined, findings);
+    return;
+  }
+  const checkpoint =
+    context.deps.checkpoints.find(stats)[0] ??
+    createUnseen(relative, { isPacked: true, fingerprint: NO_BYTES, seen: 0 }, context);
+  if (origin.kind === "new") {
+    streams.dispatch(checkpoint, { kind: "observed", size: origin.head.length, fingerprint: origin.head });
+    // After an overrun, the empty file's loss record stands for the streams that may be gone.
+    if (origin.blank !== undefined && !findings.overrunPaths.has(logPath)) {
+      streams.dispatch(origin.blank, { kind: "forgotten" });
+      findings.scanResults.delete(origin.blank.id);
+    }
+  }
+  addResult(
+    checkpoint,
+    origin.kind === "new" ? { kind: "compressed", path, stats } : { kind: "unknown" },
+    findings,
+  );
+}
+
+/** `copytruncate` leaves no trace in a closed file that was empty, so nothing else reports that its copies may be gone. */
+function reportOverruns({ scanResults, overrunPaths, unsurePaths }: Findings, streams: Streams): void {
+  for (const { key, logPath, checkpoint, place } of scanResults.values()) {
+    const wasEmpty = place.kind === "live" && checkpoint?.seen === 0 && streams.openAs(key) === undefined;
+    if (wasEmpty && overrunPaths.has(logPath) && !unsurePaths.has(logPath))
+      streams.dispatch(checkpoint, {
+        kind: "predecessorsMissed",
+        reason: "replaced while the agent was down",
+      });
+  }
+}
+
+function reportUnreadable({ relatives, scanResults }: Findings, { problems }: SourceContext): void {
+  const unreadable = new Map<string, Problem>();
+  const logPaths = new Set<string>();
+  for (const { origin, verdict, path, logPath } of relatives) {
+    if (origin.kind !== "unreadable" || verdict?.kind === "other") continue;
+    unreadable.set(path, origin.problem);
+    logPaths.add(logPath);
+  }
+  problems.replace("relative ", unreadable);
+  // A missing stream may be in the unreadable file.
+  for (const result of scanResults.values()) {
+    if (result.place.kind === "gone" && logPaths.has(result.logPath))
+      scanResults.set(result.key, { ...result, place: { kind: "unknown" } });
+  }
+}
+
+function addFileResult(
+  { path, stats, logPath }: Relative,
+  checkpoint: Checkpoint | undefined,
+  { scanResults }: Findings,
+): void {
+  const key = fileKeyOf(stats);
+  const isMatched = scanResults.get(key)?.isMatched === true;
+  scanResults.set(key, { key, logPath, checkpoint, place: { kind: "moved", path, stats }, isMatched });
+}
+
+/** The result for a stream that has no plain file. */
+function addResult(checkpoint: Checkpoint, place: Place, { scanResults }: Findings): void {
+  scanResults.set(checkpoint.id, {
+    key: checkpoint.id,
+    logPath: checkpoint.path,
+    checkpoint,
+    place,
+    isMatched: false,
+  });
+}
+
+interface Coverage {
+  readonly signal: AbortSignal;
+  /** The scan went beyond the glob, so a closed stream without a result no longer exists. */
+  readonly hasSearched: boolean;
+  /** False if the glob may match more files than the scan has found. */
+  readonly isComplete: boolean;
+}
+
+/** Updates the location and order of each stream. Returns the results of the closed streams. */
+export async function applyLocations(
+  { scanResults }: Findings,
+  streams: Streams,
+  coverage: Coverage,
+): Promise<ReadonlyMap<Stream, ScanResult>> {
+  const { entry, deps, timing } = streams.context;
+  const slice = new TimeSlice(deps.clock);
+  // Known streams come first, so that new ones are placed among current ages.
+  for (const stream of [...streams.all]) {
+    // The stream may have moved to another file, and then has a result under another key.
+    const own = scanResults.get(stream.key);
+    updateKnown(stream, own && streams.find(own.key, own.checkpoint) === stream ? own : undefined, {
+      streams,
+      coverage,
+    });
+    if (slice.isOver) await slice.yieldTurn(coverage);
+  }
+
+  const closed = new Map<Stream, ScanResult>();
+  const taken = new Set<string>();
+  const startsAtEnd = entry.from === "end" && !deps.checkpoints.wasApplied(entry.path);
+  // Archives have no true creation time, so they are placed last.
+  const { plain = [], archives = [] } = Object.groupBy(scanResults.values(), ({ place }) =>
+    place.kind === "compressed" ? "archives" : "plain",
+  );
+  for (const result of [...plain, ...archives]) {
+    const { key, checkpoint, isMatched } = result;
+    const known = streams.find(key, checkpoint);
+    // A poll during the scan may have removed the checkpoint.
+    if (
+      known?.isOpen === true ||
+      (checkpoint !== undefined && deps.checkpoints.get(checkpoint.id) !== checkpoint)
+    )
+      continue;
+    const stream =
+      known?.key === key && known.logPath === result.logPath ? known : locate(known, result, streams);
+    stream.startsAtEnd ||= startsAtEnd && isMatched && deps.beginning?.keys.has(key) !== false;
+    closed.set(stream, result);
+    if (result.place.kind === "taken") taken.add(result.logPath);
+    if (slice.isOver) await slice.yieldTurn(coverage);
+  }
+  if (coverage.hasSearched) {
+    for (const stream of [...streams.all])
+      if (!closed.has(stream) && isObsolete(stream, coverage)) drop(stream, streams);
+    streams.awaitHandovers(taken, deps.clock.monotonicMs());
+  }
+  if (taken.size > 0) timing.nextSearchMs = 0;
+  return closed;
+}
+
+function updateKnown(
+  stream: Stream,
+  result: ScanResult | undefined,
+  { streams, coverage }: { readonly streams: Streams; readonly coverage: Coverage },
+): void {
+  const file = streams.files.get(stream);
+  stream.isLeaving = streams.context.isForeign(stream.logPath);
+  if (file !== undefined && stream.isActive && result?.place.kind !== "live")
+    streams.noteDirectory(file.checkpoint, presentPath(file.fd));
+  const { state, startsAtEnd, lastClose, hasFixedPlace, isInFlight } = stream;
+  // It may have got its place from a scan that a rotation overtook, so it is added again.
+  if (
+    coverage.hasSearched &&
+    state === "pending" &&
+    !(startsAtEnd || lastClose || hasFixedPlace || isInFlight)
+  )
+    streams.remove(stream);
+  else if (result !== undefined) {
+    if (result.logPath === stream.logPath) locate(stream, result, streams);
+    if (file !== undefined && "stats" in result.place) file.noteScannedSize(Number(result.place.stats.size));
+  } else if (file !== undefined) {
+    const atPath = coverage.isComplete ? undefined : statOf(stream.logPath);
+    if (atPath !== undefined && fileKeyOf(atPath) === stream.key) return;
+    if (stream.isActive) streams.dispatch(file.checkpoint, { kind: "located", at: "rotated" });
+    stream.isMatched = false;
+    stream.age = { ...stream.age, writtenMs: file.mtimeMs, foundMs: file.checkpoint.foundAtMs };
+  } else if (coverage.hasSearched && !hasFixedPlace) stream.age = UNKNOWN_AGE;
+}
+
+const LOCATIONS = { live: "active", moved: "rotated", copying: "rotated", compressed: "archived" } as const;
+
+/** Adds the stream of a scan result, or brings it up to date. */
+function locate(known: Stream | undefined, result: ScanResult, streams: Streams): Stream {
+  const { checkpoint, place, key, logPath } = result;
+  // Nearly every result is of an active file that is still open.
+  if (place.kind === "live" && known?.isActive === true && known.isOpen) return known;
+  const { clock, registry } = streams.context.deps;
+  if (known !== undefined && known.key !== key) registry.descriptors.withdraw(known.key);
+  // A stream in flight changes its path only after its acknowledgments.
+  const isNew = known === undefined || (known.logPath !== logPath && !known.isInFlight);
+  if (isNew && known !== undefined) streams.remove(known);
+  const stream = isNew ? streams.add({ checkpoint, key, logPath }) : known;
+  if (isNew && known !== undefined) stream.lastClose = known.lastClose;
+  if (stream.key !== key) Object.assign(stream, { key, lastClose: undefined });
+
+  const wasActive = stream.isActive;
+  const wasInOrder = stream.isOpen || stream.hasTrueAge || stream.hasFixedPlace;
+  const at = "stats" in place ? LOCATIONS[place.kind] : undefined;
+  if (stream.checkpoint === undefined) stream.moveTo(at ?? "missing", clock.monotonicMs());
+  else if (at !== stream.location)
+    streams.dispatch(stream.checkpoint, at ? { kind: "located", at } : { kind: "vanished" });
+  stream.isMatched = result.isMatched;
+  stream.age = ageOf(result);
+  const isBack = stream.isActive && !wasActive;
+  if (isBack && stream.state === "lingering") stream.become("reading", clock.monotonicMs());
+  if (isNew || isBack || (!wasInOrder && stream.hasTrueAge)) stream.path.insert(stream);
+  return stream;
+}
+
+/** Call this for a stream without a result. One that was truncated during the scan has none yet. */
+function isObsolete(
+  { isInFlight, startsAtEnd, checkpoint, location }: Stream,
+  { isComplete }: Coverage,
+): boolean {
+  const awaitsSearch = location === "missing" && checkpoint?.cutBy !== undefined;
+  return !isInFlight && !awaitsSearch && (isComplete || !startsAtEnd);
+}
+
+function drop(stream: Stream, streams: Streams): void {
+  if (streams.openAs(stream.key) === undefined)
+    streams.context.deps.registry.descriptors.withdraw(stream.key);
+  streams.remove(stream);
+}
+
+/** Closes the blind window of each path that the search was sure of. `atMs` is when the scan started. */
+export function applySearched({ scanResults, unsurePaths }: Findings, atMs: number, streams: Streams): void {
+  for (const stream of streams.all) {
+    const { key, logPath, checkpoint, isOpen } = stream;
+    if (checkpoint === undefined || unsurePaths.has(logPath) || !endPendingSearch(stream, streams)) continue;
+    const { place, isMatched = false, checkpoint: scanned } = scanResults.get(key) ?? {};
+    // The file was truncated during the scan, which opens another blind window.
+    if (scanned !== undefined && scanned !== checkpoint) continue;
+    if (place?.kind === "moved" && isAtRest(checkpoint, place, atMs))
+      streams.dispatch(checkpoint, { kind: "ended" });
+    if (!isOpen && !isMatched && (isDone(checkpoint) || place?.kind !== "compressed")) continue;
+    const isAtPath = place?.kind === "live" && logPath === checkpoint.path;
+    streams.dispatch(checkpoint, {
+      kind: "searched",
+      isAtPath,
+      atMs: isAtPath ? comparedAtMs(checkpoint, place, atMs) : atMs,
+    });
+  }
+}
+
+/** Returns false if this search started too early for the stream, so that another one has to follow. */
+function endPendingSearch(stream: Stream, { files, context: { timing } }: Streams): boolean {
+  if (stream.pendingSearch === undefined) return true;
+  const { fromScan, waitsUntilMs } = stream.pendingSearch;
+  const waiting = waitsUntilMs === undefined ? undefined : files.get(stream);
+  if (timing.scans < fromScan) {
+    if (waiting !== undefined) timing.searchSoon();
+    return false;
+  }
+  stream.pendingSearch = undefined;
+  waiting?.pollAt(0);
+  return true;
+}
+
+/** A scan does not read. If the file was written since its content was compared, it may have had other streams since then. */
+function comparedAtMs(checkpoint: Checkpoint, { stats }: NamedFile, scannedAtMs: number): number {
+  if (!isWrittenUnseen(checkpoint, msOf(stats.mtimeNs))) return scannedAtMs;
+  return Math.max(checkpoint.seenAtMs, Math.min(scannedAtMs, checkpoint.writtenAtMs ?? 0));
+}
+
+/** Whether a rotated file is fully shipped, and unchanged since its rename. Deleting it then loses nothing. */
+function isAtRest(checkpoint: Checkpoint, { path, stats }: NamedFile, nowMs: number): boolean {
+  const isShipped = Number(stats.size) === checkpoint.offset && checkpoint.seen <= checkpoint.offset;
+  return path !== checkpoint.path && isShipped && nowMs - msOf(stats.ctimeNs) >= ROTATE_QUIET_MS;
+}
+
+/**
+ * Removes the checkpoints of streams that are shipped and deleted. One stays while it marks the start of a blind window, or
+ * while an archive of it may appear, which would otherwise look like a missed file. The pruner removes those after a day.
+ */
+export function forgetFinished(findings: Findings, steps: readonly Step[], streams: Streams): void {
+  const finished = steps.flatMap(({ scanResult: { place, checkpoint, logPath } }) => {
+    const isDeleted = place.kind === "gone" || (place.kind === "compressed" && checkpoint?.isPacked !== true);
+    if (checkpoint === undefined || !isDeleted || !isDone(checkpoint) || findings.unsurePaths.has(logPath))
+      return [];
+    return streams.context.owns(checkpoint) && !streams.isInFlight(checkpoint) ? checkpoint : [];
+  });
+  finished.sort((a, b) => b.seenAtMs - a.seenAtMs);
+  const obsolete = finished.filter((checkpoint, newer) => {
+    const { path, cutBy, packedAs, isGone, isMissing, account } = checkpoint;
+    const atPath = streams.path(path)?.streams ?? [];
+    const marksWindow = atPath.length > 1 && atPath.at(-1)?.isActive !== true;
+    // Unless a poll saw the deletion, the file may have been moved far away and may come back. 0.1.0 stored only its loss.
+    const wasDeleted = isGone === true && isMissing !== true && account.lossesUnknown === 0;
+    const isNeeded = cutBy === undefined && (!wasDeleted || marksWindow || findings.archivedPaths.has(path));
+    return newer >= FINISHED_KEPT_MAX || (!isNeeded && packedAs === undefined);
+  });
+  for (const checkpoint of obsolete) streams.dispatch(checkpoint, { kind: "forgotten" });
+}

@@ -1,0 +1,204 @@
+import { basename, dirname, join } from "node:path";
+import { TimeSlice } from "../../../../base/async/slice.ts";
+import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
+import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
+import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
+import type { Problems } from "../../shared/problems.ts";
+import { type FoundFiles, fileAt, findFiles, literalNameProblem } from "../discovery/glob-walk.ts";
+import { LEFT_OUT } from "../discovery/owners.ts";
+import { ownFileProblem } from "../fs/open.ts";
+import { realPathOf, statOf } from "../fs/stat.ts";
+import { fileKeyOf } from "../fs/times.ts";
+import type { Present } from "../rotation/findings.ts";
+import type { SourceContext } from "../task/context.ts";
+
+/** The current matches of an entry's pattern. */
+export interface FoundByPattern {
+  /** By {@link fileKeyOf}. */
+  readonly present: ReadonlyMap<string, Present>;
+  /** The folders that would show a new file. */
+  readonly folders: readonly string[];
+  /** The folders in which a wildcard of the pattern could match further names. Only a search needs them. */
+  readonly patternFolders: () => Iterable<string>;
+  /** False: a folder could not be read, or a limit was reached. */
+  readonly isComplete: boolean;
+  /** The files have names only in `folders`, and no link leads to them. */
+  readonly hasNoLinks: boolean;
+}
+
+/** Finds the files of an entry by their names, and reports the obstacles. */
+export class PatternFiles {
+  readonly #context: SourceContext;
+  readonly #own: OwnMatches;
+  readonly #globs: readonly Glob[];
+  readonly #excluded: ExcludedPaths | undefined;
+  /** A folder that comes or goes may bring files. */
+  readonly #hasWildFolders: boolean;
+
+  constructor(context: SourceContext) {
+    this.#context = context;
+    this.#own = new OwnMatches(context);
+    this.#globs = compileGlob(context.entry.path);
+    this.#excluded = excludedPaths(context.entry);
+    this.#hasWildFolders = this.#globs.some((glob) =>
+      glob.segments.slice(0, -1).some((segment) => segment.kind !== "literal"),
+    );
+  }
+
+  /** May a name that came or went make a difference to what matches? */
+  mayMatch(path: string): boolean {
+    if (this.#excluded?.has(path) === true) return false;
+    return this.#hasWildFolders || matchesAny(this.#globs, path);
+  }
+
+  /** Rejects with the signal's reason. */
+  async match(options: { readonly signal: AbortSignal }): Promise<FoundByPattern> {
+    const { entry, deps } = this.#context;
+    const { mounts } = deps.scans;
+    const found = await findFiles(this.#globs, { ...options, mounts, excluded: this.#excluded });
+    const present = await this.#lookAt(found.paths, options);
+    await this.#own.removeFrom(present, { ...options, isListed: found.isListed });
+    const misspelled = found.paths.length === 0 ? literalNameProblem(entry.path, mounts) : undefined;
+    const problems = [...found.problems, ...found.refusals];
+    if (misspelled !== undefined) problems.push(problem("unescaped-wildcard", { reason: misspelled }));
+    this.#context.problems.replace("folder: ", new Map(problems.map((one) => [one.message, one])));
+    const hasNoLinks = found.isListed && present.values().every(({ stats }) => stats.hasOneName);
+    return {
+      present,
+      hasNoLinks,
+      patternFolders: () => this.#patternFolders(found),
+      folders: found.folders,
+      isComplete: found.problems.length === 0,
+    };
+  }
+
+  #patternFolders({ folders, paths }: FoundFiles): Iterable<string> {
+    if (this.#globs.every(({ isLiteral }) => isLiteral)) return [];
+    // The walk lists no folder in which the pattern names one file.
+    return new Set([...folders, ...(this.#hasWildFolders ? paths.map(dirname) : [])]);
+  }
+
+  /** Returns the files at these paths, except those that other entries ship. */
+  async #lookAt(
+    paths: readonly string[],
+    options: { readonly signal: AbortSignal },
+  ): Promise<Map<string, Present>> {
+    const { deps, entry, problems } = this.#context;
+    const present = new Map<string, Present>();
+    const strange = new Map<string, Problem>();
+    const overlaps = new Overlaps();
+    const slice = new TimeSlice(deps.clock);
+    for (const path of paths) {
+      if (slice.isOver) await slice.yieldTurn(options);
+      const owner = deps.owners.ownerOf(path);
+      if (owner !== undefined && owner !== entry.path) {
+        if (owner !== LEFT_OUT) overlaps.add(path, owner);
+        continue;
+      }
+      const there = fileAt(path, this.#globs);
+      if (there.kind === "strange") strange.set(path, there.problem);
+      if (there.kind !== "file") continue;
+      const key = fileKeyOf(there.stats);
+      const known = present.get(key);
+      if (known === undefined) present.set(key, { paths: [path], stats: there.stats });
+      else known.paths.push(path);
+    }
+    overlaps.report(problems);
+    problems.replace("stat of ", strange);
+    return present;
+  }
+}
+
+/** Removes the agent's own files from the matches of a pattern. A file is checked when it first matches, not at each scan. */
+export class OwnMatches {
+  readonly #context: SourceContext;
+  /** The keys of the matching files that may be read. */
+  readonly #readable = new Set<string>();
+  #version = 0;
+
+  constructor(context: SourceContext) {
+    this.#context = context;
+  }
+
+  /** `isListed`: no path is a symbolic link. Rejects with the signal's reason. */
+  async removeFrom(
+    present: Map<string, { readonly paths: readonly string[]; readonly stats: FileIdentity }>,
+    options: { readonly signal: AbortSignal; readonly isListed: boolean },
+  ): Promise<void> {
+    const { own, clock } = this.#context.deps;
+    if (own === undefined) return;
+    if (own.version !== this.#version) this.#readable.clear();
+    this.#version = own.version;
+    const problems = new Map<string, Problem>();
+    const slice = new TimeSlice(clock);
+    const realOf = options.isListed ? byRealFolders() : realPathOf;
+    for (const [key, { paths, stats }] of present) {
+      if (this.#readable.has(key)) continue;
+      if (slice.isOver) await slice.yieldTurn(options);
+      const [problem] = paths.flatMap(
+        (path) => ownFileProblem({ path, stats, real: realOf(path) ?? path }, own) ?? [],
+      );
+      if (problem === undefined) this.#readable.add(key);
+      else {
+        present.delete(key);
+        for (const path of paths) problems.set(path, problem);
+      }
+    }
+    if (this.#readable.size > present.size)
+      for (const key of this.#readable) if (!present.has(key)) this.#readable.delete(key);
+    this.#context.ownPaths = new Set(problems.keys());
+    this.#context.problems.replace("own ", problems);
+  }
+}
+
+/** Resolves paths that are no links themselves. It asks the kernel once for each folder, and not for each part of each path. */
+function byRealFolders(): typeof realPathOf {
+  const folders = new Map<string, string>();
+  return (path) => {
+    const folder = dirname(path);
+    const real = folders.get(folder) ?? realPathOf(folder) ?? folder;
+    folders.set(folder, real);
+    return real === folder ? path : join(real, basename(path));
+  };
+}
+
+/** One scan checks this many paths. Beyond that, the report only says that there may be more. */
+export const OVERLAPS_LOOKED_AT_MAX = 1_000;
+
+/** The files of one scan that earlier entries in the config ship. */
+class Overlaps {
+  #first: { readonly path: string; readonly owner: string } | undefined;
+  /** Counts of further files: those with the same owner as the first, and those of other entries. */
+  #more = 0;
+  #others = 0;
+  #lookedAt = 0;
+  #isComplete = true;
+
+  /** Adds a matching path that belongs to another entry. This method checks whether a file is there. */
+  add(path: string, owner: string): void {
+    if (this.#lookedAt === OVERLAPS_LOOKED_AT_MAX) this.#isComplete = false;
+    if (!this.#isComplete) return;
+    this.#lookedAt += 1;
+    if (!statOf(path)?.isFile()) return;
+    if (this.#first === undefined) this.#first = { path, owner };
+    else if (this.#first.owner === owner) this.#more += 1;
+    else this.#others += 1;
+  }
+
+  /** Call this after all paths are added. */
+  report(problems: Problems): void {
+    if (this.#first === undefined) {
+      problems.clear("overlap");
+      return;
+    }
+    const { path, owner } = this.#first;
+    const what = `the entry ${owner} comes first and ships ${this.#more === 0 ? "it" : "them"}`;
+    const others = this.#others === 0 ? "" : `; other earlier entries ship ${this.#others} more`;
+    const rest = this.#isComplete ? "" : ` (only the first ${OVERLAPS_LOOKED_AT_MAX} paths were checked)`;
+    problems.set(
+      "overlap",
+      problem("entries-overlap", { path, more: this.#more, reason: `${what}${others}${rest}` }),
+    );
+  }
+}

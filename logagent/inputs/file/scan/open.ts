@@ -1,0 +1,423 @@
+import { type BigIntStats, closeSync, fstatSync } from "node:fs";
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
+import { statOpenFile } from "../../../../base/fs/file-stats.ts";
+import { isCompressedName, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
+import {
+  type Checkpoint,
+  hasEndedInPlace,
+  isDistinct,
+  isDone,
+  NO_BYTES,
+} from "../../../state/checkpoints/checkpoint.ts";
+import { isCompressed, unpack, whyUnreadable } from "../fs/decompress.ts";
+import { digestOfFile } from "../fs/digest.ts";
+import { isText } from "../fs/formats.ts";
+import { contentOf } from "../fs/hash.ts";
+import { type OpenedFile, openAgain } from "../fs/open.ts";
+import { isNoise, Probe } from "../fs/probe.ts";
+import { fileErrorProblem } from "../fs/problems.ts";
+import { makesUpNumbers } from "../fs/renumbering.ts";
+import { endedNs, fileKeyOf, mayBeGrowing, msOf, type NamedFile, sameStamp } from "../fs/times.ts";
+import { writtenSize } from "../fs/zero-padding.ts";
+import { observeEnd, sampleHead, truncate } from "../reader/check-content.ts";
+import type { Orphan } from "../registry/registry.ts";
+import { isClearlyOf } from "../rotation/classify.ts";
+import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
+import { ageOf } from "../stream/age.ts";
+import { neverAtPathMs } from "../stream/blind-window.ts";
+import { acknowledgedPart, continues, isWrittenSince, knownAtOpen } from "../stream/compare.ts";
+import type { ReadState, Stream } from "../stream/stream.ts";
+import type { SourceContext } from "../task/context.ts";
+import {
+  createCheckpoint,
+  createSuccessor,
+  createUnseen,
+  firstSample,
+  lastLineStart,
+} from "../task/new-checkpoints.ts";
+import type { Streams } from "../task/streams.ts";
+
+/** The prefix of the subject of a problem with a rotated file. The problem ends when a search no longer tries that path. */
+export const ABOUT_ROTATED = "moved to ";
+
+/** The stream that a step found in its file, and that stream's next state. `changed`: the scan is out of date for its path. */
+export interface StepResult {
+  readonly stream: Stream;
+  readonly state: Exclude<ReadState, "lingering"> | "changed";
+}
+
+/** A step that opens a file. */
+export interface Opening {
+  readonly stream: Stream;
+  readonly file: NamedFile;
+  /** False if the stream has to wait. Its file is then opened only to bring the checkpoint up to date. */
+  readonly hasTurn: boolean;
+  /** The scan may have missed an older stream, so the path's blind window stays open. */
+  readonly isUnsure: boolean;
+  /** The task is wide, its file system has exact times, and a full kernel tick has passed since the scan saw the file. */
+  readonly trustsStamp: boolean;
+  /** The step is from an old plan, and is void if the file has changed at all. */
+  readonly onlyIfUnchanged?: boolean;
+}
+
+/** Opens a plain file, and finds or creates its checkpoint. */
+export function openPlain(opening: Opening, streams: Streams): StepResult {
+  const { context } = streams;
+  const { stream, file } = opening;
+  const opened = openScanned(opening, context);
+  if ("state" in opened) return opened;
+  let result: StepResult = { stream, state: "pending" };
+  try {
+    if (opening.onlyIfUnchanged === true && !sameStamp(opened.stats, file.stats))
+      return { stream, state: "changed" };
+    if (isOpenElsewhere(opening, context)) return result;
+    result = resumePlain(opened, opening, streams);
+    context.problems.clear(aboutOf(opening.stream, file));
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    const last = context.deps.checkpoints.find(opened.stats).at(-1);
+    if (last !== undefined) streams.dispatch(last, { kind: "unreadable", size: Number(opened.stats.size) });
+    context.problems.set(aboutOf(stream, file), fileErrorProblem("read", file.path, error));
+  } finally {
+    if (result.state !== "reading") closeSync(opened.fd);
+  }
+  return result;
+}
+
+/** Decompresses an archive into the data directory, and opens that content. Rejects with the signal's reason. */
+export async function openArchive(
+  opening: Opening,
+  checkpoint: Checkpoint,
+  streams: Streams,
+  { signal }: Abortable,
+): Promise<StepResult> {
+  const { context } = streams;
+  const { checkpoints, clock } = context.deps;
+  const { folder } = checkpoints;
+  const { stream, file } = opening;
+  const { path } = file;
+  const opened = openScanned(opening, context);
+  if ("state" in opened) return opened;
+  // Decompressing may take minutes.
+  checkpoints.writeNewIds();
+  let fd: number | undefined;
+  try {
+    const name = `unpacked-${checkpoint.id}`;
+    fd = await unpack(opened.fd, { folder, name, endedAtNs: endedNs(opened.stats), signal });
+    context.problems.clear(aboutOf(stream, file));
+    if (!context.owns(checkpoint)) return { stream, state: "pending" };
+    if (fd === undefined || !continues(acknowledgedPart(checkpoint), contentOf(fd))) {
+      const reason = (fd === undefined ? undefined : checkpoint.cutBy) ?? whyUnreadable(opened.fd);
+      if (reason === "compressed, and damaged" && mayBeGrowing(opened.stats, clock.wallMs()))
+        return { stream, state: "changed" };
+      if (fd === undefined)
+        context.logger.error({ path, file: checkpoint.id, reason }, "compressed file cannot be read");
+      streams.dispatch(checkpoint, { kind: "archiveUnreadable", reason });
+      return { stream, state: "closed" };
+    }
+    streams.dispatch(checkpoint, { kind: "opened", owner: context.ownerFor(checkpoint) });
+    streams.dispatch(checkpoint, { kind: "archiveOpened", end: digestOfFile(fd, fstatSync(fd).size) });
+    streams.open(stream, { probe: new Probe(fd), archiveMtimeMs: Number(opened.stats.mtimeMs) });
+    context.logger.info(
+      { path, file: checkpoint.id },
+      checkpoint.isPacked === true ? "reading compressed file" : "resuming in compressed file",
+    );
+    return { stream, state: "reading" };
+  } catch (error) {
+    if (signal.aborted || errorCode(error) === undefined) throw error;
+    const reason = errorMessage(error);
+    context.problems.set(aboutOf(stream, file), problem("decompression-failed", { path, folder, reason }));
+    return { stream, state: "pending" };
+  } finally {
+    closeSync(opened.fd);
+    if (fd !== undefined && !stream.isOpen) closeSync(fd);
+  }
+}
+
+/** Resumes a deleted file that an earlier task left open. It waits until this scan has searched for older streams. */
+export function adoptOrphan({ file, checkpoint, logPath }: Orphan, streams: Streams): void {
+  const stats = statOpenFile(file.fd);
+  const known = streams.of(checkpoint);
+  if (known !== undefined) streams.remove(known);
+  const stream = streams.add({ checkpoint, key: fileKeyOf(stats), logPath });
+  stream.age = ageOf({ checkpoint, place: { kind: "moved", path: logPath, stats } });
+  streams.dispatch(checkpoint, { kind: "opened", owner: streams.context.ownerFor(checkpoint) });
+  streams.dispatch(checkpoint, { kind: "located", at: "rotated" });
+  stream.path.insert(stream);
+  streams.awaitSearch(stream, { waits: true, fromScan: streams.context.timing.scans });
+  // The old state of the file belongs to the checkpoint before any merge with the positions topic.
+  streams.open(stream, { probe: new Probe(file.fd, stats) }).isDeleted = true;
+}
+
+/** If the file cannot be opened, the reason is among the task's problems. */
+function openScanned({ stream, file }: Opening, context: SourceContext): OpenedFile | StepResult {
+  const { checkpoints, clock, registry } = context.deps;
+  const opened = openAgain(file, context.openLimits);
+  if (opened.kind !== "refused") return opened.kind === "open" ? opened : { stream, state: "changed" };
+  context.problems.set(aboutOf(stream, file), opened.problem);
+  if (!stream.isActive && stream.checkpoint === undefined && checkpoints.find(file.stats).length === 0)
+    createUnseen(
+      { ...file, logPath: stream.logPath },
+      { fingerprint: NO_BYTES, seen: Number(file.stats.size) },
+      context,
+    );
+  if (opened.problem.code !== "out-of-descriptors") return { stream, state: "pending" };
+  registry.descriptors.exhausted(clock.monotonicMs());
+  stream.lacksDescriptor = true;
+  return { stream, state: "queued" };
+}
+
+function aboutOf({ isMatched }: Stream, { path }: NamedFile): string {
+  return isMatched ? path : `${ABOUT_ROTATED}${path}`;
+}
+
+function isOpenElsewhere({ file: { path, stats }, stream }: Opening, context: SourceContext): boolean {
+  const { checkpoints, registry } = context.deps;
+  const isOpen =
+    registry.isOpenElsewhere(stats, context) ||
+    checkpoints.find(stats).some((checkpoint) => registry.isBusyElsewhere(checkpoint, context));
+  if (isOpen && stream.isMatched) {
+    const reason = "another entry ships the same file under another name";
+    context.problems.set(path, problem("entries-overlap", { path, more: 0, reason }));
+  }
+  return isOpen;
+}
+
+function resumePlain(
+  { fd, stats, path: realPath }: OpenedFile,
+  opening: Opening,
+  streams: Streams,
+): StepResult {
+  const { context } = streams;
+  const { checkpoints, clock } = context.deps;
+  const { file, isUnsure } = opening;
+  const { isActive, startsAtEnd } = opening.stream;
+  const before = checkpoints.find(stats);
+  const last = before.at(-1);
+  const logPath = pathOfNewStream(opening, last);
+  const wasBlank = before.every(({ fingerprint }) => fingerprint.length === 0);
+  const checkedMtimeMs = last?.writtenAtMs ?? Math.ceil(msOf(file.stats.mtimeNs));
+  const lastSeenMs = last?.leftAtMs ?? last?.seenAtMs;
+  const atMs = clock.wallMs();
+  const probe = new Probe(fd, stats);
+  const found = recognize({ probe, stats, path: file.path, logPath, startsAtEnd }, context);
+  const { checkpoint, isCompared } = found;
+  const isKnown = checkpoint !== undefined && before.includes(checkpoint);
+
+  opening.stream.startsAtEnd = false;
+  const stream = checkpoint === undefined ? opening.stream : streams.successorOf(opening.stream, checkpoint);
+  const awaitsCopy =
+    found.replaced.filter((one) => endReplaced(one, { successor: checkpoint, isKnown }, streams)).length > 0;
+  if (checkpoint === undefined) {
+    if (logPath === undefined) return { stream, state: "changed" };
+    if (isCompressed(fd)) context.logger.info({ path: file.path }, "skipping compressed file");
+    stream.lastClose = { stamp: stats, grownAtMs: 0, flushAtMs: Number.POSITIVE_INFINITY };
+    // The lines of a shredded file may be in an archive that the scan has skipped.
+    return { stream, state: awaitsCopy || !isActive ? "changed" : "closed" };
+  }
+
+  if (isKnown) {
+    const opened = { path: file.path, dev: stats.dev, size: probe.size, mtimeMs: probe.mtimeMs, atMs };
+    streams.dispatch(checkpoint, { kind: "opened", owner: context.ownerFor(checkpoint), file: opened });
+    checkpoints.touch(checkpoint);
+  }
+  streams.noteDirectory(checkpoint, realPath);
+  // No hash shows whether a file that was empty has had other streams since. Undefined: the directory does not tell either.
+  let isCopied: boolean | undefined = false;
+  if (isActive && wasBlank && isCompared) {
+    if (isKnown) observeHead(probe, writtenSize(probe, probe.size), checkpoint, streams);
+    const isWritten = Math.ceil(msOf(statOpenFile(fd).mtimeNs)) !== checkedMtimeMs;
+    isCopied = isWritten && isCopiedSince(checkpoint, checkedMtimeMs, context);
+  }
+  if (isCopied !== false || (last === undefined && (isUnsure || !isActive)))
+    streams.dispatch(checkpoint, { kind: "unwatched", sinceMs: lastSeenMs ?? neverAtPathMs(checkpoint) });
+  const isInWrongPath = !isKnown && logPath !== stream.logPath;
+  if (isInWrongPath) streams.remove(stream);
+  // The sizes that were seen may be those of the copied stream.
+  if (isCopied === true) return { stream, state: "changed" };
+
+  const sizeSeen = Math.max(Number(file.stats.size), probe.size, checkpoint.doubted ?? 0);
+  if (isCompared && isKnown) observeSize({ probe, checkpoint, sizeSeen }, streams);
+  const hasChanged = awaitsCopy || isInWrongPath || isCopied !== false;
+  if (opening.hasTurn && !hasChanged && !stream.isInFlight) {
+    const isStill =
+      opening.trustsStamp && isCompared && checkpoint.fingerprint.length > 0 && sameStamp(stats, file.stats);
+    const open = streams.open(stream, { probe, isStill });
+    // The file may have been truncated between its stat and the read of its first bytes.
+    if (isCompared) open.size = Math.min(open.size, checkpoint.seen);
+    else open.unverifiedSize = sizeSeen;
+    return { stream, state: "reading" };
+  }
+  if (isCompared) observeQueued(probe, checkpoint, streams);
+  else streams.dispatch(checkpoint, { kind: "unreadable", size: sizeSeen });
+  stream.lacksDescriptor = opening.stream.lacksDescriptor;
+  return { stream, state: hasChanged ? "changed" : "queued" };
+}
+
+/** Ends a stream that is no longer in its closed file. Returns true if a search has to look for its copy. */
+function endReplaced(
+  checkpoint: Checkpoint,
+  { successor, isKnown }: { readonly successor: Checkpoint | undefined; readonly isKnown: boolean },
+  streams: Streams,
+): boolean {
+  const { offset, seen, doubted = seen, birthtimeNs, isResting } = checkpoint;
+  if (successor !== undefined && !isDistinct(checkpoint) && doubted <= offset) {
+    streams.dispatch(checkpoint, { kind: "forgotten" });
+    return false;
+  }
+  // New lines in the same file show that it was in use after all.
+  const wasInUse = successor !== undefined && birthtimeNs !== 0n && !hasEndedInPlace(checkpoint);
+  if (wasInUse) streams.dispatch(checkpoint, { kind: "inUse" });
+  // If the successor is known, an earlier run has already searched.
+  const mayBeCopied = !isKnown && isDistinct(checkpoint) && mayHaveCopy(checkpoint, streams.context);
+  const reason = streams.isInFlight(checkpoint) ? "rewritten in place" : "replaced while the agent was down";
+  truncate(
+    checkpoint,
+    { reason, isComplete: isResting === true && !wasInUse, mayBeCopied, successor },
+    streams,
+  );
+  return mayBeCopied;
+}
+
+/** The path that a new stream in this file belongs to. Undefined: a search has to classify the file. */
+function pathOfNewStream(
+  { stream, file: { path, stats } }: Opening,
+  last: Checkpoint | undefined,
+): string | undefined {
+  const { logPath, isActive, isMatched } = stream;
+  if (isActive || last === undefined) return logPath;
+  const isRotatedName = isClearlyOf(path, { logPath });
+  // A finished copy is overwritten by the next copy, or by a job that redacts it.
+  if (isRotatedName)
+    return isDone(last) && last.leftAtMs !== undefined && last.seen > 0 ? undefined : logPath;
+  // Without creation times, another program's file may have reused the inode.
+  if (stats.birthtimeNs !== 0n) return logPath;
+  return isMatched ? path : undefined;
+}
+
+/** Returns false if the first bytes have changed. */
+function observeHead(probe: Probe, size: number, checkpoint: Checkpoint, streams: Streams): boolean {
+  const head = sampleHead(probe, size, checkpoint);
+  if (head !== undefined) streams.dispatch(checkpoint, { kind: "observed", ...head });
+  return head !== undefined;
+}
+
+/** Reports the size of a reopened file, and any bytes that it has lost since it had `sizeSeen`. */
+function observeSize(
+  {
+    probe,
+    checkpoint,
+    sizeSeen,
+  }: { readonly probe: Probe; readonly checkpoint: Checkpoint; readonly sizeSeen: number },
+  streams: Streams,
+): void {
+  const size = writtenSize(probe, probe.size);
+  streams.dispatch(checkpoint, { kind: "observed", size: Math.max(size, sizeSeen) });
+  // A file that has lost bytes that were sent has another stream. Its first poll finds that.
+  if (size >= checkpoint.seen || size < Math.max(checkpoint.offset, checkpoint.furthest?.to ?? 0)) return;
+  const paddedTo = size < probe.size ? probe.size : undefined;
+  streams.dispatch(checkpoint, { kind: "shrank", size, sizeBefore: sizeSeen, read: checkpoint, paddedTo });
+}
+
+/** Hashes a file that is closed again to wait for its turn, so that a replacement is noticed later. */
+function observeQueued(probe: Probe, checkpoint: Checkpoint, streams: Streams): void {
+  const size = Math.min(writtenSize(probe, probe.size), checkpoint.seen);
+  // A read error is reported when the file has its turn.
+  unlessSystemError(
+    () => observeHead(probe, size, checkpoint, streams) && observeEnd(probe, size, checkpoint, streams),
+  );
+  // A checkpoint without a creation time or a fingerprint fits any file. It stays only if no glob would find its bytes.
+  if (!isDistinct(checkpoint) && (checkpoint.seen === 0 || checkpoint.leftAtMs === undefined))
+    streams.dispatch(checkpoint, { kind: "forgotten" });
+}
+
+interface ProbedFile {
+  readonly probe: Probe;
+  readonly stats: BigIntStats;
+  /** The name under which it was found. */
+  readonly path: string;
+  /** The path of a new checkpoint. Undefined: an unknown stream must not be shipped. */
+  readonly logPath: string | undefined;
+  readonly startsAtEnd: boolean;
+}
+
+interface Recognition {
+  /** Undefined if the file has no lines to ship: it is compressed, shredded, or another program's. */
+  readonly checkpoint: Checkpoint | undefined;
+  /** False if the file is unreadable, so that only its inode links it to the checkpoint. */
+  readonly isCompared: boolean;
+  /** The file's earlier streams. */
+  readonly replaced: readonly Checkpoint[];
+}
+
+/**
+ * Finds the checkpoint of a file's content, or creates one. An unreadable file gets one too if its identity is clear,
+ * because it may be deleted before it can be read. Otherwise this throws what `read` throws.
+ */
+function recognize(file: ProbedFile, context: SourceContext): Recognition {
+  const known = context.deps.checkpoints.find(file.stats);
+  const others = (own: Checkpoint | undefined) =>
+    known.filter((one) => one !== own && one.isPacked !== true && !isOfOtherFile(one, file, context));
+  try {
+    const checkpoint = byContent(file, known, context);
+    return { checkpoint, isCompared: true, replaced: others(checkpoint) };
+  } catch (error) {
+    const checkpoint = errorCode(error) === undefined ? undefined : byIdentity(file, known, context);
+    if (checkpoint === undefined) throw error;
+    return { checkpoint, isCompared: !known.includes(checkpoint), replaced: others(checkpoint) };
+  }
+}
+
+function byContent(
+  file: ProbedFile,
+  known: readonly Checkpoint[],
+  context: SourceContext,
+): Checkpoint | undefined {
+  const { probe, stats, logPath } = file;
+  const plain = known.filter(({ isPacked }) => isPacked !== true);
+  const isRotated = () => file.path !== logPath || unambiguousLivePaths(file.path).length > 0;
+  const mayBeLines = isText(probe) || !(isCompressed(probe) || (isRotated() && isNoise(probe)));
+  const fits = (one: Checkpoint) =>
+    (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&
+    continues(knownAtOpen(one), contentOf(probe, probe.size)) &&
+    !isRecreated(one, stats);
+  // A checkpoint that knows little fits many streams.
+  const found = plain.toSorted((a, b) => b.offset - a.offset).find(fits);
+  if (found !== undefined || !mayBeLines || logPath === undefined) return found;
+  if (plain[0] !== undefined && stats.birthtimeNs !== 0n)
+    return createSuccessor(plain[0], { fd: probe.fd, identity: stats }, context);
+  const offset = file.startsAtEnd ? lastLineStart(probe, writtenSize(probe, probe.size)) : 0;
+  const nowMs = context.deps.clock.wallMs();
+  return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, { offset, nowMs }), context);
+}
+
+function byIdentity(
+  { probe, stats, logPath, path, startsAtEnd }: ProbedFile,
+  [only, ...others]: readonly Checkpoint[],
+  context: SourceContext,
+): Checkpoint | undefined {
+  if (others.length > 0) return undefined;
+  // Without creation times, another file may have reused the inode.
+  if (only !== undefined && isDistinct(only))
+    return stats.birthtimeNs === 0n || only.isPacked === true ? undefined : only;
+  if (logPath === undefined || startsAtEnd || isCompressedName(path)) return undefined;
+  const options = { offset: 0, isReadable: false, nowMs: context.deps.clock.wallMs() };
+  return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, options), context);
+}
+
+/** Without creation times, a new file may reuse the last one's inode, and a job may print the same text every night. */
+function isRecreated(checkpoint: Checkpoint, stats: BigIntStats): boolean {
+  return (
+    stats.birthtimeNs === 0n && Number(stats.size) === checkpoint.seen && isWrittenSince(checkpoint, stats)
+  );
+}
+
+/** The same inode number may be on another device, or at another path of a mount that generates its numbers. */
+function isOfOtherFile(other: Checkpoint, { path, stats }: ProbedFile, { deps }: SourceContext): boolean {
+  if (other.dev !== stats.dev) return true;
+  if (stats.birthtimeNs !== 0n || other.path === path) return false;
+  const mount = deps.scans.mounts.mountOf(path);
+  return mount !== undefined && makesUpNumbers(mount);
+}

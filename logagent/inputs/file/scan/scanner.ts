@@ -1,0 +1,237 @@
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
+import { invariant } from "../../../../base/invariant.ts";
+import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
+import { KERNEL_TICK_MS, msOf } from "../fs/times.ts";
+import { ABOUT_ENCODING } from "../reader/encodings.ts";
+import { ABOUT_READ, aboutRead } from "../reader/tailer.ts";
+import type { Stream } from "../stream/stream.ts";
+import type { SourceContext } from "../task/context.ts";
+import type { Streams } from "../task/streams.ts";
+import { reportUnclear } from "./ambiguous-files.ts";
+import { applySearched, forgetFinished } from "./apply.ts";
+import { ABOUT_ROTATED, adoptOrphan, type Opening, openArchive, openPlain, type StepResult } from "./open.ts";
+import type { Step } from "./plan.ts";
+import { type ScanPlan, Survey } from "./survey.ts";
+
+/** An entry decompresses at most this many files at a time. Each takes disk space until it is shipped. */
+export const UNPACKED_MAX = 64;
+/** A scan opens at most this many queued files that have changed. It notes only the size of the others. */
+const VISITS_MAX = 1_000;
+/** A path whose files keep being renamed during the search is postponed for at most this many scans in a row. */
+const UNSURE_SCANS_MAX = 8;
+
+/** Scans for the files of one entry, and carries out the resulting plan. */
+export class Scanner {
+  readonly survey: Survey;
+  readonly #context: SourceContext;
+  readonly #streams: Streams;
+  /** The number of consecutive unsure scans, by path. */
+  #unsureScans: ReadonlyMap<string, number> = new Map();
+  #visitsLeft = 0;
+  /** The steps of a wide task's last scan that lacked only a descriptor. */
+  readonly #deferred = new Set<Step>();
+  #isMarked = false;
+  /** When the last survey ended, in monotonic milliseconds. */
+  #surveyedAtMs = 0;
+
+  constructor(streams: Streams) {
+    this.#context = streams.context;
+    this.#streams = streams;
+    this.survey = new Survey(streams);
+  }
+
+  /** Files were renamed during the last scan, so the next one should follow soon. */
+  get isStale(): boolean {
+    return this.#unsureScans.values().some((scans) => scans <= UNSURE_SCANS_MAX);
+  }
+
+  get mayOpenMore(): boolean {
+    return this.#deferred.size > 0 && this.#context.deps.registry.descriptors.free > 0;
+  }
+
+  /**
+   * Continues the last plan while descriptors are free, because scanning so many files takes long. The first changed file
+   * ends that plan: the files after it may belong to its series.
+   */
+  async openMore({ signal }: Abortable): Promise<void> {
+    const { deps, timing } = this.#context;
+    const slice = new TimeSlice(deps.clock);
+    for (const step of this.#deferred) {
+      if (slice.isOver) await slice.yieldTurn();
+      if (signal.aborted) return;
+      if (!this.#askForTurn(step.stream)) continue;
+      this.#deferred.delete(step);
+      if (this.#openUnchanged(step)) continue;
+      this.#deferred.clear();
+      timing.searchSoon();
+    }
+    this.#streams.series.link();
+  }
+
+  /** Rejects with the signal's reason. */
+  async scan(options: Abortable): Promise<void> {
+    const streams = this.#streams;
+    const { entry, deps, timing } = this.#context;
+    timing.scans += 1;
+    this.#deferred.clear();
+    streams.settle();
+    for (const orphan of deps.registry.takeOrphans(entry.path)) adoptOrphan(orphan, streams);
+    const scanPlan = await this.survey.take(options);
+    const { findings, steps, atMs } = scanPlan;
+    this.#surveyedAtMs = deps.clock.monotonicMs();
+    this.#clearProblems(scanPlan);
+    try {
+      await this.#act(scanPlan, options);
+    } finally {
+      deps.checkpoints.writeNewIds();
+    }
+    streams.series.link();
+
+    const { unsurePaths } = findings;
+    // The next run starts the blind window of each unknown path at this time, so only a sure scan may advance it.
+    if (!this.#isMarked && (unsurePaths.size === 0 || !deps.checkpoints.wasApplied(entry.path))) {
+      deps.checkpoints.markApplied(entry.path, atMs);
+      this.#isMarked = true;
+    }
+    this.#unsureScans = new Map(
+      unsurePaths.values().map((path) => [path, (this.#unsureScans.get(path) ?? 0) + 1]),
+    );
+    for (const [path, scans] of this.#unsureScans) if (scans > UNSURE_SCANS_MAX) this.#stopWaiting(path);
+    if (unsurePaths.size > 0) timing.nextSearchMs = 0;
+    if (!scanPlan.hasSearched) return;
+    reportUnclear(findings, streams);
+    applySearched(findings, atMs, streams);
+    forgetFinished(findings, steps, streams);
+  }
+
+  async #act({ steps, findings: { unsurePaths } }: ScanPlan, options: Abortable): Promise<void> {
+    const { deps, timing, logger } = this.#context;
+    const { clock, registry } = deps;
+    const slice = new TimeSlice(clock);
+    this.#visitsLeft = VISITS_MAX;
+    for (const step of steps) {
+      if (slice.isOver) await slice.yieldTurn(options);
+      const { logPath, checkpoint } = step.stream;
+      const isUnsure = unsurePaths.has(logPath);
+      const isPostponed = isUnsure && (this.#unsureScans.get(logPath) ?? 0) < UNSURE_SCANS_MAX;
+      // A new file may belong to another path, so it gets no checkpoint yet.
+      if (isPostponed && checkpoint === undefined) continue;
+      const startedAtMs = clock.monotonicMs();
+      const result = await this.#carryOut(step, { ...options, isUnsure, isPostponed });
+      const { stream, state } = result;
+      if (state === "reading" || (checkpoint === undefined && state === "queued"))
+        timing.leaveOut(clock.monotonicMs() - startedAtMs);
+      if (state === "changed") unsurePaths.add(logPath);
+      this.#enter(result);
+      if (state === "queued" && !isUnsure && this.#streams.isWide && stream.path.streams.length === 1)
+        this.#deferred.add({ ...step, stream });
+    }
+    if (registry.descriptors.takeFirstWait())
+      logger.warn(
+        { limit: registry.descriptors.limit },
+        "open file limit reached, reading files in turns (logged once)",
+      );
+  }
+
+  async #carryOut(
+    { action, stream, scanResult }: Step,
+    options: Abortable & { readonly isUnsure: boolean; readonly isPostponed: boolean },
+  ): Promise<StepResult> {
+    const context = this.#context;
+    const { place, checkpoint, isMatched } = scanResult;
+    const { isUnsure, isPostponed } = options;
+    // The config may have changed since the scan.
+    const isOurs =
+      isMatched || checkpoint === undefined ? !context.isForeign(stream.logPath) : context.owns(checkpoint);
+    switch (isOurs ? action : "leave") {
+      case "leave":
+        return { stream, state: "pending" };
+      case "rest":
+        return { stream, state: "closed" };
+      case "write off":
+        invariant(checkpoint !== undefined, "a stream that is written off has a checkpoint");
+        // An archive that is still being written may have its rest.
+        if (isUnsure) return { stream, state: "pending" };
+        this.#streams.dispatch(checkpoint, { kind: "searchEnded", sentTo: checkpoint.offset });
+        return { stream, state: "closed" };
+      case "open": {
+        invariant("stats" in place, "a stream that is opened has a file");
+        const hasTurn = !isPostponed && this.#askForTurn(stream);
+        const opening = { stream, file: place, hasTurn, isUnsure, trustsStamp: this.#trustsStamp };
+        if (place.kind === "compressed" && checkpoint !== undefined)
+          return hasTurn
+            ? await openArchive(opening, checkpoint, this.#streams, options)
+            : { stream, state: "queued" };
+        return hasTurn || this.#needsVisit(opening)
+          ? openPlain(opening, this.#streams)
+          : { stream, state: "queued" };
+      }
+    }
+  }
+
+  get #trustsStamp(): boolean {
+    const sinceMs = this.#context.deps.clock.monotonicMs() - this.#surveyedAtMs;
+    return this.survey.trustsFolders && sinceMs >= KERNEL_TICK_MS;
+  }
+
+  /** Returns false if the file is no longer as planned. */
+  #openUnchanged({ stream, scanResult: { place } }: Step): boolean {
+    if (place.kind !== "live" || this.#context.isForeign(stream.logPath)) return false;
+    if (!stream.path.streams.includes(stream)) return false;
+    const opening = { stream, file: place, hasTurn: true, isUnsure: false, onlyIfUnchanged: true };
+    const result = openPlain({ ...opening, trustsStamp: this.#trustsStamp }, this.#streams);
+    if (result.state !== "changed") this.#enter(result);
+    return result.state === "reading";
+  }
+
+  #enter({ stream, state }: StepResult): void {
+    const { clock, registry } = this.#context.deps;
+    stream.become(state === "changed" ? "pending" : state, clock.monotonicMs());
+    if (state !== "queued") registry.descriptors.withdraw(stream.key);
+  }
+
+  /** Asks for a descriptor only if nothing else keeps the stream waiting. */
+  #askForTurn(stream: Stream): boolean {
+    const { clock, registry } = this.#context.deps;
+    const { descriptors } = registry;
+    const isNext = !stream.isInFlight && stream.path.mayOpen(stream);
+    const isAsking = isNext && (stream.location !== "archived" || this.#streams.decompressed < UNPACKED_MAX);
+    if (!isAsking) descriptors.withdraw(stream.key);
+    const hasTurn =
+      isAsking && (descriptors.hasRoomFor(1) || descriptors.mayOpen(stream.key, clock.monotonicMs()));
+    stream.lacksDescriptor = isNext && !hasTurn;
+    return hasTurn;
+  }
+
+  /** Whether a queued file has changed in a way that its checkpoint does not know. */
+  #needsVisit({ stream: { checkpoint }, file }: Opening): boolean {
+    const size = Number(file.stats.size);
+    if (checkpoint === undefined) return true;
+    if (checkpoint.seen === size && !isWrittenUnseen(checkpoint, msOf(file.stats.mtimeNs))) return false;
+    this.#visitsLeft -= 1;
+    if (this.#visitsLeft < 0) this.#streams.dispatch(checkpoint, { kind: "observed", size });
+    return this.#visitsLeft >= 0;
+  }
+
+  /** No search of this path may ever be sure, so its open files proceed without one. */
+  #stopWaiting(logPath: string): void {
+    for (const { stream } of this.#streams.filesAt(logPath))
+      stream.pendingSearch &&= { ...stream.pendingSearch, waitsUntilMs: undefined };
+  }
+
+  /** Clears the problems of files that are neither found nor open. */
+  #clearProblems({ steps, hasSearched }: ScanPlan): void {
+    const { problems } = this.#context;
+    if (problems.list().length === 0) return;
+    const paths = steps.flatMap(({ scanResult: { place } }) => ("path" in place ? place.path : []));
+    const { files, all } = this.#streams;
+    const present = [...paths, ...files.keys().map(({ logPath }) => logPath)];
+    problems.clearOthers("/", new Set(present));
+    problems.clearOthers(ABOUT_ENCODING, new Set(present.map((path) => `${ABOUT_ENCODING}${path}`)));
+    const mayFail = (one: Stream) => one.state === "queued" || (files.get(one)?.failedReads ?? 0) > 0;
+    problems.clearOthers(ABOUT_READ, new Set(all.filter(mayFail).map(aboutRead)));
+    if (hasSearched)
+      problems.clearOthers(ABOUT_ROTATED, new Set(paths.map((path) => `${ABOUT_ROTATED}${path}`)));
+  }
+}

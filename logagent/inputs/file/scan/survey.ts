@@ -1,0 +1,241 @@
+import { TimeSlice } from "../../../../base/async/slice.ts";
+import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
+import { SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
+import { foldersStamp } from "../fs/stat.ts";
+import { KERNEL_TICK_MS, msOf } from "../fs/times.ts";
+import { LookingSince } from "../rotation/covered-since.ts";
+import type { Findings, GapRule, PathFacts, Present, ScanResult } from "../rotation/findings.ts";
+import { renewIdentities } from "../rotation/renumbering.ts";
+import { type SearchOptions, search, sightMatch } from "../rotation/search.ts";
+import { gapSinceMs, isBornSince } from "../stream/blind-window.ts";
+import type { Stream } from "../stream/stream.ts";
+import type { SourceContext } from "../task/context.ts";
+import { IN_FULL_MS } from "../task/quiet-files.ts";
+import type { Streams } from "../task/streams.ts";
+import { applyCandidates, applyLocations } from "./apply.ts";
+import { type FoundByPattern, PatternFiles } from "./matches.ts";
+import { type Circumstances, plan, type Step } from "./plan.ts";
+
+/** The findings of a scan, and the steps that follow from them. */
+export interface ScanPlan {
+  readonly findings: Findings;
+  /** Lane by logPath, the oldest generation first. */
+  readonly steps: readonly Step[];
+  /** The scan went beyond the pattern. */
+  readonly hasSearched: boolean;
+  /** When the scan began, in milliseconds since the Unix epoch. */
+  readonly atMs: number;
+}
+
+/** The first half of a scan: it finds the files, records the findings, and plans. It opens no stream. */
+export class Survey {
+  readonly pattern: PatternFiles;
+  /** The folders that would show a new file, as of the last scan. */
+  folders: readonly string[] = [];
+  /** Is the task wide, and do these folders show every change of its files? */
+  trustsFolders = false;
+  readonly #sameNames: SameNames;
+  readonly #context: SourceContext;
+  readonly #streams: Streams;
+  readonly #lookingSince: LookingSince;
+  /** The version of the owners at the last search. */
+  #claimsVersion = -1;
+  #searchedAtMs: number | undefined;
+
+  constructor(streams: Streams) {
+    this.#context = streams.context;
+    this.#streams = streams;
+    this.#sameNames = new SameNames(streams);
+    this.pattern = new PatternFiles(streams.context);
+    this.#lookingSince = new LookingSince(streams.context);
+  }
+
+  /** `gapOf` replaces the agent's rule for gaps. Rejects with the signal's reason. */
+  async take(options: { readonly signal: AbortSignal; readonly gapOf?: GapRule }): Promise<ScanPlan> {
+    const streams = this.#streams;
+    const { clock } = this.#context.deps;
+    const atMs = clock.wallMs();
+    const findings: Findings = {
+      scanResults: new Map(),
+      relatives: [],
+      unsurePaths: new Set(),
+      overrunPaths: new Set(),
+      archivedPaths: new Set(),
+    };
+    const nothingNew = { findings, steps: [], hasSearched: false, atMs };
+    const stamp = this.trustsFolders ? this.#sameNames.stampOf(this.folders) : undefined;
+    if (this.#sameNames.holds(stamp) && (await this.#skipSearch(atMs))) return nothingNew;
+    this.#sameNames.remember(undefined);
+    const { present, isComplete, patternFolders } = await this.#matchPattern(options);
+    const isSteady = this.#isSteady(present);
+    if (isSteady && !this.#isSearchDue) {
+      this.#sameNames.remember(stamp);
+      return nothingNew;
+    }
+    await renewIdentities(present, streams, options);
+    const slice = new TimeSlice(clock);
+    for (const [key, file] of present) {
+      findings.scanResults.set(key, sightMatch(key, file, streams));
+      if (slice.isOver) await slice.yieldTurn(options);
+    }
+    const hasSearched = this.#isSearchDue || this.#hasChanged(findings);
+    if (hasSearched)
+      await this.#search(findings, {
+        atMs,
+        patternFolders: patternFolders(),
+        gapOf: (facts) => this.#gapOf(facts),
+        ...options,
+      });
+    const closed = await applyLocations(findings, streams, { ...options, hasSearched, isComplete });
+    streams.quiet.review();
+    if (isSteady && closed.size === 0) this.#sameNames.remember(stamp);
+    const circumstances: Circumstances = {
+      entry: this.#context.entry,
+      monotonicMs: clock.monotonicMs(),
+      wallMs: clock.wallMs(),
+    };
+    return {
+      findings,
+      steps: plan(closed, circumstances),
+      hasSearched,
+      atMs,
+    };
+  }
+
+  async #matchPattern(options: { readonly signal: AbortSignal }): Promise<FoundByPattern> {
+    const { mounts } = this.#context.deps.scans;
+    const found = await this.pattern.match(options);
+    const { present, folders, hasNoLinks } = found;
+    this.folders = folders;
+    this.trustsFolders =
+      hasNoLinks &&
+      this.#streams.isWideWith(present.size) &&
+      folders.length <= STAMPED_FOLDERS_MAX &&
+      folders.every((folder) => mounts.showsChangesIn(folder));
+    return found;
+  }
+
+  /** Call this while the names are unchanged. Returns false if a search is needed. Only a periodic search can be skipped. */
+  async #skipSearch(atMs: number): Promise<boolean> {
+    const { timing, deps } = this.#context;
+    if (!this.#isSearchDue) return true;
+    const beganAtMs = deps.clock.monotonicMs();
+    if (timing.nextSearchMs === 0 || !(await this.#sameNames.sweepInPlaceOfSearch(atMs))) return false;
+    // The next search is due just before the periodic sweep, and so replaces it. Else each file would be asked twice.
+    timing.nextSearchMs = beganAtMs + SEARCH_MS - SCAN_MS / 2;
+    this.#searchedAtMs = atMs;
+    return true;
+  }
+
+  get #isSearchDue(): boolean {
+    const { timing, deps } = this.#context;
+    return deps.clock.monotonicMs() >= timing.nextSearchMs || deps.owners.version !== this.#claimsVersion;
+  }
+
+  /** The usual case: the pattern matches just the open live files, and no other file is open or waits. Then there is nothing to plan. */
+  #isSteady(present: ReadonlyMap<string, Present>): boolean {
+    const { files, all } = this.#streams;
+    if (present.size !== files.size) return false;
+    for (const [{ key, logPath, isActive }, { failedReads }] of files) {
+      if (!isActive || failedReads > 0 || present.get(key)?.paths[0] !== logPath) return false;
+    }
+    return all.every(({ isOpen, isMatched, state }) => isOpen || (!isMatched && state !== "queued"));
+  }
+
+  #hasChanged({ scanResults }: Findings): boolean {
+    const streams = this.#streams;
+    const hasChanged = ({ key, checkpoint, place }: ScanResult) =>
+      streams.find(key, checkpoint)?.isActive !== (place.kind === "live");
+    const isMissing = ({ key, isMatched, state }: Stream) =>
+      (isMatched || state === "queued") && !scanResults.has(key);
+    return scanResults.values().some(hasChanged) || streams.all.some(isMissing);
+  }
+
+  async #search(
+    findings: Findings,
+    options: Omit<SearchOptions, "searchedAtMs"> & { readonly atMs: number },
+  ): Promise<void> {
+    const { timing, deps, entry } = this.#context;
+    const { version } = deps.owners;
+    // If the search fails, the next scan repeats it.
+    this.#claimsVersion = -1;
+    timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
+    this.#searchedAtMs ??= [...deps.checkpoints.ofEntry(entry.path)].reduce(
+      (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs),
+      deps.checkpoints.appliedAtMs(entry.path) ?? deps.beginning?.atMs ?? options.atMs,
+    );
+    await search(findings, this.#streams, { ...options, searchedAtMs: this.#searchedAtMs - KERNEL_TICK_MS });
+    options.signal.throwIfAborted();
+    applyCandidates(findings, this.#streams);
+    if (findings.unsurePaths.size === 0) this.#searchedAtMs = options.atMs;
+    this.#claimsVersion = version;
+  }
+
+  #gapOf({ path, records, live }: PathFacts): ReturnType<GapRule> {
+    const stream = live && this.#streams.find(live.key, live.checkpoint);
+    const isWrittenUnwatched =
+      stream?.pendingSearch !== undefined ||
+      (live?.checkpoint !== undefined &&
+        stream?.isOpen !== true &&
+        isWrittenUnseen(live.checkpoint, msOf(live.place.stats.mtimeNs)));
+    const sinceMs = gapSinceMs({
+      records,
+      live: live?.checkpoint,
+      isWrittenUnwatched,
+      coveredSinceMs: () => this.#lookingSince.at(path),
+    });
+    return sinceMs === undefined ? undefined : (file) => isBornSince(file, sinceMs);
+  }
+}
+
+/** One turn of the event loop stamps at most this many folders. A pattern with more is always scanned in full. */
+const STAMPED_FOLDERS_MAX = 2_000;
+
+/** Tells a wide task that a scan would find what the last one found. It goes by the times of folders and files, not by events. */
+export class SameNames {
+  readonly #streams: Streams;
+  #known: { readonly stamp: string; readonly atMs: number } | undefined;
+
+  constructor(streams: Streams) {
+    this.#streams = streams;
+  }
+
+  /** Returns a stamp of all inputs of a scan. Take it before the scan. Undefined: the scan can't be skipped. */
+  stampOf(folders: readonly string[]): string | undefined {
+    const { changes, context } = this.#streams;
+    const { clock, own, owners, scans } = context.deps;
+    if (context.problems.list().length > 0) return undefined;
+    const stamp = foldersStamp(folders, clock.wallMs());
+    return stamp === undefined
+      ? undefined
+      : `${changes} ${own?.version} ${owners.version} ${scans.mounts.version} ${stamp}`;
+  }
+
+  /** Remembers the stamp of a scan that found only the open live files. Pass undefined if it found anything else. */
+  remember(stamp: string | undefined): void {
+    this.#known =
+      stamp === undefined ? undefined : { stamp, atMs: this.#streams.context.deps.clock.monotonicMs() };
+  }
+
+  holds(stamp: string | undefined): boolean {
+    const nowMs = this.#streams.context.deps.clock.monotonicMs();
+    return stamp !== undefined && stamp === this.#known?.stamp && nowMs - this.#known.atMs < IN_FULL_MS;
+  }
+
+  /**
+   * Replaces a search while the stamp holds. Each checkpoint must belong to an open, unchanged file without a gap. A search would then
+   * only mark them as seen. Returns false if a search is needed.
+   */
+  async sweepInPlaceOfSearch(atMs: number): Promise<boolean> {
+    const { quiet, files, context } = this.#streams;
+    const { checkpoints } = context.deps;
+    if (quiet.size !== files.size) return false;
+    await quiet.sweepAll();
+    const records = [...checkpoints.ofEntry(context.entry.path)];
+    if (quiet.size !== files.size || records.length !== files.size) return false;
+    if (records.some(({ leftAtMs }) => leftAtMs !== undefined)) return false;
+    for (const checkpoint of records)
+      this.#streams.dispatch(checkpoint, { kind: "searched", isAtPath: true, atMs });
+    return true;
+  }
+}

@@ -1,0 +1,478 @@
+// The state machine of the file input. Nothing else changes a checkpoint's state or decides that bytes are lost.
+//
+// A stream is what a file holds from one truncation to the next. It has one id and one checkpoint, and it can outlive its
+// file in a copy or a compressed archive. Polls, scans and searches only report events. `transition` returns the stream's
+// next location and checkpoint, and the loss records to write.
+//
+//   event                 from                  to         loss record
+//   located               any but unlinked      as found
+//   deleted               active, rotated       unlinked
+//   vanished              any                   missing
+//   truncated             any                   missing    none yet; the file's new content is a new stream
+//   copyFound             missing               rotated    bytes seen after the end of the copy
+//   archiveFound          missing               archived   bytes seen after the end of the archive
+//   searchEnded           missing               done       the rest
+//   archiveUnreadable     archived              done       the rest
+//   evicted, unowned      unlinked              done       the rest
+//   closed, when shipped  unlinked, archived    done
+//   shrank                any                   the same   the bytes that were removed
+//
+// For example, `copytruncate` followed by `gzip`:
+//
+//   1. A poll finds the file shorter than the offset: `truncated`, active → missing.
+//   2. The search finds app.log.1 with the same hashes: `copyFound`, missing → rotated. Reading resumes at the offset.
+//   3. gzip replaces it with app.log.1.gz. If the copy is open, it is read to its end: `deleted`, then `closed`.
+//      If not, `archiveFound` moves the stream to archived, and reading resumes in the decompressed content.
+//
+// If gzip comes before the search, step 2 is skipped. If the search finds neither file, `searchEnded` reports the loss.
+
+import { invariant } from "../../../../base/invariant.ts";
+import { isLineStart, type LinePosition } from "../../../pipeline/framing/types.ts";
+import {
+  type BytesHash,
+  type Checkpoint,
+  type FileIdentity,
+  hasEndedInPlace,
+  identityOf,
+  isDone,
+  type LossReason,
+  stableKeyOf,
+} from "../../../state/checkpoints/checkpoint.ts";
+import { countLoss, type Loss } from "../../../state/losses/loss.ts";
+import { neverAtPathMs } from "./blind-window.ts";
+
+export type Location =
+  /** At the path of its log. */
+  | "active"
+  /** In a plain file under another name: the original or a copy. */
+  | "rotated"
+  /** In a deleted file that the agent has open. */
+  | "unlinked"
+  /** In a compressed file. */
+  | "archived"
+  /** In no known file. Every stream starts here after a restart. */
+  | "missing"
+  /** In no known file, and every byte is sent or reported as lost. A later search may still find it. */
+  | "done";
+
+export interface StreamState {
+  readonly location: Location;
+  readonly checkpoint: Checkpoint;
+}
+
+/** The end of a copy or an archive: its size, and the hash of its last bytes. */
+interface CopyEnd {
+  readonly size: number;
+  readonly tail: BytesHash;
+}
+
+type Owner = Pick<Checkpoint, "entry" | "topic">;
+
+/** Times are milliseconds since the Unix epoch. `sentTo` is the end of the bytes that are acknowledged or in flight. */
+export type StreamEvent =
+  // From scans and searches.
+  | { readonly kind: "located"; readonly at: "active" | "rotated" | "archived" }
+  | { readonly kind: "vanished" }
+  /** Its file is in this directory, under any name. Undefined: the directory of its path. */
+  | { readonly kind: "moved"; readonly folder: string | undefined }
+  /** The same file has another device, inode number or creation time. */
+  | { readonly kind: "renumbered"; readonly identity: FileIdentity }
+  /** Other streams may have been at its path since `sinceMs`. The default is when it was last seen there. */
+  | { readonly kind: "unwatched"; readonly sinceMs?: number }
+  /** A complete search has covered its path up to `atMs`. */
+  | { readonly kind: "searched"; readonly isAtPath: boolean; readonly atMs: number }
+  /** `file` is undefined if the copy is shorter than what was sent, so that reading cannot resume in it. */
+  | {
+      readonly kind: "copyFound";
+      readonly end: CopyEnd;
+      readonly file: (FileIdentity & { readonly mtimeMs: number }) | undefined;
+      readonly atMs: number;
+    }
+  /** `end` is undefined if the archive cannot be decompressed. `hasFile`: the original still exists. */
+  | {
+      readonly kind: "archiveFound";
+      readonly archive: FileIdentity;
+      readonly end: CopyEnd | undefined;
+      readonly hasFile: boolean;
+      readonly sentTo: number;
+    }
+  | { readonly kind: "searchEnded"; readonly sentTo: number }
+  /** Files that the agent never saw may have been at its path before it, and were not found. */
+  | { readonly kind: "predecessorsMissed"; readonly reason: LossReason }
+  /** These files may be rotated files of its path, or other programs' logs. */
+  | { readonly kind: "ambiguousFiles"; readonly paths: readonly string[] }
+  // From opening, polling and reading its file.
+  | {
+      readonly kind: "opened";
+      readonly owner: Owner;
+      /** Undefined if the file has no name: it is deleted or decompressed. */
+      readonly file?: OpenedAs;
+    }
+  | { readonly kind: "archiveOpened"; readonly end: CopyEnd }
+  | { readonly kind: "archiveUnreadable"; readonly reason: LossReason }
+  /** The file still has this stream, and at least `size` bytes. */
+  | ({ readonly kind: "observed"; readonly size: number; readonly mtimeMs?: number } & NewHashes)
+  /** The file has this size, but its content could not be compared. */
+  | { readonly kind: "unreadable"; readonly size: number }
+  /** The file is smaller than it was, but still has the bytes up to `read`. `paddedTo` is the end of its trailing zeros. */
+  | {
+      readonly kind: "shrank";
+      readonly size: number;
+      readonly sizeBefore: number;
+      readonly read: Pick<Checkpoint, "offset" | "tail">;
+      readonly paddedTo: number | undefined;
+    }
+  /** The file was truncated or rewritten. `isComplete`: nothing was written to it after the last poll. */
+  | { readonly kind: "truncated"; readonly reason: LossReason; readonly isComplete: boolean }
+  | { readonly kind: "deleted" }
+  /** Its bytes are not lines to ship: a rotated file was shredded, or it repeats what was already sent. */
+  | { readonly kind: "skipped"; readonly tail: BytesHash }
+  | {
+      readonly kind: "acknowledged";
+      readonly to: number;
+      readonly tail: BytesHash;
+      readonly position: LinePosition;
+    }
+  /** More writes are possible, so its end without a trace is a loss of unknown size. */
+  | { readonly kind: "inUse" }
+  /** No more writes are expected. `isCyclic`: the writer will reuse the name and truncate the file. */
+  | { readonly kind: "ended"; readonly isCyclic?: boolean }
+  /** `atPathMs` is set if the file is still at its path. */
+  | { readonly kind: "closed"; readonly atPathMs: number | undefined; readonly isDeletedAndShipped: boolean }
+  // From the agent's limits and its config.
+  | { readonly kind: "reassigned"; readonly owner: Owner }
+  /** Its deleted file is closed to free disk space. */
+  | { readonly kind: "evicted"; readonly sentTo: number }
+  /** Its deleted file is closed because no entry collects it. */
+  | { readonly kind: "unowned" }
+  /** No task has seen its file for the retention period, and the file is gone. */
+  | { readonly kind: "expired" }
+  /** It has nothing to ship, or another checkpoint accounts for its bytes. */
+  | { readonly kind: "forgotten" };
+
+interface OpenedAs {
+  readonly path: string;
+  readonly dev: bigint;
+  readonly size: number;
+  readonly mtimeMs: number;
+  readonly atMs: number;
+}
+
+interface NewHashes {
+  readonly fingerprint?: BytesHash | undefined;
+  readonly furthest?: Checkpoint["furthest"];
+}
+
+export interface Transition extends StreamState {
+  readonly losses: readonly Loss[];
+  /** Remove the checkpoint. */
+  readonly isRemoved: boolean;
+}
+
+/** The location of a stream that this run has not looked for yet. */
+export function restoredLocation({ isGone }: Checkpoint): Location {
+  return isGone === true ? "done" : "missing";
+}
+
+export function transition({ location, checkpoint }: StreamState, event: StreamEvent): Transition {
+  const next: Draft = {
+    location,
+    checkpoint: { ...checkpoint, account: { ...checkpoint.account } },
+    losses: [],
+    isRemoved: false,
+  };
+  step(next, event);
+  return next;
+}
+
+type Mutable = { -readonly [Field in keyof Checkpoint]: Checkpoint[Field] };
+
+interface Draft {
+  location: Location;
+  readonly checkpoint: Mutable;
+  readonly losses: Loss[];
+  isRemoved: boolean;
+}
+
+function step(next: Draft, event: StreamEvent): void {
+  const { checkpoint, location } = next;
+  switch (event.kind) {
+    case "located":
+      // A scan may report what it saw before the deletion.
+      if (location !== "unlinked") next.location = event.at;
+      return;
+
+    case "vanished":
+      next.location = isDone(checkpoint) || location === "done" ? "done" : "missing";
+      return;
+
+    case "moved":
+      if (event.folder === undefined) delete checkpoint.folder;
+      else checkpoint.folder = event.folder;
+      return;
+
+    case "renumbered":
+      attach(checkpoint, event.identity);
+      return;
+
+    case "unwatched":
+      checkpoint.leftAtMs = event.sinceMs ?? checkpoint.leftAtMs ?? checkpoint.seenAtMs;
+      return;
+
+    case "searched":
+      if (event.isAtPath) delete checkpoint.leftAtMs;
+      else checkpoint.leftAtMs ??= checkpoint.seenAtMs;
+      checkpoint.seenAtMs = event.atMs;
+      return;
+
+    case "copyFound": {
+      const { end, file } = event;
+      reportWritesAfterCopy(next, end);
+      if (file !== undefined) {
+        endAt(next, end);
+        attach(checkpoint, file);
+        checkpoint.leftAtMs = neverAtPathMs(file);
+        checkpoint.writtenAtMs = Math.ceil(file.mtimeMs);
+        checkpoint.seenAtMs = event.atMs;
+        next.location = "rotated";
+      }
+      checkpoint.isResting = true;
+      return;
+    }
+
+    case "archiveFound": {
+      const { end } = event;
+      if (end !== undefined) reportWritesAfterCopy(next, end);
+      checkpoint.packedAs = stableKeyOf(event.archive);
+      if (event.hasFile) return;
+      next.location = "archived";
+      if (end === undefined) return;
+      // Lines written after the copy was made may have been sent already.
+      if (end.size >= event.sentTo) endAt(next, end);
+      checkpoint.isResting = true;
+      return;
+    }
+
+    case "searchEnded":
+      invariant(
+        location === "missing" || location === "done",
+        `a search ends for a stream that is ${location}`,
+      );
+      giveUp(next, event.sentTo);
+      return;
+
+    case "predecessorsMissed":
+      lose(next, { from: 0, to: "unknown", reason: event.reason });
+      return;
+
+    case "ambiguousFiles":
+      checkpoint.unclear = event.paths;
+      return;
+
+    case "opened": {
+      const { file, owner } = event;
+      Object.assign(checkpoint, owner, { isUnsure: false });
+      if (file === undefined) return;
+      const isAtPath = file.path === checkpoint.path;
+      if ((isAtPath && !hasEndedInPlace(checkpoint)) || file.size !== checkpoint.offset)
+        expectWrites(checkpoint);
+      attach(checkpoint, { ...identityOf(checkpoint), dev: file.dev });
+      checkpoint.writtenAtMs = Math.ceil(file.mtimeMs);
+      if (isAtPath) checkpoint.seenAtMs = file.atMs;
+      return;
+    }
+
+    case "archiveOpened":
+      endAt(next, event.end);
+      return;
+
+    case "archiveUnreadable":
+      loseRest(next, checkpoint.offset, event.reason);
+      return;
+
+    case "observed":
+      raiseSeen(checkpoint, event.size);
+      if (event.fingerprint !== undefined) checkpoint.fingerprint = event.fingerprint;
+      if (event.furthest !== undefined) advanceFurthest(checkpoint, event.furthest);
+      if (event.mtimeMs !== undefined) checkpoint.writtenAtMs = Math.ceil(event.mtimeMs);
+      return;
+
+    case "unreadable":
+      if (event.size > Math.max(checkpoint.seen, checkpoint.doubted ?? 0)) checkpoint.doubted = event.size;
+      return;
+
+    case "shrank": {
+      const { size, read, paddedTo = 0 } = event;
+      raiseSeen(checkpoint, event.sizeBefore);
+      // Preallocated zeros were taken for text, so nothing is lost.
+      if (paddedTo >= checkpoint.seen) {
+        lowerSeen(checkpoint, size);
+        return;
+      }
+      const reason = "shortened before it was read";
+      lose(next, { from: size, to: checkpoint.seen, reason });
+      // The file may have been truncated further, and written again.
+      lose(next, { from: read.offset, to: "unknown", reason });
+      rewindFurthest(checkpoint, size, { to: read.offset, tail: read.tail });
+      return;
+    }
+
+    case "truncated":
+      next.location = "missing";
+      checkpoint.cutBy = event.reason;
+      // An unverified size may be that of the new content.
+      delete checkpoint.doubted;
+      if (event.isComplete) checkpoint.isResting = true;
+      else expectWrites(checkpoint);
+      return;
+
+    case "deleted":
+      invariant(location === "active" || location === "rotated", `a stream that is ${location} is deleted`);
+      next.location = "unlinked";
+      return;
+
+    case "skipped":
+      checkpoint.account.seen -= checkpoint.seen - checkpoint.offset;
+      checkpoint.offset = checkpoint.seen;
+      checkpoint.tail = event.tail;
+      checkpoint.isResting = true;
+      return;
+
+    case "acknowledged":
+      // These bytes may have been truncated, and reported as lost, between the read and the delivery.
+      raiseSeen(checkpoint, event.to);
+      checkpoint.account.acked += event.to - checkpoint.offset;
+      checkpoint.offset = event.to;
+      checkpoint.tail = event.tail;
+      if (isLineStart(event.position)) delete checkpoint.position;
+      else checkpoint.position = event.position;
+      return;
+
+    case "inUse":
+      expectWrites(checkpoint);
+      return;
+
+    case "ended":
+      checkpoint.isResting = true;
+      if (event.isCyclic === true) checkpoint.mayComeRound = true;
+      return;
+
+    case "closed":
+      if (event.atPathMs !== undefined) checkpoint.seenAtMs = event.atPathMs;
+      if (event.isDeletedAndShipped) Object.assign(checkpoint, { isResting: true, isGone: true });
+      if (location === "unlinked" || location === "archived")
+        next.location = isDone(checkpoint) ? "done" : "missing";
+      return;
+
+    case "reassigned":
+      Object.assign(checkpoint, event.owner);
+      return;
+
+    case "evicted":
+      checkpoint.cutBy = "deleted, and held for longer than there was room";
+      expectWrites(checkpoint);
+      giveUp(next, event.sentTo);
+      return;
+
+    case "unowned":
+      loseRest(next, checkpoint.offset, "deleted, and left by its entry");
+      return;
+
+    case "expired":
+      if (checkpoint.seen > checkpoint.offset) loseRest(next, checkpoint.offset, "gone while nobody held it");
+      next.isRemoved = true;
+      return;
+
+    case "forgotten":
+      lowerSeen(checkpoint, checkpoint.offset);
+      next.location = "done";
+      next.isRemoved = true;
+      return;
+
+    default:
+      event satisfies never;
+  }
+}
+
+/** Reports the rest of a stream that is in no file. Its checkpoint stays if the file may turn up, or bytes are in flight. */
+function giveUp(next: Draft, sentTo: number): void {
+  const { checkpoint } = next;
+  loseRest(next, sentTo, checkpoint.cutBy ?? "gone while nobody held it");
+  // A crash must report the bytes in flight as lost.
+  raiseSeen(checkpoint, sentTo);
+  Object.assign(checkpoint, { isResting: true, isGone: true, isMissing: true });
+  next.isRemoved = checkpoint.cutBy !== undefined && checkpoint.packedAs === undefined && isDone(checkpoint);
+}
+
+/** Reports the seen bytes from `from` on, and a loss of unknown size unless the end of the stream is known. */
+function loseRest(next: Draft, from: number, reason: LossReason): void {
+  const { checkpoint } = next;
+  raiseSeen(checkpoint, checkpoint.doubted ?? 0);
+  const { seen, cutBy, isResting } = checkpoint;
+  if (seen > from) lose(next, { from, to: seen, reason });
+  if (cutBy === undefined || isResting !== true)
+    lose(next, { from: Math.max(from, seen), to: "unknown", reason });
+  checkpoint.isResting = true;
+  next.location = "done";
+}
+
+/** The writer continued between the copy and the truncation, so it probably wrote more than the agent saw. */
+function reportWritesAfterCopy(next: Draft, { size }: CopyEnd): void {
+  const { cutBy, seen } = next.checkpoint;
+  if (cutBy !== undefined && size < seen) lose(next, { from: seen, to: "unknown", reason: cutBy });
+}
+
+/** Ends a stream where its copy ends. Seen bytes after that are lost. */
+function endAt(next: Draft, { size, tail }: CopyEnd): void {
+  const { checkpoint } = next;
+  raiseSeen(checkpoint, checkpoint.doubted ?? 0);
+  const { seen, cutBy = "shortened before it was read" } = checkpoint;
+  if (seen > size) lose(next, { from: size, to: seen, reason: cutBy });
+  if (size < checkpoint.fingerprint.length) checkpoint.fingerprint = tail;
+  raiseSeen(checkpoint, size);
+  rewindFurthest(checkpoint, size, { to: size, tail });
+  advanceFurthest(checkpoint, { to: size, tail });
+}
+
+function lose({ checkpoint, losses }: Draft, loss: Loss): void {
+  losses.push(loss);
+  countLoss(checkpoint, loss);
+}
+
+/** The stream is in this plain file. */
+function attach(checkpoint: Mutable, file: FileIdentity): void {
+  Object.assign(checkpoint, identityOf(file));
+  delete checkpoint.cutBy;
+  delete checkpoint.isGone;
+  delete checkpoint.isMissing;
+}
+
+function expectWrites(checkpoint: Mutable): void {
+  delete checkpoint.isResting;
+  delete checkpoint.mayComeRound;
+}
+
+function raiseSeen(checkpoint: Mutable, size: number): void {
+  if (checkpoint.doubted !== undefined && size >= checkpoint.doubted) delete checkpoint.doubted;
+  if (size <= checkpoint.seen) return;
+  expectWrites(checkpoint);
+  checkpoint.account.seen += size - checkpoint.seen;
+  checkpoint.seen = size;
+}
+
+function lowerSeen(checkpoint: Mutable, size: number): void {
+  if (size >= checkpoint.seen) return;
+  checkpoint.account.seen -= checkpoint.seen - size;
+  checkpoint.seen = size;
+}
+
+type Furthest = NonNullable<Checkpoint["furthest"]>;
+
+function advanceFurthest(checkpoint: Mutable, furthest: Furthest): void {
+  if (furthest.to > (checkpoint.furthest?.to ?? 0)) checkpoint.furthest = furthest;
+}
+
+/** The bytes after `size` are gone, so their hash is replaced. */
+function rewindFurthest(checkpoint: Mutable, size: number, furthest: Furthest): void {
+  if ((checkpoint.furthest?.to ?? 0) > size) checkpoint.furthest = furthest;
+}

@@ -1,0 +1,113 @@
+import { dirname } from "node:path";
+import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
+import {
+  type Checkpoint,
+  type FileIdentity,
+  hasEndedInPlace,
+  identityOf,
+  NO_BYTES,
+} from "../../../state/checkpoints/checkpoint.ts";
+import { firstSize, hashBefore, hashHead } from "../fs/hash.ts";
+import { bytesAt, type FileBytes, Probe } from "../fs/probe.ts";
+import type { NamedFile } from "../fs/times.ts";
+import { writtenSize } from "../fs/zero-padding.ts";
+import { neverAtPathMs } from "../stream/blind-window.ts";
+import type { SourceContext } from "./context.ts";
+
+/** `from: end` searches this many bytes back for the start of an unfinished line. */
+const UNFINISHED_LINE_BYTES_MAX = 64 * 1024;
+
+interface ProbedFile {
+  readonly path: string;
+  readonly probe: Probe;
+  readonly identity: FileIdentity;
+}
+
+/** The fields of a new checkpoint that come from its file. */
+export type FirstSample = FileIdentity &
+  Pick<Checkpoint, "path" | "fingerprint" | "offset" | "tail" | "seen" | "seenAtMs"> & {
+    readonly writtenAtMs: number;
+  };
+
+/** Samples a new stream that will be read from `offset`. An unreadable file gets an empty fingerprint. */
+export function firstSample(
+  { path, probe, identity }: ProbedFile,
+  {
+    offset,
+    nowMs,
+    isReadable = true,
+  }: { readonly offset: number; readonly nowMs: number; readonly isReadable?: boolean },
+): FirstSample {
+  const fingerprint = isReadable ? hashHead(probe) : NO_BYTES;
+  return {
+    ...identityOf(identity),
+    path,
+    fingerprint,
+    offset,
+    tail: hashBefore(probe, offset),
+    seen: Math.max(firstSize(probe, fingerprint, writtenSize(probe, probe.size)), offset),
+    seenAtMs: nowMs,
+    writtenAtMs: Math.ceil(probe.mtimeMs),
+  };
+}
+
+export function createCheckpoint(
+  sample: FirstSample & Pick<Checkpoint, "cameRoundAtMs" | "leftAtMs">,
+  { entry, deps }: SourceContext,
+): Checkpoint {
+  const { path } = sample;
+  return deps.checkpoints.create({
+    ...sample,
+    // A new config may have given the path to another entry.
+    entry: deps.owners.heirOf({ path, entry: entry.path }) ?? entry.path,
+    topic: topicOfFile(entry, path),
+  });
+}
+
+/** Creates the checkpoint of the stream that has replaced `before` in its file. An open blind window stays open. */
+export function createSuccessor(
+  before: Checkpoint,
+  { fd, identity }: { readonly fd: number; readonly identity: FileIdentity },
+  context: SourceContext,
+): Checkpoint {
+  const { path, seenAtMs, leftAtMs } = before;
+  // An earlier probe may have cached the old content.
+  const sample = firstSample({ path, identity, probe: new Probe(fd) }, { offset: 0, nowMs: seenAtMs });
+  return createCheckpoint(
+    {
+      ...sample,
+      ...(leftAtMs !== undefined && { leftAtMs }),
+      ...(hasEndedInPlace(before) && { cameRoundAtMs: sample.writtenAtMs }),
+    },
+    context,
+  );
+}
+
+/** Creates the checkpoint of a rotated file that was never seen at its log's path. Later searches find the file by it. */
+export function createUnseen(
+  { path, stats, logPath }: NamedFile & { readonly logPath: string },
+  content: Pick<Checkpoint, "fingerprint" | "seen" | "isPacked" | "furthest">,
+  { entry, deps }: SourceContext,
+): Checkpoint {
+  return deps.checkpoints.create({
+    ...identityOf(stats),
+    path: logPath,
+    ...(dirname(path) !== dirname(logPath) && { folder: dirname(path) }),
+    entry: entry.path,
+    topic: topicOfFile(entry, logPath),
+    offset: 0,
+    tail: NO_BYTES,
+    seenAtMs: deps.clock.wallMs(),
+    leftAtMs: neverAtPathMs(stats),
+    ...content,
+  });
+}
+
+/** The offset after the last newline, so that an unfinished line is shipped whole. The end, if no newline is near. */
+export function lastLineStart(file: FileBytes, size: number): number {
+  const from = Math.max(0, size - UNFINISHED_LINE_BYTES_MAX);
+  const bytes = bytesAt(file, from, size - from);
+  const newline = bytes.lastIndexOf(10);
+  if (newline === -1) return from === 0 ? 0 : from + bytes.byteLength;
+  return from + newline + 1;
+}

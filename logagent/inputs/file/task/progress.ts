@@ -1,0 +1,55 @@
+import type { FileProgress, RotatedFile } from "../../../../conf/fleet/tasks-query.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import type { Streams } from "./streams.ts";
+
+/** How far a task is behind its files. */
+export interface Backlog {
+  /** On disk, or read, and not acknowledged. */
+  readonly bytesBehind: number;
+  readonly heldDeletedBytes: number;
+  readonly oldestUnackedAgeMs: number;
+}
+
+export function backlogOf({ files, draining, all, context }: Streams): Backlog {
+  const nowMs = context.deps.clock.monotonicMs();
+  let bytesBehind = 0;
+  let heldDeletedBytes = 0;
+  let oldestReadAtMs = nowMs;
+  for (const stream of all) {
+    const { checkpoint, cursor, state } = stream;
+    const file = files.get(stream);
+    if (checkpoint === undefined || (file === undefined && state !== "queued" && !draining.has(stream)))
+      continue;
+    bytesBehind += Math.max(0, (file?.size ?? checkpoint.seen) - (cursor?.acks.ackedTo ?? checkpoint.offset));
+    heldDeletedBytes += file?.heldDeletedBytes ?? 0;
+    oldestReadAtMs = Math.min(oldestReadAtMs, cursor?.acks.oldestReadAtMs ?? nowMs);
+  }
+  return { bytesBehind, heldDeletedBytes, oldestUnackedAgeMs: Math.round(nowMs - oldestReadAtMs) };
+}
+
+/** Of the files at their paths, and of rotated ones that have bytes left to ship. */
+export function progressOf({ files, all }: Streams): FileProgress[] {
+  return [...all].flatMap((stream) => {
+    const file = files.get(stream);
+    const { checkpoint } = stream;
+    if (checkpoint === undefined || stream.location === "done") return [];
+    const { path, offset } = checkpoint;
+    const size = Math.max(offset, file?.size ?? checkpoint.seen);
+    return stream.isActive || offset < size ? [{ path, size, offset, isRotated: !stream.isActive }] : [];
+  });
+}
+
+/** The rotated files that have nothing left to ship, the newest first. The checkpoints know them, also those of earlier runs. */
+export function rotatedOf({ all, context }: Streams): RotatedFile[] {
+  const live = new Set(
+    all.flatMap(({ isActive, checkpoint }) => (isActive && checkpoint ? [checkpoint] : [])),
+  );
+  const livePaths = new Set([...live].map(({ path }) => path));
+  // A file that was only deleted has no successor.
+  const hasLeft = ({ path, leftAtMs, isGone }: Checkpoint) =>
+    livePaths.has(path) || (leftAtMs !== undefined && isGone !== true);
+  return [...context.deps.checkpoints.ofEntry(context.entry.path)]
+    .filter((one) => !live.has(one) && hasLeft(one) && one.offset >= one.seen && one.account.acked > 0)
+    .sort((a, b) => (b.writtenAtMs ?? b.seenAtMs) - (a.writtenAtMs ?? a.seenAtMs))
+    .map(({ path, account, writtenAtMs }) => ({ path, bytesShipped: account.acked, writtenAtMs }));
+}

@@ -1,0 +1,211 @@
+import { basename, dirname } from "node:path";
+import { FOLDER_DATE } from "../../../../base/patterns/rotated-names.ts";
+import { KERNEL_TICK_MS } from "../fs/times.ts";
+import type { OpenFile } from "../registry/open-file.ts";
+import { compareInSeries, compareLastWrites } from "../stream/age.ts";
+
+interface Member extends Omit<SeriesName, "series"> {
+  readonly file: OpenFile;
+  /** The same for all files of a series. `link` lets them share one string. */
+  key: string;
+  /** The files that the writer used before and after this one. The last file comes before the first, for names that come round. */
+  before: Member | undefined;
+  next: Member | undefined;
+  /** It is not read until the file before it has reached its end. */
+  isWaiting: boolean;
+}
+
+/**
+ * Keeps the order of a log whose live file changes its name: `app-2026-12-19.log`, then `-20`; or `app.1.log`, then `app.2.log`. Each of
+ * these files has its own logPath. A file that was just opened, or whose name has come round again, waits until the one before it has
+ * been read to its end. After that both grow side by side, if they do.
+ */
+export class Series {
+  readonly #members = new Map<OpenFile, Member>();
+  readonly #opened = new Set<Member>();
+
+  add(file: OpenFile, topic: string): void {
+    const { series, ...name } = readSeriesName(file.stream.logPath);
+    const key = `${topic} ${series}`;
+    const member = { file, key, ...name, before: undefined, next: undefined, isWaiting: true };
+    this.#members.set(file, member);
+    this.#opened.add(member);
+  }
+
+  /** After a scan: puts the files that it has opened behind their predecessors. */
+  link(): void {
+    if (this.#opened.size === 0) return;
+    const keys = new Set(this.#opened.values().map(({ key }) => key));
+    const concerned = this.#members
+      .values()
+      .filter(({ key, file }) => keys.has(key) && this.#isLastInLane(file));
+    for (const [key, members] of Map.groupBy(concerned, ({ key }) => key)) {
+      members.sort((a, b) =>
+        compareInSeries({ date: a.date, age: a.file.stream.age }, { date: b.date, age: b.file.stream.age }),
+      );
+      for (const [at, member] of members.entries()) {
+        member.key = key;
+        const before = members.at(at - 1);
+        const isNext =
+          at === 0 ? member.date === undefined : before !== undefined && areNeighbours(before, member);
+        member.before = isNext && before !== member ? before : undefined;
+        member.next = members[(at + 1) % members.length];
+        if (member.isWaiting) wait(member, { isFirst: at === 0 });
+      }
+      if (members[0] !== undefined) breakRing(members[0]);
+    }
+    this.#opened.clear();
+  }
+
+  /** A file has got a new content. */
+  startedOver(file: OpenFile): void {
+    const member = this.#members.get(file);
+    if (member === undefined || !comesRound(member)) return;
+    wait(member, { isFirst: false });
+    breakRing(member);
+  }
+
+  before(file: OpenFile): OpenFile | undefined {
+    return this.#members.get(file)?.before?.file;
+  }
+
+  isWaiting(file: OpenFile): boolean {
+    return this.#members.get(file)?.isWaiting === true;
+  }
+
+  mayRead(file: OpenFile): boolean {
+    const member = this.#members.get(file);
+    if (member?.isWaiting !== true) return true;
+    const before = member.before?.file;
+    const mayEnd = before?.failedReads === 0 && this.#members.has(before);
+    // A number may also tell apart the logs of workers, which are written at the same time.
+    member.isWaiting =
+      mayEnd && this.#isLastInLane(file) && (member.date !== undefined || hasEndedBefore(before, member));
+    return !member.isWaiting;
+  }
+
+  /** A file has nothing unread. Returns the file that has waited for that. */
+  reachedEnd(file: OpenFile): OpenFile | undefined {
+    const next = this.#nextOf(file);
+    if (next?.isWaiting !== true || !this.mayRead(file)) return undefined;
+    next.isWaiting = false;
+    return next.file;
+  }
+
+  /** A file has ended if the next one began after its last write. Undefined: it has not. */
+  endOf(file: OpenFile): { readonly isCyclic: boolean } | undefined {
+    const next = this.#nextOf(file);
+    if (next?.before === undefined || file.checkpoint.birthtimeNs === 0n) return undefined;
+    // An empty file may be waiting for its first line, unless its container has been replaced.
+    if (file.size === 0 && !isRestartOf(file, next.file)) return undefined;
+    if (beganAtMs(next.before) > beganAtMs(next) || !hasEndedBefore(file, next)) return undefined;
+    // `app.log.1` may also be a copy. Then it was not written after `app.log`.
+    const countsOn = APPENDED_NUMBER.test(next.file.stream.logPath) && next.file.mtimeMs > file.mtimeMs;
+    // `worker-1.log` may only be quiet for a moment, so its truncation is still reported.
+    return { isCyclic: comesRound(next) || file.usage === "idle" || countsOn };
+  }
+
+  remove(file: OpenFile): void {
+    const member = this.#members.get(file);
+    if (member === undefined) return;
+    this.#members.delete(file);
+    this.#opened.delete(member);
+    // The next file still waits for the one that this file has waited for.
+    const { before, next } = member;
+    if (member.isWaiting && before !== undefined && before !== next && next?.before === member) {
+      next.before = before;
+      before.next = next;
+    }
+    member.before = undefined;
+    member.next = undefined;
+  }
+
+  #nextOf(file: OpenFile): Member | undefined {
+    const next = this.#members.get(file)?.next;
+    return next?.before?.file === file ? next : undefined;
+  }
+
+  /** No file of its logPath waits for such a file. So two files never wait for each other. */
+  #isLastInLane({ stream }: OpenFile): boolean {
+    return stream.path.streams.at(-1) === stream;
+  }
+}
+
+const KUBELET_LOG = /\/var\/log\/pods\/[^/]+\/[^/]+\/\d+\.log$/;
+
+/** The kubelet names a container's log by its restart count, and starts the next instance only after the previous one has exited. */
+function isRestartOf({ stream: { logPath } }: OpenFile, next: OpenFile): boolean {
+  return KUBELET_LOG.test(logPath) && dirname(logPath) === dirname(next.stream.logPath);
+}
+
+function areNeighbours(before: Member, { date, hasWeekday, number }: Member): boolean {
+  return date !== undefined || hasWeekday || Math.abs(number - before.number) === 1;
+}
+
+function comesRound({ hasWeekday, file }: Member): boolean {
+  return hasWeekday || file.checkpoint.cameRoundAtMs !== undefined;
+}
+
+function wait(member: Member, { isFirst }: { readonly isFirst: boolean }): void {
+  const before = member.before?.file;
+  member.isWaiting = before !== undefined && (!isFirst || comesRound(member));
+  if (member.isWaiting && before?.failedReads === 0) before.pollAt(0);
+}
+
+/** If all files of a series wait for each other, the one with the oldest content goes first. */
+function breakRing(start: Member): void {
+  const ring = new Set<Member>();
+  let member: Member | undefined = start;
+  for (; member?.isWaiting === true && !ring.has(member); member = member.before) ring.add(member);
+  if (member?.isWaiting === true)
+    [...ring].reduce((a, b) => (compareLastWrites(b.file, a.file) < 0 ? b : a)).isWaiting = false;
+}
+
+/** Has the program gone on from one file to the other? */
+function hasEndedBefore({ mtimeMs }: OpenFile, next: Member): boolean {
+  return mtimeMs <= beganAtMs(next) + KERNEL_TICK_MS;
+}
+
+/** The content began at this time, or before. Two weekdays are never written at the same time, so there the last write will do. */
+function beganAtMs({ hasWeekday, file: { checkpoint, stream, mtimeMs } }: Member): number {
+  return hasWeekday ? mtimeMs : (checkpoint.cameRoundAtMs ?? (stream.age.bornMs || stream.age.writtenMs));
+}
+
+/** A date, with the time or the counter behind it. */
+const DATE = /(?:19|20)\d\d[._:-]?[01]\d[._:-]?[0-3]\d(?:[\d._:T-]*\d)?/;
+/** A date with the year at its end. The name does not say whether the day or the month comes first. */
+const YEAR_LAST = /(?<!\d)[0-3]?\d[._-][0-3]?\d[._-](?:19|20)\d\d(?!\d)/;
+/** As `%a` or `%A` of strftime gives it, at the end of the name: `ceph-mon.1.log` has none. */
+const WEEKDAY = /(?<![a-z])(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?(?=(?:\.[a-z]+)?$)/i;
+/** The last number of a name, with what separates it. */
+const COUNTER = /[._-]?(\d+)(?=\D*$)/;
+/** A counter behind the extension. */
+const APPENDED_NUMBER = /\.\d+$/;
+
+/** What the path of a live file says of its place in a series. */
+interface SeriesName {
+  /** The path without the part that changes from file to file. */
+  readonly series: string;
+  /** The part of its dates that can be sorted, which may be none. Undefined: its path has no date. */
+  readonly date: string | undefined;
+  /** The last number in its name, or 0 if there is none. */
+  readonly number: number;
+  readonly hasWeekday: boolean;
+}
+
+function readSeriesName(path: string): SeriesName {
+  const [folder, name] = [dirname(path), basename(path)];
+  const sortable = DATE.exec(name)?.[0];
+  const inName = sortable ?? YEAR_LAST.exec(name)?.[0];
+  const hasWeekday = WEEKDAY.test(name);
+  const undated = name.replace(hasWeekday ? WEEKDAY : COUNTER, hasWeekday ? "*" : "");
+  const stem = inName === undefined ? undated : name.replace(inName, "*").replace(APPENDED_NUMBER, "");
+  // Numbered files are a series within their folder, because the next folder may begin with the same numbers.
+  const inFolder = inName !== undefined || stem === name ? FOLDER_DATE.exec(folder)?.[0] : undefined;
+  return {
+    series: `${inFolder === undefined ? folder : folder.replace(FOLDER_DATE, "*")}/${stem}`,
+    date: (inName ?? inFolder) && `${inFolder ?? ""} ${sortable ?? ""}`,
+    number: Number(COUNTER.exec(name)?.[1] ?? 0),
+    hasWeekday,
+  };
+}

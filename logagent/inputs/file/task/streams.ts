@@ -1,0 +1,308 @@
+import { dirname } from "node:path";
+import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
+import type { BytesHash, Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
+import { presentPath } from "../fs/open.ts";
+import { fileKeyOf } from "../fs/times.ts";
+import { commit, reportLoss } from "../registry/commit.ts";
+import { type NewlyOpen, OpenFile } from "../registry/open-file.ts";
+import { PollSchedule } from "../registry/poll-schedule.ts";
+import { AckTracker, type AckTrackerOptions } from "../stream/acks.ts";
+import { Cursor, LogPath, Stream } from "../stream/stream.ts";
+import type { StreamEvent } from "../stream/transitions.ts";
+import type { SourceContext } from "./context.ts";
+import { QuietFiles, type Silence, WIDE_FILES_MIN } from "./quiet-files.ts";
+import { Series } from "./series.ts";
+
+/** A stream waits at most this long for the search for older ones. */
+const SEARCH_WAIT_MAX_MS = 60_000;
+
+/** The streams of one task, and their open files. */
+export class Streams {
+  readonly context: SourceContext;
+  readonly polls = new PollSchedule<OpenFile>();
+  readonly quiet: QuietFiles;
+  readonly series = new Series();
+  readonly #all = new Set<Stream>();
+  readonly #byCheckpoint = new Map<Checkpoint, Stream>();
+  /** By file key: the streams that are open, or have no checkpoint. */
+  readonly #byFile = new Map<string, Stream>();
+  readonly #paths = new Map<string, LogPath>();
+  readonly #files = new Map<Stream, OpenFile>();
+  /** Closed streams that still have bytes in flight. They are not reopened until these are acknowledged. */
+  readonly #draining = new Set<Stream>();
+  readonly #ackOptions: AckTrackerOptions;
+  #decompressed = 0;
+  #changes = 0;
+
+  constructor(context: SourceContext, silence?: Silence) {
+    const { deps, totals, refusedLines } = context;
+    this.context = context;
+    this.quiet = new QuietFiles(deps.clock, silence);
+    this.#ackOptions = {
+      ip: deps.ip,
+      partitionBy: deps.partitionBy,
+      totals,
+      dispatch: (checkpoint, event) => this.dispatch(checkpoint, event),
+      onRejected: (checkpoint, refused) => refusedLines.add(checkpoint, refused),
+    };
+  }
+
+  get all(): IteratorObject<Stream> {
+    return this.#all.values();
+  }
+
+  get files(): ReadonlyMap<Stream, OpenFile> {
+    return this.#files;
+  }
+
+  get draining(): ReadonlySet<Stream> {
+    return this.#draining;
+  }
+
+  /** The number of open files that were decompressed into the data directory. */
+  get decompressed(): number {
+    return this.#decompressed;
+  }
+
+  /** Incremented whenever a file is opened or closed. */
+  get changes(): number {
+    return this.#changes;
+  }
+
+  get isWide(): boolean {
+    return this.isWideWith(this.#files.size);
+  }
+
+  isWideWith(files: number): boolean {
+    return files >= (this.context.deps.wideFilesMin ?? WIDE_FILES_MIN);
+  }
+
+  of(checkpoint: Checkpoint): Stream | undefined {
+    return this.#byCheckpoint.get(checkpoint);
+  }
+
+  /** The stream of a scan result. An open file knows best, because it may have been truncated since the scan. */
+  find(key: string, checkpoint: Checkpoint | undefined): Stream | undefined {
+    const stream = this.#byFile.get(key);
+    return stream?.isOpen === true || checkpoint === undefined ? stream : this.of(checkpoint);
+  }
+
+  /** The stream of the open file with this key. */
+  openAs(key: string): Stream | undefined {
+    const stream = this.#byFile.get(key);
+    return stream?.isOpen === true ? stream : undefined;
+  }
+
+  path(name: string): LogPath | undefined {
+    return this.#paths.get(name);
+  }
+
+  /** The open files of a path, oldest first. */
+  filesAt(name: string): readonly OpenFile[] {
+    return this.#paths.get(name)?.streams.flatMap((stream) => this.#files.get(stream) ?? []) ?? [];
+  }
+
+  isInFlight(checkpoint: Checkpoint): boolean {
+    return this.of(checkpoint)?.isInFlight === true;
+  }
+
+  sentTo(checkpoint: Checkpoint): number {
+    return this.of(checkpoint)?.sentTo ?? checkpoint.offset;
+  }
+
+  /** Applies an event to a checkpoint, and to its stream if the task has one. */
+  dispatch(checkpoint: Checkpoint, event: StreamEvent): void {
+    const { checkpoints, clock } = this.context.deps;
+    const stream = this.of(checkpoint);
+    const state = stream === undefined ? { checkpoint } : { checkpoint, location: stream.location };
+    const { location, isRemoved, losses } = commit(checkpoints, state, event);
+    for (const loss of losses) reportLoss(loss, this.context);
+    if (stream === undefined) return;
+    if (location !== stream.location) stream.moveTo(location, clock.monotonicMs());
+    if (isRemoved && !stream.isInFlight) this.remove(stream);
+  }
+
+  /** Adds a stream. The caller must insert it into its path. */
+  add({ checkpoint, key, logPath }: Pick<Stream, "checkpoint" | "key" | "logPath">): Stream {
+    const path = this.#paths.get(logPath) ?? new LogPath(logPath);
+    const stream = new Stream({ checkpoint, path, key }, this.context.deps.clock.monotonicMs());
+    this.#paths.set(logPath, path);
+    this.#all.add(stream);
+    if (checkpoint === undefined) this.#byFile.set(key, stream);
+    else this.#byCheckpoint.set(checkpoint, stream);
+    return stream;
+  }
+
+  /** The stream of a checkpoint whose bytes were found in the file of `before`. It takes the place after that stream. */
+  successorOf(before: Stream, checkpoint: Checkpoint): Stream {
+    const known = this.of(checkpoint);
+    if (known === before || known?.isInFlight === true) return known;
+    if (known !== undefined) this.remove(known);
+    const stream = this.add({ checkpoint, key: before.key, logPath: before.logPath });
+    const { isMatched, age, isLeaving, pendingSearch, hasFixedPlace } = before;
+    Object.assign(stream, { isMatched, age, isLeaving, pendingSearch, hasFixedPlace });
+    stream.moveTo(before.location, before.movedAtMs ?? 0);
+    before.path.insertAfter(before, stream);
+    if (before.checkpoint === undefined) this.remove(before);
+    else {
+      Object.assign(before, { key: before.checkpoint.id, isMatched: false, hasFixedPlace: true });
+      before.pendingSearch = undefined;
+      before.lastClose = undefined;
+      if (!before.isOpen) before.become("pending", this.context.deps.clock.monotonicMs());
+    }
+    return stream;
+  }
+
+  /** Drops a stream that is not in flight from memory. Its checkpoint stays. */
+  remove(stream: Stream): void {
+    const { checkpoint, key, path } = stream;
+    if (!this.#all.delete(stream)) return;
+    if (checkpoint !== undefined) this.#byCheckpoint.delete(checkpoint);
+    if (this.#byFile.get(key) === stream) this.#byFile.delete(key);
+    path.remove(stream);
+    if (path.streams.length === 0) this.#paths.delete(path.name);
+  }
+
+  /** Takes over a descriptor. */
+  open(stream: Stream, opened: NewlyOpen): OpenFile {
+    const { entry, deps } = this.context;
+    const nowMs = deps.clock.monotonicMs();
+    const file = new OpenFile(opened, stream, nowMs);
+    // An unfinished line has also waited while its file was closed.
+    if (stream.lastClose?.stamp.size === BigInt(file.size)) file.grownAtMs = stream.lastClose.grownAtMs;
+    stream.lastClose = undefined;
+    this.#attach(file, stream);
+    this.#decompressed += Number(file.isDecompressed);
+    this.#changes += 1;
+    this.series.add(file, topicOfFile(entry, file.checkpoint.path));
+    deps.registry.add(file, this.context);
+    file.schedule = this.polls;
+    file.pollAt(0);
+    return file;
+  }
+
+  /** Continues an open file with the stream that has replaced its content. */
+  switchTo(file: OpenFile, checkpoint: Checkpoint): void {
+    const before = file.stream;
+    const wasLingering = before.state === "lingering";
+    this.#byFile.delete(before.key);
+    const stream = this.successorOf(before, checkpoint);
+    this.#detach(before);
+    this.#attach(file, stream);
+    const nowMs = this.context.deps.clock.monotonicMs();
+    if (wasLingering && file.usage === "overwritten") stream.become("lingering", nowMs);
+    Object.assign(file, { size: checkpoint.seen, unverifiedSize: 0, grownAtMs: nowMs });
+    this.series.startedOver(file);
+    file.pollAt(0);
+  }
+
+  /** Stops reading a file that has no shipment. The caller releases the descriptor, or leaves it in the registry. */
+  close(file: OpenFile): void {
+    this.noteDirectory(file.checkpoint, presentPath(file.fd));
+    this.#decompressed -= Number(file.isDecompressed);
+    this.#changes += 1;
+    this.quiet.delete(file);
+    this.series.remove(file);
+    this.polls.delete(file);
+    file.schedule = undefined;
+    this.context.deps.registry.remove(file);
+    this.#byFile.delete(file.key);
+    this.#detach(file.stream);
+  }
+
+  /** The kernel has given an open file another identity. */
+  renumber(file: OpenFile, identity: FileIdentity): void {
+    const { registry } = this.context.deps;
+    const { stream } = file;
+    const key = fileKeyOf(identity);
+    const twin = this.#byFile.get(key);
+    if (twin !== undefined) this.remove(twin);
+    registry.remove(file);
+    this.#byFile.delete(stream.key);
+    stream.key = key;
+    this.#byFile.set(key, stream);
+    this.dispatch(file.checkpoint, { kind: "renumbered", identity });
+    registry.add(file, this.context);
+  }
+
+  /** Stores the directory that a file is in, so that later searches look there. `path` has its symlinks resolved. */
+  noteDirectory(checkpoint: Checkpoint, path: string | undefined): void {
+    if (path === undefined) return;
+    const folder = dirname(path) === dirname(checkpoint.path) ? undefined : dirname(path);
+    if (folder !== checkpoint.folder) this.dispatch(checkpoint, { kind: "moved", folder });
+  }
+
+  /** Makes the next search cover a stream's path. With `waits`, the stream is not read until then. */
+  awaitSearch(
+    stream: Stream,
+    {
+      waits,
+      formerHead,
+      fromScan,
+    }: { readonly waits: boolean; readonly formerHead?: BytesHash; readonly fromScan?: number },
+  ): void {
+    const { timing, deps } = this.context;
+    const before = stream.pendingSearch;
+    const waitsUntilMs = waits ? deps.clock.monotonicMs() + SEARCH_WAIT_MAX_MS : before?.waitsUntilMs;
+    stream.pendingSearch = {
+      fromScan: fromScan ?? timing.scans + 1,
+      waitsUntilMs,
+      formerHead: before?.formerHead ?? formerHead,
+    };
+    if (waitsUntilMs !== undefined) timing.searchSoon();
+  }
+
+  /** Other tasks have a stream of each of these paths open, and of no other. */
+  awaitHandovers(names: ReadonlySet<string>, nowMs: number): void {
+    for (const [name, path] of this.#paths)
+      path.handoverSinceMs = names.has(name) ? (path.handoverSinceMs ?? nowMs) : undefined;
+  }
+
+  /** Ends the wait of each closed stream whose bytes are all acknowledged. */
+  settle(): void {
+    for (const stream of this.#draining) this.#settleIfAcked(stream);
+  }
+
+  /** Call this when the task has closed its files. Later acknowledgments move no checkpoint. */
+  clear(): void {
+    for (const stream of this.#draining) this.#endFlight(stream);
+    for (const stream of this.#all) {
+      this.context.deps.registry.descriptors.withdraw(stream.key);
+      this.remove(stream);
+    }
+  }
+
+  #attach(file: OpenFile, stream: Stream): void {
+    file.stream = stream;
+    stream.cursor = new Cursor(new AckTracker(file.checkpoint, this.#ackOptions));
+    stream.become("reading", this.context.deps.clock.monotonicMs());
+    this.#files.set(stream, file);
+    this.#byFile.set(stream.key, stream);
+  }
+
+  #detach(stream: Stream): void {
+    const { clock, registry } = this.context.deps;
+    this.#files.delete(stream);
+    stream.become("closed", clock.monotonicMs());
+    this.#draining.add(stream);
+    if (stream.checkpoint !== undefined) registry.addInFlight(stream.checkpoint, this.context);
+    this.#settleIfAcked(stream);
+  }
+
+  #settleIfAcked(stream: Stream): void {
+    const { cursor, shipment, checkpoint, location } = stream;
+    if (shipment !== undefined || cursor?.acks.isSettled !== true) return;
+    this.#endFlight(stream);
+    // The checkpoint of a truncated stream without a copy was kept only for these acknowledgments.
+    if (location === "done" && checkpoint?.cutBy !== undefined)
+      this.dispatch(checkpoint, { kind: "searchEnded", sentTo: checkpoint.offset });
+  }
+
+  #endFlight(stream: Stream): void {
+    const { cursor, checkpoint } = stream;
+    cursor?.acks.detach();
+    stream.cursor = undefined;
+    this.#draining.delete(stream);
+    if (checkpoint !== undefined) this.context.deps.registry.removeInFlight(checkpoint, this.context);
+  }
+}

@@ -1,0 +1,161 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { GenerationName } from "../../../../../base/patterns/rotated-names.ts";
+import { parseRotatedName, parseUnmarkedName } from "../../../../../base/patterns/rotated-names.ts";
+import type { Verdict } from "../../../../../logagent/inputs/file/rotation/classify.ts";
+import { judgeSuspects } from "../../../../../logagent/inputs/file/rotation/classify.ts";
+
+const SECOND = 1_000_000_000n;
+
+/** Born, last written and last changed, in seconds. */
+type File = readonly [name: string, born: number, written: number, changed: number];
+
+interface Case {
+  readonly files: readonly File[];
+  readonly known?: readonly string[];
+  /** The birth of `app.log`. */
+  readonly live?: number;
+  readonly isMatched?: boolean;
+  readonly size?: bigint;
+}
+
+const CASES: readonly (readonly [what: string, given: Case, expected: Verdict["kind"]])[] = [
+  ["a counter behind the whole name", { files: [["app.log.1", 1, 60, 60]] }, "generation"],
+  [
+    "a date behind the whole name",
+    {
+      files: [
+        ["app.log-20261219", 1, 60, 60],
+        ["app.log2026-12-18", 1, 60, 60],
+      ],
+    },
+    "generation",
+  ],
+  ["`old` behind the whole name", { files: [["app.log.old", 1, 60, 60]] }, "generation"],
+  ["a padded counter", { files: [["app.log00523", 1, 60, 60]] }, "generation"],
+  ["a process id behind the whole name", { files: [["app.log.31337", 1, 60, 60]], live: 61 }, "unclear"],
+  [
+    "a large counter next to a known one",
+    { files: [["app.log.524", 1, 60, 60]], known: ["app.log.523"] },
+    "generation",
+  ],
+  [
+    "a file that was renamed when the live one began",
+    { files: [["app-1.log", 1, 60, 61]], live: 61 },
+    "generation",
+  ],
+  ["a file that was renamed long before that", { files: [["app-1.log", 1, 60, 61]], live: 180 }, "unclear"],
+  ["a renamed file without a successor", { files: [["app-1.log", 1, 60, 61]] }, "unclear"],
+  [
+    "a row of files of which one shows its rename",
+    {
+      files: [
+        ["app-1.log", 1, 60, 60],
+        ["app-2.log", 60, 120, 121],
+      ],
+      live: 121,
+    },
+    "generation",
+  ],
+  [
+    "a compressed file that ended when the live one began",
+    { files: [["app-1.log.gz", 500, 60, 500]], live: 60 },
+    "generation",
+  ],
+  [
+    "a compressed file that ended long before",
+    { files: [["app-1.log.gz", 500, 60, 500]], live: 180 },
+    "unclear",
+  ],
+  [
+    "a name like the known ones",
+    { files: [["app.1.log", 1, 60, 60]], known: ["app.2.log"], live: 60 },
+    "generation",
+  ],
+  [
+    "a name unlike the known ones",
+    { files: [["app-1.log", 1, 60, 60]], known: ["app.2.log"], live: 60 },
+    "other",
+  ],
+  ["a second instance that was never renamed", { files: [["app-2.log", 1, 60, 60]], live: 60 }, "unclear"],
+  [
+    "a port in the place of a known counter",
+    { files: [["app-6380.log", 1, 60, 61]], known: ["app-1.log"], live: 61 },
+    "unclear",
+  ],
+  [
+    "a port, in a file that got its owner at the rotation",
+    { files: [["app-6380.log", 1, 60, 61]], live: 61 },
+    "unclear",
+  ],
+  [
+    "a file that is younger than the live one",
+    { files: [["app-2.log", 62, 63, 64]], known: ["app-1.log"], live: 61 },
+    "other",
+  ],
+  [
+    "a file that grows beside the live one",
+    { files: [["app-2.log", 1, 62, 62]], known: ["app-1.log"], live: 61 },
+    "unclear",
+  ],
+  [
+    "the same, though its mode was changed",
+    { files: [["app-2.log", 1, 300, 301]], known: ["app-1.log"], live: 61 },
+    "unclear",
+  ],
+  ["an empty file that got its owner", { files: [["app-2.log", 1, 1, 2]], live: 2, size: 0n }, "unclear"],
+  ["a word in the place of a mark", { files: [["app.log.Mon", 1, 60, 61]], live: 61 }, "unclear"],
+  ["a lock file", { files: [["app.log.lck", 1, 1, 1]], live: 2 }, "other"],
+  [
+    "the next file of a writer that counts up",
+    { files: [["app.log.1", 61, 90, 90]], live: 1, isMatched: true },
+    "other",
+  ],
+];
+
+function nameOf(path: string): GenerationName {
+  const name = [...parseRotatedName(path), ...parseUnmarkedName(path)].find(
+    ({ before }) => before === "app.log",
+  );
+  assert.ok(name !== undefined, `${path} is named after app.log`);
+  return name;
+}
+
+test("judgeSuspects() doubts a file in a folder below, where the rotated files lie beside the log", () => {
+  const stats = { size: 1n, birthtimeNs: 1n, mtimeNs: 2n, ctimeNs: 3n };
+  const suspect = {
+    name: { ...nameOf("app.log.1"), below: "old" },
+    stats,
+    isCompressed: false,
+    isMatched: false,
+  };
+  const [verdict] = judgeSuspects([suspect], {
+    knownNames: [nameOf("app.log.1")],
+    liveBornNs: 3n,
+    isLiveKnown: false,
+  });
+  assert.equal(verdict?.kind, "unclear");
+});
+
+suite("judgeSuspects()", () => {
+  for (const [what, { files, known = [], live, isMatched = false, size = 100n }, expected] of CASES) {
+    test(`${what}: ${expected}`, () => {
+      const ns = (seconds: number) => BigInt(seconds) * SECOND;
+      const suspects = files.map(([path, born, written, changed]) => ({
+        name: nameOf(path),
+        stats: { size, birthtimeNs: ns(born), mtimeNs: ns(written), ctimeNs: ns(changed) },
+        isCompressed: path.endsWith(".gz"),
+        isMatched,
+      }));
+      const facts = {
+        knownNames: known.map(nameOf),
+        liveBornNs: live === undefined ? undefined : ns(live),
+        isLiveKnown: false,
+      };
+      assert.deepEqual(
+        judgeSuspects(suspects, facts).map(({ kind }) => kind),
+        files.map(() => expected),
+      );
+    });
+  }
+});
