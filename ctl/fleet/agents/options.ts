@@ -21,7 +21,7 @@ const SHOWN_STATES = STATES.map(shownState);
 export function addAgentsOptions(command: Command): Command {
   const check = new Option(
     "--check",
-    "list only agents that are offline or have rejected their config, and exit with 1 if there are any",
+    "list only agents with a critical problem, such as being offline, and exit with 1 if there are any",
   ).conflicts([...FLEET_OPTIONS.filter((name) => name !== "group"), "watch"]);
   const sort = new Option("--sort <column>", "sort by this column, worst or largest first").choices(
     SORT_COLUMNS,
