@@ -13,7 +13,7 @@ import { HOME, System } from "../system.ts";
 /** Installs the agent with npm, which has no maintainer scripts. The store comes from its deb package. */
 export function npm(kafka: KafkaServer): void {
   test("npm: the agent ships, resumes after an update and a switch to the deb, and removal leaves only the user", async () => {
-    const manual = namedBlocks(INSTALL, "npm", ["install", "update", "remove"]);
+    const manual = namedBlocks(INSTALL, "npm", ["install", "update", "remove", "purge"]);
     await using system = await System.create();
     await installNode(system);
     await system.boot();
@@ -27,13 +27,13 @@ export function npm(kafka: KafkaServer): void {
     assert.equal(await system.show("logagent", "Type"), "notify");
     await log.flows();
 
-    await system.sh(manual.remove.replace(/.*\n$/, ""));
+    await system.sh(manual.remove);
     await system.sh("dpkg --force-confold --install logagent_*.deb && systemctl enable --now logagent");
     const { lost, twice } = await log.account();
     assert.deepEqual({ lost, twice }, { lost: 0, twice: 0 });
 
     await system.sh(`dpkg --purge logagent\n${manual.install.replace(/^useradd.*\n/m, "")}`);
-    await system.sh(`systemctl enable --now logagent\n${manual.remove}`);
+    await system.sh(`systemctl enable --now logagent\n${manual.remove}${manual.purge}`);
     const left = differences({ before, after: await fileTree(system) });
     assert.deepEqual(
       left.filter((file) => !file.startsWith("/var/lib/logstore/")),
