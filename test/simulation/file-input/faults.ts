@@ -65,10 +65,14 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
   },
   "unread bytes that are seen and forgotten": (mock) =>
     changeEvents(mock, (event) => (event.kind === "observed" ? { ...event, furthest: undefined } : event)),
-  "a file that is read again before it is acknowledged": (mock) =>
-    mock.getter(Stream.prototype, "isInFlight", function (this: Stream) {
-      return this.isOpen;
-    }),
+  "a file that is read again before it is acknowledged": (mock) => {
+    const { close } = Streams.prototype;
+    mock.method(Streams.prototype, "close", function (this: Streams, file: OpenFile) {
+      const settled = mock.getter(file.cursor.acks, "isSettled", () => true);
+      close.call(this, file);
+      settled.mock.restore();
+    });
+  },
   "a file that gets no next look": (mock) => {
     const { pollAt } = OpenFile.prototype;
     mock.method(OpenFile.prototype, "pollAt", function (this: OpenFile, dueMs: number) {

@@ -243,13 +243,9 @@ function updateKnown(
   stream.isLeaving = streams.context.isForeign(stream.logPath);
   if (file !== undefined && stream.isActive && result?.place.kind !== "live")
     streams.noteDirectory(file.checkpoint, presentPath(file.fd));
-  const { state, startsAtEnd, lastClose, hasFixedPlace, isInFlight } = stream;
+  const { state, startsAtEnd, lastClose, isInFlight } = stream;
   // It may have got its place from a scan that a rotation overtook, so it is added again.
-  if (
-    coverage.hasSearched &&
-    state === "pending" &&
-    !(startsAtEnd || lastClose || hasFixedPlace || isInFlight)
-  )
+  if (coverage.hasSearched && state === "pending" && !(startsAtEnd || lastClose || isInFlight))
     streams.remove(stream);
   else if (result !== undefined) {
     if (result.logPath === stream.logPath) locate(stream, result, streams);
@@ -260,7 +256,7 @@ function updateKnown(
     if (stream.isActive) streams.dispatch(file.checkpoint, { kind: "located", at: "rotated" });
     stream.isMatched = false;
     stream.age = { ...stream.age, writtenMs: file.mtimeMs, foundMs: file.checkpoint.foundAtMs };
-  } else if (coverage.hasSearched && !hasFixedPlace) stream.age = UNKNOWN_AGE;
+  } else if (coverage.hasSearched) stream.age = UNKNOWN_AGE;
 }
 
 const LOCATIONS = { live: "active", moved: "rotated", copying: "rotated", compressed: "archived" } as const;
@@ -280,7 +276,7 @@ function locate(known: Stream | undefined, result: ScanResult, streams: Streams)
   if (stream.key !== key) Object.assign(stream, { key, lastClose: undefined });
 
   const wasActive = stream.isActive;
-  const wasInOrder = stream.isOpen || stream.hasTrueAge || stream.hasFixedPlace;
+  const wasInOrder = stream.isOpen || stream.hasTrueAge;
   const at = "stats" in place ? LOCATIONS[place.kind] : undefined;
   if (stream.checkpoint === undefined) stream.moveTo(at ?? "missing", clock.monotonicMs());
   else if (at !== stream.location)

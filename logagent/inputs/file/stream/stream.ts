@@ -55,8 +55,6 @@ export class Stream {
   /** The entry's glob matches its file. */
   isMatched = false;
   age: Age = UNKNOWN_AGE;
-  /** Its place in the path was observed, and is not derived from file times. */
-  hasFixedPlace = false;
   /** The file existed before an entry with `from: end`, and has no checkpoint yet. */
   startsAtEnd = false;
   /** Its path now belongs to another entry. The file is closed once its lines are acknowledged. */

@@ -7,6 +7,7 @@ import { commit, reportLoss } from "../registry/commit.ts";
 import { type NewlyOpen, OpenFile } from "../registry/open-file.ts";
 import { PollSchedule } from "../registry/poll-schedule.ts";
 import { AckTracker, type AckTrackerOptions } from "../stream/acks.ts";
+import { UNKNOWN_AGE } from "../stream/age.ts";
 import { Cursor, LogPath, Stream } from "../stream/stream.ts";
 import type { StreamEvent } from "../stream/transitions.ts";
 import type { SourceContext } from "./context.ts";
@@ -139,13 +140,13 @@ export class Streams {
     if (known === before || known?.isInFlight === true) return known;
     if (known !== undefined) this.remove(known);
     const stream = this.add({ checkpoint, key: before.key, logPath: before.logPath });
-    const { isMatched, age, isLeaving, pendingSearch, hasFixedPlace } = before;
-    Object.assign(stream, { isMatched, age, isLeaving, pendingSearch, hasFixedPlace });
+    const { isMatched, age, isLeaving, pendingSearch } = before;
+    Object.assign(stream, { isMatched, age, isLeaving, pendingSearch });
     stream.moveTo(before.location, before.movedAtMs ?? 0);
     before.path.insertAfter(before, stream);
     if (before.checkpoint === undefined) this.remove(before);
     else {
-      Object.assign(before, { key: before.checkpoint.id, isMatched: false, hasFixedPlace: true });
+      Object.assign(before, { key: before.checkpoint.id, isMatched: false, age: UNKNOWN_AGE });
       before.pendingSearch = undefined;
       before.lastClose = undefined;
       if (!before.isOpen) before.become("pending", this.context.deps.clock.monotonicMs());
