@@ -3,10 +3,11 @@ import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { isCompressedName, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
-import { problem } from "../../../../conf/diagnostics/problems.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import {
   type Checkpoint,
   hasEndedInPlace,
+  identityOf,
   isDistinct,
   isDone,
   NO_BYTES,
@@ -42,6 +43,13 @@ import type { Streams } from "../task/streams.ts";
 /** The prefix of the subject of a problem with a rotated file. The problem ends when a search no longer tries that path. */
 export const ABOUT_ROTATED = "moved to ";
 
+/** The agent would ship these files if it could open them. Other files are refused on purpose. */
+const ACCESS_PROBLEMS = new Set<Problem["code"]>([
+  "file-permission-denied",
+  "file-unreadable",
+  "out-of-descriptors",
+]);
+
 /** The stream that a step found in its file, and that stream's next state. `changed`: the scan is out of date for its path. */
 export interface StepResult {
   readonly stream: Stream;
@@ -66,7 +74,7 @@ export interface Opening {
 export function openPlain(opening: Opening, streams: Streams): StepResult {
   const { context } = streams;
   const { stream, file } = opening;
-  const opened = openScanned(opening, context);
+  const opened = openScanned(opening, streams);
   if ("state" in opened) return opened;
   let result: StepResult = { stream, state: "pending" };
   try {
@@ -98,7 +106,7 @@ export async function openArchive(
   const { folder } = checkpoints;
   const { stream, file } = opening;
   const { path } = file;
-  const opened = openScanned(opening, context);
+  const opened = openScanned(opening, streams);
   if ("state" in opened) return opened;
   // Decompressing may take minutes.
   checkpoints.writeNewIds();
@@ -152,21 +160,39 @@ export function adoptOrphan({ file, checkpoint, logPath }: Orphan, streams: Stre
 }
 
 /** If the file cannot be opened, the reason is among the task's problems. */
-function openScanned({ stream, file }: Opening, context: SourceContext): OpenedFile | StepResult {
-  const { checkpoints, clock, registry } = context.deps;
+function openScanned({ stream, file }: Opening, streams: Streams): OpenedFile | StepResult {
+  const { context } = streams;
+  const { clock, registry } = context.deps;
   const opened = openAgain(file, context.openLimits);
   if (opened.kind !== "refused") return opened.kind === "open" ? opened : { stream, state: "changed" };
   context.problems.set(aboutOf(stream, file), opened.problem);
-  if (!stream.isActive && stream.checkpoint === undefined && checkpoints.find(file.stats).length === 0)
-    createUnseen(
-      { ...file, logPath: stream.logPath },
-      { fingerprint: NO_BYTES, seen: Number(file.stats.size) },
-      context,
-    );
+  if (!stream.isActive || ACCESS_PROBLEMS.has(opened.problem.code)) rememberUnopened(stream, file, streams);
   if (opened.problem.code !== "out-of-descriptors") return { stream, state: "pending" };
   registry.descriptors.exhausted(clock.monotonicMs());
   stream.lacksDescriptor = true;
   return { stream, state: "queued" };
+}
+
+/** A file may be deleted before it can be opened. Only a checkpoint gets that loss reported. */
+function rememberUnopened(
+  { isActive, startsAtEnd, logPath }: Stream,
+  file: NamedFile,
+  streams: Streams,
+): void {
+  const { context } = streams;
+  const { path, stats } = file;
+  const size = Number(stats.size);
+  const known = context.deps.checkpoints.find(stats).at(-1);
+  if (known !== undefined) {
+    if (known.isPacked !== true) streams.dispatch(known, { kind: "unreadable", size });
+  } else if (!isActive) createUnseen({ ...file, logPath }, { fingerprint: NO_BYTES, seen: size }, context);
+  else if (size > 0 && !startsAtEnd && !isCompressedName(path)) {
+    const times = { seenAtMs: context.deps.clock.wallMs(), writtenAtMs: Math.ceil(msOf(stats.mtimeNs)) };
+    const empty = { fingerprint: NO_BYTES, tail: NO_BYTES, offset: 0, seen: 0 };
+    const checkpoint = createCheckpoint({ ...identityOf(stats), path: logPath, ...empty, ...times }, context);
+    streams.dispatch(checkpoint, { kind: "unwatched", sinceMs: neverAtPathMs(stats) });
+    streams.dispatch(checkpoint, { kind: "unreadable", size });
+  }
 }
 
 function aboutOf({ isMatched }: Stream, { path }: NamedFile): string {

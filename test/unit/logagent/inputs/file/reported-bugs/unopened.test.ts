@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { suite, test } from "node:test";
+import fs, { appendFileSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { suite, type TestContext, test } from "node:test";
+import { CodedError } from "../../../../../../base/errors.ts";
 import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { type Running, SourceFixture } from "../../../../../support/source-fixture.ts";
-import { compress, kernelTick, losses, numbered, SETTLED_MS, text } from "./tail-case.ts";
+import { compress, kernelTick, losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
 
 /** What is in `old` may not be read. */
 async function openRestricted(): Promise<SourceFixture> {
@@ -75,5 +77,47 @@ suite("a generation that cannot be opened when it is found", () => {
     assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 20));
     assert.deepEqual(losses(fixture), []);
     await fixture.stop(after);
+  });
+});
+
+suite("a new file that the agent has no permission to open", () => {
+  async function startDenied(fixture: SourceFixture, mock: TestContext["mock"]) {
+    const path = fixture.path("app.log");
+    const { openSync } = fs;
+    const denial = mock.method(fs, "openSync", (...args: Parameters<typeof openSync>) => {
+      if (args[0] === path && args[1] !== "w" && args[1] !== "a")
+        throw new CodedError("EACCES", "permission denied");
+      return openSync(...args);
+    });
+    syncBuiltinESMExports();
+    writeFileSync(path, "one\n");
+    const running = fixture.start({ path });
+    await fixture.run(running, 2_000);
+    appendFileSync(path, "two\n");
+    await fixture.run(running, 2_000);
+    denial.mock.restore();
+    syncBuiltinESMExports();
+    assert.match(messagesOf(running.context.problems.list()).join(), /permission denied/);
+    return { running, path };
+  }
+
+  test("gets a loss record if it is deleted", async ({ mock }) => {
+    await using fixture = await openCase();
+    const { running, path } = await startDenied(fixture, mock);
+    rmSync(path);
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual(losses(fixture), [
+      [0, 8, "gone while nobody held it"],
+      [8, "unknown", "gone while nobody held it"],
+    ]);
+    await fixture.stop(running);
+  });
+
+  test("is shipped without a loss record once it can be opened", async ({ mock }) => {
+    await using fixture = await openCase();
+    const { running } = await startDenied(fixture, mock);
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual([fixture.sink.lines(), losses(fixture)], [["one", "two"], []]);
+    await fixture.stop(running);
   });
 });
