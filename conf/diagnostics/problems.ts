@@ -510,12 +510,21 @@ const FILES = {
       `Cannot unpack ${path} into ${folder}: ${reason}`,
     advice: DATA_DIR,
   },
+  "waiting-for-older-file": {
+    severity: "note",
+    summary:
+      "A file is not read until an older file of the same log is finished, which keeps the lines in order.",
+    message: ({ path, older }: AtPath & { older: string | undefined }) =>
+      `${path} is not read until ${older ?? "its rotated files"} ${older === undefined ? "are" : "is"} finished`,
+    advice: "wait for the backlog to be shipped, or raise the entry's rateLimit",
+  },
   "possibly-rotated-file": {
     severity: "warning",
     summary: "A file may be a rotated log that the agent has never seen. It is not shipped.",
     message: ({ path, log, reason }: AtPath & Reason & { log: string }) =>
       `Not shipped: ${path} may be a rotated ${log} that the agent has never seen, or another program's log; ${reason}`,
-    advice: "add an entry for the file if you want to ship it",
+    advice:
+      "add an entry for the file if you want to ship it, and set the entry's rotated glob so that later ones are shipped",
     isFixedInConfig: true,
   },
 } as const satisfies Record<string, ProblemDefinition>;

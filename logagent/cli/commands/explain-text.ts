@@ -13,7 +13,9 @@ import type { Action, Decision, Step } from "../../inputs/file/scan/plan.ts";
 import type { Place } from "../../inputs/file/stream/age.ts";
 import { compareAges } from "../../inputs/file/stream/age.ts";
 import { continues, knownAtOpen } from "../../inputs/file/stream/compare.ts";
+import { type Stream } from "../../inputs/file/stream/stream.ts";
 import type { TailDeps } from "../../inputs/file/task/context.ts";
+import { predecessorsInSeries } from "../../inputs/file/task/series.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 
@@ -61,6 +63,7 @@ export function rowsOf(
   // A compressed file that the pattern matches is shown with the log that it belongs to.
   const isShownElsewhere = ({ scanResult: { isMatched, logPath } }: Step) =>
     isMatched && isCompressedName(logPath) && named.has(logPath);
+  const waits = waitsOf(steps);
   const generations = steps
     .filter(
       (step) =>
@@ -70,7 +73,7 @@ export function rowsOf(
           step.scanResult.checkpoint?.account.seen !== 0),
     )
     .sort(shippedByAge)
-    .map((step) => rowOfStep(step, relatives, deps));
+    .map((step) => withWait(rowOfStep(step, relatives, deps), waits.get(step.stream)));
   const others = new Map<string | undefined, ExplainedFile>();
   const add = ({ path, logPath }: UnclearFile, kind: ExplainedFile["kind"], why: string) =>
     others.set(path, { logPath, path, kind, shipped: "-", action: "leave", why });
@@ -113,6 +116,29 @@ export function pathLines(
     `${logPath} is shipped to topic ${topicOfFile(entry, logPath)} by entry ${entry.path}. Its files, oldest first:`,
     ...lines,
   ];
+}
+
+/** For each stream with unshipped bytes, the older file that it would wait for. */
+function waitsOf(steps: readonly Step[]): ReadonlyMap<Stream, string> {
+  const unread = steps.flatMap(({ stream, action, scanResult: { place, checkpoint } }) =>
+    action === "open" && "stats" in place && Number(place.stats.size) !== (checkpoint?.offset ?? 0)
+      ? [{ stream, path: place.path, age: stream.age }]
+      : [],
+  );
+  const inSeries = predecessorsInSeries(unread.filter(({ stream }) => stream.isActive));
+  return new Map(
+    unread.flatMap(({ stream, path }, at) => {
+      const before = unread[at - 1];
+      const older = before?.stream.path === stream.path ? before.path : inSeries.get(path);
+      return older === undefined ? [] : [[stream, older] as const];
+    }),
+  );
+}
+
+function withWait(row: ExplainedFile, older: string | undefined): ExplainedFile {
+  return older === undefined
+    ? row
+    : { ...row, why: `${row.why}; waits for ${printable(relative(dirname(row.logPath), older))}` };
 }
 
 /** Sorts fully shipped files first, by age, because a logPath doesn't keep them in order. */

@@ -24,6 +24,8 @@ export function tailStatus(
   const problems = [
     ...context.problems.list(),
     ...waitingProblem(waitingFiles, context),
+    // Every file waits while its topic does.
+    ...(waiting.length === 0 ? source.waitProblems : []),
     ...source.cpuProblems,
   ];
   const { bytesRead, bytesAcked, linesAcked, bytesLost, lossesUnknown, linesRejected } = totals;

@@ -15,7 +15,7 @@ import { nextPollMs } from "./registry/poll-schedule.ts";
 import { Scanner } from "./scan/scanner.ts";
 import type { Stream } from "./stream/stream.ts";
 import type { SourceContext } from "./task/context.ts";
-import { type Backlog, backlogOf, progressOf, rotatedOf } from "./task/progress.ts";
+import { type Backlog, backlogOf, progressOf, rotatedOf, waitProblems } from "./task/progress.ts";
 import { Streams } from "./task/streams.ts";
 
 /**
@@ -77,6 +77,10 @@ export class TailSource {
 
   get rotated(): readonly RotatedFile[] {
     return rotatedOf(this.#streams);
+  }
+
+  get waitProblems(): readonly Problem[] {
+    return waitProblems(this.#streams);
   }
 
   get cpuProblems(): readonly Problem[] {

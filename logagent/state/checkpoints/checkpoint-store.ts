@@ -139,6 +139,11 @@ export class CheckpointStore implements AsyncDisposable {
     if (this.#pending.size > 0) void this.persisted();
   }
 
+  /** Starts a write now, unless the store is so large that writes are rate limited. */
+  writeSoon(): void {
+    this.#writer.writeIfSmall();
+  }
+
   /** True once the write of the id and first fingerprint has finished, or failed. Otherwise await `persisted()`. */
   isDurable(checkpoint: Checkpoint): boolean {
     return !this.#pending.has(checkpoint);

@@ -200,7 +200,7 @@ export class Tailer {
       if (cursor.acks.isSettled && streams.filesAt(stream.logPath)[0] === file) closeFile(file, streams);
     } else if (file.hasUnread) {
       if (isOverdue(file, nowMs)) this.#linger(file, nowMs);
-      if (mayRead(file, nowMs) && streams.series.mayRead(file) && !cursor.isPaused(nowMs))
+      if (mayRead(file, nowMs) && streams.series.mayRead(file, nowMs) && !cursor.isPaused(nowMs))
         this.ship(file, NO_FLUSH);
       else this.#observeEnd(file);
     } else if (stream.isActive) this.#flush(file, nowMs);
@@ -218,7 +218,7 @@ export class Tailer {
   }
 
   #finishRotated(file: OpenFile, nowMs: number): void {
-    const next = nextForRotated(file, nowMs);
+    const next = nextForRotated(file, nowMs, this.#streams);
     if (next === "flush") this.ship(file, FINAL_FLUSH);
     if (next === "linger") this.#linger(file, nowMs);
     // If it is deleted while no agent runs, the next run reports no loss.
@@ -290,7 +290,7 @@ export class Tailer {
     const { series } = this.#streams;
     const end = series.endOf(file);
     if (end !== undefined) this.#streams.dispatch(file.checkpoint, { kind: "ended", ...end });
-    return series.reachedEnd(file);
+    return series.reachedEnd(file, this.#context.deps.clock.monotonicMs());
   }
 
   /** Thousands of files in a series may wait for each other, so the next one does not wait for its poll. */
@@ -373,7 +373,11 @@ function mustYield({ stream, givesWaySinceMs }: OpenFile): boolean {
 }
 
 /** The next step for a rotated file without unread bytes. Its unfinished last line is flushed once the file is quiet. */
-function nextForRotated(file: OpenFile, nowMs: number): "wait" | "flush" | "linger" | "close" {
+function nextForRotated(
+  file: OpenFile,
+  nowMs: number,
+  streams: Streams,
+): "wait" | "flush" | "linger" | "close" {
   const { state, sinceMs, movedAtMs = nowMs } = file.stream;
   const { checkpoint, grownAtMs, isDecompressed } = file;
   const hasUnfinishedLine = file.size > file.cursor.offset;
@@ -385,9 +389,20 @@ function nextForRotated(file: OpenFile, nowMs: number): "wait" | "flush" | "ling
       ? "close"
       : "wait";
   }
-  const isQuiet = isDecompressed || nowMs - Math.max(grownAtMs, movedAtMs) >= ROTATE_QUIET_MS;
+  const isQuiet =
+    isDecompressed || nowMs - Math.max(grownAtMs, movedAtMs) >= ROTATE_QUIET_MS || isLongQuiet(file, streams);
   if (!isQuiet && nowMs - Math.max(movedAtMs, sinceMs) < ROTATE_WAIT_MAX_MS) return "wait";
   return hasUnfinishedLine ? "flush" : "linger";
+}
+
+/** Whether the file times show that the writer moved on long ago, as after a restart. They all come from one clock. */
+function isLongQuiet({ stream, mtimeMs, paddedTo }: OpenFile, { files }: Streams): boolean {
+  const newer = stream.path.streams.slice(stream.path.streams.indexOf(stream) + 1);
+  const leftByMs = newer.find(({ age }) => age.bornMs !== 0)?.age.bornMs;
+  // Writes through mmap may not update the mtime.
+  if (leftByMs === undefined || paddedTo !== undefined) return false;
+  const quietMs = Math.max(mtimeMs, leftByMs) + ROTATE_QUIET_MS;
+  return newer.some((one) => (files.get(one)?.mtimeMs ?? one.age.writtenMs) >= quietMs);
 }
 
 /** Whether a rotated file has delayed its successor too long, by growing or being unreadable. A backlog does not count. */

@@ -1,3 +1,4 @@
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../../conf/fleet/tasks-query.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Streams } from "./streams.ts";
@@ -52,4 +53,22 @@ export function rotatedOf({ all, context }: Streams): RotatedFile[] {
     .filter((one) => !live.has(one) && hasLeft(one) && one.offset >= one.seen && one.account.acked > 0)
     .sort((a, b) => (b.writtenAtMs ?? b.seenAtMs) - (a.writtenAtMs ?? a.seenAtMs))
     .map(({ path, account, writtenAtMs }) => ({ path, bytesShipped: account.acked, writtenAtMs }));
+}
+
+/** A shorter wait for another file is part of every rotation. */
+export const WAIT_SHOWN_MS = 30_000;
+
+/** Names the first file that has long had lines to ship, and waits for an older one. */
+export function waitProblems({ files, series, context }: Streams): readonly Problem[] {
+  const nowMs = context.deps.clock.monotonicMs();
+  for (const [stream, file] of files) {
+    if (!file.hasUnread || stream.shipment !== undefined) continue;
+    if (nowMs - Math.max(stream.sinceMs, file.cursor.caughtUpAtMs) < WAIT_SHOWN_MS) continue;
+    const path = stream.logPath;
+    if (series.isWaiting(file))
+      return [problem("waiting-for-older-file", { path, older: series.before(file)?.stream.logPath })];
+    if (!stream.path.mayRead(stream, nowMs))
+      return [problem("waiting-for-older-file", { path, older: undefined })];
+  }
+  return [];
 }

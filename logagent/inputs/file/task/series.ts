@@ -2,7 +2,10 @@ import { basename, dirname } from "node:path";
 import { FOLDER_DATE } from "../../../../base/patterns/rotated-names.ts";
 import { KERNEL_TICK_MS } from "../fs/times.ts";
 import type { OpenFile } from "../registry/open-file.ts";
-import { compareInSeries, compareLastWrites } from "../stream/age.ts";
+import { type Age, compareInSeries, compareLastWrites } from "../stream/age.ts";
+
+/** A file that is still written this long after the next one began to wait belongs to another writer. */
+const SERIES_OVERLAP_MS = 10_000;
 
 interface Member extends Omit<SeriesName, "series"> {
   readonly file: OpenFile;
@@ -13,6 +16,8 @@ interface Member extends Omit<SeriesName, "series"> {
   next: Member | undefined;
   /** It is not read until the file before it has reached its end. */
   isWaiting: boolean;
+  /** When it first had bytes to read and had to wait, in monotonic milliseconds. */
+  waitingSinceMs?: number | undefined;
 }
 
 /**
@@ -61,6 +66,7 @@ export class Series {
   startedOver(file: OpenFile): void {
     const member = this.#members.get(file);
     if (member === undefined || !comesRound(member)) return;
+    member.waitingSinceMs = undefined;
     wait(member, { isFirst: false });
     breakRing(member);
   }
@@ -73,11 +79,15 @@ export class Series {
     return this.#members.get(file)?.isWaiting === true;
   }
 
-  mayRead(file: OpenFile): boolean {
+  mayRead(file: OpenFile, nowMs: number): boolean {
     const member = this.#members.get(file);
     if (member?.isWaiting !== true) return true;
     const before = member.before?.file;
-    const mayEnd = before?.failedReads === 0 && this.#members.has(before);
+    member.waitingSinceMs ??= nowMs;
+    const mayEnd =
+      before?.failedReads === 0 &&
+      this.#members.has(before) &&
+      before.grownAtMs - member.waitingSinceMs < SERIES_OVERLAP_MS;
     // A number may also tell apart the logs of workers, which are written at the same time.
     member.isWaiting =
       mayEnd && this.#isLastInLane(file) && (member.date !== undefined || hasEndedBefore(before, member));
@@ -85,9 +95,9 @@ export class Series {
   }
 
   /** A file has nothing unread. Returns the file that has waited for that. */
-  reachedEnd(file: OpenFile): OpenFile | undefined {
+  reachedEnd(file: OpenFile, nowMs: number): OpenFile | undefined {
     const next = this.#nextOf(file);
-    if (next?.isWaiting !== true || !this.mayRead(file)) return undefined;
+    if (next?.isWaiting !== true || !this.mayRead(file, nowMs)) return undefined;
     next.isWaiting = false;
     return next.file;
   }
@@ -208,4 +218,20 @@ function readSeriesName(path: string): SeriesName {
     number: Number(COUNTER.exec(name)?.[1] ?? 0),
     hasWeekday,
   };
+}
+
+/** For `explain`: the file of the same dated series that each file would wait for, by path. */
+export function predecessorsInSeries(
+  files: readonly { readonly path: string; readonly age: Age }[],
+): ReadonlyMap<string, string> {
+  const dated = files
+    .map((file) => ({ ...file, ...readSeriesName(file.path) }))
+    .filter(({ date }) => date !== undefined);
+  const pairs = [...Map.groupBy(dated, ({ series }) => series).values()].flatMap((members) =>
+    members
+      .sort(compareInSeries)
+      .slice(1)
+      .map(({ path }, at) => [path, members[at]?.path ?? ""] as const),
+  );
+  return new Map(pairs);
 }

@@ -120,6 +120,9 @@ export class Streams {
     for (const loss of losses) reportLoss(loss, this.context);
     if (stream === undefined) return;
     if (location !== stream.location) stream.moveTo(location, clock.monotonicMs());
+    // A rotated file often ships in one burst, which a crash should not repeat.
+    if (event.kind === "acknowledged" && !stream.isActive && checkpoint.offset >= checkpoint.seen)
+      checkpoints.writeSoon();
     if (isRemoved && !stream.isInFlight) this.remove(stream);
   }
 
