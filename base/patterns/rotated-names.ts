@@ -43,6 +43,8 @@ export interface GenerationName {
   readonly form: string;
   /** The mark follows a complete name (`app.log.2`), so this is unlikely to be another program's file. */
   readonly isAppended: boolean;
+  /** The `rotated` glob of the entry matches the file, so its name needs no interpretation. */
+  readonly isDeclared?: boolean;
 }
 
 export function isCompressedName(path: string): boolean {

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { GlobError } from "../../../base/patterns/glob.ts";
+import { compileGlob, GlobError } from "../../../base/patterns/glob.ts";
 import { compileGroups, patternProblem } from "../../../base/patterns/linear-pattern.ts";
 import { shownValue } from "../../schema/field-issues.ts";
 import type { Allowed } from "../allow.ts";
@@ -96,6 +96,21 @@ const excludePathsField = z
   .max(EXCLUDED_PATTERNS_MAX)
   .default([]);
 
+const rotatedField = z
+  .string()
+  .min(1)
+  .max(4096)
+  .superRefine((glob, context) => {
+    const refuse = (message: string) => context.addIssue({ code: "custom", message });
+    if (/\0|\$\{/.test(glob)) return refuse("a glob without variables or NUL characters");
+    try {
+      compileGlob(`/${glob.replace(/^(?:\.{0,2}\/)+/, "")}`);
+    } catch (error) {
+      if (!(error instanceof GlobError)) throw error;
+      refuse(`a valid glob (${error.why})`);
+    }
+  });
+
 /** A regex that is matched against each file's path. Its named groups become variables. */
 const pathPatternField = patternField.superRefine((text, context) => {
   if (patternProblem(text) !== undefined) return;
@@ -122,6 +137,11 @@ export const entrySchema = z
     excludePaths: excludePathsField.describe(
       "Globs of files to skip, in the same syntax as `path`, such as `/**/*.gz`. A directory excludes everything below it. Unlike in `path`, wildcards also match dot files.",
     ),
+    rotated: rotatedField
+      .optional()
+      .describe(
+        "Glob of the rotated files, such as `app-*.log` or `/archive/app/*`. A relative glob starts at the directory of each log. Set it only if rotated files get random names or go to another directory. Needs agent 0.3.0 or later.",
+      ),
     pathPattern: pathPatternField
       .optional()
       .describe(

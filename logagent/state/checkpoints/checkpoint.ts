@@ -105,6 +105,7 @@ export type LossReason =
   | "rewritten in place"
   | "replaced while the agent was down"
   | "gone while nobody held it"
+  | "another file may have been at the path"
   | "deleted, and held for longer than there was room"
   | "deleted, and left by its entry"
   | "compressed, and damaged"

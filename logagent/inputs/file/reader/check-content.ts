@@ -47,8 +47,10 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   // Between two polls, an empty file may have been filled, copied and truncated.
   const wasEmpty = checkpoint.seen === 0 && (file.size > 0 || isWritten);
   if (wasEmpty) streams.dispatch(checkpoint, { kind: "unwatched" });
-  // So may a file with only a header, if it got the same header again.
-  const hadOnlyHeader = isWritten && !hasSeenPastHeader(checkpoint);
+  // So may a file that got the same bytes again: a header, or all that it had.
+  const isSameSize =
+    file.size === poll.sizeBefore && file.size === checkpoint.seen && file.paddedTo === undefined;
+  const mayRepeat = isWritten && (isSameSize || !hasSeenPastHeader(checkpoint));
   const { fingerprint: formerHead, writtenAtMs = 0 } = checkpoint;
 
   const reason = observePoll(file, poll, streams);
@@ -58,10 +60,10 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   }
   file.usage = usageOf(file, poll.atMs);
   if (wasEmpty) file.size = checkpoint.seen;
-  if (!stream.isActive || !(wasEmpty || hadOnlyHeader)) return;
+  if (!stream.isActive || !(wasEmpty || mayRepeat)) return;
   // The last search has explained all older files.
   const sinceMs = Math.max(writtenAtMs, lastAtPathMs(checkpoint));
-  const waits = wasEmpty && isCopiedSince(checkpoint, sinceMs, streams.context) === true;
+  const waits = wasEmpty && isCopiedSince(checkpoint, sinceMs, streams.context) !== false;
   streams.awaitSearch(stream, { waits, formerHead: wasEmpty ? NO_BYTES : formerHead });
 }
 

@@ -11,7 +11,7 @@ import {
 import type { FileStamp } from "../fs/times.ts";
 
 /** Two events this close may belong to one rotation: a service may open its next log late. */
-const ROTATION_TAKES_NS = 10_000_000_000n;
+export const ROTATION_TAKES_NS = 10_000_000_000n;
 /** The usual names of a folder for rotated files. Another folder may belong to another program. */
 const ARCHIVE = /(?:^|[._-])(?:old|archived?|archives|backups?|bak|rotated|history)(?:[._-]?logs?)?$/i;
 
@@ -85,6 +85,7 @@ export function mayBeStranger(
   { name, isCompressed }: Pick<Suspect, "name" | "isCompressed">,
   knownNames: readonly PlacedName[],
 ): boolean {
+  if (name.isDeclared === true) return false;
   if (isInStrangeFolder(name, knownNames)) return true;
   if (knownNames.some(({ form, mark }) => form === name.form && mayBePort(mark) === mayBePort(name.mark)))
     return false;
@@ -103,6 +104,7 @@ function judge(
   signs: Signs,
 ): Verdict {
   const { name, stats, isCompressed, isMatched } = suspect;
+  if (name.isDeclared === true) return { kind: "generation", why: 'matches the "rotated" glob of its entry' };
   const isYounger = !isCompressed && liveBornNs !== undefined && stats.birthtimeNs > liveBornNs;
   const mayBeCopy = name.isAppended
     ? (isLiveKnown && countsOn !== true) || !isMatched

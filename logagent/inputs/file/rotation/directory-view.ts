@@ -1,5 +1,7 @@
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, parse, resolve } from "node:path";
+import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
+import { compileGlob, escapeGlob } from "../../../../base/patterns/glob.ts";
 import {
   changingPartOf,
   type GenerationName,
@@ -9,7 +11,13 @@ import {
   parseRotatedName,
   parseUnmarkedName,
 } from "../../../../base/patterns/rotated-names.ts";
-import { type Checkpoint, type FileIdentity, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import {
+  type Checkpoint,
+  type FileIdentity,
+  identityOf,
+  stableKeyOf,
+} from "../../../state/checkpoints/checkpoint.ts";
+import { findFiles } from "../discovery/glob-walk.ts";
 import { type FolderInodes, foldersOf, SUBFOLDERS_MAX } from "../fs/directory-cache.ts";
 import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, type NamedFile } from "../fs/times.ts";
@@ -43,14 +51,24 @@ export class FolderView {
   readonly #context: SourceContext;
   readonly #listings = new Map<string, FolderInodes>();
 
-  constructor(context: SourceContext) {
+  /** By absolute pattern: the files that the entry's `rotated` glob matches. */
+  readonly #declared = new Map<string, readonly string[]>();
+  readonly #options: Abortable;
+
+  constructor(context: SourceContext, options: Abortable) {
     this.#context = context;
+    this.#options = options;
   }
 
   /** Returns the folders that may have rotated files of a path: its folder, the direct subfolders, and the folders of its records. */
   async foldersFor(path: string, records: readonly Checkpoint[]): Promise<ReadonlySet<string>> {
     const { folders } = await this.list(dirname(path));
-    return new Set([dirname(path), ...records.flatMap(foldersOf), ...folders.slice(0, SUBFOLDERS_MAX)]);
+    return new Set([
+      dirname(path),
+      ...records.flatMap(foldersOf),
+      ...folders.slice(0, SUBFOLDERS_MAX),
+      ...(await this.#declaredFor(path)).map(dirname),
+    ]);
   }
 
   /** Finds a file of a checkpoint under its present name. `moving`: it was there a moment ago. `unknown`: a folder can't be read. */
@@ -86,7 +104,8 @@ export class FolderView {
 
   /** The files that are named like generations of the log at `path`, each once. */
   async namesakes({ path, records, live }: PathFacts): Promise<readonly Namesake[]> {
-    const found = await this.#namedAfter(path, keysOfLog(path), records);
+    const declared = (await this.#declaredFor(path)).flatMap((one) => this.#asDeclared(one, path) ?? []);
+    const found = [...declared, ...(await this.#namedAfter(path, keysOfLog(path), records))];
     const target = this.#context.deps.scans.mounts.linkTarget(path);
     if (target !== undefined) {
       // The target may be rotated itself. Or the link is switched from `app.6.log` to `app.7.log`.
@@ -128,6 +147,42 @@ export class FolderView {
     const byForm = formIndexes.get(listing) ?? Map.groupBy(files, ({ path }) => changingPartOf(path).form);
     formIndexes.set(listing, byForm);
     return byForm.get(form) ?? [];
+  }
+
+  async #declaredFor(logPath: string): Promise<readonly string[]> {
+    const { entry, deps } = this.#context;
+    if (entry.rotated === undefined) return [];
+    const pattern = resolve(escapeGlob(dirname(logPath)), entry.rotated);
+    const paths =
+      this.#declared.get(pattern) ??
+      (await findFiles(compileGlob(pattern), { signal: this.#options.signal, mounts: deps.scans.mounts }))
+        .paths;
+    this.#declared.set(pattern, paths);
+    return paths;
+  }
+
+  /** If the entry can match several logs in a directory, a file belongs to the one with the longest name that it contains. */
+  #asDeclared(path: string, logPath: string): Namesake | undefined {
+    const { entry, deps } = this.#context;
+    const isOnlyLog = basename(entry.path) === basename(logPath);
+    const isRival = ({ path: other }: Checkpoint) =>
+      other !== path &&
+      dirname(other) === dirname(logPath) &&
+      other.length > logPath.length &&
+      hasStem(path, other);
+    const isOwn =
+      isOnlyLog || (hasStem(path, logPath) && ![...deps.checkpoints.ofEntry(entry.path)].some(isRival));
+    const stats = isOwn && path !== logPath ? statOf(path) : undefined;
+    if (stats?.isFile() !== true) return undefined;
+    const name = {
+      before: basename(logPath),
+      mark: "old",
+      gap: "*",
+      form: "*",
+      isAppended: true,
+      isDeclared: true,
+    };
+    return { path, identity: identityOf(stats), name };
   }
 
   async #namedAfter(
@@ -196,4 +251,10 @@ async function indexNames({ files, vanished = [] }: FolderInodes, slice: TimeSli
     vanished.flatMap((path) => parseRotatedName(path)).flatMap(({ before, gap }) => [before, gap]),
   );
   return { all, byLog, compressed, logsOfVanished };
+}
+
+/** Is the log's name without its extension a whole word of the file's name? */
+export function hasStem(path: string, logPath: string): boolean {
+  const words = (name: string) => ` ${name.replace(/[^\p{L}\p{N}]+/gu, " ")} `;
+  return words(basename(path)).includes(words(parse(logPath).name));
 }

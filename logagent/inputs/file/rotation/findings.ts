@@ -19,6 +19,8 @@ export interface Findings {
   /** By key. */
   readonly scanResults: Map<string, ScanResult>;
   readonly relatives: Relative[];
+  /** Streams that may have been followed at their path by files that are not shipped, with the paths of any candidates. */
+  readonly missed: Map<Checkpoint, readonly string[]>;
   /** Files of these lanes changed their names during the scan. It may have missed one. */
   readonly unsurePaths: Set<string>;
   /** Rotation has deleted every generation of these lanes that was known, and has left only new ones. It may have deleted new ones too. */

@@ -1,5 +1,6 @@
 import { closeSync, fstatSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
+import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import {
   isCompressedName,
   parseRotatedName,
@@ -194,7 +195,8 @@ export class Origins {
       this.#asUnfinished(packed, digest) ??
       this.#asCopy({ ...packed, digest }, rank(free, { stats, digest }, isWanted));
     if (known !== undefined) return known;
-    const isBackup = digest !== undefined && this.#testLive(asked, (live) => beginsWith(live, digest));
+    const isBackup =
+      digest !== undefined && this.#testLive(asked, (live) => isBackupOf(live, digest, endedNs(stats)));
     return isBackup ? BEING_MADE : this.#asNew(packed);
   }
 
@@ -301,6 +303,15 @@ export const COPY_WAIT_MS = 60_000;
 /** Is a file a copy of the live file's beginning? It may be a backup, or `copytruncate` is between its two steps. */
 export function repeatsLiveFile(file: NamedFile, live: NamedFile, { openLimits }: SourceContext): boolean {
   const repeats = ({ fd, stats }: OpenedFile) =>
-    peek(live, openLimits, (other) => beginsWith(other.fd, digestOfFile(fd, Number(stats.size))));
+    peek(live, openLimits, (other) =>
+      isBackupOf(other.fd, digestOfFile(fd, Number(stats.size)), stats.mtimeNs),
+    );
   return file.stats.birthtimeNs > live.stats.birthtimeNs && peek(file, openLimits, repeats) === true;
+}
+
+/** A file that was written after its copy was made, and has not grown, was truncated and got the same bytes again. */
+function isBackupOf(fd: number, copy: Digest, copiedAtNs: bigint): boolean {
+  const { size, mtimeNs } = statOpenFile(fd);
+  const isRewritten = copy.size > 0 && Number(size) === copy.size && mtimeNs > copiedAtNs;
+  return !isRewritten && beginsWith(fd, copy);
 }

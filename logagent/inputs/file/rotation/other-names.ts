@@ -1,4 +1,4 @@
-import { basename, dirname, join, parse } from "node:path";
+import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { compileGlob, escapeGlob } from "../../../../base/patterns/glob.ts";
 import {
@@ -21,6 +21,7 @@ import { byAge } from "../stream/age.ts";
 import { isBornSince } from "../stream/blind-window.ts";
 import { beginsLike, learnedName, type Named, type Relatives } from "./candidates.ts";
 import { type Verdict, wasRenamed } from "./classify.ts";
+import { hasStem } from "./directory-view.ts";
 import type { IsInGap, PathFacts } from "./findings.ts";
 import { NEW } from "./origins.ts";
 
@@ -257,12 +258,6 @@ function named(path: string, logPath: string): Named {
   const inFolder = dirname(path) === dirname(logPath) ? "" : basename(dirname(path));
   const mark = [inName, inFolder].find(isDate) ?? (hasStem(path, logPath) ? inName : "");
   return { path, name: learnedName(logPath, { mark, form }) };
-}
-
-/** Is the log's name without its extension a whole word of the file's name? */
-function hasStem(path: string, logPath: string): boolean {
-  const words = (name: string) => ` ${name.replace(/[^\p{L}\p{N}]+/gu, " ")} `;
-  return words(basename(path)).includes(words(parse(logPath).name));
 }
 
 type Options = Abortable & { readonly searchedAtMs: number };

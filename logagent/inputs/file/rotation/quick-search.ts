@@ -10,7 +10,7 @@ import {
   isWrittenUnseen,
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import { foldersOf, SUBFOLDERS_MAX } from "../fs/directory-cache.ts";
+import { folderMtimeNs, foldersOf, SUBFOLDERS_MAX } from "../fs/directory-cache.ts";
 import type { MountTable } from "../fs/mounts.ts";
 import { statOf } from "../fs/stat.ts";
 import { type FileStamp, msOf, type NamedFile } from "../fs/times.ts";
@@ -24,7 +24,8 @@ const COPY_TAKES_MS = 600_000;
 const FOLDER_BYTES_MAX = 8n * 1024n;
 
 /** May this content have a copy? The check uses only names and times. */
-export function mayHaveCopy(checkpoint: Checkpoint, { deps }: SourceContext): boolean {
+export function mayHaveCopy(checkpoint: Checkpoint, { entry, deps }: SourceContext): boolean {
+  if (entry.rotated !== undefined) return true;
   // `rotatelogs -n` has come round to its first name. The files beside it are separate logs.
   if (hasEndedInPlace(checkpoint) && isKnownLog(`${checkpoint.path}.1`, deps.checkpoints)) return false;
   // Without births a copy may have the number of any file that is gone.
@@ -40,13 +41,20 @@ export function mayHaveCopy(checkpoint: Checkpoint, { deps }: SourceContext): bo
 export function isCopiedSince(
   checkpoint: Checkpoint,
   sinceMs: number,
-  { deps }: SourceContext,
+  { entry, deps }: SourceContext,
 ): boolean | undefined {
   const isFresh = ({ stats }: NamedFile) =>
     Math.ceil(copiedAtMs(stats)) >= sinceMs &&
     stats.ino !== checkpoint.ino &&
     !deps.checkpoints.find(stats).some(wasAtPath);
-  return hasNamesake(checkpoint, isFresh, deps.scans.mounts);
+  const isFound = hasNamesake(checkpoint, isFresh, deps.scans.mounts);
+  if (isFound === false && entry.rotated !== undefined) return undefined;
+  // A copy adds a name to its directory. So does the log's own creation, which does not count.
+  const hasNewName = (folder: string) => {
+    const changedNs = folderMtimeNs(folder) ?? 0n;
+    return changedNs > checkpoint.birthtimeNs && Math.ceil(msOf(changedNs)) >= sinceMs;
+  };
+  return isFound ?? (foldersOf(checkpoint).some(hasNewName) ? undefined : false);
 }
 
 /** Tests the files that are named like generations of the checkpoint's path. Undefined: a folder is too large to be read here. */

@@ -33,7 +33,7 @@ export async function renewIdentities(
   // A task without open files continues even so, because its files may have left the pattern.
   if (newPaths.size === 0 && streams.files.size > 0) return;
   const records = missingRecords(present, streams);
-  const view = new FolderView(context);
+  const view = new FolderView(context, options);
   const areAllNew =
     newPaths.size > 0 &&
     streams.files.size === 0 &&

@@ -29,6 +29,7 @@ import {
   type ScanResult,
 } from "./findings.ts";
 import type { Whereabouts } from "./match-copy.ts";
+import { MissedFiles } from "./missed-files.ts";
 import { AlikeNames, DatedTargets, findOtherNames } from "./other-names.ts";
 
 export interface SearchOptions {
@@ -36,6 +37,8 @@ export interface SearchOptions {
   readonly gapOf: GapRule;
   /** The time of the last complete search, in milliseconds since the Unix epoch. */
   readonly searchedAtMs: number;
+  /** That search was by an earlier task, so nothing has watched the paths since. */
+  readonly isFirst: boolean;
   /** The folders in which the pattern could match further names. */
   readonly patternFolders: Iterable<string>;
 }
@@ -46,7 +49,7 @@ export interface SearchOptions {
  */
 export async function search(findings: Findings, streams: Streams, options: SearchOptions): Promise<void> {
   const { context } = streams;
-  const view = new FolderView(context);
+  const view = new FolderView(context, options);
   const places = await locateRecords(findings, streams, view, options);
   const paths = pathsOf(findings, places.keys());
   const relatives = new Relatives({ findings, view, places, paths, context }, options);
@@ -79,6 +82,11 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     if (isInGap === undefined) continue;
     await alikeNames.find(facts, isInGap);
     await datedTargets.find(facts, isInGap);
+  }
+  const missedFiles = new MissedFiles(relatives, options);
+  for (const { facts, isInGap } of wanted) {
+    if (slice.isOver) await slice.yieldTurn(options);
+    if (isInGap !== undefined) await missedFiles.find(facts, isInGap);
   }
 }
 

@@ -1,6 +1,7 @@
 import { escapeGlob } from "../../../../base/patterns/glob.ts";
 import { isCompressedName, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { statOf } from "../fs/stat.ts";
 import type { Findings, Relative } from "../rotation/findings.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -18,9 +19,12 @@ export function reportUnclear(findings: Findings, streams: Streams): void {
   const files = unclearFiles(findings, context);
   for (const [logPath, ofLane] of Map.groupBy(files, (file) => file.logPath)) {
     const checkpoint = streams.path(logPath)?.streams.at(-1)?.checkpoint;
-    const paths = ofLane.slice(0, UNCLEAR_PER_RECORD_MAX).map(({ path }) => path);
-    if (checkpoint === undefined || paths.every((path) => checkpoint.unclear?.includes(path))) continue;
-    streams.dispatch(checkpoint, { kind: "ambiguousFiles", paths });
+    if (checkpoint !== undefined)
+      addAmbiguous(
+        checkpoint,
+        ofLane.map(({ path }) => path),
+        streams,
+      );
   }
   context.problems.replace("unclear ", new Map(files.map((file) => [file.path, unclearProblem(file)])));
 }
@@ -52,4 +56,11 @@ export function unclearProblem({ path, logPath }: UnclearFile): Problem {
 export function howToShip(path: string): string {
   const entry = JSON.stringify({ path: escapeGlob(uncompressedPath(path)), topic: "…" });
   return `to ship it, ${isCompressedName(path) ? "decompress it and " : ""}add the entry ${entry}`;
+}
+
+export function addAmbiguous(checkpoint: Checkpoint, found: readonly string[], streams: Streams): void {
+  const { unclear = [] } = checkpoint;
+  const paths = [...new Set([...found, ...unclear])].slice(0, UNCLEAR_PER_RECORD_MAX);
+  if (paths.some((path) => !unclear.includes(path)))
+    streams.dispatch(checkpoint, { kind: "ambiguousFiles", paths });
 }

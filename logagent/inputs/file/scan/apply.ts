@@ -22,6 +22,7 @@ import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
+import { addAmbiguous } from "./ambiguous-files.ts";
 import type { Step } from "./plan.ts";
 
 /** An entry keeps at most this many checkpoints of shipped and deleted files. The oldest are dropped first. */
@@ -38,6 +39,10 @@ export function applyCandidates(findings: Findings, streams: Streams): void {
         findings.scanResults.set(match.key, { ...match, place: { kind: "copying", path, stats } });
     } else if (origin.kind !== "changing" && verdict?.kind === "generation")
       applyUnseen(relative, findings, streams);
+  }
+  for (const [checkpoint, paths] of findings.missed) {
+    streams.dispatch(checkpoint, { kind: "streamsMissed", reason: "another file may have been at the path" });
+    if (paths.length > 0) addAmbiguous(checkpoint, paths, streams);
   }
   reportUnreadable(findings, streams.context);
   if (findings.overrunPaths.size > 0) reportOverruns(findings, streams);
@@ -132,7 +137,7 @@ function reportOverruns({ scanResults, overrunPaths, unsurePaths }: Findings, st
     const wasEmpty = place.kind === "live" && checkpoint?.seen === 0 && streams.openAs(key) === undefined;
     if (wasEmpty && overrunPaths.has(logPath) && !unsurePaths.has(logPath))
       streams.dispatch(checkpoint, {
-        kind: "predecessorsMissed",
+        kind: "streamsMissed",
         reason: "replaced while the agent was down",
       });
   }

@@ -41,6 +41,7 @@ export class Survey {
   /** The version of the owners at the last search. */
   #claimsVersion = -1;
   #searchedAtMs: number | undefined;
+  #isFirstSearch = true;
 
   constructor(streams: Streams) {
     this.#context = streams.context;
@@ -58,6 +59,7 @@ export class Survey {
     const findings: Findings = {
       scanResults: new Map(),
       relatives: [],
+      missed: new Map(),
       unsurePaths: new Set(),
       overrunPaths: new Set(),
       archivedPaths: new Set(),
@@ -153,7 +155,7 @@ export class Survey {
 
   async #search(
     findings: Findings,
-    options: Omit<SearchOptions, "searchedAtMs"> & { readonly atMs: number },
+    options: Omit<SearchOptions, "searchedAtMs" | "isFirst"> & { readonly atMs: number },
   ): Promise<void> {
     const { timing, deps, entry } = this.#context;
     const { version } = deps.owners;
@@ -164,10 +166,17 @@ export class Survey {
       (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs),
       deps.checkpoints.appliedAtMs(entry.path) ?? deps.beginning?.atMs ?? options.atMs,
     );
-    await search(findings, this.#streams, { ...options, searchedAtMs: this.#searchedAtMs - KERNEL_TICK_MS });
+    await search(findings, this.#streams, {
+      ...options,
+      isFirst: this.#isFirstSearch,
+      searchedAtMs: this.#searchedAtMs - KERNEL_TICK_MS,
+    });
     options.signal.throwIfAborted();
     applyCandidates(findings, this.#streams);
-    if (findings.unsurePaths.size === 0) this.#searchedAtMs = options.atMs;
+    if (findings.unsurePaths.size === 0) {
+      this.#searchedAtMs = options.atMs;
+      this.#isFirstSearch = false;
+    }
     this.#claimsVersion = version;
   }
 

@@ -15,6 +15,7 @@
 //   archiveUnreadable     archived              done       the rest
 //   evicted, unowned      unlinked              done       the rest
 //   closed, when shipped  unlinked, archived    done
+//   streamsMissed         any                   the same   of unknown size
 //   shrank                any                   the same   the bytes that were removed
 //
 // For example, `copytruncate` followed by `gzip`:
@@ -97,8 +98,8 @@ export type StreamEvent =
       readonly sentTo: number;
     }
   | { readonly kind: "searchEnded"; readonly sentTo: number }
-  /** Files that the agent never saw may have been at its path before it, and were not found. */
-  | { readonly kind: "predecessorsMissed"; readonly reason: LossReason }
+  /** Streams that the agent never saw may have been at its path, and will not be shipped. */
+  | { readonly kind: "streamsMissed"; readonly reason: LossReason }
   /** These files may be rotated files of its path, or other programs' logs. */
   | { readonly kind: "ambiguousFiles"; readonly paths: readonly string[] }
   // From opening, polling and reading its file.
@@ -261,8 +262,8 @@ function step(next: Draft, event: StreamEvent): void {
       giveUp(next, event.sentTo);
       return;
 
-    case "predecessorsMissed":
-      lose(next, { from: 0, to: "unknown", reason: event.reason });
+    case "streamsMissed":
+      lose(next, { from: checkpoint.seen, to: "unknown", reason: event.reason });
       return;
 
     case "ambiguousFiles":

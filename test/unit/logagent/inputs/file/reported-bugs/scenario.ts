@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import { isCompressedName, uncompressedPath } from "../../../../../../base/patterns/rotated-names.ts";
+import { type FileEntry } from "../../../../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { SEARCH_MS } from "../../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
@@ -28,8 +29,8 @@ export class Scenario implements AsyncDisposable {
     );
   }
 
-  async start(pattern: string): Promise<void> {
-    this.#running = this.fixture.start({ path: this.fixture.path(pattern) });
+  async start(pattern: string, fields: Partial<FileEntry> = {}): Promise<void> {
+    this.#running = this.fixture.start({ ...fields, path: this.fixture.path(pattern) });
     await this.settle();
   }
 
