@@ -2,14 +2,9 @@
 export class ByteSet {
   #ranges: { from: number; to: number }[] = [];
 
-  get ranges(): readonly { readonly from: number; readonly to: number }[] {
-    return this.#ranges;
-  }
-
-  /** Every position below it is in the set. */
-  get prefix(): number {
-    const first = this.#ranges[0];
-    return first?.from === 0 ? first.to : 0;
+  /** Starts with the range [from, to). */
+  constructor(from = 0, to = 0) {
+    this.add(from, to);
   }
 
   add(from: number, to: number): void {
@@ -26,23 +21,11 @@ export class ByteSet {
     this.#ranges = kept.sort((a, b) => a.from - b.from);
   }
 
-  addAll(other: ByteSet): void {
-    for (const { from, to } of other.ranges) this.add(from, to);
-  }
-
-  /** The first range of [0, to) that is not in the set. */
-  firstGap(to: number): { readonly from: number; readonly to: number } | undefined {
-    let at = 0;
-    for (const range of this.#ranges) {
-      if (range.from > at) break;
-      at = Math.max(at, range.to);
-    }
-    if (at >= to) return undefined;
-    const next = this.#ranges.find((range) => range.from > at);
-    return { from: at, to: Math.min(to, next?.from ?? to) };
-  }
-
-  has(from: number, to: number): boolean {
-    return from >= to || this.#ranges.some((range) => range.from <= from && range.to >= to);
+  /** The ranges of [0, to) that are not in the set. */
+  gaps(to: number): { readonly from: number; readonly to: number }[] {
+    const starts = [0, ...this.#ranges.map((range) => range.to)];
+    return starts
+      .map((from, index) => ({ from, to: Math.min(to, this.#ranges[index]?.from ?? to) }))
+      .filter((gap) => gap.from < gap.to);
   }
 }

@@ -1,111 +1,151 @@
-// Pairs of histories that leave the same traces on disk. The invariants of the end excuse them. Each one that can cost a line has a row in
-// docs/concepts/delivery.md, under "Lost without a loss record".
-import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
+// The only cases in which an invariant of oracle.ts may be broken. In each, the disk looks exactly as it does after an ordinary history
+// in which the agent's behaviour is right, and exceptions.test.ts proves that by building both. Never add one to make a seed pass.
 import type { Content } from "./content.ts";
-import type { Facts } from "./facts.ts";
+import type { History } from "./history.ts";
+import { hasSameIdentity } from "./inode.ts";
+import { ENOUGH } from "./scenario.ts";
 
-/** Has the agent read on in a copy of it? No tool sees what was written between a copy and the end of its original. */
-export function isCopied(content: Content, { copied, ids }: Facts): boolean {
-  return copied.some((id) => ids.mayBe(id, content));
+/** An agent scans once a second. It must have opened a file that its glob has matched for this long. */
+const OPENED_WITHIN_MS = 5_000;
+
+/** `content` has the bytes at `offset` that the invariant is about. For `order`, it is the older content. */
+type Exception = (content: Content, history: History, offset: number, newer?: Content) => boolean;
+
+/** By the invariant that they relax. */
+export const EXCEPTIONS = {
+  /** Bytes are neither shipped nor reported. */
+  loss: {
+    "a file that came and went unseen": (content, history) =>
+      isUnseen(content, history) && !history.copiesOf(content).some((copy) => history.isNearItsLog(copy)),
+
+    "an unseen file that looks like another program's": (content, history) =>
+      isUnseen(content, history) &&
+      !history
+        .knownPredecessors(content.original)
+        .some((older) => history.of(older).leftPoll === history.of(content.original).createdPoll),
+
+    "a rewrite that looks like growth": looksLikeGrowth,
+
+    "a rewrite that looks like growth because the file can't be read": (content, history, offset) => {
+      const { hadReadError, everReadTo, firstSize = 0 } = history.of(content);
+      const looksLikeItsStart = (older: Content) => {
+        const size = history.of(older).seen?.size ?? 0;
+        return hasSameIdentity(older.inode, content.inode) && offset < size && size <= firstSize;
+      };
+      return (
+        hadReadError &&
+        everReadTo === 0 &&
+        history.world.contents.slice(0, content.number).some(looksLikeItsStart)
+      );
+    },
+
+    "a rewrite with the same lines whose earlier copy is gone": ({ original }, history, offset) =>
+      original.repeats !== undefined &&
+      offset < original.repeats.size &&
+      history.world.contents
+        .slice(0, original.number)
+        .some(
+          (older) =>
+            (older.repeats ?? older) === original.repeats &&
+            hasSameIdentity(older.inode, original.inode) &&
+            !history.copiesOf(older).some((copy) => history.isNearItsLog(copy)),
+        ),
+
+    "lines written between the copy and the truncation": (content, history, offset) =>
+      content.isTruncated &&
+      offset >= (history.of(content).seen?.size ?? 0) &&
+      history.world.contents.some(
+        ({ source }) => source?.content === content && source.kind === "copy" && offset >= source.length,
+      ),
+
+    "lines written to a rotated file just before it is deleted": (content, history, offset) => {
+      const { seen, liveSize } = history.of(content);
+      return (
+        content.inode.paths.size === 0 &&
+        !content.isTruncated &&
+        offset >= Math.max(liveSize, seen?.size ?? 0)
+      );
+    },
+  },
+
+  /** A line arrives under a second file id. */
+  duplicate: {
+    "a shortened file": ({ source }, _, offset) => source?.kind === "shortened" && offset < source.length,
+
+    "a copy that is renamed to a log's path": ({ copyOf, inode }) =>
+      copyOf !== undefined && inode.wasRelinked === true,
+
+    "a copy of a file that disappeared before its truncation was seen": ({ source }, history) => {
+      if (source?.kind !== "copy") return false;
+      const { inode, number } = source.content;
+      const later = history.world.contents.filter((next) => next.inode === inode && next.number > number);
+      return (
+        !history.isNearItsLog(inode.content) &&
+        later.every((next) => history.of(next).firstSize === undefined)
+      );
+    },
+
+    "a copy that is made after the clock was set back": (content, history) =>
+      content.copyOf !== undefined && history.of(content).isAfterClockChange,
+  },
+
+  /** Two different lines arrive with the same `pos`. */
+  pos: {
+    "a rewrite that looks like growth after a crash": looksLikeGrowth,
+  },
+
+  /** Another program's lines are shipped. */
+  foreign: {
+    "a new file with the identity of an empty log": (content, history) =>
+      history.world.contents
+        .slice(0, content.number)
+        .some(
+          (log) =>
+            history.isLog(log) && hasSameIdentity(log.inode, content.inode) && looksLikeGrowth(log, history),
+        ),
+  },
+
+  /** A file arrives after a newer one of its log. */
+  order: {
+    "two unseen files whose times don't show their order": (older, history, _, newer = older) =>
+      wasRotatedUnseen(older, history) &&
+      wasRotatedUnseen(newer, history) &&
+      history.of(older).writtenNs >= history.of(newer).createdNs,
+  },
+} as const satisfies Record<string, Record<string, Exception>>;
+
+export type ExceptionKind = keyof typeof EXCEPTIONS;
+
+/** The name of the first exception that applies. */
+export function findException(kind: ExceptionKind, ...args: Parameters<Exception>): string | undefined {
+  return Object.entries<Exception>(EXCEPTIONS[kind]).find(([, applies]) => applies(...args))?.[0];
 }
 
-/** The later contents of its file that the agent may have taken for its copy. They begin alike, and a true copy may be shorter too. */
-export function mistakenCopiesOf(content: Content, facts: Facts): readonly Content[] {
-  if (!isCopied(content, facts)) return [];
-  const { contents } = facts.world;
-  const isLater = (one: Content | undefined) =>
-    one?.inode === content.inode && one.number > content.number && one.isOdd;
-  const later = contents.filter((next) => isLater(next) || isLater(next.firstTwin));
-  const isGrownCopy = (copy: Content) =>
-    copy.isCopy &&
-    later.some(({ number }) => number < copy.number) &&
-    facts.copied.some((id) => facts.ids.mayBe(id, copy) && facts.ids.mayBe(id, content));
-  return [...later, ...contents.filter(isGrownCopy)];
+/** No agent has opened it, or only just before a crash, and none had to. */
+function isUnseen(content: Content, history: History): boolean {
+  const { seen, polledMs, unreachableAt } = history.of(content);
+  const hadToOpen = polledMs >= OPENED_WITHIN_MS && history.settings.openFilesMax >= ENOUGH;
+  return seen === undefined && unreachableAt !== undefined && !hadToOpen;
 }
 
-/** A rotated file went back to its path, was rewritten and was rotated again. Between two looks, a job that redacts it does the same. */
-export function looksRedacted({ inode }: Content): boolean {
-  return inode.wasMovedBack === true && inode.content.hasMoved;
+/** No agent saw it while it was at its log's path. */
+function wasRotatedUnseen(content: Content, history: History): boolean {
+  const { leftPoll, seen, firstSeenPoll = 0 } = history.of(content);
+  return leftPoll !== undefined && (seen === undefined || firstSeenPoll >= leftPoll);
 }
 
-/** A rotated file that had come to rest is not expected to grow right before it is overwritten. */
-export function isOverwrittenLate(content: Content): boolean {
-  return content.isLate && (content.inode.content.isNoise || looksRedacted(content));
-}
-
-/** Without births, a new content in a file that has left its path may be a stranger's. */
-export function mayBeStranger(content: Content, { plan, ids }: Facts): boolean {
-  return !plan.hasBirthTimes && content.missed && content.hasMoved && !ids.hasOwnId(content);
-}
-
-/** Without births, a stranger's file may get the number of a log and begin with all that was seen of it. */
-export function isStrangerInItsPlace(content: Content, id: string, { plan, ids }: Facts): boolean {
-  const log = plan.hasBirthTimes ? undefined : ids.mintedBefore(id, content);
-  return content.isSibling && log !== undefined && content.sharedBytes(log.bytes, 0) >= log.seen;
-}
-
-/** A file that gets the number of one that is gone may be taken for that one, without births or within one tick of the clock. */
-export function hasReusedNumber({ inode, number }: Content, contents: readonly Content[]): boolean {
-  const isEarlier = ({ inode: other, number: otherNumber }: Content) =>
-    otherNumber < number && other !== inode && other.ino === inode.ino && other.birthNs === inode.birthNs;
-  return contents.some(isEarlier);
-}
-
-/** The later contents that have the number of its file and all that was seen of it. Without births they are taken for it. */
-export function heirsOfNumber(content: Content, contents: readonly Content[]): readonly Content[] {
-  const { inode, number, seen } = content;
-  const isHeir = (other: Content) =>
-    other.number > number && other.inode.ino === inode.ino && other.sharedBytes(content.bytes, 0) >= seen;
-  return inode.birthNs === 0n ? contents.filter(isHeir) : [];
-}
-
-/** A file that has another identity, and also a name that is not its log's, is known by nothing. */
-export function isRenumberedAndMoved({ isOdd, inode }: Content): boolean {
-  return isOdd && inode.formerIno !== undefined;
-}
-
-/** Without births, a file that was reported as gone and comes back looks like a new file with the same bytes. */
-export function isBackWithoutBirth({ isOdd, missed, inode }: Content): boolean {
-  return isOdd && missed && inode.birthNs === 0n;
-}
-
-/** A fenced agent holds a deleted file of which the topic knows nothing. Its successor may have shipped and forgotten that file. */
-export function isLeftByZombie(content: Content, facts: Facts): boolean {
-  const isSaid = ({ file, reason }: LossRecord) =>
-    reason === "deleted, and left by its entry" && facts.mayName(file, content);
-  return (
-    facts.plan.ops.some(({ kind }) => kind === "wake zombie") &&
-    content.inode.paths.size === 0 &&
-    facts.lossRecords.some(isSaid)
-  );
-}
-
-/** A compressed copy is read under the id of the file or of its plain copy. The other one is reported as gone. */
-export function isAboutPackedCopy(id: string, { ids, world }: Facts): boolean {
-  return ids.ownersOf(id, world.contents).some(({ isCopy, packedAt }) => isCopy && packedAt !== undefined);
-}
-
-/** Of a file that can't be read, only the size is known. That may be the size of its next content. */
-export function isSizeOfNext(size: number, { inode }: Content, { world }: Facts): boolean {
-  return world.contents.some(
-    (next) => next.inode === inode && next.unreadFrom !== undefined && next.size >= size,
-  );
-}
-
-/** A twin may have been taken for the copy of a content. Its lost bytes are then reported under that content's id. */
-export function isSizeOfTwin(size: number, { firstTwin }: Content, { world }: Facts): boolean {
-  return (
-    firstTwin !== undefined &&
-    world.contents.some((twin) => twin.firstTwin === firstTwin && twin.missed && twin.size >= size)
-  );
-}
-
-/**
- * A rotated file grows late, and its twin is rewritten. `cp` of the twin over that file leaves the same traces. So the late lines
- * arrive under the twin's id. None is lost.
- */
-export function looksCopiedOver(content: Content, contents: readonly Content[]): boolean {
-  const isRewrittenTwin = (other: Content) =>
-    other !== content && other.firstTwin === content.firstTwin && other.inode.content !== other;
-  return content.isLate && content.firstTwin !== undefined && contents.some(isRewrittenTwin);
+/** What the agent next found under the same identity, or in a copy of that, was no shorter and had the bytes that it had read. */
+function looksLikeGrowth(content: Content, history: History): boolean {
+  const { size, readTo } = history.of(content).seen ?? { size: 0, readTo: 0 };
+  let isReplaced = false;
+  for (const next of history.world.contents.slice(content.number + 1)) {
+    if (next.original === content.original || !hasSameIdentity(next.original.inode, content.inode)) continue;
+    const { firstSize, everReadTo } =
+      next.copyOf === undefined ? history.of(next) : { firstSize: next.size, everReadTo: next.size };
+    if (firstSize === undefined) continue;
+    if (firstSize < size || next.matchLength(content.bytes, 0) < Math.min(readTo, everReadTo)) return false;
+    if (everReadTo > 0) return true;
+    isReplaced = true;
+  }
+  return isReplaced;
 }

@@ -15,7 +15,7 @@ import { Lanes } from "../../../logagent/inputs/file/lanes/lanes.ts";
 import { NO_BYTES } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import type { CheckpointStoreOptions } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import type { OpKind } from "./plan.ts";
+import type { Operation } from "./scenario.ts";
 
 type Mock = TestContext["mock"];
 
@@ -105,7 +105,7 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
 };
 
 /** Some faults show only in sequences with a rare operation. The others need not be played. */
-export const NEEDED_OPS: Readonly<Record<string, OpKind>> = {
+export const NEEDED_OPS: Readonly<Record<string, Operation["op"]>> = {
   "a file that is not held because it can't be read": "fail reads",
   "a copy-up that is taken for a new file": "copy up",
 };

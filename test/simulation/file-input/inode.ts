@@ -1,37 +1,33 @@
 import type { Content } from "./content.ts";
 
-/** A file as the world knows it. Its number and its times are the world's: the agent is shown them in place of the kernel's. */
+/** The btime of files in a container image. The overlay is mounted right after it. */
+export const IMAGE_BTIME_NS = 1_000_000_000n;
+
+/** A simulated file. The agent sees this inode number and these times in place of the kernel's. */
 export interface Inode {
   readonly realIno: bigint;
   ino: bigint;
-  birthNs: bigint;
-  /** Its number before a copy-up. */
-  formerIno?: bigint;
-  /** It has left a path of the entry, and was renamed to one again. */
-  wasMovedBack?: boolean;
-  /** It has had two names. */
-  wasLinked?: boolean;
+  /** 0n if the file system has no creation times. */
+  btimeNs: bigint;
   mtimeNs: bigint;
   ctimeNs: bigint;
   content: Content;
   readonly paths: Set<string>;
-  /** Of the program that writes it; undefined: closed. */
+  /** Every name that it ever had. A copy also has those of its original. */
+  readonly pastPaths: Set<string>;
+  /** Undefined if no writer has it open. */
   writerFd: number | undefined;
-  /** Of the agent. */
+  /** The number of descriptors that agents have on it, including frozen agents. */
   agentFds: number;
-  /** A frozen agent holds it, so its number is not free. */
-  isHeldByZombie?: boolean;
-  /** Bytes that the disk cannot read now. */
-  bad: BadRange | undefined;
+  /** Reads in this range fail with EIO. */
+  badRange?: { readonly from: number; readonly to: number } | undefined;
+  /** It was renamed or hard-linked to a log's path, as opposed to created there. */
+  wasRelinked?: boolean;
+  /** An overlayfs copy-up has changed its identity. */
+  wasCopiedUp?: boolean;
 }
 
-interface BadRange {
-  readonly from: number;
-  readonly to: number;
-  readonly sinceMs: number;
-}
-
-/** Nobody can come to it any more, and its number is free. */
-export function isGone({ paths, writerFd, agentFds, isHeldByZombie }: Inode): boolean {
-  return paths.size === 0 && writerFd === undefined && agentFds === 0 && isHeldByZombie !== true;
+/** Whether `stat` cannot tell the two apart: the inode number was reused without a btime, or within one kernel tick. */
+export function hasSameIdentity(a: Inode, b: Inode): boolean {
+  return a.ino === b.ino && a.btimeNs === b.btimeNs;
 }

@@ -8,11 +8,13 @@ export interface Parcel {
   readonly from: number;
   readonly to: number;
   readonly lines: number;
+  /** The file's bytes [from, to), including newlines. */
+  readonly bytes: Buffer;
 }
 
 export interface SinkWatcher {
-  /** Before `deliver` resolves; `bytes` are the file's [from, to), newlines included. */
-  delivered(parcel: Parcel, bytes: Buffer): void;
+  /** Before `deliver` resolves. */
+  delivered(parcel: Parcel): void;
   /** Before the file is told. */
   settles(parcel: Parcel): void;
 }
@@ -60,29 +62,31 @@ export class ModelSink implements Sink {
     }
     const { topic, file, spans } = delivery;
     const { from, to, count, base } = spans;
-    const parcel = { topic, file, from, to, lines: count };
+    const bytes = Buffer.from(spans.bytes.subarray(from - base, to - base));
+    const parcel = { topic, file, from, to, lines: count, bytes };
     this.deliveries += 1;
     this.#parcels.push(parcel);
-    this.#watcher.delivered(parcel, Buffer.from(spans.bytes.subarray(from - base, to - base)));
+    this.#watcher.delivered(parcel);
   }
 
   /** Settles one parcel, or its end alone: `part` in [0, 1) is where in its lines that begins. */
-  settle(
-    index: number,
-    options: { readonly bytes: (parcel: Parcel) => Buffer; readonly part?: number },
-  ): void {
+  settle(index: number, part?: number): void {
     const [parcel] = this.#parcels.splice(index, 1);
     if (parcel === undefined) return;
-    const { from, to, lines, file } = parcel;
-    const bytes = options.bytes(parcel);
-    const middle = bytes.indexOf(LF, Math.floor((options.part ?? 0) * bytes.byteLength)) + 1;
-    if (options.part === undefined || lines < 2 || middle <= 0 || middle >= bytes.byteLength) {
+    const { from, lines, bytes } = parcel;
+    const middle = bytes.indexOf(LF, Math.floor((part ?? 0) * bytes.byteLength)) + 1;
+    if (part === undefined || lines < 2 || middle <= 0 || middle >= bytes.byteLength) {
       this.#acked(parcel);
       return;
     }
     const first = bytes.subarray(0, middle).filter((byte) => byte === LF).byteLength;
-    this.#parcels.splice(index, 0, { ...parcel, to: from + middle, lines: first });
-    this.#acked({ topic: parcel.topic, file, from: from + middle, to, lines: lines - first });
+    this.#parcels.splice(index, 0, {
+      ...parcel,
+      to: from + middle,
+      lines: first,
+      bytes: bytes.subarray(0, middle),
+    });
+    this.#acked({ ...parcel, from: from + middle, lines: lines - first, bytes: bytes.subarray(middle) });
   }
 
   settleAll(): void {
@@ -100,8 +104,8 @@ export class ModelSink implements Sink {
   }
 
   /** The agent is dead: nobody hears of them any more. */
-  forget(): readonly Parcel[] {
-    return this.#parcels.splice(0);
+  forget(): void {
+    this.#parcels = [];
   }
 
   /** Deliveries wait from now on. */

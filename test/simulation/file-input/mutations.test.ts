@@ -1,43 +1,43 @@
 import assert from "node:assert/strict";
 import { syncBuiltinESMExports } from "node:module";
-import { suite, test } from "node:test";
+import { suite, type TestContext, test } from "node:test";
 import { seedsFrom } from "../../support/simulation/seeds-from.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 import { FAULTS, FIRST_SEEDS, NEEDED_OPS } from "./faults.ts";
-import type { OpKind } from "./plan.ts";
-import { planOf } from "./plan.ts";
-import { runPlan } from "./run-plan.ts";
+import { FAULTS as EXACTLY_ONCE_FAULTS } from "./once/faults.ts";
+import { scenarioOf } from "./plan.ts";
+import type { Operation, Settings } from "./scenario.ts";
+import { simulate } from "./simulation.ts";
 
-/** A bug that is not found in so many sequences would not be found by any run that somebody waits for. */
+/** A bug that takes more seeds would not be found by any run that somebody waits for. */
 const SEEDS_MAX = 4000;
 
-suite("the model finds", () => {
-  for (const [name, switchOn] of Object.entries(FAULTS)) {
-    test(name, async (t) => {
-      switchOn(t.mock);
-      const { seed, violation } = await firstViolation(NEEDED_OPS[name], FIRST_SEEDS[name]);
-      t.mock.reset();
-      syncBuiltinESMExports();
-      assert.ok(violation instanceof Violation, `seed ${seed}: ${violation}`);
-      assert.equal(
-        (await runPlan(planOf(seed))).violation,
-        undefined,
-        `seed ${seed} fails without the fault too`,
-      );
-      t.diagnostic(`seed ${seed}: ${violation.invariant}`);
-    });
-  }
+interface Bug {
+  readonly switchOn: (mock: TestContext["mock"]) => void;
+  readonly seed?: number | undefined;
+  readonly needs?: Operation["op"] | undefined;
+}
+
+suite("the oracle finds", () => {
+  for (const [name, switchOn] of Object.entries(FAULTS))
+    test(name, (t) =>
+      find(t, { switchOn, seed: FIRST_SEEDS[name], needs: NEEDED_OPS[name] }, "at-least-once"),
+    );
+  for (const [name, bug] of Object.entries(EXACTLY_ONCE_FAULTS))
+    test(name, (t) => find(t, bug, "exactly-once"));
 });
 
-async function firstViolation(
-  needed: OpKind = "step",
-  firstSeed = 1,
-): Promise<{ readonly seed: number; readonly violation: unknown }> {
-  for (const seed of seedsFrom(firstSeed, SEEDS_MAX)) {
-    const plan = planOf(seed);
-    if (!plan.ops.some(({ kind }) => kind === needed)) continue;
-    const { violation } = await runPlan(plan);
-    if (violation !== undefined) return { seed, violation };
+/** Looks for a seed that violates an invariant with the bug, and passes without it. */
+async function find(t: TestContext, bug: Bug, delivery: Settings["delivery"]): Promise<void> {
+  for (const seed of seedsFrom(bug.seed ?? 1, SEEDS_MAX)) {
+    const scenario = scenarioOf(seed, delivery);
+    if (bug.needs !== undefined && !scenario.ops.some(({ op }) => op === bug.needs)) continue;
+    bug.switchOn(t.mock);
+    const { violation } = await simulate(scenario);
+    t.mock.reset();
+    syncBuiltinESMExports();
+    if (violation instanceof Violation && (await simulate(scenario)).violation === undefined)
+      return t.diagnostic(`seed ${seed}: ${violation.invariant}`);
   }
-  return { seed: SEEDS_MAX, violation: "nothing was found" };
+  assert.fail(`not found in ${SEEDS_MAX} seeds`);
 }

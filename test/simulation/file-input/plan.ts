@@ -1,205 +1,233 @@
-import type { Random } from "../../../base/random.ts";
-import type { Entry } from "../../../conf/collect/entry.ts";
-import { CHUNK_POOL_BYTES, SMALL_CHUNK_BYTES } from "../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { seededRandom } from "../../support/simulation/seeded-random.ts";
+// Generates the scenario of a seed.
+import { Rng } from "../shared/rng.ts";
+import { dateOf, SYMLINK } from "./file-operations.ts";
+import {
+  DEFAULTS,
+  ENOUGH,
+  type FileOperation,
+  type Operation,
+  type Scenario,
+  type Settings,
+} from "./scenario.ts";
 
-/** What may happen, and how often, beside each other. */
-const WEIGHTS = {
-  // What programs do to their logs.
-  create: 6,
-  append: 14,
-  "append part": 3,
-  "append much": 0.3,
-  "append late": 1,
-  // Rotation.
-  rotate: 2,
-  "rotate chain": 0.8,
-  copytruncate: 0.8,
-  truncate: 0.6,
-  shorten: 0.5,
-  "rewrite larger": 0.5,
-  "rewrite as large": 0.4,
-  "rewrite shorter": 0.4,
-  "rewrite same head": 0.6,
-  delete: 0.7,
-  "delete and create": 0.7,
-  link: 0.5,
-  unlink: 0.5,
-  "move away": 0.5,
-  "move back": 0.5,
-  "switch link": 0.7,
-  compress: 1,
-  // The agent.
-  step: 20,
-  "step amid": 3,
-  crash: 0.5,
-  "crash while writing": 0.5,
-  stop: 0.5,
-  start: 6,
-  "remove entry": 0.3,
-  "change topic": 0.3,
-  "jump clock": 0.3,
-  "fill disk": 0.3,
-  "free disk": 2,
-  // The destination.
-  "ack one": 4,
-  "ack all": 4,
-  reject: 0.2,
-  "close topic": 0.5,
-  "open topic": 4,
-} as const satisfies Record<string, number>;
+export { ENOUGH };
 
-/** What a disk may do, in a part of the sequences. */
-const READ_WEIGHTS = { "fail reads": 1, "heal reads": 1 } as const satisfies Record<string, number>;
-
-/** Habits of some writers and machines. Each has a part of the sequences. */
-const HABITS = ["sibling", "copy up", "shred", "repeat", "preallocate"] as const;
-
-/** What may happen to an entry that ships exactly once, beside all else. */
-const ONCE_WEIGHTS = {
-  "ack one": 6,
-  "ack all": 3,
-  "abort transaction": 1,
-  "crash in transaction": 2,
-  "lose session": 1,
-  "lose folder": 1,
-  "back up folder": 1.5,
-  "restore folder": 1,
-  "get successor": 0.7,
-  "wake zombie": 1,
-  "lose positions": 0.3,
-} as const satisfies Record<string, number>;
-
-export type OpKind =
-  | keyof typeof WEIGHTS
-  | keyof typeof READ_WEIGHTS
-  | keyof typeof ONCE_WEIGHTS
-  | (typeof HABITS)[number];
-
-/** One thing that happens. The numbers, each in [0, 1), decide what it happens to: an operation has no other chance. */
-export interface Op {
-  readonly kind: OpKind;
-  readonly a: number;
-  readonly b: number;
-  readonly c: number;
-}
-
-/** A sequence as data: what a seed stands for, and what a failure shrinks to. */
-export interface Plan {
-  readonly seed: number;
-  /** Of the one entry. */
+/** With `series`, the program rotates by moving on to the next name, as `rotatelogs` does. */
+interface Layout {
   readonly glob: string;
-  readonly lanes: readonly string[];
-  /** Of the times of files, in ms: 0 for ones that are always new, 4 or 10 for a kernel that looks at its clock that often. */
-  readonly tickMs: number;
-  /** Does the file system keep when a file was born? */
-  readonly hasBirthTimes: boolean;
-  /** Where the entry begins in files that are there before it. */
-  readonly from: Entry["from"];
-  /** Room for what all files are read into. */
-  readonly chunkPoolBytes: number;
-  /** The agent's limit of files that it holds open. */
-  readonly openFilesMax: number;
-  /** The task takes the short cuts for many files. Its file system is ext4, and not overlayfs. */
-  readonly isWide: boolean;
-  /** Absent: at least once. */
-  readonly delivery?: "exactly-once";
-  readonly ops: readonly Op[];
+  readonly logs: readonly string[];
+  readonly series?: (index: number) => string;
 }
 
-/** With the names at which programs write. */
-const GLOBS = [
-  { glob: "*.log", lanes: ["a.log", "b.log"] },
-  { glob: "*.log*", lanes: ["a.log", "b.log"] },
-  { glob: "a.log", lanes: ["a.log"] },
-  { glob: "**/*.log", lanes: ["a.log", "sub/c.log"] },
-  // A symbolic link.
-  { glob: "current", lanes: [] },
+const LAYOUTS: readonly Layout[] = [
+  { glob: "*.log", logs: ["a.log", "b.log"] },
+  { glob: "*.log", logs: ["a.log"] },
+  { glob: "*.log*", logs: ["a.log", "b.log"] },
+  { glob: "a.log", logs: ["a.log"] },
+  { glob: "**/*.log", logs: ["a.log", "sub/c.log"] },
+  { glob: SYMLINK, logs: [SYMLINK] },
+  { glob: "app-*.log", logs: [], series: (index) => `app-${dateOf(index)}.log` },
+  { glob: "app-*.log", logs: [], series: (index) => `app-${1 + (index % 3)}.log` },
 ];
-const SEED_OF_LIMIT = 1_000_000_007;
-/** Files that an agent may hold, and never comes to. */
-export const ENOUGH = 1_000;
-const TICKS_MS = [0, 0, 4, 10];
-/** Half of the sequences never come to it. */
-const OPEN_FILES_MAX = [1, 2, 3, ENOUGH, ENOUGH, ENOUGH];
+const NAMINGS = ["numbered", "numbered", "numbered", "dated", "cyclic", "random", "subfolder"] as const;
+/** Each scenario has at most one, because in a file that can't be read, nothing tells zeros or noise from text. */
+const SPECIALTIES = [
+  "none",
+  "none",
+  "read errors",
+  "read errors",
+  "foreign",
+  "repeat",
+  "shred",
+  "zeros",
+  "overlay",
+] as const;
+const FOREIGN_NAMES = ["a-6380.log", "a2.log", "a.log.6380", "a-1.log", "current-7"];
+const POLL_MS = [1, 50, 250, 500, 1000, 2500];
+const SMALL_CHUNK_BYTES = 64 * 1024;
+const LARGE_FOLDER_FILES = 600;
 const OPS_MIN = 10;
 const OPS_MAX = 100;
-/** By chance of its own, woven between the others: without it a seed stands for what it always has. */
-const READS = { seed: 2_000_000_011, weights: READ_WEIGHTS, share: 0.25, ofOps: 0.12 };
+const MANY_LINES = 2_000;
+const HOUR_MS = 3_600_000;
+const CALLS_PER_POLL = 30;
+const CALLS_PER_CHECKPOINT_WRITE = 12;
+/** Written, commit requested, committed, acknowledged. */
+const TRANSACTION_STAGES = 4;
 
-const SEED_OF_HABIT = 3_000_000_019;
-
-const ONCE = { seed: 4_000_000_007, weights: ONCE_WEIGHTS, share: 1, ofOps: 0.35 };
-
-/** The plan of the same seed, for an entry that ships exactly once. */
-export function exactlyOncePlanOf(seed: number): Plan {
-  const plan = planOf(seed);
-  return { ...plan, delivery: "exactly-once", ops: woven(plan.ops, seed, ONCE) };
-}
-
-export function planOf(seed: number): Plan {
-  const random = seededRandom(seed);
-  const { glob, lanes } = pick(GLOBS, random.next());
-  const tickMs = pick(TICKS_MS, random.next());
-  const hasBirthTimes = random.next() < 0.8;
-  const ops: Op[] = [];
-  for (let left = OPS_MIN + Math.floor(random.next() * (OPS_MAX - OPS_MIN)); left > 0; left -= 1) {
-    ops.push(opOf(random, WEIGHTS));
-  }
-  const from = random.next() < 0.1 ? "end" : "beginning";
-  const chunkPoolBytes = random.next() < 0.3 ? SMALL_CHUNK_BYTES : CHUNK_POOL_BYTES;
-  // By chance of its own: without it a seed stands for what it always has.
-  const openFilesMax = pick(OPEN_FILES_MAX, seededRandom(seed + SEED_OF_LIMIT).next());
-  const habit = pick(HABITS, seededRandom(seed + SEED_OF_HABIT).next());
-  const habits = { seed: SEED_OF_HABIT + SEED_OF_LIMIT, weights: { [habit]: 1 }, share: 0.5, ofOps: 0.1 };
-  const hasHabit = woven(ops, seed, habits) !== ops;
-  return {
-    seed,
-    glob,
-    lanes,
-    tickMs,
-    hasBirthTimes,
-    from,
-    chunkPoolBytes,
-    openFilesMax,
-    isWide: habit !== "copy up" && random.next() < 0.5,
-    // In a file that can't be read, nothing tells zeros or noise from text, or a copy from another file.
-    ops: woven(
-      hasHabit && habit !== "sibling" && habit !== "repeat" ? ops : woven(ops, seed, READS),
-      seed,
-      habits,
-    ),
+export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-least-once"): Scenario {
+  const rng = new Rng(seed);
+  const specialty = rng.pick(SPECIALTIES);
+  const layout = rng.pick(LAYOUTS);
+  const settings: Settings = {
+    delivery,
+    glob: layout.glob,
+    from: rng.chance(0.1) ? "end" : "beginning",
+    naming: rng.pick(NAMINGS),
+    otherFiles: rng.chance(0.03) ? LARGE_FOLDER_FILES : 0,
+    hasBirthTimes: rng.chance(0.8),
+    tickMs: rng.pick([0, 4, 4, 10]),
+    pauseMs: rng.pick([0, 20, 20]),
+    hasImage: specialty === "overlay" && layout.logs.includes("a.log"),
+    openFilesMax: rng.pick([1, 2, 3, ENOUGH, ENOUGH, ENOUGH]),
+    chunkPoolBytes: rng.chance(0.3) ? SMALL_CHUNK_BYTES : DEFAULTS.chunkPoolBytes,
+    isWide: specialty !== "overlay" && rng.chance(0.5),
+    pollsDuringScan: rng.below(4),
+    randomSeed: seed,
   };
+  const writes = writeChoices(rng, layout, specialty);
+  const choices = [
+    ...writes,
+    ...agentChoices(rng, writes),
+    ...(delivery === "exactly-once" ? exactlyOnceChoices(rng) : []),
+  ];
+  const length = OPS_MIN + rng.below(OPS_MAX - OPS_MIN);
+  const ops = Array.from({ length }, () => choose(rng, choices)).flat();
+  // The last start has only the positions topic.
+  if (delivery === "exactly-once" && rng.chance(0.3))
+    ops.push({ op: "poll" }, { op: "ack all" }, { op: "lose data" });
+  return { ...settings, ops };
 }
 
-/** The item that a number in [0, 1) stands for. */
+/** The item that a number in [0, 1) selects. */
 export function pick<T>(items: readonly T[], at: number): T {
   return items[Math.floor(at * items.length)] as T;
 }
 
-type Weights = Partial<Record<OpKind, number>>;
+type Choice<T> = readonly [weight: number, make: () => T | readonly T[]];
 
-/** With others between them. */
-function woven(
-  ops: readonly Op[],
-  seed: number,
-  other: Omit<typeof READS, "weights"> & { readonly weights: Weights },
-): readonly Op[] {
-  const random = seededRandom(seed + other.seed);
-  if (random.next() >= other.share) return ops;
-  return ops.flatMap((op) => (random.next() < other.ofOps ? [opOf(random, other.weights), op] : [op]));
+function writeChoices(
+  rng: Rng,
+  { logs, series }: Layout,
+  specialty: (typeof SPECIALTIES)[number],
+): Choice<FileOperation>[] {
+  let seriesIndex = 0;
+  const anyLog = () => series?.(seriesIndex) ?? rng.pick(logs);
+  const at = (make: (log: string) => FileOperation | readonly FileOperation[]) => () => make(anyLog());
+  const share = () => rng.below(100) / 100;
+  const file = () => rng.below(4);
+  const text = () => ({ lines: 1 + rng.below(4), width: share() });
+  const only = (one: typeof specialty, weight: number) => (specialty === one ? weight : 0);
+  const maybeAppend = (log: string): FileOperation[] =>
+    rng.chance(0.8) ? [{ op: "append", log, ...text() }] : [];
+  const rotate = (log: string): FileOperation[] => {
+    if (series === undefined) return [{ op: "rotate", log }, ...maybeAppend(log)];
+    const next = series(++seriesIndex);
+    return [{ op: "truncate", log: next }, { op: "create", log: next }, ...maybeAppend(next)];
+  };
+  return [
+    [2, at((log) => ({ op: "create", log }))],
+    [14, at((log) => ({ op: "append", log, ...text() }))],
+    [3, at((log) => ({ op: "append", log, width: share(), part: 0.3 + rng.below(60) / 100 }))],
+    [0.2, at((log) => ({ op: "append", log, lines: MANY_LINES, width: share() }))],
+    [1, () => ({ op: "append to rotated", file: file(), ...text() })],
+    [1.5, at(rotate)],
+    [0.5, at((log) => ({ op: "rotate", log, noCreate: true }))],
+    [0.8, at((log) => Array.from({ length: 2 + rng.below(2) }, () => rotate(log)).flat())],
+    [0.8, at((log) => ({ op: "copytruncate", log, gap: rng.chance(0.3) }))],
+    [0.6, at((log) => ({ op: "truncate", log }))],
+    [0.5, at((log) => ({ op: "truncate", log, keep: share() }))],
+    [1.2, at((log) => ({ op: "truncate", log, refill: rng.pick([0.3, 1, 1.5]) }))],
+    [0.6, at((log) => ({ op: "truncate", log, keep: share(), refill: rng.pick([0.9, 1, 1.5]) }))],
+    [0.7, at((log) => ({ op: "delete", log, staysOpen: rng.chance(0.5) }))],
+    [0.7, at((log) => [{ op: "delete", log }, { op: "create", log }, ...maybeAppend(log)])],
+    [0.3, () => ({ op: "delete rotated", file: file() })],
+    [0.4, at((log) => ({ op: "link", log, to: rng.pick([...logs, "linked.log", "linked"]) }))],
+    [
+      0.5,
+      at((log) => ({
+        op: "rename",
+        log,
+        to: `${rng.pick(["old/", "", "far/away/"])}moved-${rng.below(100)}x`,
+      })),
+    ],
+    [0.5, at((log) => ({ op: "move back", log, file: file() }))],
+    [1, () => ({ op: "compress", file: file(), zstd: rng.chance(0.5) })],
+    [
+      only("read errors", 3),
+      at((log) => ({
+        op: "fail reads",
+        ...(rng.chance(0.6) ? { log } : { file: file() }),
+        at: share(),
+        isLocal: rng.chance(0.5),
+      })),
+    ],
+    [only("read errors", 3), () => ({ op: "heal reads" })],
+    [only("foreign", 8), () => ({ op: "append to foreign", name: rng.pick(FOREIGN_NAMES), ...text() })],
+    [
+      only("repeat", 6),
+      at((log) => ({ op: rng.pick(["rotate", "copytruncate"] as const), log, repeat: true })),
+    ],
+    [only("shred", 6), () => ({ op: "shred", file: file() })],
+    [only("zeros", 8), at((log) => ({ op: "preallocate", log, blocks: rng.below(5) }))],
+    [only("overlay", 8), () => ({ op: "copy up", keepsIno: rng.chance(0.5) })],
+  ];
 }
 
-function opOf(random: Random, weights: Weights): Op {
-  return { kind: weighted(random, weights), a: random.next(), b: random.next(), c: random.next() };
+function agentChoices(rng: Rng, writes: readonly Choice<FileOperation>[]): Choice<Operation>[] {
+  const share = () => rng.below(100) / 100;
+  const afterAcks = (op: Operation): Operation[] => (rng.chance(0.5) ? [{ op: "ack all" }, op] : [op]);
+  // Appends would otherwise be most of what happens during a poll.
+  const races = writes.map(([weight, make]): Choice<FileOperation> => [Math.min(weight, 1), make]);
+  return [
+    [20, () => ({ op: "poll", ms: rng.pick(POLL_MS) })],
+    [
+      3,
+      () => ({
+        op: "poll",
+        ms: rng.pick(POLL_MS),
+        afterCalls: rng.below(CALLS_PER_POLL),
+        during: choose(rng, races),
+      }),
+    ],
+    [0.5, () => ({ op: "crash", powerFailure: rng.chance(0.5) })],
+    [
+      0.5,
+      () =>
+        afterAcks({
+          op: "crash",
+          powerFailure: rng.chance(0.5),
+          afterDiskCalls: 1 + rng.below(CALLS_PER_CHECKPOINT_WRITE),
+        }),
+    ],
+    [0.5, () => ({ op: "stop" })],
+    [6, () => ({ op: "start" })],
+    [0.3, () => afterAcks({ op: "remove entry" })],
+    [0.3, () => afterAcks({ op: "change topic" })],
+    [0.3, () => ({ op: "jump clock", ms: rng.below(3 * HOUR_MS) - 1.5 * HOUR_MS })],
+    [0.3, () => ({ op: "fill data disk" })],
+    [2, () => ({ op: "free data disk" })],
+    [4, () => ({ op: "ack", at: share(), ...(rng.chance(0.3) && { part: share() }) })],
+    [4, () => ({ op: "ack all" })],
+    [0.2, () => ({ op: "reject", at: share() })],
+    [0.5, () => ({ op: "brokers down" })],
+    [4, () => ({ op: "brokers up" })],
+  ];
 }
 
-function weighted(random: Random, weights: Weights): OpKind {
-  const kinds = Object.entries(weights) as [OpKind, number][];
-  let at = random.next() * kinds.reduce((sum, [, weight]) => sum + weight, 0);
-  for (const [kind, weight] of kinds) {
+function exactlyOnceChoices(rng: Rng): Choice<Operation>[] {
+  const stages = () =>
+    Array.from({ length: 1 + rng.below(TRANSACTION_STAGES) }, (): Operation => ({ op: "ack", at: 0.99 }));
+  return [
+    [8, () => ({ op: "ack", at: rng.below(100) / 100 })],
+    [4, () => ({ op: "ack all" })],
+    [1.4, () => ({ op: "abort transaction" })],
+    [2.8, () => [...stages(), { op: "crash", powerFailure: rng.chance(0.5) }, { op: "start" }]],
+    [1.4, () => ({ op: "lose session" })],
+    [1.4, () => ({ op: "lose data" })],
+    [2, () => ({ op: "back up data" })],
+    [1.4, () => ({ op: "restore data" })],
+    [1, () => ({ op: "freeze", sharesData: rng.chance(0.5) })],
+    [1.4, () => ({ op: "thaw" })],
+    [0.4, () => (rng.chance(0.5) ? [{ op: "crash" }, { op: "lose positions" }] : { op: "lose positions" })],
+  ];
+}
+
+function choose<T>(rng: Rng, choices: readonly Choice<T>[]): T[] {
+  let at = rng.random.next() * choices.reduce((sum, [weight]) => sum + weight, 0);
+  for (const [weight, make] of choices) {
     at -= weight;
-    if (at < 0) return kind;
+    if (at < 0) return [make()].flat() as T[];
   }
-  return "step";
+  return [];
 }

@@ -1,48 +1,52 @@
 import { parseArgs } from "node:util";
-import { exactlyOncePlanOf, planOf } from "./plan.ts";
-import { report } from "./report.ts";
-import { runPlan } from "./run-plan.ts";
-import { shrink } from "./shrink.ts";
-import { addTo, readTally, sequencesPerSecond, writeTally } from "./tally.ts";
+import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/running-total.ts";
+import { scenarioOf } from "./plan.ts";
+import { report, shrink } from "./shrink.ts";
+import { simulate } from "./simulation.ts";
 
 /**
- * Lives through random sequences, one after another, and keeps the running total in a file, where the next run goes on.
+ * Runs seeds in order, and keeps the running total in a file, from which the next run continues.
  *
- *   npm run soak -- file-input --sequences 100000     until the total is 100,000 sequences
- *   MODEL_SEED=17 npm run soak -- file-input             the one sequence, shrunk to what breaks the invariant; --whole: as it is
+ *   npm run soak -- file-input --sequences 100000     until the total is 100,000 seeds
+ *   MODEL_SEED=17 npm run soak -- file-input          one seed, shrunk if it fails; --whole prints it as it is
  *
- * With `--delivery exactly-once` the entry ships in transactions. That mode has a total of its own.
+ * `--delivery exactly-once` has a total of its own.
  */
 const { values } = parseArgs({
   options: {
     sequences: { type: "string", default: "2000" },
-    /** Of wall time, after which it stops; 0: no limit. */
+    /** Stop after this much wall time. 0: no limit. */
     minutes: { type: "string", default: "0" },
     delivery: { type: "string", default: "at-least-once" },
     total: { type: "string" },
     whole: { type: "boolean", default: false },
-    /** Stop at so many that found something. */
+    /** Stop after this many failures. */
     failures: { type: "string", default: "10" },
   },
 });
 
-/** Sequences between two notes of the total. */
-const NOTE_EVERY = 100;
+const SEEDS_PER_SAVE = 100;
+const NO_TOTAL = {
+  nextSeed: 1,
+  sequences: 0,
+  cpuSeconds: 0,
+  contents: 0,
+  deliveries: 0,
+  losses: 0,
+  failed: [] as readonly number[],
+};
 
-const MODES = new Map([
-  ["at-least-once", { planOf, total: ".cache/model/total.json" }],
-  ["exactly-once", { planOf: exactlyOncePlanOf, total: ".cache/model/total-exactly-once.json" }],
-]);
-const mode = MODES.get(values.delivery) ?? refuseDelivery();
-const totalPath = values.total ?? mode.total;
+const delivery = parseDelivery(values.delivery);
+const totalPath =
+  values.total ?? `.cache/model/total${delivery === "exactly-once" ? "-exactly-once" : ""}.json`;
 
 const { MODEL_SEED } = process.env;
 process.exitCode = await (MODEL_SEED === undefined ? runMany() : runOne(Number(MODEL_SEED)));
 
 async function runOne(seed: number): Promise<number> {
-  const outcome = await runPlan(mode.planOf(seed));
+  const outcome = await simulate(scenarioOf(seed, delivery));
   if (outcome.violation === undefined) {
-    console.log(values.whole ? outcome.history.join("\n") : "no violation");
+    console.log(values.whole ? outcome.transcript.join("\n") : "no violation");
     return 0;
   }
   console.log(report(values.whole ? outcome : await shrink(outcome)));
@@ -53,30 +57,41 @@ async function runMany(): Promise<number> {
   const wanted = Number(values.sequences);
   const endMs =
     values.minutes === "0" ? Number.POSITIVE_INFINITY : Date.now() + Number(values.minutes) * 60_000;
-  let tally = readTally(totalPath);
+  const total = { ...readTotal(totalPath, NO_TOTAL) };
   let failures = 0;
-  console.log(`${tally.sequences} sequences so far, going on with seed ${tally.nextSeed}, to ${wanted}`);
-  while (tally.sequences < wanted && Date.now() < endMs && failures < Number(values.failures)) {
-    for (let i = 0; i < NOTE_EVERY && tally.sequences < wanted; i += 1) {
-      const before = process.cpuUsage();
-      const outcome = await runPlan(mode.planOf(tally.nextSeed));
-      const { user, system } = process.cpuUsage(before);
-      tally = addTo(tally, outcome, (user + system) / 1e6);
-      if (outcome.violation === undefined) continue;
+  const isDone = () =>
+    total.sequences >= wanted || Date.now() >= endMs || failures >= Number(values.failures);
+  console.log(`${total.sequences} seeds so far, continuing with seed ${total.nextSeed}, up to ${wanted}`);
+  while (!isDone()) {
+    const seed = total.nextSeed++;
+    const before = process.cpuUsage();
+    const outcome = await simulate(scenarioOf(seed, delivery));
+    const { user, system } = process.cpuUsage(before);
+    total.cpuSeconds += (user + system) / 1e6;
+    total.sequences += 1;
+    for (const key of ["contents", "deliveries", "losses"] as const) total[key] += outcome[key];
+    if (outcome.violation !== undefined) {
       failures += 1;
+      total.failed = [...total.failed, seed];
       console.log(report(await shrink(outcome)));
-      if (failures >= Number(values.failures)) break;
+      console.log(`to replay: MODEL_SEED=${seed} npm run soak -- file-input --delivery ${delivery}`);
     }
-    writeTally(totalPath, tally);
-    const { sequences, deliveries, losses, failed } = tally;
-    console.log(
-      `${sequences} sequences, ${deliveries} deliveries, ${losses} losses said, ${sequencesPerSecond(tally)} sequences a CPU second, ${failed.length} failed`,
-    );
+    if (total.sequences % SEEDS_PER_SAVE === 0 || isDone()) save(total);
   }
   return failures === 0 ? 0 : 1;
 }
 
-function refuseDelivery(): never {
-  console.error(`Cannot use --delivery ${values.delivery}: expected ${[...MODES.keys()].join(" or ")}`);
+function save(total: typeof NO_TOTAL): void {
+  const { sequences, cpuSeconds, deliveries, losses, failed } = total;
+  const sequencesPerCpuSecond = perCpuSecond(sequences, cpuSeconds);
+  writeTotal(totalPath, { ...total, sequencesPerCpuSecond });
+  console.log(
+    `${sequences} seeds, ${deliveries} deliveries, ${losses} loss records, ${sequencesPerCpuSecond} seeds per CPU second, ${failed.length} failed`,
+  );
+}
+
+function parseDelivery(text: string): "at-least-once" | "exactly-once" {
+  if (text === "at-least-once" || text === "exactly-once") return text;
+  console.error(`Cannot use --delivery ${text}: expected at-least-once or exactly-once`);
   process.exit(2);
 }

@@ -1,10 +1,10 @@
 import type { BigIntStats, Stats } from "node:fs";
-import { msOf, NS_PER_MS } from "../../../logagent/inputs/file/disk/kernel-tick.ts";
-import { IMAGE_BORN_NS } from "./file-operations.ts";
-import type { Inode } from "./inode.ts";
+import { IMAGE_BTIME_NS, type Inode } from "./inode.ts";
 import type { World } from "./world.ts";
 
-/** Puts the world's numbers in place of the kernel's. Returns the file, if it is one of the world. */
+const NS_PER_MS = 1_000_000n;
+
+/** Replaces the kernel's inode number and times with the simulated ones. Returns the file, if it is a simulated one. */
 export function showAsWorld(
   stats: BigIntStats | Stats,
   path: string | undefined,
@@ -12,25 +12,23 @@ export function showAsWorld(
 ): Inode | undefined {
   if (path !== undefined && stats.isDirectory())
     Object.assign(stats, {
-      mtimeNs: world.changedNs(path),
+      mtimeNs: world.folderMtimeNs(path),
       ctimeNs: 0n,
       ctimeMs: 0n,
-      birthtimeNs: IMAGE_BORN_NS + 1n,
+      birthtimeNs: IMAGE_BTIME_NS + 1n,
     });
   const inode = world.byRealIno(BigInt(stats.ino));
   if (inode !== undefined) show(stats, inode);
   return inode;
 }
 
-function show(stats: BigIntStats | Stats, inode: Inode): void {
-  const { ino, birthNs, mtimeNs, ctimeNs } = inode;
-  if (typeof stats.ino === "bigint") {
-    Object.assign(stats, { ino, birthtimeNs: birthNs, mtimeNs, ctimeNs, mtimeMs: mtimeNs / NS_PER_MS });
-  } else {
-    Object.assign(stats, {
-      ino: Number(ino),
-      mtimeMs: msOf(mtimeNs),
-      ctimeMs: msOf(ctimeNs),
-    });
-  }
+function show(stats: BigIntStats | Stats, { ino, btimeNs, mtimeNs, ctimeNs }: Inode): void {
+  if (typeof stats.ino === "bigint")
+    Object.assign(stats, { ino, birthtimeNs: btimeNs, mtimeNs, ctimeNs, mtimeMs: mtimeNs / NS_PER_MS });
+  else Object.assign(stats, { ino: Number(ino), mtimeMs: msOf(mtimeNs), ctimeMs: msOf(ctimeNs) });
+}
+
+/** Rounds as Node does for `Stats.mtimeMs`. */
+function msOf(ns: bigint): number {
+  return Number(ns / 1_000_000_000n) * 1000 + Number(ns % 1_000_000_000n) / 1e6;
 }

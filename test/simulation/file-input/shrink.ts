@@ -1,34 +1,53 @@
+import { inspect } from "node:util";
 import { invariantOf } from "../../support/simulation/violation.ts";
-import type { Op, Plan } from "./plan.ts";
-import { type Outcome, runPlan } from "./run-plan.ts";
+import { DEFAULTS, type Operation, type Scenario } from "./scenario.ts";
+import { type Outcome, simulate } from "./simulation.ts";
 
-/** Runs that a shrinking may take. */
 const RUNS_MAX = 400;
 
-/**
- * The smallest plan found that breaks the same invariant as this one: operations are left out, first many at a time, for as long as
- * that succeeds.
- */
-export async function shrink(found: Outcome): Promise<Outcome> {
-  const invariant = invariantOf(found.violation);
-  let best = found;
+/** Looks for a smaller scenario that violates the same invariant: fewer operations, and more defaults. */
+export async function shrink(failure: Outcome): Promise<Outcome> {
+  let best = failure;
   let runs = 0;
-  for (let size = Math.ceil(found.plan.ops.length / 2); size >= 1; ) {
-    let hasShrunk = false;
-    for (let at = 0; at < best.plan.ops.length && runs < RUNS_MAX; ) {
-      runs += 1;
-      const outcome = await runPlan({ ...best.plan, ops: without(best.plan, at, size) });
-      if (outcome.violation !== undefined && invariantOf(outcome.violation) === invariant) {
-        best = outcome;
-        hasShrunk = true;
-      } else at += size;
-    }
-    if (runs >= RUNS_MAX) break;
-    if (!hasShrunk || size > 1) size = size === 1 ? 0 : Math.floor(size / 2);
+  const attempt = async (scenario: Scenario) => {
+    if (++runs > RUNS_MAX) return false;
+    const outcome = await simulate(scenario);
+    if (outcome.violation === undefined || invariantOf(outcome.violation) !== invariantOf(failure.violation))
+      return false;
+    best = outcome;
+    return true;
+  };
+  const replace = (at: number, count: number, ...ops: Operation[]) =>
+    attempt({ ...best.scenario, ops: best.scenario.ops.toSpliced(at, count, ...ops) });
+  const removeOperations = async (count: number) => {
+    for (let at = best.scenario.ops.length - count; at >= 0; at -= count) await replace(at, count);
+  };
+
+  for (let count = failure.scenario.ops.length >> 1; count >= 1; count >>= 1) await removeOperations(count);
+  for (const [key, value] of Object.entries(DEFAULTS)) {
+    const isDefault = best.scenario[key as keyof Scenario] === value;
+    if (isDefault) best = { ...best, scenario: without(best.scenario, key) };
+    else await attempt(without(best.scenario, key));
   }
+  for (const [at, op] of best.scenario.ops.entries()) {
+    for (const key of Object.keys(op).filter((one) => one !== "op"))
+      await replace(at, 1, without(best.scenario.ops[at] ?? op, key));
+  }
+  await removeOperations(1);
   return best;
 }
 
-function without({ ops }: Plan, at: number, count: number): readonly Op[] {
-  return [...ops.slice(0, at), ...ops.slice(at + count)];
+/** What happened, the violation, and the scenario as source code for a regression test. */
+export function report({ scenario, violation, transcript }: Outcome): string {
+  const error =
+    violation instanceof Error && violation.name !== "Violation" ? violation.stack : String(violation);
+  return [
+    ...transcript,
+    error,
+    inspect(scenario, { depth: null, breakLength: 110, maxArrayLength: null }),
+  ].join("\n");
+}
+
+function without<T extends object>(object: T, key: string): T {
+  return Object.fromEntries(Object.entries(object).filter(([other]) => other !== key)) as T;
 }

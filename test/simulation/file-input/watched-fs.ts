@@ -9,7 +9,7 @@ export interface FsWatcher {
   /** Before a call. `path` is given for a stat. */
   beforeCall?(path?: string): void;
   /** May change the numbers that the kernel gave. `path` is what was asked for; undefined for an open file. */
-  looked?(stats: BigIntStats | Stats, path: string | undefined): void;
+  looked?(stats: BigIntStats | Stats, path: string | undefined, fd?: number): void;
   opened?(fd: number): void;
   /** Before it is closed. */
   closes?(fd: number): void;
@@ -45,7 +45,7 @@ Object.assign(fs, {
   fstatSync: (fd: number, options?: object) => {
     watcher?.beforeCall?.();
     const stats = real.fstatSync(fd, options) as BigIntStats | Stats;
-    watcher?.looked?.(stats, undefined);
+    watcher?.looked?.(stats, undefined, fd);
     return stats;
   },
   openSync: (path: string, ...rest: [string]) => {

@@ -1,178 +1,183 @@
 import { constants } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { ROTATE_WAIT_MAX_MS } from "../../../logagent/inputs/file/held/rotation-times.ts";
-import { READ_RETRY_MAX_MS } from "../../../logagent/inputs/file/losses/read-trouble.ts";
-import { Content } from "./content.ts";
-import { type Inode, isGone } from "./inode.ts";
+import { Content, type Source } from "./content.ts";
+import type { Inode } from "./inode.ts";
 import { real } from "./watched-fs.ts";
 
 const NS_PER_MS = 1_000_000n;
-/** What a double of milliseconds since 1970 still tells apart. */
+/** The smallest step that a double of milliseconds since 1970 still resolves. */
 const FINE_NS = 1_000n;
+const FIRST_INO = 100n;
 
 const SHORT_LINE_BYTES = 40;
-/** So that files outgrow their fingerprint, and the bytes that are compared before an offset. */
+/** Long lines make files outgrow the 1 KiB that the agent hashes. */
 const LONG_LINE_BYTES = 1_500;
 const LONG_FROM = 0.8;
+const CRLF_FROM = 0.9;
 
 export interface WorldOptions {
   readonly folder: string;
   readonly wallMs: () => number;
+  /** The granularity of file times. With 0, no two times are equal. */
   readonly tickMs: number;
   readonly hasBirthTimes: boolean;
+  /** The names that programs log to. */
   readonly lanes: readonly string[];
 }
 
-/** Log files, with each byte that ever was in them. Everything that changes a file goes through here, a call at a time. */
+/** The simulated disk: real files in a temporary folder, with simulated inode numbers and times, and every byte ever written. */
 export class World {
   readonly contents: Content[] = [];
   readonly folder: string;
-  /** Paths at which programs write. */
-  readonly lanes: readonly string[];
-  /** Symbolic links, and what they lead to. */
+  /** The paths that programs log to. */
+  readonly logs: readonly string[];
+  /** Symlink → target. */
   readonly links = new Map<string, string>();
-  hasClockGoneBack = false;
   readonly #options: WorldOptions;
   #inodes: Inode[] = [];
   #changes = 0n;
-  /** By folder, when a name in it came or went. */
-  readonly #folderChanges = new Map<string, bigint>();
+  readonly #folderChanges = new Map<string, { readonly serialNs: bigint; readonly atMs: number }>();
   #lines = 0;
 
   constructor(options: WorldOptions) {
     this.#options = options;
     this.folder = options.folder;
-    this.lanes = options.lanes.map((name) => this.path(name));
+    this.logs = options.lanes.map((name) => this.path(name));
     for (const name of ["", "old", "sub", "app"]) real.mkdirSync(this.path(name), { recursive: true });
     real.mkdirSync(`${this.folder}.c`);
-  }
-
-  /** By another program, into a file beside it; the file itself goes. */
-  compress(path: string, pack: "gz" | "zst"): void {
-    const inode = this.at(path);
-    const to = `${path}.${pack}`;
-    if (inode === undefined || this.at(to) !== undefined) return;
-    const { content } = inode;
-    const packed = this.create(to);
-    packed.content.isPacked = true;
-    this.append(packed, pack === "gz" ? gzipSync(content.bytes) : zstdCompressSync(content.bytes));
-    // gzip and zstd hand it on.
-    packed.mtimeNs = inode.mtimeNs;
-    this.closeWriter(packed);
-    content.packedAt = to;
-    content.isPackedAfterJumpBack = this.hasClockGoneBack;
-    this.closeWriter(inode);
-    this.unlink(path);
   }
 
   path(name: string): string {
     return name === "" ? this.folder : join(this.folder, name);
   }
 
-  /** Files that exist, or that somebody holds. */
+  /** The files that have a name or are open. */
   get inodes(): readonly Inode[] {
     return this.#inodes;
   }
 
+  /** Follows symlinks. */
   at(path: string): Inode | undefined {
     const target = this.links.get(path) ?? path;
     return this.#inodes.find((inode) => inode.paths.has(target));
-  }
-
-  /** When a name in a folder came or went last. */
-  changedNs(folder: string): bigint {
-    return this.#folderChanges.get(folder) ?? 0n;
   }
 
   byRealIno(ino: bigint): Inode | undefined {
     return this.#inodes.find((inode) => inode.realIno === ino);
   }
 
-  create(path: string, lane: string = path): Inode {
+  /** A folder's mtime. It increases whenever a name is added or removed. */
+  folderMtimeNs(folder: string): bigint {
+    return this.#folderChanges.get(folder)?.serialNs ?? 0n;
+  }
+
+  /** Everything that an agent could find out about the disk now. */
+  snapshot(): object {
+    const relative = (path: string) => path.slice(this.folder.length);
+    const files = this.#inodes
+      .filter(({ paths, agentFds }) => paths.size > 0 || agentFds > 0)
+      .map(({ paths, ino, btimeNs, mtimeNs, ctimeNs, content, badRange }) => ({
+        ...{ paths: [...paths].map(relative).sort(), ino, btimeNs, mtimeNs, ctimeNs, badRange },
+        size: content.size,
+        bytes: Buffer.concat([
+          content.bytes.subarray(0, badRange?.from),
+          content.bytes.subarray(badRange?.to ?? content.size),
+        ]),
+      }));
+    return {
+      nowMs: this.#options.wallMs(),
+      files: files.sort((a, b) => Number(a.ino - b.ino)),
+      links: [...this.links].map((link) => link.map(relative)),
+      folders: new Map([...this.#folderChanges].map(([path, { atMs }]) => [relative(path), atMs])),
+    };
+  }
+
+  /** A line that no other line equals. `width` is in [0, 1), and selects its length and its line ending. */
+  line(content: Content, width: number): Buffer {
+    this.#lines += 1;
+    const bytes = Math.floor(width * (width > LONG_FROM ? LONG_LINE_BYTES : SHORT_LINE_BYTES));
+    const padding = "".padEnd(bytes, `${this.#lines}x`);
+    return Buffer.from(
+      `c${content.number} line ${this.#lines} ${padding}${width > CRLF_FROM ? "\r\n" : "\n"}`,
+    );
+  }
+
+  create(path: string, log: string = path): Inode {
+    this.#makeFolder(dirname(path));
     const writerFd = real.openSync(path, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL);
     this.#namesChanged(path);
     const nowNs = this.#nowNs();
-    const inode: Omit<Inode, "content"> & { content: Content | undefined } = {
+    const inode = {
       realIno: real.fstatSync(writerFd, { bigint: true }).ino,
       ino: this.#freeIno(),
-      birthNs: this.#options.hasBirthTimes ? nowNs : 0n,
+      btimeNs: this.#options.hasBirthTimes ? nowNs : 0n,
       mtimeNs: nowNs,
       ctimeNs: nowNs,
-      content: undefined,
       paths: new Set([path]),
+      pastPaths: new Set([path, log]),
       writerFd,
       agentFds: 0,
-      bad: undefined,
-    };
-    const made = inode as Inode;
-    made.content = this.#newContent(made, lane);
-    this.#inodes.push(made);
-    return made;
+    } as Inode;
+    this.#newContent(inode, log);
+    this.#inodes.push(inode);
+    return inode;
   }
 
   append(inode: Inode, bytes: Buffer): void {
-    this.#write(inode, bytes, () => inode.content.append(bytes));
+    if (this.#write(inode, bytes)) inode.content.append(bytes);
   }
 
-  /** As `utimensat`. */
+  /** Like `utimensat`. */
   setWriteTime(inode: Inode, mtimeNs: bigint): void {
     inode.mtimeNs = mtimeNs;
     inode.ctimeNs = this.#nowNs();
   }
 
-  /** Another file with what is in this one. */
-  copy({ content }: Inode, path: string): void {
-    const copy = this.create(path);
-    const bytes = Buffer.from(content.bytes);
-    this.#write(copy, bytes, () => copy.content.beginLike(content, bytes.byteLength));
-    copy.content.isOdd = true;
-    copy.content.isCopy = true;
-    this.closeWriter(copy);
+  copy(inode: Inode, path: string): void {
+    this.#copy(inode, path, "copy", inode.content.bytes);
   }
 
-  /** What stays is the beginning of another content. */
+  /** Like `gzip` and `zstd --rm`: the compressed file keeps the mtime, and the original is deleted. */
+  compress(path: string, format: "gz" | "zst"): void {
+    const inode = this.at(path);
+    if (inode === undefined || this.at(`${path}.${format}`) !== undefined) return;
+    const bytes = (format === "gz" ? gzipSync : zstdCompressSync)(inode.content.bytes);
+    this.#copy(inode, `${path}.${format}`, "compressed", bytes).mtimeNs = inode.mtimeNs;
+    this.closeWriter(inode);
+    this.unlink(path);
+  }
+
+  /** Starts a new content in the file, with the first `length` bytes of the old one. */
   truncate(inode: Inode, length: number): void {
-    const before = inode.content;
+    const old = inode.content;
     const [path] = inode.paths;
     if (path === undefined) return;
-    const fd = real.openSync(path, constants.O_WRONLY);
-    real.ftruncateSync(fd, length);
-    real.closeSync(fd);
-    before.isCut = true;
-    before.cutAt = before.size;
-    inode.content = this.#newContent(inode, before.lane);
-    inode.content.beginLike(before, length);
-    inode.content.hasMoved = before.hasMoved;
-    inode.content.isOdd = before.isOdd || length > 0;
-    inode.content.isPacked = before.isPacked;
+    real.truncateSync(path, length);
+    const content = this.#newContent(inode, old.log);
+    if (length > 0) inherit(content, { kind: "shortened", content: old, length });
     inode.mtimeNs = this.#nowNs();
     inode.ctimeNs = inode.mtimeNs;
   }
 
-  /** Truncates to nothing, and writes the first bytes of what was there. */
-  rewriteHead(inode: Inode, length: number): void {
-    const before = inode.content;
-    this.truncate(inode, 0);
-    const head = Buffer.from(before.bytes.subarray(0, length));
-    this.#write(inode, head, () => inode.content.beginLike(before, length));
-    inode.content.isOdd = true;
+  /** Replaces the file at `to`. */
+  rename(from: string, to: string): void {
+    const [inode, replaced] = [this.at(from), this.at(to)];
+    if (inode === undefined || replaced === inode) return;
+    this.#makeFolder(dirname(to));
+    real.renameSync(from, to);
+    inode.paths.delete(from);
+    replaced?.paths.delete(to);
+    this.#namesChanged(from);
+    this.#addName(inode, to);
+    this.forgetGone();
   }
 
-  /** Replaces what is at `to`. */
-  rename(from: string, to: string): void {
+  link(from: string, to: string): void {
     const inode = this.at(from);
     if (inode === undefined) return;
-    const replaced = this.at(to);
-    if (replaced === inode) return;
-    real.renameSync(from, to);
-    this.#namesChanged(from, to);
-    replaced?.paths.delete(to);
-    inode.paths.delete(from);
-    inode.paths.add(to);
-    inode.content.hasMoved = true;
-    inode.ctimeNs = this.#nowNs();
-    if (replaced !== undefined) this.#lostName(replaced);
+    real.linkSync(from, to);
+    this.#addName(inode, to);
   }
 
   unlink(path: string): void {
@@ -182,58 +187,28 @@ export class World {
     this.#namesChanged(path);
     inode.paths.delete(path);
     inode.ctimeNs = this.#nowNs();
-    this.#lostName(inode);
+    this.forgetGone();
   }
 
-  link(from: string, to: string): void {
-    const inode = this.at(from);
-    if (inode === undefined) return;
-    real.linkSync(from, to);
-    this.#namesChanged(to);
-    inode.paths.add(to);
-    inode.ctimeNs = this.#nowNs();
-    inode.wasLinked = true;
-    inode.content.isOdd = true;
-  }
-
-  /** A symbolic link that leads elsewhere from now on, without a moment in which there is none. */
+  /** Creates or replaces a symlink atomically. */
   switchLink(path: string, target: string): void {
-    const before = this.at(path);
     real.symlinkSync(target, `${path}.new`);
     real.renameSync(`${path}.new`, path);
     this.links.set(path, target);
     this.#namesChanged(path);
-    if (before !== undefined) before.content.hasMoved = true;
   }
 
-  /** Gives a file zeros behind its text, or takes them away. */
-  setRoom(inode: Inode, bytes: number): void {
+  /** Sets the number of zeros after the file's text. */
+  preallocate(inode: Inode, bytes: number): void {
     this.append(inode, Buffer.alloc(0));
     if (inode.writerFd !== undefined) real.ftruncateSync(inode.writerFd, inode.content.size + bytes);
   }
 
   /** What overlayfs does at the first write to a file of the image. */
-  copyUp(inode: Inode, { keepsNumber }: { readonly keepsNumber: boolean }): void {
-    inode.formerIno = inode.ino;
-    if (!keepsNumber) inode.ino = this.#freeIno();
-    inode.birthNs = this.#nowNs();
-  }
-
-  /** The disk cannot read these bytes of a file from now on, whatever is written there. */
-  failReads(inode: Inode, { from, to }: { readonly from: number; readonly to: number }): void {
-    inode.bad = { from, to, sinceMs: inode.bad?.sinceMs ?? this.#options.wallMs() };
-  }
-
-  healReads(inode: Inode): void {
-    if (inode.bad === undefined) return;
-    const badMs = this.#options.wallMs() - inode.bad.sinceMs;
-    inode.bad = undefined;
-    // Of two contents that it had nobody knows which is in it while it cannot be read: found then, it is not held.
-    const isClear = this.contents.filter((content) => content.inode === inode).length === 1;
-    // Those behind it wait a minute, and have waited for that when they come to their turn; only the next try tells that it is over.
-    if (isClear && badMs < ROTATE_WAIT_MAX_MS - READ_RETRY_MAX_MS) return;
-    const { lane } = inode.content;
-    for (const content of this.contents) if (content.lane === lane) content.isUnordered = true;
+  copyUp(inode: Inode, { keepsIno }: { readonly keepsIno: boolean }): void {
+    inode.wasCopiedUp = true;
+    if (!keepsIno) inode.ino = this.#freeIno();
+    inode.btimeNs = this.#nowNs();
   }
 
   closeWriter(inode: Inode): void {
@@ -243,59 +218,68 @@ export class World {
     this.forgetGone();
   }
 
-  /** Numbers of files that nobody can come to are free again. */
+  /** Frees the inode numbers of files that are deleted and closed. */
   forgetGone(): void {
-    this.#inodes = this.#inodes.filter((inode) => !isGone(inode));
+    this.#inodes = this.#inodes.filter(
+      ({ paths, writerFd, agentFds }) => paths.size > 0 || writerFd !== undefined || agentFds > 0,
+    );
   }
 
   close(): void {
     for (const inode of this.#inodes) if (inode.writerFd !== undefined) real.closeSync(inode.writerFd);
   }
 
-  line(content: Content, padding: number): Buffer {
-    const end = padding > 0.9 ? "\r\n" : "\n";
-    this.#lines += 1;
-    const bytes = padding * (padding > LONG_FROM ? LONG_LINE_BYTES : SHORT_LINE_BYTES);
-    return Buffer.from(`c${content.number} line ${this.#lines} ${"x".repeat(Math.floor(bytes))}${end}`);
+  #copy({ content, pastPaths }: Inode, path: string, kind: Source["kind"], bytes: Buffer): Inode {
+    const copy = this.create(path, content.log);
+    for (const past of pastPaths) copy.pastPaths.add(past);
+    this.#write(copy, bytes);
+    inherit(copy.content, { kind, content, length: content.size });
+    this.closeWriter(copy);
+    return copy;
   }
 
-  #write(inode: Inode, bytes: Buffer, note: () => void): void {
+  /** Returns false if the file is deleted and its writer has closed it. */
+  #write(inode: Inode, bytes: Buffer): boolean {
     if (inode.writerFd === undefined) {
       const [path] = inode.paths;
-      if (path === undefined) return;
+      if (path === undefined) return false;
       inode.writerFd = real.openSync(path, constants.O_WRONLY);
     }
     real.writeSync(inode.writerFd, bytes, 0, bytes.byteLength, inode.content.size);
-    note();
-    if (inode.content.hasMoved) inode.content.isLate = true;
     inode.mtimeNs = this.#nowNs();
     inode.ctimeNs = inode.mtimeNs;
+    return true;
   }
 
-  #namesChanged(...paths: string[]): void {
-    for (const path of paths) {
-      this.#changes += FINE_NS;
-      this.#folderChanges.set(dirname(path), this.#changes);
-    }
+  #addName(inode: Inode, path: string): void {
+    this.#namesChanged(path);
+    inode.paths.add(path);
+    inode.pastPaths.add(path);
+    inode.ctimeNs = this.#nowNs();
   }
 
-  #newContent(inode: Inode, lane: string): Content {
-    const content = new Content(this.contents.length, inode, lane);
-    this.contents.push(content);
-    return content;
+  #makeFolder(folder: string): void {
+    if (this.#folderChanges.has(folder) || real.existsSync(folder)) return;
+    this.#makeFolder(dirname(folder));
+    real.mkdirSync(folder);
+    this.#namesChanged(folder);
   }
 
-  #lostName(inode: Inode): void {
-    if (inode.paths.size > 0) return;
-    inode.content.hasMoved = true;
-    inode.content.cutAt = inode.content.size;
-    this.forgetGone();
+  #namesChanged(path: string): void {
+    this.#changes += FINE_NS;
+    this.#folderChanges.set(dirname(path), { serialNs: this.#changes, atMs: this.#options.wallMs() });
   }
 
-  /** The lowest that is free, as file systems do. */
+  #newContent(inode: Inode, log: string): Content {
+    inode.content = new Content(this.contents.length, inode, log);
+    this.contents.push(inode.content);
+    return inode.content;
+  }
+
+  /** The lowest free number, as in ext4. */
   #freeIno(): bigint {
     const used = new Set(this.#inodes.map((inode) => inode.ino));
-    let ino = 100n;
+    let ino = FIRST_INO;
     while (used.has(ino)) ino += 1n;
     return ino;
   }
@@ -307,4 +291,9 @@ export class World {
     this.#changes += FINE_NS;
     return BigInt(nowMs) * NS_PER_MS + this.#changes;
   }
+}
+
+function inherit(content: Content, source: Source): void {
+  content.source = source;
+  content.append(source.content.bytes.subarray(0, source.length));
 }

@@ -2,23 +2,26 @@ import { errorCode } from "../../../base/errors.ts";
 import { readWholeFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { audit } from "../../../logagent/cli/audit/audit.ts";
-import { decodeCheckpoints } from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
+import {
+  type CheckpointContent,
+  decodeCheckpoints,
+} from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
 import { CURRENT_FILE, PREVIOUS_FILE } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
 import { decodeJournal } from "../../../logagent/state/losses/loss-codec.ts";
 import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../../logagent/state/losses/loss-journal.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
 
-/** What is on the agent's disk adds up, wherever it ended. `mayRepeatLoss`: positions have vanished, so a removed record may come back. */
-export async function checkWritten(
-  disk: Disk,
-  folder: string,
-  { mayRepeatLoss = false } = {},
-): Promise<void> {
-  const read = (name: string) => readIfThere(disk, `${folder}/${name}`);
-  const newest = (await read(CURRENT_FILE)) ?? (await read(PREVIOUS_FILE));
-  if (newest === undefined) return;
-  const checkpoints = decodeCheckpoints(newest, folder);
-  const bytes = (await read(LOSSES_FILE)) ?? Buffer.alloc(0);
+/** File id → offset, in the newest checkpoint file. */
+export async function writtenOffsets(disk: Disk, folder: string): Promise<ReadonlyMap<string, number>> {
+  const checkpoints = await readCheckpoints(disk, folder);
+  return new Map(checkpoints?.files.map(({ id, offset }) => [id, offset]));
+}
+
+/** Checks that `logagent audit` finds no problem in a data directory. */
+export async function checkWritten(disk: Disk, folder: string): Promise<void> {
+  const checkpoints = await readCheckpoints(disk, folder);
+  if (checkpoints === undefined) return;
+  const bytes = (await readIfThere(disk, `${folder}/${LOSSES_FILE}`)) ?? Buffer.alloc(0);
   const { losses, damaged } = decodeJournal(
     {
       previous: { path: LOSSES_PREVIOUS_FILE, bytes: Buffer.alloc(0) },
@@ -32,10 +35,16 @@ export async function checkWritten(
     { locations: new Map(), hasAgent: true },
   );
   checkInvariant(
-    "what is written adds up",
-    problems.every((problem) => mayRepeatLoss && problem.includes("loss record")),
+    "the audit finds no problem",
+    problems.length === 0,
     () => `${problems.join("\n")}; journal: ${JSON.stringify(losses)}`,
   );
+}
+
+async function readCheckpoints(disk: Disk, folder: string): Promise<CheckpointContent | undefined> {
+  const read = (name: string) => readIfThere(disk, `${folder}/${name}`);
+  const newest = (await read(CURRENT_FILE)) ?? (await read(PREVIOUS_FILE));
+  return newest === undefined ? undefined : decodeCheckpoints(newest, folder);
 }
 
 async function readIfThere(disk: Disk, path: string): Promise<Buffer | undefined> {

@@ -2,7 +2,7 @@ import { untilAborted } from "../../../../base/async/abort.ts";
 import type { Random } from "../../../../base/random.ts";
 import type { Position, TopicStatus } from "../../../../logagent/outputs/output.ts";
 import { waitingTopic } from "../../../support/fakes/waiting-topic.ts";
-import type { Parcel, SteeredSink } from "../model-sink.ts";
+import type { SteeredSink } from "../model-sink.ts";
 import type { Lines, ModelProducer, Transaction } from "./model-producer.ts";
 
 /** The share of transactions that try a topic by itself. */
@@ -24,8 +24,6 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
   deliveries = 0;
   /** Of the agent that runs. */
   producer: ModelProducer | undefined;
-  /** It is called right before a session gets the positions. */
-  onFence: (() => void) | undefined;
   readonly #random: Random;
   /** It has the epoch. */
   #holder: ModelProducer | undefined;
@@ -59,7 +57,6 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
     await this.whenOpen(options);
     if (this.#holder !== undefined) this.left(this.#holder);
     this.#holder = producer;
-    this.onFence?.();
     return [...this.positions].map(([key, value]) => ({ key: Buffer.from(key), value }));
   }
 
@@ -98,9 +95,9 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
     if (parcel !== undefined && this.producer?.transaction === undefined) parcel.isRefused = true;
   }
 
-  /** The fate of each parcel is known by now. */
-  forget(): readonly Parcel[] {
-    return [];
+  /** The agent is dead. */
+  forget(): void {
+    this.producer = undefined;
   }
 
   async close(): Promise<void> {

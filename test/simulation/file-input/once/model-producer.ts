@@ -16,7 +16,6 @@ import type { ModelLog } from "./model-log.ts";
 
 export interface Lines extends Parcel {
   readonly file: PositionedFile;
-  readonly bytes: Buffer;
   /** They go to the dead letters, and their position is committed without them. */
   isRefused: boolean;
 }

@@ -6,7 +6,6 @@ import type { InputTask, TailDeps } from "../../../../logagent/runtime/task.ts";
 import { Sessions } from "../../../../logagent/state/positions/sessions.ts";
 import type { ProcessClock } from "../../shared/world-clock.ts";
 import type { AgentLife, ModelEntry } from "../agent-life.ts";
-import type { Facts } from "../facts.ts";
 import type { ModelProducer } from "./model-producer.ts";
 
 const AT_ONCE = { drain: false, signal: AbortSignal.abort() };
@@ -14,7 +13,7 @@ const AT_ONCE = { drain: false, signal: AbortSignal.abort() };
 export interface OnceLifeParts {
   readonly life: AgentLife;
   readonly producer: ModelProducer;
-  readonly facts: Pick<Facts, "isEnding">;
+  readonly facts: { isEnding: boolean };
   readonly clock: ProcessClock;
   readonly random: Random;
   readonly logger: Logger;

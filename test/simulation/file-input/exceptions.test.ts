@@ -1,0 +1,140 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { EXCEPTIONS } from "./exceptions.ts";
+import type { Operation, Scenario, Settings } from "./scenario.ts";
+import { report } from "./shrink.ts";
+import { simulate } from "./simulation.ts";
+
+type Name = { [Kind in keyof typeof EXCEPTIONS]: keyof (typeof EXCEPTIONS)[Kind] }[keyof typeof EXCEPTIONS];
+
+/** Two histories that start with `before`, and then leave the same disk. */
+interface Pair extends Partial<Settings> {
+  readonly before: readonly Operation[];
+  /** The agent's behaviour is right. */
+  readonly ordinary: readonly Operation[];
+  /** The same behaviour is wrong. */
+  readonly excused: readonly Operation[];
+}
+
+const poll = { op: "poll" } as const;
+const wait = { op: "wait", ms: 100 } as const;
+const write = (text: string) => ({ op: "append", text: `${text}\n` }) as const;
+const shipped = [write("one"), poll, { op: "ack all" }, poll] as const;
+const stopped = [...shipped, { op: "stop" }] as const;
+const rotateAway = { op: "rotate", noCreate: true } as const;
+
+const PAIRS: Record<Name, Pair> = {
+  "a file that came and went unseen": {
+    before: shipped,
+    ordinary: [{ op: "rotate", noCreate: true }, wait, wait, write("three")],
+    excused: [{ op: "rotate", noCreate: true }, wait, write("two"), { op: "delete" }, wait, write("three")],
+  },
+  "an unseen file that looks like another program's": {
+    before: [poll],
+    ordinary: [{ op: "append to foreign", name: "report.txt", text: "one\n" }],
+    excused: [write("one"), { op: "rename", to: "report.txt" }],
+  },
+  "a rewrite that looks like growth": {
+    before: shipped,
+    ordinary: [wait, write("three")],
+    excused: [write("two"), wait, { op: "truncate", keep: 0.5 }, write("three")],
+  },
+  "a rewrite that looks like growth because the file can't be read": {
+    before: [...shipped, { op: "fail reads" }],
+    ordinary: [write("two"), poll, { op: "stop" }, { op: "delete" }],
+    excused: [{ op: "truncate" }, write("six"), write("two"), poll, { op: "stop" }, { op: "delete" }],
+  },
+  "a rewrite with the same lines whose earlier copy is gone": {
+    before: shipped,
+    ordinary: [{ op: "create", log: "b.log" }, { op: "delete", log: "b.log" }, write("two")],
+    excused: [{ op: "copytruncate", repeat: true }, { op: "delete rotated" }, write("two")],
+  },
+  "lines written between the copy and the truncation": {
+    before: shipped,
+    ordinary: [{ op: "copytruncate" }],
+    excused: [{ op: "copytruncate", gap: true }],
+  },
+  "lines written to a rotated file just before it is deleted": {
+    before: [...shipped, { op: "rotate" }, poll, { op: "poll", ms: 70_000 }, poll, { op: "stop" }],
+    ordinary: [wait, { op: "delete rotated" }],
+    excused: [{ op: "append to rotated" }, wait, { op: "delete rotated" }],
+  },
+  "a shortened file": {
+    before: [write("one"), write("two"), poll, { op: "ack all" }],
+    ordinary: [{ op: "truncate" }, write("one")],
+    excused: [{ op: "truncate", keep: 0.5 }],
+  },
+  "a copy that is renamed to a log's path": {
+    before: stopped,
+    ordinary: [{ op: "truncate" }, { op: "append", log: "b.log", text: "one\n" }],
+    excused: [{ op: "copytruncate" }, { op: "move back", log: "b.log" }],
+  },
+  "a copy of a file that disappeared before its truncation was seen": {
+    before: stopped,
+    ordinary: [{ op: "delete", staysOpen: true }, write("one"), rotateAway, write("two")],
+    excused: [{ op: "copytruncate" }, { op: "delete", staysOpen: true }, write("two")],
+  },
+  "a copy that is made after the clock was set back": {
+    // By its times, a.log.1 was there before the log was created.
+    before: [write("one"), { op: "jump clock", ms: -3_600_000 }, poll, { op: "ack all" }, poll],
+    ordinary: [
+      { op: "truncate" },
+      { op: "append", log: "b.log", text: "one\n" },
+      { op: "rename", log: "b.log", to: "a.log.1" },
+    ],
+    excused: [{ op: "copytruncate" }],
+  },
+  "a rewrite that looks like growth after a crash": {
+    before: [...shipped, poll, poll],
+    ordinary: [{ op: "poll", ms: 250 }, { op: "crash" }, write("three")],
+    excused: [
+      write("two"),
+      { op: "poll", ms: 250 },
+      { op: "crash" },
+      { op: "truncate", keep: 0.5 },
+      write("three"),
+    ],
+  },
+  "a new file with the identity of an empty log": {
+    // All of this happens in one kernel tick.
+    before: [{ op: "create" }, { op: "poll", ms: 1 }, { op: "stop" }],
+    ordinary: [write("one"), { op: "rename", to: "a.log.6380" }],
+    excused: [{ op: "delete" }, { op: "append to foreign", name: "a.log.6380", text: "one\n" }],
+  },
+  "two unseen files whose times don't show their order": {
+    // b.log reserves an inode number, so that each file gets the same one in both histories.
+    before: [poll],
+    ordinary: [
+      ...[{ op: "create", log: "b.log" }, write("two"), { op: "rename", to: "a.log.2" }],
+      ...[{ op: "delete", log: "b.log" }, write("one"), { op: "rename", to: "a.log.1" }, write("three")],
+    ] as Operation[],
+    excused: [
+      write("one"),
+      { op: "rename", to: "a.log.1" },
+      write("two"),
+      { op: "rename", to: "a.log.2" },
+      write("three"),
+    ],
+  },
+};
+
+suite("an exception covers a history that the agent cannot tell from an ordinary one", () => {
+  for (const name of Object.values(EXCEPTIONS).flatMap(Object.keys)) {
+    test(name, async () => {
+      const pair = (PAIRS as Record<string, Pair | undefined>)[name];
+      assert.ok(pair !== undefined, "this exception has no pair of histories");
+      const { before, ordinary: first, excused: second, ...settings } = pair;
+      const run = async (ops: readonly Operation[]) => {
+        // Time passes only where a history says so.
+        const scenario: Scenario = { pauseMs: 0, ...settings, ops: [...before, ...ops] };
+        const outcome = await simulate(scenario, { takesSnapshots: true });
+        assert.equal(outcome.violation, undefined, report(outcome));
+        return outcome;
+      };
+      const [ordinary, excused] = [await run(first), await run(second)];
+      assert.deepEqual(excused.snapshots, ordinary.snapshots);
+      assert.deepEqual(ordinary.exceptionsUsed, [], report(ordinary));
+      assert.ok(excused.exceptionsUsed.includes(name), `the agent does not need it\n${report(excused)}`);
+    });
+  }
+});

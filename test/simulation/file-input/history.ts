@@ -1,0 +1,361 @@
+import type { BigIntStats, Stats } from "node:fs";
+import { basename, dirname } from "node:path";
+import { CodedError } from "../../../base/errors.ts";
+import { compileGlob, matchesAny } from "../../../base/patterns/glob.ts";
+import type { Content } from "./content.ts";
+import type { Inode } from "./inode.ts";
+import type { Settings } from "./scenario.ts";
+import { showAsWorld } from "./shown-stats.ts";
+import { type FsWatcher, real } from "./watched-fs.ts";
+import type { World } from "./world.ts";
+
+/** The agent writes checkpoints about once a second. What it saw this long before a crash, it must remember. */
+const DURABLE_AFTER_MS = 2_000;
+
+/** What the disk has shown an agent of one content. */
+interface View {
+  /** The largest size. */
+  readonly size: number;
+  /** The end of the furthest read. */
+  readonly readTo: number;
+}
+
+/** What happened to one content. Times are counts of operations (`at`) or of completed polls (`poll`). */
+export interface Trace {
+  readonly createdPoll: number;
+  /** Whether the clock had been set back when it was created. */
+  readonly isAfterClockChange: boolean;
+  /** File times: of its creation, and of the last write while it was at a log's path. */
+  readonly createdNs: bigint;
+  writtenNs: bigint;
+  /** When it was truncated, or left its log's path. */
+  leftPoll?: number;
+  /** Its size when it was last at a log's path. Later bytes were written to a rotated file. */
+  liveSize: number;
+  /** What the agent has seen since it opened the content, and must remember. Undefined: nothing. */
+  seen?: View | undefined;
+  /** The largest size that was seen since the last crash. */
+  seenSinceCrash: number;
+  /** Its size at the first `stat` by any agent. */
+  firstSize?: number;
+  /** The end of the furthest read by any agent. */
+  everReadTo: number;
+  firstSeenPoll?: number;
+  /** For how long the glob matched it while an agent was polling. */
+  polledMs: number;
+  /** When it first was where the docs don't promise that it is found. See {@link History.isReachable}. */
+  unreachableAt?: number;
+  hadReadError: boolean;
+}
+
+/**
+ * The facts that the oracle may use: what happened on the simulated disk, which calls the disk served, and when an agent polled or
+ * crashed. Nothing here comes from the agent's state or from its checkpoints.
+ */
+export class History implements FsWatcher {
+  readonly world: World;
+  readonly settings: Settings;
+  /** The number of the current operation. */
+  now = 0;
+  /** File system calls so far. */
+  calls = 0;
+  /** A task or the agent is stopping. */
+  isEnding = false;
+  hasClockJumped = false;
+  hasClockGoneBack = false;
+  /** Called when a running task closes the last descriptor of a file that it had open before this poll. */
+  onRelease: (content: Content) => void = () => undefined;
+  readonly #glob;
+  readonly #traces = new Map<Content, Trace>();
+  #polls = 0;
+  #hasLostData = false;
+  /** The first poll of the entry that the agent must remember. */
+  #entryPoll: number | undefined;
+  #fds = new Map<number, Inode>();
+  #fdsBeforePoll = new Set<number>();
+  /** The results of `fstat` and `read` in the current poll. */
+  #served: (View & { readonly fd: number; readonly content: Content })[] = [];
+  /** What the agent knew after each recent poll, oldest first. The first one is what survives a crash. */
+  #memories: Memory[] = [NO_MEMORY];
+  /** What the committed positions prove that an agent has seen. */
+  readonly #committed = new Map<Content, View>();
+  #interruption: { callsLeft: number; readonly act: () => void } | undefined;
+
+  constructor(world: World, settings: Settings) {
+    this.world = world;
+    this.settings = settings;
+    this.#glob = compileGlob(world.path(settings.glob));
+  }
+
+  get openFiles(): number {
+    return this.#fds.size;
+  }
+
+  /** Whether no poll of the entry is remembered. The next one decides where `from: end` starts. */
+  get isEntryNew(): boolean {
+    return this.#entryPoll === undefined;
+  }
+
+  of(content: Content): Trace {
+    const trace = this.#traces.get(content) ?? {
+      ...{ createdPoll: this.#polls, isAfterClockChange: this.hasClockGoneBack, liveSize: content.size },
+      ...{ createdNs: content.inode.ctimeNs, writtenNs: content.inode.mtimeNs },
+      ...{ seenSinceCrash: 0, everReadTo: 0, polledMs: 0, hadReadError: false },
+    };
+    this.#traces.set(content, trace);
+    return trace;
+  }
+
+  /** Whether it has lines that the entry is meant to ship. */
+  isLog({ kind, log }: Content): boolean {
+    return kind !== "noise" && matchesAny(this.#glob, log);
+  }
+
+  isMatched(content: Content): boolean {
+    if (content.isTruncated || content.source?.kind === "compressed") return false;
+    const links = [...this.world.links].filter(([, target]) => content.inode.paths.has(target));
+    return [...content.inode.paths, ...links.map(([link]) => link)].some((path) =>
+      matchesAny(this.#glob, path),
+    );
+  }
+
+  isOpen(content: Content): boolean {
+    return !content.isTruncated && this.#fds.values().some((inode) => inode === content.inode);
+  }
+
+  /** Whether it has a name in the directory of its log, or in an immediate subdirectory. The agent searches nowhere else. */
+  isNearItsLog({ inode, exists }: Content): boolean {
+    const homes = this.world.logs.filter((log) => inode.pastPaths.has(log)).map(dirname);
+    const isNear = (folder: string) => homes.every((home) => folder === home || dirname(folder) === home);
+    return exists && [...inode.paths].map(dirname).some(isNear);
+  }
+
+  /** Its plain and compressed copies, their original, and itself. */
+  copiesOf({ original }: Content): Content[] {
+    return this.world.contents.filter((content) => content.original === original);
+  }
+
+  /** The older contents of its log that the agent had seen when this one was created, and still knows. */
+  knownPredecessors(content: Content): Content[] {
+    return this.world.contents.slice(0, content.number).filter((older) => {
+      const { seen, firstSeenPoll = Number.POSITIVE_INFINITY } = this.of(older);
+      return older.log === content.log && seen !== undefined && firstSeenPoll < this.of(content).createdPoll;
+    });
+  }
+
+  /** Whether docs/concepts/rotation.md promises that the agent finds the content where it is now. */
+  isReachable(content: Content): boolean {
+    if (this.isMatched(content) || this.isOpen(content)) return true;
+    return content.exists && (this.#isKnownAndRenamed(content) || this.#isRecognizedAsRotated(content));
+  }
+
+  /** "Renamed files": a file that the agent can identify, in the log's directory or an immediate subdirectory. */
+  #isKnownAndRenamed(content: Content): boolean {
+    const { inode, copyOf } = content;
+    const { seen } = this.of(content);
+    if (seen === undefined || copyOf !== undefined || inode.wasCopiedUp === true) return false;
+    if (inode.btimeNs === 0n && seen.readTo === 0) return false;
+    return this.isNearItsLog(content);
+  }
+
+  /** "Files rotated before the agent saw them", which includes copies and compressed files. */
+  #isRecognizedAsRotated(content: Content): boolean {
+    const { inode, log, original, source } = content;
+    const hasUsableTimes = inode.btimeNs !== 0n && !this.hasClockJumped;
+    if (!hasUsableTimes || original.inode.wasRelinked === true || inode.wasRelinked === true) return false;
+    if (![...inode.paths].some((path) => isRotatedName(path, log))) return false;
+    // A compressed file is found if its original would have been.
+    if (source?.kind === "compressed" && (this.of(source.content).unreachableAt ?? this.now) < this.now)
+      return false;
+    const live = this.world.at(log);
+    if (live?.wasRelinked === true) return false;
+    if (this.knownPredecessors(content).length > 0) return true;
+    return live !== undefined && (this.#entryPoll ?? this.#polls) < this.of(original).createdPoll;
+  }
+
+  /** Call after a file has changed. */
+  update(): void {
+    const live = this.world.logs.map((path) => this.world.at(path)?.content);
+    for (const content of this.world.contents) {
+      const trace = this.of(content);
+      if (live.includes(content) || trace.leftPoll === undefined) trace.liveSize = content.size;
+      if (live.includes(content)) trace.writtenNs = content.inode.mtimeNs;
+      else trace.leftPoll ??= this.#polls;
+      if (!content.exists && !this.isOpen(content)) trace.unreachableAt ??= this.now;
+    }
+  }
+
+  /** Call whenever an agent may search the disk. */
+  noteUnreachable(): void {
+    this.update();
+    for (const content of this.world.contents)
+      if (this.of(content).unreachableAt === undefined && !this.isReachable(content))
+        this.of(content).unreachableAt = this.now;
+  }
+
+  /** Runs `act` between two calls of the agent. Returns a function that cancels it, and tells whether it has run. */
+  interrupt(afterCalls: number, act: () => void): () => boolean {
+    this.#interruption = { callsLeft: afterCalls, act };
+    return () => {
+      const hasRun = this.#interruption === undefined;
+      this.#interruption = undefined;
+      return hasRun;
+    };
+  }
+
+  // The schedule.
+
+  /** A running task has finished a poll, `elapsedMs` after the previous one. */
+  polled({ nowMs, elapsedMs, canWrite }: { nowMs: number; elapsedMs: number; canWrite: boolean }): void {
+    this.rested();
+    for (const content of this.world.contents)
+      if (this.isMatched(content) && this.of(content).createdPoll < this.#polls)
+        this.of(content).polledMs += elapsedMs;
+    this.#entryPoll ??= this.#polls;
+    this.#polls += 1;
+    if (!canWrite) this.#memories.length = 1;
+    else this.#memories.push(this.#memory(nowMs));
+    while ((this.#memories[1]?.atMs ?? nowMs) <= nowMs - DURABLE_AFTER_MS) this.#memories.shift();
+  }
+
+  /**
+   * The agent is idle. It has seen what the disk served through the descriptors that it keeps open between polls. A search also opens
+   * files, but only to compare them. A content that was replaced while the poll ran does not count.
+   */
+  rested(): void {
+    for (const { content, ...view } of this.#served) {
+      const trace = this.of(content);
+      if (!content.exists && !this.isOpen(content)) continue;
+      trace.seen = merge(trace.seen, view);
+      trace.seenSinceCrash = Math.max(trace.seenSinceCrash, view.size);
+      trace.firstSeenPoll ??= this.#polls;
+    }
+    this.#served = [];
+    this.#fdsBeforePoll = new Set(this.#fds.keys());
+    this.noteUnreachable();
+  }
+
+  /** The agent has shut down cleanly, so it remembers everything. */
+  stopped(): void {
+    this.rested();
+    this.#memories = [this.#memory(0)];
+  }
+
+  /** The agent has died, or could not write its last checkpoints. */
+  crashed(): void {
+    this.#restore(this.#memories[0] ?? NO_MEMORY);
+  }
+
+  /** The next agent has only the committed positions. */
+  lostData(): void {
+    this.#hasLostData = true;
+    this.#restore({ atMs: 0, views: new Map(this.#committed), entryPoll: undefined });
+  }
+
+  committed(content: Content, to: number): void {
+    this.#committed.set(content, merge(this.#committed.get(content), { size: to, readTo: to }));
+  }
+
+  lostPositions(): void {
+    this.#committed.clear();
+    // What the agent knows may have come from the positions only.
+    if (this.#hasLostData) this.#restore(NO_MEMORY);
+  }
+
+  /** The open files now belong to a frozen agent. Returns a function that makes it the running agent again. */
+  freezeDescriptors(): () => void {
+    const fds = this.#fds;
+    this.#fds = new Map();
+    return () => {
+      this.#fds = fds;
+    };
+  }
+
+  #memory(atMs: number): Memory {
+    const views = new Map([...this.#traces].map(([content, { seen }]) => [content, seen]));
+    return { atMs, views, entryPoll: this.#entryPoll };
+  }
+
+  #restore(memory: Memory): void {
+    this.#served = [];
+    for (const [content, trace] of this.#traces) {
+      trace.seen = trace.seen && memory.views.get(content);
+      trace.seenSinceCrash = 0;
+      trace.polledMs = 0;
+    }
+    this.#entryPoll = memory.entryPoll;
+    this.#memories = [this.#memory(0)];
+  }
+
+  // The calls that the disk serves.
+
+  beforeCall(): void {
+    this.calls += 1;
+    const interruption = this.#interruption;
+    if (interruption === undefined || --interruption.callsLeft >= 0) return;
+    this.#interruption = undefined;
+    interruption.act();
+    this.noteUnreachable();
+  }
+
+  looked(stats: BigIntStats | Stats, path: string | undefined, fd?: number): void {
+    const content = showAsWorld(stats, path, this.world)?.content;
+    if (content === undefined) return;
+    this.of(content).firstSize ??= content.size;
+    // The size of a compressed or preallocated file does not show how much text it has.
+    const size = Number(stats.size) === content.size ? content.size : 0;
+    if (fd !== undefined) this.#served.push({ fd, content, size, readTo: 0 });
+  }
+
+  opened(fd: number): void {
+    const inode = this.world.byRealIno(real.fstatSync(fd, { bigint: true }).ino);
+    if (inode === undefined) return;
+    this.#fds.set(fd, inode);
+    inode.agentFds += 1;
+  }
+
+  closes(fd: number): void {
+    const inode = this.#fds.get(fd);
+    if (inode === undefined) return;
+    this.#fds.delete(fd);
+    inode.agentFds -= 1;
+    if (!this.#fdsBeforePoll.delete(fd)) this.#served = this.#served.filter((call) => call.fd !== fd);
+    else if (!this.isOpen(inode.content) && !this.isEnding) this.onRelease(inode.content);
+    this.world.forgetGone();
+  }
+
+  readable(fd: number, position: number, bytes: number): number {
+    const { badRange, content } = this.#fds.get(fd) ?? {};
+    if (badRange === undefined || content === undefined) return bytes;
+    if (position >= Math.min(badRange.to, content.size) || position + bytes <= badRange.from) return bytes;
+    if (position < badRange.from) return badRange.from - position;
+    this.of(content).hadReadError = true;
+    throw new CodedError("EIO", "EIO: i/o error, read");
+  }
+
+  read(fd: number, position: number, bytes: number): void {
+    const content = this.#fds.get(fd)?.content;
+    if (content === undefined || content.source?.kind === "compressed" || position >= content.size) return;
+    const to = Math.min(position + bytes, content.size);
+    this.of(content).everReadTo = Math.max(this.of(content).everReadTo, to);
+    this.#served.push({ fd, content, size: to, readTo: to });
+  }
+}
+
+interface Memory {
+  readonly atMs: number;
+  readonly views: ReadonlyMap<Content, View | undefined>;
+  readonly entryPoll: number | undefined;
+}
+
+const NO_MEMORY: Memory = { atMs: 0, views: new Map(), entryPoll: undefined };
+
+function merge(a: View | undefined, b: View): View {
+  return { size: Math.max(a?.size ?? 0, b.size), readTo: Math.max(a?.readTo ?? 0, b.readTo) };
+}
+
+/** The log's name plus a number or date, in its directory or in `old/`. */
+function isRotatedName(path: string, log: string): boolean {
+  const isNear = [dirname(log), `${dirname(log)}/old`].includes(dirname(path));
+  return isNear && basename(path).replace(/[.-]\d+(\.gz|\.zst)?$/, "") === basename(log);
+}

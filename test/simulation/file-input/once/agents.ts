@@ -1,0 +1,189 @@
+import { ALONE_MS } from "../../../../logagent/state/positions/sessions.ts";
+import type { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
+import { checkInvariant } from "../../../support/simulation/violation.ts";
+import { ProcessClock } from "../../shared/world-clock.ts";
+import type { AgentLife, ModelEntry } from "../agent-life.ts";
+import { Agents, batchOf } from "../agents.ts";
+import { copyOfFolder, quickDisk } from "../data-folder.ts";
+import type { Offsets } from "../oracle.ts";
+import type { ExactlyOnceOperation } from "../scenario.ts";
+import { ModelLog } from "./model-log.ts";
+import { ModelProducer, type Transaction } from "./model-producer.ts";
+import { OnceLife } from "./once-life.ts";
+
+const RESUME_WITHIN_MS = 2 * ALONE_MS;
+const WAIT_STEP_MS = 1_000;
+
+interface FrozenAgent {
+  readonly once: OnceLife;
+  readonly dataDisk: MemoryDisk;
+  readonly hasEntry: boolean;
+  readonly thawDescriptors: () => void;
+}
+
+/** Agents with an exactly-once entry. Their data directory may be lost or stale, and a frozen one may resume. */
+export class ExactlyOnceAgents extends Agents {
+  readonly sink: ModelLog = new ModelLog(
+    { delivered: (lines) => this.sent(lines), committed: (transaction) => this.#committed(transaction) },
+    this.options.random,
+  );
+  #once: OnceLife | undefined;
+  #frozen: FrozenAgent | undefined;
+  #backup: MemoryDisk | undefined;
+
+  override get isShipping(): boolean {
+    return super.isShipping && this.sink.hasSession;
+  }
+
+  /** File id → offset. The format is in docs/internals/file-formats.md. */
+  get positions(): Offsets {
+    const offsets = new Map<string, number>();
+    for (const value of this.sink.positions.values()) {
+      const { file } = JSON.parse(`${value}`) as { file?: { id: string; offset: number } };
+      if (file !== undefined) offsets.set(offsets.has(file.id) ? `${file.id} again` : file.id, file.offset);
+    }
+    return offsets;
+  }
+
+  async apply(op: ExactlyOnceOperation): Promise<void> {
+    switch (op.op) {
+      case "abort transaction":
+        return this.sink.abort();
+      case "lose session":
+        return this.#loseSession();
+      case "lose positions":
+        // A commit that is on its way goes to the old topic.
+        if (this.sink.producer !== undefined) this.sink.left(this.sink.producer);
+        this.sink.positions.clear();
+        this.options.history.lostPositions();
+        this.options.oracle.forgetReceived();
+        return this.#loseSession();
+      case "back up data":
+        this.#backup = await copyOfFolder(this.dataDisk, this.dataFolder);
+        return;
+      case "lose data":
+      case "restore data":
+        await this.crash();
+        return this.#startWith(op.op === "restore data" ? this.#backup : undefined);
+      case "freeze":
+        return this.#freeze(op.sharesData === true);
+      case "thaw":
+        return this.#thaw();
+    }
+  }
+
+  override async start(): Promise<void> {
+    await super.start();
+    for (let waitedMs = 0; this.#once?.parts.producer.state.kind === "closed"; waitedMs += WAIT_STEP_MS) {
+      checkInvariant(
+        "a fenced agent resumes when it is alone",
+        waitedMs <= RESUME_WITHIN_MS,
+        () => `${waitedMs} ms`,
+      );
+      this.options.clock.advance(WAIT_STEP_MS);
+      await this.current?.rest();
+    }
+  }
+
+  /** Call while the brokers are up. A fenced agent would otherwise notice only at its next transaction. */
+  async ensureSession(): Promise<void> {
+    await this.current?.rest();
+    if (!this.sink.hasSession)
+      this.sink.producer?.lose({ kind: "superseded", reason: "Another agent has taken over." });
+    await this.current?.rest();
+    await this.start();
+  }
+
+  override async close(): Promise<void> {
+    await this.#thaw();
+    await super.close();
+  }
+
+  protected async launch(): Promise<AgentLife> {
+    const { history, oracle, random } = this.options;
+    const [producer, clock] = [new ModelProducer(this.sink), new ProcessClock(this.options.clock)];
+    const life = await this.begin({ sink: producer, clock });
+    const onSource = () => oracle.taskStarted(this.positions);
+    this.#once = new OnceLife({
+      life,
+      producer,
+      facts: history,
+      clock,
+      random,
+      logger: this.logger(),
+      onSource,
+    });
+    this.sink.producer = producer;
+    return life;
+  }
+
+  protected async addEntry(entry: ModelEntry): Promise<void> {
+    await this.#once?.addEntry(entry);
+  }
+
+  protected async stopTask(): Promise<void> {
+    await this.#once?.removeEntry();
+  }
+
+  protected async shutDown(life: AgentLife): Promise<void> {
+    await this.#once?.close();
+    await life.stop();
+  }
+
+  protected async kill(life: AgentLife): Promise<void> {
+    life.disk.dieAfter(0);
+    await this.#once?.parts.producer.close();
+    await life.die();
+    await this.#once?.close();
+  }
+
+  protected override exited(): void {
+    this.#once = undefined;
+    super.exited();
+  }
+
+  #committed({ parcels, writes }: Transaction): void {
+    const { oracle, transcript } = this.options;
+    for (const { key, value } of writes) transcript.push(`    committed ${key} ${value ?? "deleted"}`);
+    oracle.committed(parcels.map(batchOf), this.positions);
+  }
+
+  #loseSession(): void {
+    this.#once?.parts.producer.lose({ kind: "in-doubt", reason: "Only the topic knows what is committed." });
+  }
+
+  async #startWith(data: MemoryDisk | undefined): Promise<void> {
+    this.dataDisk = data === undefined ? quickDisk() : await copyOfFolder(data, this.dataFolder);
+    this.options.history.lostData();
+    await this.start();
+  }
+
+  async #freeze(sharesData: boolean): Promise<void> {
+    const { dataDisk, hasEntry } = this;
+    const once = this.#once;
+    if (once === undefined || this.#frozen !== undefined || !this.sink.hasSession) return;
+    once.parts.clock.freeze();
+    this.sink.left(once.parts.producer);
+    this.#frozen = { once, dataDisk, hasEntry, thawDescriptors: this.options.history.freezeDescriptors() };
+    this.exited();
+    await this.#startWith(sharesData ? dataDisk : undefined);
+  }
+
+  /** The old agent goes on as if nothing had happened, until it starts a transaction. */
+  async #thaw(): Promise<void> {
+    const frozen = this.#frozen;
+    if (frozen === undefined) return;
+    await this.crash();
+    const { life, producer, clock } = frozen.once.parts;
+    this.#frozen = undefined;
+    this.#once = frozen.once;
+    this.sink.producer = producer;
+    this.current = life;
+    this.dataDisk = frozen.dataDisk;
+    this.hasEntry = frozen.hasEntry;
+    frozen.thawDescriptors();
+    this.options.history.lostData();
+    clock.thaw();
+    await life.rest();
+  }
+}

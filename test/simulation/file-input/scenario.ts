@@ -1,0 +1,144 @@
+/** A run of the simulation, as data. A seed generates one, and a regression test spells one out. */
+export interface Scenario extends Partial<Settings> {
+  readonly ops: readonly Operation[];
+}
+
+export interface Settings {
+  readonly delivery: "at-least-once" | "exactly-once";
+  /** `path` and `from` of the one entry. */
+  readonly glob: string;
+  readonly from: "beginning" | "end";
+  /** What rotation calls the old file: `a.log.1`, `a.log-20270101`, `a.log.1` to `a.log.3` in turn, `a-5f3e….txt`, or `old/a.log.1`. */
+  readonly naming: "numbered" | "dated" | "cyclic" | "random" | "subfolder";
+  /** The number of unrelated files next to the logs. */
+  readonly otherFiles: number;
+  readonly hasBirthTimes: boolean;
+  /** The granularity of file times. With 0, no two times are equal. */
+  readonly tickMs: number;
+  /** The time that passes before each file operation. With 0, consecutive ones share a kernel tick. */
+  readonly pauseMs: number;
+  /** `a.log` is in the lower layer of an overlay before the agent starts. */
+  readonly hasImage: boolean;
+  readonly openFilesMax: number;
+  readonly chunkPoolBytes: number;
+  /** The agent uses its shortcuts for many files, and the file system is ext4 instead of overlayfs. */
+  readonly isWide: boolean;
+  /** Open files are polled in this many turns of the event loop during each scan. */
+  readonly pollsDuringScan: number;
+  /** For file ids, torn writes and commits in doubt. */
+  readonly randomSeed: number;
+}
+
+/** A limit of open files that no scenario reaches. */
+export const ENOUGH = 1_000;
+
+export const DEFAULTS: Settings = {
+  delivery: "at-least-once",
+  glob: "*.log",
+  from: "beginning",
+  naming: "numbered",
+  otherFiles: 0,
+  hasBirthTimes: true,
+  tickMs: 4,
+  pauseMs: 20,
+  hasImage: false,
+  openFilesMax: ENOUGH,
+  chunkPoolBytes: 64 * 1024 * 1024,
+  isWide: false,
+  pollsDuringScan: 0,
+  randomSeed: 1,
+};
+
+/** An operation that does not apply, such as deleting a missing file, does nothing. So any subset of a scenario is one too. */
+export type Operation = FileOperation | AgentOperation | BrokerOperation | ExactlyOnceOperation;
+
+type Op<Name extends string, Fields = unknown> = { readonly op: Name } & Readonly<Partial<Fields>>;
+
+/** The default is `a.log`. The name `current` is a symlink. */
+interface AtLog {
+  log: string;
+}
+
+/** An index into the files that are no longer at a log's path, newest first. It wraps around. The default is 0. */
+interface AtRotated {
+  file: number;
+}
+
+/** Either `text`, or `lines` unique lines (default 1). `width` is in [0, 1). `part` keeps only that share of the bytes. */
+export interface Text {
+  text: string;
+  lines: number;
+  width: number;
+  part: number;
+}
+
+export type FileOperation =
+  | Op<"create", AtLog>
+  /** Creates the file if it is missing. */
+  | Op<"append", AtLog & Text>
+  | Op<"append to rotated", AtRotated & Text>
+  /** `repeat` writes the old file's lines to the new one again. */
+  | Op<"rotate", AtLog & { noCreate: boolean; repeat: boolean }>
+  /** `gap` writes a line between the copy and the truncation. */
+  | Op<"copytruncate", AtLog & { gap: boolean; repeat: boolean }>
+  /** `keep` is the share of the bytes that remain. `refill` then appends lines up to that multiple of the old size. */
+  | Op<"truncate", AtLog & { keep: number; refill: number }>
+  | Op<"delete", AtLog & { staysOpen: boolean }>
+  | Op<"delete rotated", AtRotated>
+  | Op<"link" | "rename", AtLog & { to: string }>
+  | Op<"move back", AtLog & AtRotated>
+  | Op<"compress", AtRotated & { zstd: boolean }>
+  | Op<"shred", AtRotated>
+  | Op<"preallocate", AtLog & { blocks: number }>
+  | Op<"copy up", { keepsIno: boolean }>
+  /** Another program appends to a file of its own. */
+  | Op<"append to foreign", { name: string } & Text>
+  /** Reads of the log, or of a rotated `file`, fail from the share `at` of its size: to the end, or in one place if `isLocal`. */
+  | Op<"fail reads", AtLog & AtRotated & { at: number; isLocal: boolean }>
+  | Op<"heal reads">;
+
+const FILE_OPERATIONS: Record<FileOperation["op"], true> = {
+  create: true,
+  append: true,
+  "append to rotated": true,
+  rotate: true,
+  copytruncate: true,
+  truncate: true,
+  delete: true,
+  "delete rotated": true,
+  link: true,
+  rename: true,
+  "move back": true,
+  compress: true,
+  shred: true,
+  preallocate: true,
+  "copy up": true,
+  "append to foreign": true,
+  "fail reads": true,
+  "heal reads": true,
+};
+
+export function isFileOperation(operation: Operation): operation is FileOperation {
+  return operation.op in FILE_OPERATIONS;
+}
+
+type AgentOperation =
+  /** Time passes (default 1 s), and the agent polls. `during` happens after that many of its file system calls. */
+  | Op<"poll", { ms: number; during: readonly FileOperation[]; afterCalls: number }>
+  /** Time passes without a poll. */
+  | Op<"wait" | "jump clock", { ms: number }>
+  | Op<"start" | "stop" | "remove entry" | "change topic" | "fill data disk" | "free data disk">
+  /** `afterDiskCalls` first polls, and dies at that call to the data disk. */
+  | Op<"crash", { powerFailure: boolean; afterDiskCalls: number }>;
+
+type BrokerOperation =
+  | Op<"ack all" | "brokers down" | "brokers up">
+  /** `at` and `part` are shares: which delivery, and from where in it. In a transaction, `ack` advances one stage. */
+  | Op<"ack" | "reject", { at: number; part: number }>;
+
+export type ExactlyOnceOperation =
+  | Op<"abort transaction" | "lose session" | "lose positions">
+  | Op<"lose data" | "back up data" | "restore data">
+  /** The agent freezes with its files open, and a replacement starts. `thaw` kills the replacement and resumes the old agent. */
+  | Op<"freeze", { sharesData: boolean }>
+  | Op<"thaw">;

@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { seedCount } from "../shared/seed-count.ts";
+import { scenarioOf } from "./plan.ts";
+import { report, shrink } from "./shrink.ts";
+import { simulate } from "./simulation.ts";
+
+const SEEDS = {
+  "at-least-once": seedCount({ quick: 200, all: 600 }),
+  "exactly-once": seedCount({ quick: 100, all: 300 }),
+};
+/** Keeps each test within its timeout on a busy machine. */
+const SEEDS_PER_TEST = 100;
+/** A run proves something only if this much happens per seed, on average. */
+const ACTIVITY_MIN = { contents: 3, deliveries: 2, losses: 0.2 };
+const firstSeed = Number(process.env.MODEL_SEED ?? 1);
+
+for (const delivery of ["at-least-once", "exactly-once"] as const) {
+  suite(`the file input, ${delivery}`, () => {
+    for (let from = firstSeed; from < firstSeed + SEEDS[delivery]; from += SEEDS_PER_TEST) {
+      test(`keeps its invariants for the seeds ${from} to ${from + SEEDS_PER_TEST - 1}`, async () => {
+        const outcomes = [];
+        for (let seed = from; seed < from + SEEDS_PER_TEST; seed += 1) {
+          const outcome = await simulate(scenarioOf(seed, delivery));
+          if (outcome.violation !== undefined) assert.fail(`seed ${seed}\n${report(await shrink(outcome))}`);
+          outcomes.push(outcome);
+        }
+        for (const key of ["contents", "deliveries", "losses"] as const) {
+          const sum = outcomes.reduce((total, outcome) => total + outcome[key], 0);
+          assert.ok(sum > ACTIVITY_MIN[key] * SEEDS_PER_TEST, `only ${sum} ${key}`);
+        }
+      });
+    }
+
+    test("replays a seed", async () => {
+      for (const seed of [3, 7, 11]) {
+        const scenario = scenarioOf(seed, delivery);
+        assert.deepEqual(
+          (await simulate(scenario)).transcript,
+          (await simulate(scenario)).transcript,
+          `seed ${seed}`,
+        );
+      }
+    });
+  });
+}

@@ -1,0 +1,249 @@
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
+import { checkInvariant } from "../../support/simulation/violation.ts";
+import { type Agents, AtLeastOnceAgents } from "./agents.ts";
+import { DEFAULT_LOG, FileOperations } from "./file-operations.ts";
+import { History } from "./history.ts";
+import { ExactlyOnceAgents } from "./once/agents.ts";
+import { Oracle } from "./oracle.ts";
+import { inOwnFolder } from "./own-folder.ts";
+import { DEFAULTS, type FileOperation, isFileOperation, type Operation, type Scenario } from "./scenario.ts";
+import { watchFs } from "./watched-fs.ts";
+import { World } from "./world.ts";
+
+const POLL_MS = 1_000;
+/** At the end, the agent must be silent for these polls. Together they exceed the 60 s that the docs allow for any wait. */
+const QUIET_POLLS_MS = [1, 1, 1, 1, 1, 3, 3, 10, 20, 30, 1].map((seconds) => seconds * 1_000);
+/** If something is still undelivered then, the agent gets this many more polls, of 1 s each. */
+const GRACE_POLLS = 70;
+const END_POLLS_MAX = 500;
+
+export interface Outcome {
+  readonly scenario: Scenario;
+  /** Undefined if every invariant held. */
+  readonly violation: unknown;
+  /** What happened, a line each. */
+  readonly transcript: readonly string[];
+  readonly exceptionsUsed: readonly string[];
+  /** The disk at each point where an agent could look at it. Empty unless requested. */
+  readonly snapshots: readonly object[];
+  readonly contents: number;
+  readonly deliveries: number;
+  readonly losses: number;
+}
+
+/** Runs a scenario, then repairs everything and lets the agent finish. Only one can run at a time in a process. */
+export function simulate(scenario: Scenario, { takesSnapshots = false } = {}): Promise<Outcome> {
+  return inOwnFolder((folder) => new Simulation(scenario, folder, takesSnapshots).run());
+}
+
+class Simulation {
+  readonly #scenario: Scenario;
+  readonly #clock = new ManualClock();
+  readonly #transcript: string[] = [];
+  readonly #snapshots: { readonly disk: object; readonly dataDiskCalls: number | undefined }[] | undefined;
+  readonly #files: FileOperations;
+  readonly #history: History;
+  readonly #oracle: Oracle;
+  readonly #agents: Agents;
+
+  constructor(scenario: Scenario, folder: string, takesSnapshots: boolean) {
+    const settings = { ...DEFAULTS, ...scenario };
+    const [clock, transcript] = [this.#clock, this.#transcript];
+    const world = new World({ ...settings, folder, wallMs: () => clock.wallMs(), lanes: logsOf(scenario) });
+    this.#scenario = scenario;
+    this.#snapshots = takesSnapshots ? [] : undefined;
+    this.#files = new FileOperations(world, settings);
+    this.#history = new History(world, settings);
+    this.#oracle = new Oracle(this.#history);
+    const options = {
+      history: this.#history,
+      oracle: this.#oracle,
+      clock,
+      transcript,
+      random: seededRandom(settings.randomSeed),
+    };
+    this.#agents =
+      settings.delivery === "exactly-once" ? new ExactlyOnceAgents(options) : new AtLeastOnceAgents(options);
+  }
+
+  async run(): Promise<Outcome> {
+    const { world } = this.#history;
+    let violation: unknown;
+    watchFs(this.#history);
+    try {
+      await this.#step({ op: "start" });
+      for (const op of this.#scenario.ops) await this.#step(op);
+      await this.#finish();
+    } catch (error) {
+      violation = error;
+    }
+    const transcript = this.#transcript.map((line) => line.replaceAll(world.folder, ""));
+    await this.#agents.close();
+    watchFs(undefined);
+    world.close();
+    if (violation instanceof Error) violation.message = violation.message.replaceAll(world.folder, "");
+    return {
+      ...{
+        scenario: this.#scenario,
+        violation,
+        transcript,
+        snapshots: this.#snapshots?.map(({ disk }) => disk) ?? [],
+      },
+      exceptionsUsed: [...this.#oracle.exceptionsUsed],
+      contents: world.contents.length,
+      deliveries: this.#agents.sink.deliveries,
+      losses: this.#oracle.losses.length,
+    };
+  }
+
+  async #step(op: Operation): Promise<void> {
+    this.#transcript.push(JSON.stringify(op));
+    this.#history.now += 1;
+    if (op.op === "crash") this.#forgetSnapshots();
+    if (isFileOperation(op)) {
+      this.#change(op);
+      // The pause may have woken a timer.
+      return this.#agents.current?.rest();
+    }
+    this.#history.noteUnreachable();
+    await this.#apply(op);
+    if (["start", "stop", "poll"].includes(op.op))
+      this.#snapshots?.push({
+        disk: this.#history.world.snapshot(),
+        dataDiskCalls: this.#agents.current?.disk.operations,
+      });
+    if (this.#agents instanceof ExactlyOnceAgents) await this.#agents.current?.rest();
+    this.#history.rested();
+    this.#oracle.checkLosses();
+    if (op.op === "stop" || op.op === "crash") await this.#agents.audit();
+    this.#throwViolation();
+  }
+
+  async #apply(op: Exclude<Operation, FileOperation>): Promise<void> {
+    const agents = this.#agents;
+    const { sink } = agents;
+    switch (op.op) {
+      case "poll":
+        return this.#poll(op);
+      case "wait":
+        this.#clock.advance(op.ms ?? POLL_MS);
+        return agents.current?.rest();
+      case "jump clock":
+        this.#clock.wallOffsetMs += op.ms ?? 0;
+        this.#history.hasClockJumped = true;
+        this.#history.hasClockGoneBack ||= (op.ms ?? 0) < 0;
+        return;
+      case "start":
+        return agents.start();
+      case "stop":
+        return agents.stop();
+      case "crash":
+        if (op.afterDiskCalls !== undefined) {
+          agents.current?.disk.dieAfter(op.afterDiskCalls);
+          await this.#poll({});
+        }
+        return agents.crash(op);
+      case "remove entry":
+        return agents.removeEntry();
+      case "change topic":
+        return agents.changeTopic();
+      case "fill data disk":
+      case "free data disk":
+        return agents.setDiskFull(op.op === "fill data disk");
+      case "ack":
+        return sink.settle(Math.floor((op.at ?? 0) * sink.parcels.length), op.part);
+      case "reject":
+        return sink.reject(Math.floor((op.at ?? 0) * sink.parcels.length));
+      case "ack all":
+        return sink.settleAll();
+      case "brokers down":
+        return sink.close();
+      case "brokers up":
+        return sink.open();
+      default:
+        return agents instanceof ExactlyOnceAgents ? agents.apply(op) : undefined;
+    }
+  }
+
+  #change(op: FileOperation): void {
+    this.#clock.advance(this.#history.settings.pauseMs);
+    this.#files.apply(op);
+    this.#history.update();
+  }
+
+  async #poll({
+    ms = POLL_MS,
+    during = [],
+    afterCalls = 0,
+  }: Partial<Extract<Operation, { op: "poll" }>>): Promise<void> {
+    const [agents, history, oracle] = [this.#agents, this.#history, this.#oracle];
+    const change = () => {
+      for (const op of during) this.#change(op);
+    };
+    const endInterruption = history.interrupt(afterCalls, change);
+    this.#clock.advance(ms);
+    await agents.current?.poll();
+    const wasInterrupted = endInterruption();
+    if (history.isEntryNew && history.settings.from === "end") oracle.skipExisting();
+    if (agents.isShipping) {
+      history.polled({
+        nowMs: this.#clock.monotonicMs(),
+        elapsedMs: Math.min(ms, POLL_MS),
+        canWrite: agents.canWrite,
+      });
+      oracle.checkOpenFiles();
+    } else history.rested();
+    oracle.checkOffsets(await agents.writtenOffsets());
+    if (!wasInterrupted) change();
+  }
+
+  /** Repairs everything, the log disk last, and checks that the agent has delivered what it owes. */
+  async #finish(): Promise<void> {
+    const agents = this.#agents;
+    for (const op of ["free data disk", "start", "brokers up"] as const) await this.#step({ op });
+    if (agents instanceof ExactlyOnceAgents) await agents.ensureSession();
+    if (this.#history.world.inodes.some(({ badRange }) => badRange !== undefined)) {
+      await this.#drain();
+      await this.#step({ op: "heal reads" });
+    }
+    await this.#drain();
+    await this.#step({ op: "stop" });
+    if (agents instanceof ExactlyOnceAgents)
+      this.#oracle.checkMirrored(await agents.writtenOffsets(), agents.positions);
+    this.#throwViolation();
+  }
+
+  async #drain(): Promise<void> {
+    const { sink } = this.#agents;
+    const isDone = (quiet: number) =>
+      quiet >= QUIET_POLLS_MS.length + GRACE_POLLS ||
+      (quiet >= QUIET_POLLS_MS.length && this.#oracle.findUndelivered() === undefined);
+    for (let polls = 0, quiet = 0; !isDone(quiet); polls += 1) {
+      checkInvariant("the agent finishes", polls < END_POLLS_MAX, () => `${polls} polls`);
+      const [deliveries, lines] = [sink.deliveries, this.#transcript.length];
+      await this.#step({ op: "poll", ms: QUIET_POLLS_MS[quiet] ?? POLL_MS });
+      sink.settleAll();
+      quiet = sink.deliveries === deliveries ? quiet + 1 : 0;
+      // Leave out the polls in which nothing happened.
+      if (this.#transcript.length === lines + 1) this.#transcript.pop();
+    }
+    this.#oracle.checkDelivery();
+    this.#throwViolation();
+  }
+
+  /** A crash erases the polls after which the agent has not written to its data disk. */
+  #forgetSnapshots(): void {
+    const calls = this.#agents.current?.disk.operations;
+    while (calls !== undefined && this.#snapshots?.at(-2)?.dataDiskCalls === calls) this.#snapshots.pop();
+  }
+
+  #throwViolation(): void {
+    if (this.#oracle.violation !== undefined) throw this.#oracle.violation;
+  }
+}
+
+function logsOf({ ops }: Scenario): string[] {
+  const all = ops.flatMap((op): readonly Operation[] => (op.op === "poll" ? (op.during ?? []) : [op]));
+  return [...new Set([DEFAULT_LOG, ...all.flatMap((op) => ("log" in op ? (op.log ?? []) : []))])];
+}
