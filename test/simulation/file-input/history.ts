@@ -145,7 +145,8 @@ export class History implements FsWatcher {
 
   /** Whether docs/concepts/rotation.md promises that the agent finds the content where it is now. */
   isReachable(content: Content): boolean {
-    if (this.isMatched(content) || this.isOpen(content)) return true;
+    if (this.isMatched(content)) return true;
+    if (this.isOpen(content)) return content.inode.wasRelinked !== true || !this.#isRewrite(content);
     return content.exists && (this.#isKnownAndRenamed(content) || this.#isRecognizedAsRotated(content));
   }
 
@@ -164,6 +165,7 @@ export class History implements FsWatcher {
     const hasUsableTimes = inode.btimeNs !== 0n && !this.hasClockJumped;
     if (!hasUsableTimes || original.inode.wasRelinked === true || inode.wasRelinked === true) return false;
     if (![...inode.paths].some((path) => isRotatedName(path, log))) return false;
+    if (this.#isRewrite(content)) return false;
     // A compressed file is found if its original would have been.
     if (source?.kind === "compressed" && (this.of(source.content).unreachableAt ?? this.now) < this.now)
       return false;
@@ -171,6 +173,11 @@ export class History implements FsWatcher {
     if (live?.wasRelinked === true) return false;
     if (this.knownPredecessors(content).length > 0) return true;
     return live !== undefined && (this.#entryPoll ?? this.#polls) < this.of(original).createdPoll;
+  }
+
+  /** "Overwritten rotated files": new content in a file that has left its path may be the work of a redaction job. */
+  #isRewrite({ inode, number }: Content): boolean {
+    return this.world.contents.some((older) => older.inode === inode && older.number < number);
   }
 
   /** Call after a file has changed. */

@@ -1,0 +1,27 @@
+// Building blocks for tests that spell out a scenario.
+import assert from "node:assert/strict";
+import type { Operation, Scenario } from "./scenario.ts";
+import { report } from "./shrink.ts";
+import { simulate } from "./simulation.ts";
+
+export const append = { op: "append" } as const;
+export const rotate = { op: "rotate" } as const;
+export const copytruncate = { op: "copytruncate" } as const;
+export const truncate = { op: "truncate" } as const;
+export const poll = { op: "poll" } as const;
+export const ackAll = { op: "ack all" } as const;
+export const stop = { op: "stop" } as const;
+export const start = { op: "start" } as const;
+
+/** One line is in `a.log`, and it is shipped. */
+export const shipped: readonly Operation[] = [append, poll, ackAll, poll];
+
+/** Asserts that the scenario keeps all invariants: in both delivery modes, unless it names one. */
+export async function assertHolds(scenario: Scenario): Promise<void> {
+  const modes =
+    scenario.delivery === undefined ? (["at-least-once", "exactly-once"] as const) : [scenario.delivery];
+  for (const delivery of modes) {
+    const outcome = await simulate({ ...scenario, delivery });
+    if (outcome.violation !== undefined) assert.fail(report(outcome));
+  }
+}
