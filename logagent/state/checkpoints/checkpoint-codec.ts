@@ -68,7 +68,7 @@ function linesOf(lines: readonly string[]): Buffer {
 
 function encodeCheckpoint(checkpoint: Checkpoint): string {
   const { dev, ino, birthtimeNs } = checkpoint;
-  const seen = Math.min(checkpoint.seen, verifiableEnd(checkpoint));
+  const { seen, doubted } = verifiableSize(checkpoint);
   // Bytes that no hash covers are counted by the next run, when it sees them.
   const account = shortAccount({
     ...checkpoint.account,
@@ -77,6 +77,7 @@ function encodeCheckpoint(checkpoint: Checkpoint): string {
   return JSON.stringify({
     ...checkpoint,
     seen,
+    doubted,
     account,
     dev: `${dev}`,
     ino: `${ino}`,
@@ -84,9 +85,12 @@ function encodeCheckpoint(checkpoint: Checkpoint): string {
   });
 }
 
-/** The offset up to which a later run can verify, by the stored hashes, that the file is unchanged. */
-export function verifiableEnd({ offset, fingerprint, furthest }: Checkpoint): number {
-  return Math.max(offset, fingerprint.length, furthest?.to ?? 0);
+/** The seen size as far as a later run can verify it by the stored hashes. A larger size is stored as unverified. */
+export function verifiableSize(checkpoint: Checkpoint): Pick<Checkpoint, "seen" | "doubted"> {
+  const { offset, fingerprint, furthest, doubted = 0 } = checkpoint;
+  const seen = Math.min(checkpoint.seen, Math.max(offset, fingerprint.length, furthest?.to ?? 0));
+  const largest = Math.max(checkpoint.seen, doubted);
+  return largest > seen ? { seen, doubted: largest } : { seen };
 }
 
 /**

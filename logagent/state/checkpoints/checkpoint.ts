@@ -55,7 +55,7 @@ export interface Checkpoint extends FileIdentity {
   readonly position?: LinePosition;
   /** The largest observed size. If the file disappears, the bytes from `offset` to here are lost. */
   readonly seen: number;
-  /** A larger size, observed while the file was unreadable. It may belong to different content. */
+  /** A larger size that no hash verifies, as when the file was unreadable. It may belong to different content. */
   readonly doubted?: number;
   /**
    * The furthest offset that was sent, or seen in a waiting file, with the hash of the bytes before it. Bytes after `offset` may have
@@ -88,6 +88,8 @@ export interface Checkpoint extends FileIdentity {
   readonly mayComeRound?: boolean;
   /** The writer reused this name and truncated the file. The content dates from this time, not from the btime. */
   readonly cameRoundAtMs?: number;
+  /** The stream replaced another in the same file, and started no later than this mtime. */
+  readonly startedAtMs?: number;
   /** Files that may be older generations of this path, or other programs' logs. They are not shipped. */
   readonly unclear?: readonly string[];
   /** When the checkpoint was created, in milliseconds since the Unix epoch. Older agents did not write it. */

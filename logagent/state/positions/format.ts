@@ -3,7 +3,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { tryParseJson } from "../../../base/text/json.ts";
 import { keyPrefixOf, type Position } from "../../outputs/output.ts";
 import type { Checkpoint } from "../checkpoints/checkpoint.ts";
-import { verifiableEnd } from "../checkpoints/checkpoint-codec.ts";
+import { verifiableSize } from "../checkpoints/checkpoint-codec.ts";
 
 const POSITION_VERSION = 1;
 
@@ -65,7 +65,7 @@ export function sharedOf(checkpoint: Checkpoint): SharedCheckpoint {
     committed: _committed,
     ...shared
   } = checkpoint;
-  return { ...shared, seen: Math.min(checkpoint.seen, verifiableEnd(checkpoint)) };
+  return { ...shared, ...verifiableSize(checkpoint) };
 }
 
 /** Equal results mean that no write is needed. Timestamps are excluded, or an idle agent would keep writing. */

@@ -29,6 +29,11 @@ export class FolderIndex {
     this.#mounts = mounts;
   }
 
+  /** Whether a directory with this mtime has changed since it was last listed. */
+  hasChanged(folder: string, mtimeNs: bigint): boolean {
+    return this.#known.get(folder)?.mtimeNs !== mtimeNs;
+  }
+
   /** Drops a listing that has turned out to be stale. */
   forget(folder: string): void {
     this.#known.delete(folder);

@@ -64,7 +64,11 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   // The last search has explained all older files.
   const sinceMs = Math.max(writtenAtMs, lastAtPathMs(checkpoint));
   const waits = wasEmpty && isCopiedSince(checkpoint, sinceMs, streams.context) !== false;
-  streams.awaitSearch(stream, { waits, formerHead: wasEmpty ? NO_BYTES : formerHead });
+  streams.awaitSearch(stream, {
+    waits,
+    formerHead: wasEmpty ? NO_BYTES : formerHead,
+    isRewritten: isWritten && isSameSize,
+  });
 }
 
 /** Ends the stream of a truncated or rewritten file, and starts a new one. Throws what `read` throws, before any change. */
@@ -111,7 +115,7 @@ export function truncate(
   { reason, isComplete, mayBeCopied, successor }: Truncation,
   streams: Streams,
 ): void {
-  streams.dispatch(checkpoint, { kind: "truncated", reason, isComplete });
+  streams.dispatch(checkpoint, { kind: "truncated", reason, isComplete, size: successor?.seen ?? 0 });
   if (!mayBeCopied) {
     streams.dispatch(checkpoint, { kind: "searchEnded", sentTo: streams.sentTo(checkpoint) });
     return;
@@ -133,15 +137,10 @@ function observePoll(file: OpenFile, poll: Poll, streams: Streams): LossReason |
     if (!file.hasUnread) cursor.rewind();
   }
   // A read may have seen more than the poll before it.
-  if (size < Math.max(poll.sizeBefore, checkpoint.seen)) {
+  const sizeBefore = Math.max(poll.sizeBefore, checkpoint.doubted ?? 0);
+  if (size < Math.max(sizeBefore, checkpoint.seen)) {
     const paddedTo = size < poll.sizeBefore && file.failedReads === 0 ? undefined : file.paddedTo;
-    streams.dispatch(checkpoint, {
-      kind: "shrank",
-      size,
-      sizeBefore: poll.sizeBefore,
-      read: cursor,
-      paddedTo,
-    });
+    streams.dispatch(checkpoint, { kind: "shrank", size, sizeBefore, read: cursor, paddedTo });
   }
   if (
     !poll.touched &&

@@ -17,7 +17,6 @@ export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): 
   pollOnceMore(file, streams);
   const { checkpoint, stream, isDeleted } = file;
   if (stream.pendingSearch?.waitsUntilMs !== undefined) stream.lastClose = undefined;
-  streams.dispatch(checkpoint, { kind: "unreadable", size: file.unverifiedSize });
   // Other files may have been at the path since a rotated file left it. Only a search can rule that out.
   const isAtPath = stream.isActive && !isDeleted && file.statAt(checkpoint.path) !== undefined;
   const isOrphan = isDeleted && file.size !== checkpoint.offset;
@@ -42,7 +41,7 @@ export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): 
 export function yieldDescriptor(file: OpenFile, streams: Streams): boolean {
   const { checkpoint, closeCost, stream } = file;
   file.givesWaySinceMs = undefined;
-  if (closeCost.kind === "bound" || (!isDistinct(checkpoint) && checkpoint.seen + file.unverifiedSize > 0))
+  if (closeCost.kind === "bound" || (!isDistinct(checkpoint) && (checkpoint.doubted ?? checkpoint.seen) > 0))
     return false;
   const stamp = closeCost.kind === "lingering" ? file.stamp() : file.statAt(stream.logPath);
   if (stamp === undefined) return false;
@@ -81,6 +80,6 @@ function pollOnceMore(file: OpenFile, streams: Streams): void {
     observeEnd(file.fd, file.size, file.checkpoint, streams);
   } catch (error) {
     if (errorCode(error) === undefined) throw error;
-    file.pollFailed();
+    streams.pollFailed(file);
   }
 }

@@ -173,7 +173,7 @@ export class Tailer {
       this.#context.deps.registry.deleted.note(file);
       checkContent(file, poll, streams);
     } catch (error) {
-      file.pollFailed();
+      streams.pollFailed(file);
       this.#failed(file, error);
       return false;
     }

@@ -17,7 +17,7 @@ const BLOCK_BYTES = 512;
 export interface Poll {
   /** Monotonic milliseconds. */
   readonly atMs: number;
-  /** The largest size since the content was last compared. */
+  /** The size at the previous poll. */
   readonly sizeBefore: number;
   /** The mtime or ctime changed, or the last poll came too soon after a change to rule out another. */
   readonly touched: boolean;
@@ -56,8 +56,6 @@ export class OpenFile implements DescriptorHolder {
   grownAtMs: number;
   /** Its link count is zero. */
   isDeleted = false;
-  /** A size that was seen while the content could not be compared. It may belong to another stream. */
-  unverifiedSize = 0;
   usage: Usage = "in use";
   /** The number of consecutive failed reads. */
   failedReads = 0;
@@ -67,7 +65,6 @@ export class OpenFile implements DescriptorHolder {
   /** The size including trailing zeros. */
   #fileSize: number;
   #paddedTo: number | undefined;
-  #sizeBefore = 0;
   #diskBytes: number;
   /** The file has changed, and no poll has followed a full kernel tick later. Another change in that tick may be unseen. */
   #isFresh: boolean;
@@ -201,15 +198,12 @@ export class OpenFile implements DescriptorHolder {
     this.#mtimeMs = stats.mtimeMs;
     this.#ctimeMs = stats.ctimeMs;
     this.isDeleted = stats.nlink === 0 && !this.isDecompressed;
-    this.#sizeBefore = Math.max(sizeBefore, this.unverifiedSize);
-    this.unverifiedSize = 0;
-    return { atMs: nowMs, sizeBefore: this.#sizeBefore, touched };
+    return { atMs: nowMs, sizeBefore, touched };
   }
 
-  /** Call this if the last poll could not compare the content. The next poll then starts from the state before it. */
+  /** Call this if the last poll could not compare the content. The next poll then does. */
   pollFailed(): void {
     this.#isFresh = true;
-    this.unverifiedSize = Math.max(this.size, this.#sizeBefore);
   }
 
   /** Call this after a delivery. The bytes read may have changed within the kernel tick of the last poll. */
@@ -225,13 +219,6 @@ export class OpenFile implements DescriptorHolder {
     } catch {
       return true;
     }
-  }
-
-  /** A scan has seen this size. The file may be truncated before its next poll, so poll it now or remember the size. */
-  noteScannedSize(size: number): void {
-    if (this.#paddedTo !== undefined) return;
-    if (this.failedReads > 0) this.unverifiedSize = Math.max(this.unverifiedSize, size);
-    else if (size > this.size) this.pollAt(0);
   }
 
   /** Throws what `fstat` throws. */

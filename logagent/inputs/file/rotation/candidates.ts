@@ -1,4 +1,5 @@
 import { basename, dirname, join } from "node:path";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import {
   type GenerationName,
   isCompressedName,
@@ -186,10 +187,13 @@ export class Relatives {
           mayBeNew,
           hasRival,
           isLiveKnown: live?.checkpoint !== undefined,
+          isLiveRewritten: live?.isRewritten,
           isDoubtful: isDoubtful(file, { path: logPath, known }),
           bornAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
         })
       : NEW;
+    // Once it can be read, it may turn out to be the copy of a truncated stream.
+    if (origin.kind === "unreadable" && !isPacked) return { ...origin, mayBeCopy: true };
     if (origin.kind !== "new" || live?.checkpoint === undefined) return origin;
     // It may be made of the file that was live when the scan began.
     if (isPacked) return mustRead && this.#wasRotatedMeanwhile({ path: logPath, live }) ? CHANGING : origin;
@@ -198,7 +202,9 @@ export class Relatives {
       context.deps.clock.wallMs() - msOf(file.name.isAppended ? file.stats.ctimeNs : bornNs(file.stats)) <
       COPY_WAIT_MS;
     const mayWait = findings.scanResults.has(fileKeyOf(file.stats)) ? isFresh : mayBeNew;
-    return mayWait && repeatsLiveFile(file, live.place, context) ? BEING_MADE : origin;
+    return mayWait && repeatsLiveFile(file, { ...live.place, isRewritten: live.isRewritten }, context)
+      ? BEING_MADE
+      : origin;
   }
 
   /** `blanks` are the records of files that are gone, and that were empty when they were last seen. A compressed file may be made of one. */
@@ -224,12 +230,19 @@ export class Relatives {
     return first.place.stats.mtimeNs > (statOf(path) ?? live.place.stats).mtimeNs;
   }
 
-  #isTruncatedUnnoticed({ live }: PathFacts): boolean {
-    const { checkpoint, place } = live ?? {};
-    if (checkpoint === undefined || place === undefined) return false;
-    return (
-      peek(place, this.parts.context.openLimits, ({ fd }) => continues(checkpoint, contentOf(fd))) === false
-    );
+  /** Whether a file of the path no longer has its stream. It may have been rotated or deleted since its truncation. */
+  #isTruncatedUnnoticed({ records, live }: PathFacts): boolean {
+    const { places, context } = this.parts;
+    const located = records.map((checkpoint) => ({ checkpoint, place: places.get(checkpoint) }));
+    return [...located.filter(({ place }) => place?.kind !== "live"), live].some((one) => {
+      const { checkpoint, place } = one ?? {};
+      if (checkpoint === undefined || place === undefined || checkpoint.cutBy !== undefined) return false;
+      const isIntact = ({ fd }: { readonly fd: number }) => continues(checkpoint, contentOf(fd));
+      if (one === live && "stats" in place) return peek(place, context.openLimits, isIntact) === false;
+      if (isDone(checkpoint)) return false;
+      if (place.kind === "open") return unlessSystemError(() => isIntact(place)) === false;
+      return place.kind === "moved" && peek(place, context.openLimits, isIntact) === false;
+    });
   }
 
   /** Has another file come to the path since the pattern was matched? */
@@ -280,9 +293,10 @@ export class Relatives {
   add(relative: Relative): void {
     const { origin, verdict, logPath, stats } = relative;
     if (origin.kind === "changing") this.parts.findings.unsurePaths.add(logPath);
-    if (origin.kind !== "new" || verdict?.kind === "generation") this.#explained.add(stableKeyOf(stats));
     const isUntraceable =
       verdict?.kind === "generation" && stats.birthtimeNs === 0n && isCompressedName(relative.path);
+    if (origin.kind !== "new" || (verdict?.kind === "generation" && !isUntraceable))
+      this.#explained.add(stableKeyOf(stats));
     this.parts.findings.relatives.push(isUntraceable ? { ...relative, verdict: NO_BIRTH } : relative);
   }
 }

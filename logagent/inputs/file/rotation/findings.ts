@@ -51,6 +51,8 @@ export interface ScanResult {
   readonly checkpoint: Checkpoint | undefined;
   /** The head of its checkpoint before the writes that no search has covered. */
   readonly formerHead?: BytesHash | undefined;
+  /** The file was written without growing. A copy of the same size then shows that it was truncated and got the same bytes again. */
+  readonly isRewritten?: boolean | undefined;
   /** The entry's pattern found it, and not a search. */
   readonly isMatched: boolean;
 }

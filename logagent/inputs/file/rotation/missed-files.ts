@@ -14,6 +14,7 @@ import { fileKeyOf, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../f
 import { lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import type { Relatives } from "./candidates.ts";
 import { ROTATION_TAKES_NS, type Verdict, wasRenamed } from "./classify.ts";
+import { hasStem } from "./directory-view.ts";
 import type { IsInGap, PathFacts, Relative } from "./findings.ts";
 import { NEW } from "./origins.ts";
 
@@ -39,7 +40,8 @@ interface Tenure {
 
 /**
  * Finds evidence of rotated files that no name rule has recognized. The known files of a path follow each other closely.
- * Where they do not, another file may have been there, so a possible loss is reported. This needs creation times.
+ * Where they do not, another file may have been there, so a possible loss is reported. Without creation times, the evidence
+ * is weaker, and only a file that has the log's name in its own counts.
  */
 export class MissedFiles {
   readonly #relatives: Relatives;
@@ -60,26 +62,27 @@ export class MissedFiles {
     const last = records
       .filter((one) => wasAtPath(one) && stableKeyOf(one) !== (live && stableKeyOf(live.place.stats)))
       .reduce<Checkpoint | undefined>((a, b) => (a && lastAtPathMs(a) > lastAtPathMs(b) ? a : b), undefined);
-    if (last === undefined || last.birthtimeNs === 0n || findings.unsurePaths.has(path)) return;
+    if (last === undefined || findings.unsurePaths.has(path)) return;
+    const hasBirths = last.birthtimeNs !== 0n;
     const tenures = this.#tenures(facts);
     const target = context.deps.scans.mounts.linkTarget(path);
     const options = { ...this.#options, isLinked: target !== undefined };
+    const fits = (file: NamedFile) =>
+      hasBirths ? fitsBetween(file, tenures, options) : isAfter(file, last) && hasStem(file.path, path);
     const files: NamedFile[] = [];
     for (const folder of target === undefined ? await view.foldersFor(path, records) : [dirname(target)])
       for (const file of await this.#newFilesIn(folder))
-        if (
-          isInGap(file) &&
-          fitsBetween(file, tenures, options) &&
-          !this.#isOfOtherLog(file.path, path, target)
-        )
-          files.push(file);
+        if (isInGap(file) && fits(file) && !this.#isOfOtherLog(file.path, path, target)) files.push(file);
 
     const unreported = files.filter((file) => !records.some(({ unclear }) => unclear?.includes(file.path)));
     for (const file of unreported)
       findings.relatives.push({ ...file, logPath: path, origin: NEW, verdict: MAY_HAVE_BEEN_AT_PATH });
     // A running agent sees for itself that a path has no file.
     const isVacant =
-      this.#options.isFirst && files.length === 0 && hasVacancy(tenures, this.#options.searchedAtMs);
+      hasBirths &&
+      this.#options.isFirst &&
+      files.length === 0 &&
+      hasVacancy(tenures, this.#options.searchedAtMs);
     // The loss record of a missing file already covers what came after it.
     const isCovered = !isDone(last) && this.#relatives.origins.orphansAt(path).includes(last);
     if ((unreported.length > 0 || isVacant) && !isCovered)
@@ -133,7 +136,7 @@ export class MissedFiles {
       );
     const files = (await view.list(folder)).files
       .entries()
-      .filter(([, { birthtimeNs }]) => msOf(birthtimeNs) >= this.#options.searchedAtMs)
+      .filter(([, { birthtimeNs }]) => birthtimeNs === 0n || msOf(birthtimeNs) >= this.#options.searchedAtMs)
       .map(([ino, { path, dev, birthtimeNs }]) => ({ path, identity: { dev, ino, birthtimeNs } }))
       .filter((file) => !relatives.isKnown(file) && !findings.scanResults.has(fileKeyOf(file.identity)))
       .filter(({ path }) => !context.isForeign(path) && !isOfOtherLog(path))
@@ -174,6 +177,11 @@ function fitsBetween(
   const isRotated = isArchive || wasRenamed(stats);
   if (next === undefined) return isRotated && (isFirst || startMs - before.leftAfterMs <= ROTATION_MS);
   return endMs <= next.bornMs + KERNEL_TICK_MS && (isRotated || endMs >= next.bornMs - KERNEL_TICK_MS);
+}
+
+/** Whether a file was written after a stream, and has been renamed or compressed. */
+function isAfter({ path, stats }: NamedFile, { writtenAtMs = 0 }: Checkpoint): boolean {
+  return msOf(stats.mtimeNs) > writtenAtMs && (isCompressedName(path) || wasRenamed(stats));
 }
 
 /** Whether, at some time since `sinceMs`, the path had no known file for longer than a rotation takes. */

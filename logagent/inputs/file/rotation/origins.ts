@@ -1,6 +1,5 @@
 import { closeSync, fstatSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import {
   isCompressedName,
   parseRotatedName,
@@ -24,6 +23,7 @@ import { statOf } from "../fs/stat.ts";
 import { endedNs, fileKeyOf, mayBeGrowing, type NamedFile, timesFitRecord } from "../fs/times.ts";
 import { continues } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
+import type { ScanResult } from "./findings.ts";
 import {
   Candidates,
   type Copy,
@@ -56,7 +56,7 @@ export type Origin =
   | { readonly kind: "being made" }
   /** It was renamed or is still written: the next search knows more. */
   | { readonly kind: "changing" }
-  | { readonly kind: "unreadable"; readonly problem: Problem };
+  | { readonly kind: "unreadable"; readonly problem: Problem; readonly mayBeCopy?: boolean };
 
 export const NEW: Origin = { kind: "new", head: NO_BYTES };
 export const BEING_MADE: Origin = { kind: "being made" };
@@ -71,6 +71,8 @@ interface Question extends NamedFile {
   readonly hasRival?: boolean;
   /** The file at `logPath` has a checkpoint, so this may be a backup of it. */
   readonly isLiveKnown?: boolean;
+  /** See `ScanResult`. */
+  readonly isLiveRewritten?: boolean | undefined;
   /** Another program's file could have its name. */
   readonly isDoubtful: boolean;
   /** A generation with this birth came before the file. So the file is no copy of a still older one. */
@@ -196,7 +198,13 @@ export class Origins {
       this.#asCopy({ ...packed, digest }, rank(free, { stats, digest }, isWanted));
     if (known !== undefined) return known;
     const isBackup =
-      digest !== undefined && this.#testLive(asked, (live) => isBackupOf(live, digest, endedNs(stats)));
+      digest !== undefined &&
+      this.#testLive(
+        asked,
+        (live) =>
+          beginsWith(live, digest) &&
+          !(asked.isLiveRewritten === true && fstatSync(live).size === digest.size),
+      );
     return isBackup ? BEING_MADE : this.#asNew(packed);
   }
 
@@ -301,17 +309,13 @@ function isOtherGeneration(place: Whereabouts, packedPath: string): boolean {
 export const COPY_WAIT_MS = 60_000;
 
 /** Is a file a copy of the live file's beginning? It may be a backup, or `copytruncate` is between its two steps. */
-export function repeatsLiveFile(file: NamedFile, live: NamedFile, { openLimits }: SourceContext): boolean {
+export function repeatsLiveFile(
+  file: NamedFile,
+  live: NamedFile & Pick<ScanResult, "isRewritten">,
+  { openLimits }: SourceContext,
+): boolean {
+  if (live.isRewritten === true && file.stats.size === live.stats.size) return false;
   const repeats = ({ fd, stats }: OpenedFile) =>
-    peek(live, openLimits, (other) =>
-      isBackupOf(other.fd, digestOfFile(fd, Number(stats.size)), stats.mtimeNs),
-    );
+    peek(live, openLimits, (other) => beginsWith(other.fd, digestOfFile(fd, Number(stats.size))));
   return file.stats.birthtimeNs > live.stats.birthtimeNs && peek(file, openLimits, repeats) === true;
-}
-
-/** A file that was written after its copy was made, and has not grown, was truncated and got the same bytes again. */
-function isBackupOf(fd: number, copy: Digest, copiedAtNs: bigint): boolean {
-  const { size, mtimeNs } = statOpenFile(fd);
-  const isRewritten = copy.size > 0 && Number(size) === copy.size && mtimeNs > copiedAtNs;
-  return !isRewritten && beginsWith(fd, copy);
 }

@@ -52,7 +52,8 @@ export function isCopiedSince(
   // A copy adds a name to its directory. So does the log's own creation, which does not count.
   const hasNewName = (folder: string) => {
     const changedNs = folderMtimeNs(folder) ?? 0n;
-    return changedNs > checkpoint.birthtimeNs && Math.ceil(msOf(changedNs)) >= sinceMs;
+    const isRecent = changedNs > checkpoint.birthtimeNs && Math.ceil(msOf(changedNs)) >= sinceMs;
+    return isRecent || deps.scans.folders.hasChanged(folder, changedNs);
   };
   return isFound ?? (foldersOf(checkpoint).some(hasNewName) ? undefined : false);
 }

@@ -15,6 +15,7 @@ import { presentPath } from "../fs/open.ts";
 import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, msOf, type NamedFile } from "../fs/times.ts";
 import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
+import type { OpenFile } from "../registry/open-file.ts";
 import type { Findings, Relative, ScanResult } from "../rotation/findings.ts";
 import type { Origin } from "../rotation/origins.ts";
 import { ageOf, type Place, UNKNOWN_AGE } from "../stream/age.ts";
@@ -37,7 +38,9 @@ export function applyCandidates(findings: Findings, streams: Streams): void {
       const match = isCompressedName(path) ? undefined : findings.scanResults.get(fileKeyOf(stats));
       if (match !== undefined)
         findings.scanResults.set(match.key, { ...match, place: { kind: "copying", path, stats } });
-    } else if (origin.kind !== "changing" && verdict?.kind === "generation")
+    } else if (origin.kind === "unreadable" && origin.mayBeCopy === true)
+      findings.unsurePaths.add(relative.logPath);
+    else if (origin.kind !== "changing" && verdict?.kind === "generation")
       applyUnseen(relative, findings, streams);
   }
   for (const [checkpoint, paths] of findings.missed) {
@@ -254,14 +257,28 @@ function updateKnown(
     streams.remove(stream);
   else if (result !== undefined) {
     if (result.logPath === stream.logPath) locate(stream, result, streams);
-    if (file !== undefined && "stats" in result.place) file.noteScannedSize(Number(result.place.stats.size));
+    if (file !== undefined && "stats" in result.place)
+      noteScannedSize(file, Number(result.place.stats.size), streams);
   } else if (file !== undefined) {
     const atPath = coverage.isComplete ? undefined : statOf(stream.logPath);
     if (atPath !== undefined && fileKeyOf(atPath) === stream.key) return;
     if (stream.isActive) streams.dispatch(file.checkpoint, { kind: "located", at: "rotated" });
+    const { foundAtMs, startedAtMs } = file.checkpoint;
     stream.isMatched = false;
-    stream.age = { ...stream.age, writtenMs: file.mtimeMs, foundMs: file.checkpoint.foundAtMs };
+    stream.age = {
+      ...stream.age,
+      writtenMs: file.mtimeMs,
+      foundMs: foundAtMs,
+      bornMs: stream.age.bornMs && (startedAtMs ?? stream.age.bornMs),
+    };
   } else if (coverage.hasSearched) stream.age = UNKNOWN_AGE;
+}
+
+/** The file may be truncated before its next poll, so poll it now or remember the size. */
+function noteScannedSize(file: OpenFile, size: number, streams: Streams): void {
+  if (file.paddedTo !== undefined) return;
+  if (file.failedReads > 0) streams.dispatch(file.checkpoint, { kind: "unreadable", size });
+  else if (size > file.size) file.pollAt(0);
 }
 
 const LOCATIONS = { live: "active", moved: "rotated", copying: "rotated", compressed: "archived" } as const;

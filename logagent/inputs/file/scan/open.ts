@@ -266,6 +266,7 @@ function resumePlain(
 
   const sizeSeen = Math.max(Number(file.stats.size), probe.size, checkpoint.doubted ?? 0);
   if (isCompared && isKnown) observeSize({ probe, checkpoint, sizeSeen }, streams);
+  if (!isCompared) streams.dispatch(checkpoint, { kind: "unreadable", size: sizeSeen });
   const hasChanged = awaitsCopy || isInWrongPath || isCopied !== false;
   if (opening.hasTurn && !hasChanged && !stream.isInFlight) {
     const isStill =
@@ -273,11 +274,9 @@ function resumePlain(
     const open = streams.open(stream, { probe, isStill });
     // The file may have been truncated between its stat and the read of its first bytes.
     if (isCompared) open.size = Math.min(open.size, checkpoint.seen);
-    else open.unverifiedSize = sizeSeen;
     return { stream, state: "reading" };
   }
   if (isCompared) observeQueued(probe, checkpoint, streams);
-  else streams.dispatch(checkpoint, { kind: "unreadable", size: sizeSeen });
   stream.lacksDescriptor = opening.stream.lacksDescriptor;
   return { stream, state: hasChanged ? "changed" : "queued" };
 }

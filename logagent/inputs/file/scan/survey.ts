@@ -184,6 +184,7 @@ export class Survey {
     const stream = live && this.#streams.find(live.key, live.checkpoint);
     const isWrittenUnwatched =
       stream?.pendingSearch !== undefined ||
+      live?.isRewritten === true ||
       (live?.checkpoint !== undefined &&
         stream?.isOpen !== true &&
         isWrittenUnseen(live.checkpoint, msOf(live.place.stats.mtimeNs)));

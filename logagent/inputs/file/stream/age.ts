@@ -93,7 +93,14 @@ export function ageOf({
     return { bornMs, writtenMs: msOf(endedNs(stats)), rank, path, isTimeKept: keepsMtime(stats) };
   }
   const rank = isSeen ? RANK.seen : RANK.unseen;
-  return { bornMs: msOf(stats.birthtimeNs), writtenMs: msOf(stats.mtimeNs), rank, path };
+  // After `copytruncate`, the new stream is younger than the copy, although its file is older.
+  const isSuccessor = kind !== "live" && stats.birthtimeNs !== 0n && checkpoint?.startedAtMs !== undefined;
+  return {
+    bornMs: Math.max(msOf(stats.birthtimeNs), isSuccessor ? (checkpoint.startedAtMs ?? 0) : 0),
+    writtenMs: msOf(stats.mtimeNs),
+    rank,
+    path,
+  };
 }
 
 /** A counter behind a date is used again as soon as its file is deleted. */

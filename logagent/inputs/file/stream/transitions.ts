@@ -123,8 +123,13 @@ export type StreamEvent =
       readonly read: Pick<Checkpoint, "offset" | "tail">;
       readonly paddedTo: number | undefined;
     }
-  /** The file was truncated or rewritten. `isComplete`: nothing was written to it after the last poll. */
-  | { readonly kind: "truncated"; readonly reason: LossReason; readonly isComplete: boolean }
+  /** The file was truncated or rewritten, and now has `size` bytes. `isComplete`: nothing was written to it after the last poll. */
+  | {
+      readonly kind: "truncated";
+      readonly reason: LossReason;
+      readonly isComplete: boolean;
+      readonly size: number;
+    }
   | { readonly kind: "deleted" }
   /** Its bytes are not lines to ship: a rotated file was shredded, or it repeats what was already sent. */
   | { readonly kind: "skipped"; readonly tail: BytesHash }
@@ -311,9 +316,12 @@ function step(next: Draft, event: StreamEvent): void {
         return;
       }
       const reason = "shortened before it was read";
-      lose(next, { from: size, to: checkpoint.seen, reason });
-      // The file may have been truncated further, and written again.
+      // The file may have been truncated further and written again. Only a hash rules that out.
+      const verified = (checkpoint.furthest?.to ?? 0) <= size ? (checkpoint.furthest?.to ?? 0) : 0;
+      const from = Math.min(size, Math.max(read.offset, verified));
+      lose(next, { from, to: checkpoint.seen, reason });
       lose(next, { from: read.offset, to: "unknown", reason });
+      raiseSeen(checkpoint, size);
       rewindFurthest(checkpoint, size, { to: read.offset, tail: read.tail });
       return;
     }
@@ -321,8 +329,8 @@ function step(next: Draft, event: StreamEvent): void {
     case "truncated":
       next.location = "missing";
       checkpoint.cutBy = event.reason;
-      // An unverified size may be that of the new content.
-      delete checkpoint.doubted;
+      // A smaller unverified size may be that of the new stream.
+      if ((checkpoint.doubted ?? 0) > event.size) raiseSeen(checkpoint, checkpoint.doubted ?? 0);
       if (event.isComplete) checkpoint.isResting = true;
       else expectWrites(checkpoint);
       return;
@@ -426,7 +434,8 @@ function reportWritesAfterCopy(next: Draft, { size }: CopyEnd): void {
 /** Ends a stream where its copy ends. Seen bytes after that are lost. */
 function endAt(next: Draft, { size, tail }: CopyEnd): void {
   const { checkpoint } = next;
-  raiseSeen(checkpoint, checkpoint.doubted ?? 0);
+  if (checkpoint.cutBy === undefined) raiseSeen(checkpoint, checkpoint.doubted ?? 0);
+  delete checkpoint.doubted;
   const { seen, cutBy = "shortened before it was read" } = checkpoint;
   if (seen > size) lose(next, { from: size, to: seen, reason: cutBy });
   if (size < checkpoint.fingerprint.length) checkpoint.fingerprint = tail;

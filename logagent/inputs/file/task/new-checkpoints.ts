@@ -52,7 +52,7 @@ export function firstSample(
 }
 
 export function createCheckpoint(
-  sample: FirstSample & Pick<Checkpoint, "cameRoundAtMs" | "leftAtMs">,
+  sample: FirstSample & Pick<Checkpoint, "cameRoundAtMs" | "leftAtMs" | "startedAtMs">,
   { entry, deps }: SourceContext,
 ): Checkpoint {
   const { path } = sample;
@@ -76,6 +76,7 @@ export function createSuccessor(
   return createCheckpoint(
     {
       ...sample,
+      startedAtMs: sample.writtenAtMs,
       ...(leftAtMs !== undefined && { leftAtMs }),
       ...(hasEndedInPlace(before) && { cameRoundAtMs: sample.writtenAtMs }),
     },

@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
-import type { BytesHash, Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
+import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import { presentPath } from "../fs/open.ts";
 import { fileKeyOf } from "../fs/times.ts";
 import { commit, reportLoss } from "../registry/commit.ts";
@@ -8,7 +8,7 @@ import { type NewlyOpen, OpenFile } from "../registry/open-file.ts";
 import { PollSchedule } from "../registry/poll-schedule.ts";
 import { AckTracker, type AckTrackerOptions } from "../stream/acks.ts";
 import { UNKNOWN_AGE } from "../stream/age.ts";
-import { Cursor, LogPath, Stream } from "../stream/stream.ts";
+import { Cursor, LogPath, type PendingSearch, Stream } from "../stream/stream.ts";
 import type { StreamEvent } from "../stream/transitions.ts";
 import type { SourceContext } from "./context.ts";
 import { QuietFiles, type Silence, WIDE_FILES_MIN } from "./quiet-files.ts";
@@ -195,7 +195,7 @@ export class Streams {
     this.#attach(file, stream);
     const nowMs = this.context.deps.clock.monotonicMs();
     if (wasLingering && file.usage === "overwritten") stream.become("lingering", nowMs);
-    Object.assign(file, { size: checkpoint.seen, unverifiedSize: 0, grownAtMs: nowMs });
+    Object.assign(file, { size: checkpoint.seen, grownAtMs: nowMs });
     this.series.startedOver(file);
     file.pollAt(0);
   }
@@ -229,6 +229,12 @@ export class Streams {
     registry.add(file, this.context);
   }
 
+  /** A poll could not compare the file with its stream, so its size may be that of another. */
+  pollFailed(file: OpenFile): void {
+    file.pollFailed();
+    this.dispatch(file.checkpoint, { kind: "unreadable", size: file.size });
+  }
+
   /** Stores the directory that a file is in, so that later searches look there. `path` has its symlinks resolved. */
   noteDirectory(checkpoint: Checkpoint, path: string | undefined): void {
     if (path === undefined) return;
@@ -239,11 +245,7 @@ export class Streams {
   /** Makes the next search cover a stream's path. With `waits`, the stream is not read until then. */
   awaitSearch(
     stream: Stream,
-    {
-      waits,
-      formerHead,
-      fromScan,
-    }: { readonly waits: boolean; readonly formerHead?: BytesHash; readonly fromScan?: number },
+    { waits, formerHead, fromScan, isRewritten }: { readonly waits: boolean } & Partial<PendingSearch>,
   ): void {
     const { timing, deps } = this.context;
     const before = stream.pendingSearch;
@@ -251,6 +253,7 @@ export class Streams {
     stream.pendingSearch = {
       fromScan: fromScan ?? timing.scans + 1,
       waitsUntilMs,
+      isRewritten: isRewritten === true || before?.isRewritten === true,
       formerHead: before?.formerHead ?? formerHead,
     };
     if (waitsUntilMs !== undefined) timing.searchSoon();

@@ -265,7 +265,7 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.run(running, READ_RETRY_MAX_MS);
     assert.deepEqual(fixture.sink.lines(), ["short"]);
     assert.deepEqual(lostRanges(fixture), [
-      { from: 6, to: 200 },
+      { from: 0, to: 200 },
       { from: 0, to: "unknown" },
     ]);
     await fixture.stop(running);
@@ -286,7 +286,7 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.run(running, READ_RETRY_MAX_MS);
     assert.equal(fixture.sink.lines().length, 2);
     assert.deepEqual(lostRanges(fixture), [
-      { from: 200, to: 300 },
+      { from: 100, to: 300 },
       { from: 100, to: "unknown" },
     ]);
     await fixture.stop(running);
@@ -308,7 +308,7 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.run(running, READ_RETRY_MAX_MS);
     assert.equal(fixture.sink.lines().length, 2);
     assert.deepEqual(lostRanges(fixture), [
-      { from: 200, to: 300 },
+      { from: 0, to: 300 },
       { from: 0, to: "unknown" },
     ]);
     await fixture.stop(running);
@@ -369,7 +369,7 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.run(running, READ_RETRY_MAX_MS);
     assert.equal(fixture.sink.lines().length, 1);
     assert.deepEqual(lostRanges(fixture), [
-      { from: 100, to: 200 },
+      { from: 20, to: 200 },
       { from: 0, to: "unknown" },
     ]);
     await fixture.stop(running);
@@ -394,7 +394,7 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.run(running, READ_RETRY_MAX_MS);
     assert.equal(fixture.sink.lines("u").length, 1);
     assert.deepEqual(lostRanges(fixture), [
-      { from: 200, to: 300 },
+      { from: 100, to: 300 },
       { from: 100, to: "unknown" },
     ]);
     await fixture.stop(running);

@@ -53,7 +53,12 @@ function run(...events: readonly StreamEvent[]) {
   return { ...state, losses, locations };
 }
 
-const truncated = (isComplete = false): StreamEvent => ({ kind: "truncated", reason: TRUNCATED, isComplete });
+const truncated = (isComplete = false): StreamEvent => ({
+  kind: "truncated",
+  reason: TRUNCATED,
+  isComplete,
+  size: 0,
+});
 const acknowledged = (to: number): StreamEvent => ({
   kind: "acknowledged",
   to,
