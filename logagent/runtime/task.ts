@@ -18,6 +18,8 @@ export interface Sender {
   readonly ip: string;
   /** Combined with a file's path to choose the partition. */
   readonly partitionBy: string;
+  /** Random, and replaced whenever the file IDs are renewed. Inputs that derive the ID in `pos` include it. Undefined until then. */
+  readonly idSalt?: string | undefined;
 }
 
 /** A running entry of the collect config. It never fails permanently: errors are shown in its status and retried. */

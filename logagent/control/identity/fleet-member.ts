@@ -3,12 +3,14 @@ import { untilGridMs } from "../../../base/async/clock.ts";
 import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
+import { newFileId } from "../../state/checkpoints/checkpoint.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { type LastGood, lastGoodFile } from "../config/last-good.ts";
 import { STORE_GRACE_MS } from "../config/remote-config.ts";
 import type { Condition } from "../status/agent-view.ts";
 import { Candidates } from "./candidates.ts";
 import { chooseIdentity, type IdentityFacts, identityConditions } from "./choose-identity.ts";
+import { isOtherOwner, ownerOfLastGood } from "./id-owner.ts";
 import {
   type Addresses,
   findAddresses,
@@ -50,10 +52,11 @@ export class FleetMember {
 
   /** Throws CodedError "EVERSION" if a newer agent wrote the identity file. */
   static async open(deps: MemberDeps): Promise<FleetMember> {
-    return new FleetMember(
-      deps,
-      await StoredIdentity.open({ disk: deps.disk, dataDir: deps.config.dataDir }, deps.log),
-    );
+    const stored = await StoredIdentity.open({ disk: deps.disk, dataDir: deps.config.dataDir }, deps.log);
+    const { ip, owner = (await ownerOfLastGood(deps)) ?? (ip === undefined ? undefined : { ip }) } =
+      stored.content;
+    stored.content = { ...stored.content, owner };
+    return new FleetMember(deps, stored);
   }
 
   /** The first identity that `run()` chose, or undefined if the machine had no address then. */
@@ -102,6 +105,7 @@ export class FleetMember {
         this.#addresses === undefined ? this.#deps.config.ip : await this.#choose(this.#addresses, signal);
       signal.throwIfAborted();
       this.#firstIp.resolve(ip);
+      if (ip !== undefined) await this.#checkOwner(ip, signal);
       if (ip !== this.#session?.ip) await this.#switchTo(ip, signal);
       else {
         await this.#save();
@@ -111,23 +115,39 @@ export class FleetMember {
     }
   }
 
-  /** A clone keeps only the offsets. It needs new file ids, or two machines would send different lines with one `pos`. */
   async #checkMachine(signal: AbortSignal): Promise<void> {
-    const { machine, supervisor, checkpoints } = this.#deps;
-    const fingerprint = machine.fingerprint();
+    const fingerprint = this.#deps.machine.fingerprint();
     const stored = this.#stored.content;
     if (stored.machine === undefined || !isOtherMachine(stored.machine, fingerprint)) {
       this.#stored.content = { ...stored, machine: mergeFingerprints(stored.machine, fingerprint) };
       return;
     }
+    await this.#renewIds(signal);
+    this.#stored.content = { machine: fingerprint, idSalt: this.#stored.content.idSalt };
+    this.#cloned = problem("another-machine", { ip: stored.ip });
+  }
+
+  /** Detects a clone with the fingerprint of the original, by its agent ID or its address. */
+  async #checkOwner(ip: string, signal: AbortSignal): Promise<void> {
+    const before = this.#stored.content.owner;
+    const owner = { ip, address: this.#addresses && (this.#addresses.found?.address ?? before?.address) };
+    if (before !== undefined && isOtherOwner(before, owner)) {
+      await this.#renewIds(signal);
+      this.#deps.log.info({ ...owner, before }, "file IDs renewed, because the agent ID or address changed");
+    }
+    this.#stored.content = { ...this.#stored.content, owner };
+  }
+
+  /** A clone keeps its offsets, but needs new IDs, or two hosts would send different lines with one `pos`. Ends the session. */
+  async #renewIds(signal: AbortSignal): Promise<void> {
+    const { supervisor, checkpoints, random } = this.#deps;
     supervisor.renewIds();
     await this.#endSession(signal);
     supervisor.stopAll();
     await untilAborted(supervisor.settled(), { signal });
     checkpoints.renewIds();
     this.#areIdsDurable = false;
-    this.#stored.content = { machine: fingerprint };
-    this.#cloned = problem("another-machine", { ip: stored.ip });
+    this.#stored.content = { ...this.#stored.content, idSalt: newFileId(random) };
   }
 
   async #choose(addresses: AddressCache, signal: AbortSignal): Promise<string | undefined> {
@@ -170,7 +190,7 @@ export class FleetMember {
     if (candidate?.kind === "valid") await this.#saveAsLastGood(candidate.config);
     const sender = config.ip === "auto" ? this.#stored.adopt(ip) : { ip, partitionBy: ip };
     await this.#save();
-    this.#session = new Session(sender, this.#deps, {
+    this.#session = new Session({ ...sender, idSalt: this.#stored.content.idSalt }, this.#deps, {
       onChange: () => this.#loop.wake(),
       onResync: () => this.#candidates.resync(),
     });
@@ -192,7 +212,7 @@ export class FleetMember {
     this.#session = undefined;
   }
 
-  /** Saves the machine's fingerprint only once the new ids are durable, so a crash before that renews them again. */
+  /** Saves the fingerprint and the owner only once the new ids are durable, so a crash before that renews them again. */
   async #save(): Promise<void> {
     const { checkpoints } = this.#deps;
     if (!this.#areIdsDurable) await checkpoints.persisted();

@@ -7,6 +7,7 @@ import type { Sender } from "../../runtime/task.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { type VersionedFile, versionedFile } from "../../state/versioned-file.ts";
 import type { Condition } from "../status/agent-view.ts";
+import { idOwnerSchema } from "./id-owner.ts";
 import { isSharedAddress } from "./machine.ts";
 
 const contentSchema = z.object({
@@ -24,6 +25,10 @@ const contentSchema = z.object({
       cards: z.array(z.string()).readonly(),
     })
     .optional(),
+  /** Agents before 0.3.0 ignore this field and the next one, and drop them when they write the file. */
+  owner: idOwnerSchema.optional(),
+  /** See {@link Sender.idSalt}. */
+  idSalt: z.string().optional(),
 });
 
 type Content = Readonly<z.output<typeof contentSchema>>;

@@ -21,6 +21,7 @@ const NO_ATTRIBUTES = {};
 export interface ProcessorDeps {
   readonly entry: JournalEntry;
   readonly usesAttributes: boolean;
+  readonly idSalt: string | undefined;
   /** The agent's own process. Its entries are skipped, because shipping them could log more. */
   readonly own: { readonly pid: string; readonly bootId: string } | undefined;
   readonly wallMs: () => number;
@@ -104,10 +105,14 @@ export class JournalProcessor {
     return own?.bootId === bootId && own.pid === fieldOf(record, "_PID");
   }
 
-  /** Includes the boot ID because clones share a seqnum ID, and the path because two tasks may ship the same message. */
+  /**
+   * Includes the path because two tasks may ship the same message. Clones share a seqnum ID, so it includes the boot ID,
+   * and the salt for clones that share that too: containers, and copies of a running machine.
+   */
   #sourceOf({ seqnumId, bootId }: Cursor): string {
     if (this.#source.seqnumId !== seqnumId || this.#source.bootId !== bootId) {
-      const hash = createHash("sha256").update(`${seqnumId} ${bootId} ${this.#deps.entry.path}`);
+      const { entry, idSalt = "" } = this.#deps;
+      const hash = createHash("sha256").update(`${idSalt}${seqnumId} ${bootId} ${entry.path}`);
       this.#source = { seqnumId, bootId, id: hash.digest("hex").slice(0, 24) };
     }
     return this.#source.id;

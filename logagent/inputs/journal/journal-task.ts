@@ -36,7 +36,7 @@ export const SCAN_EVERY_MS = 5_000;
 const RETRY = { baseMs: 500, maxMs: 10_000 };
 
 export type JournalDeps = MessageDeps &
-  Pick<TaskDeps, "allow"> & {
+  Pick<TaskDeps, "allow" | "idSalt"> & {
     readonly config: { readonly dataDir: string; readonly sink: { readonly type: string } };
   };
 
@@ -132,10 +132,16 @@ class RunningJournalTask implements JournalTask {
   /** Determines the start position and creates the reader. Throws while there is no position. */
   async #begin(): Promise<{ readonly reader: JournalReader }> {
     const { entry } = this;
-    const { clock } = this.#deps;
+    const { clock, idSalt } = this.#deps;
     const shipper = this.#shipper;
     const own = await ownProcess(entry, this.#deps);
-    const parts = { entry, own, usesAttributes: shipper.usesAttributes, wallMs: () => clock.wallMs() };
+    const parts = {
+      entry,
+      own,
+      idSalt,
+      usesAttributes: shipper.usesAttributes,
+      wallMs: () => clock.wallMs(),
+    };
     const processor = new JournalProcessor(
       { ...parts, onLoss: (loss, isNew) => this.#lost(loss, isNew) },
       await this.#loadProgress(),

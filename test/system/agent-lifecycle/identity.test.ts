@@ -62,7 +62,7 @@ inNamespace(import.meta.filename, () => {
   mustRun("ip", "link", "set", "br0", "up");
 
   suite("agent identity", { concurrency: 3 }, () => {
-    test("an agent whose address changes keeps running, reports it, and keeps its file IDs under the new config", async () => {
+    test("an agent whose address changes keeps running, reports it, and resumes with new file IDs under the new config", async () => {
       await using fixture = await LifecycleFixture.open(STORE_HOST);
       const host = await newHost(fixture);
       host.address("add", "10.9.0.7");
@@ -80,7 +80,26 @@ inNamespace(import.meta.filename, () => {
       await fixture.put("10.9.0.8", { topic: "t", format: "json" });
       await fixture.shows(/^10.9.0.7 absent.*\n10.9.0.8 alive applied: $/);
       fixture.write("2");
-      assert.deepEqual(await records(fixture, "t", 2), [first, { ...first, ip: "10.9.0.8" }]);
+      const [, second] = await records(fixture, "t", 2);
+      assert.equal(second?.ip, "10.9.0.8");
+      assert.notEqual(second?.id, first?.id);
+    });
+
+    test("a clone that differs only in its address gets new file IDs, although it keeps the agent ID", async () => {
+      await using fixture = await LifecycleFixture.open(STORE_HOST);
+      const [original, clone] = [await newHost(fixture), await newHost(fixture)];
+      original.address("add", "10.9.0.31");
+      clone.address("add", "10.9.0.32");
+      await fixture.put("10.9.0.31", { topic: "t", format: "json" });
+      fixture.write("1");
+      const agent = await fixture.startAgent({ ...original, config: AUTO });
+      await records(fixture, "t", 1);
+      await agent.stop();
+      fixture.write("2");
+      await fixture.startAgent({ ...clone, config: AUTO });
+      const [first, second] = await records(fixture, "t", 2);
+      assert.equal(second?.ip, "10.9.0.31");
+      assert.notEqual(second?.id, first?.id);
     });
 
     for (const [at, kept] of [undefined, "0.0.0.0"].entries()) {

@@ -38,6 +38,30 @@ suite("a simulated fleet", () => {
     assert.deepEqual([...fleet.agents].map(runningOf), [{ ip: "10.0.0.1", topic: undefined }]);
   });
 
+  test("a clone that differs only in its address shares no pos, under the old ID or its own", async () => {
+    const fleet = new Fleet(1);
+    const put = (ip: string) =>
+      fleet.store.put(configKey(ip), JSON.stringify([{ path: "/a.log", topic: ip }]));
+    put("10.0.0.1");
+    const original = Object.assign(new Server("m0"), { address: "10.0.0.1", lines: 1 });
+    await fleet.start(original);
+    await fleet.pass(20);
+    const clone = await original.clone("m1", "machineId");
+    Object.assign(clone, { address: "10.0.0.2", hardware: original.hardware });
+    await fleet.start(clone);
+    for (const ip of ["10.0.0.1", "10.0.0.2"]) {
+      put(ip);
+      await fleet.pass(20);
+      for (const server of [original, clone]) server.lines += 1;
+      await fleet.pass(1);
+      assert.deepEqual(
+        [...fleet.agents].map((agent) => runningOf(agent).ip),
+        ["10.0.0.1", ip],
+      );
+    }
+    assert.equal(fleet.linesShipped, 5);
+  });
+
   test("detects an agent that trusts a stale watch stream held open by a proxy", async (t) => {
     t.mock.method(KeyFollower.prototype, "resync", () => undefined);
     assert.notEqual(await firstFailure(), "none");

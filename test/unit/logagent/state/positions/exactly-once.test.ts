@@ -331,6 +331,27 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     await finish(fixture, agent);
   });
 
+  for (const [name, rotate] of Object.entries(ROTATIONS)) {
+    test(`repeats nothing when its file IDs are renewed for each new identity, around a ${name}`, async () => {
+      await using fixture = new ExactlyOnceFixture();
+      const agent = await shipSome(fixture);
+      // The first step is a new address under the same agent ID.
+      for (const [step, ip] of [IDENTITY, "10.0.0.2", IDENTITY].entries()) {
+        agent.supervisor.stopAll();
+        await agent.supervisor.settled();
+        agent.checkpoints.renewIds();
+        agent.world.sender = { ip, partitionBy: IDENTITY };
+        agent.apply({});
+        fixture.write();
+        await fixture.arrived();
+        rotate(fixture, `app.log-2030010${step + 1}`);
+        fixture.write();
+        await fixture.arrived();
+      }
+      await finish(fixture, agent);
+    });
+  }
+
   test("yields to a successor, and later resumes where the successor stopped", async () => {
     await using fixture = new ExactlyOnceFixture();
     const first = await shipSome(fixture);
