@@ -13,9 +13,9 @@ import type { StoredAccounts } from "./read-accounts.ts";
 
 /**
  * - `at its path`, `moved`: the file exists, under its original name or another one.
- * - `compressed`: the file exists, and was already compressed when first seen. Its size is known only by reading it.
+ * - `compressed`: only a compressed file has the content. Its size is known only by reading it.
  * - `replaced`: the file has a new content, which has its own row. Acks for this content may still arrive.
- * - `gone`: deleted, compressed, or moved out of the searched folders. An agent may still have it open.
+ * - `gone`: deleted, compressed unnoticed, or moved out of the searched folders. An agent may still have it open.
  * - `unknown`: a folder is unreadable.
  */
 type AuditState = "at its path" | "moved" | "compressed" | "replaced" | "gone" | "unknown";
@@ -90,7 +90,7 @@ function rowOf(
   current: Checkpoint | undefined,
 ): AuditRow {
   const { path, id, entry, topic, seen, offset, account } = record;
-  const isThere = location.kind === "there" && current === record && record.isPacked !== true;
+  const isThere = location.kind === "file" && current === record;
   return {
     path,
     id,
@@ -104,9 +104,9 @@ function rowOf(
 }
 
 function stateOf(record: Checkpoint, location: FileLocation, current: Checkpoint | undefined): AuditState {
-  if (current !== record) return "replaced";
-  if (location.kind !== "there") return location.kind;
-  if (record.isPacked === true) return "compressed";
+  if (location.kind === "archive") return "compressed";
+  if (current !== record || record.cutBy !== undefined) return "replaced";
+  if (location.kind !== "file") return location.kind;
   return location.path === record.path ? "at its path" : "moved";
 }
 

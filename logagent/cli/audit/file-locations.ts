@@ -1,39 +1,30 @@
 import { statSync } from "node:fs";
-import type { FolderInodes, Folders } from "../../inputs/file/fs/directory-cache.ts";
-import { foldersOf } from "../../inputs/file/fs/directory-cache.ts";
+import { type Folders, type StreamLocation, streamLocator } from "../../inputs/file/fs/directory-cache.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 
-/** Where a checkpoint's file is now. */
+/** Where a checkpoint's content is now. A plain file has its size. */
 export type FileLocation =
-  | { readonly kind: "there"; readonly path: string; readonly size: number }
-  /** Not in any folder where it was seen before. */
-  | { readonly kind: "gone" }
-  /** A folder is unreadable, or must not be accessed. */
-  | { readonly kind: "unknown" };
+  | { readonly kind: "file"; readonly path: string; readonly size: number }
+  | { readonly kind: Exclude<StreamLocation["kind"], "file"> };
 
-/** Finds each checkpoint's file by inode, in the folders where it was seen before. */
 export async function locateFiles(
-  records: readonly Checkpoint[],
+  checkpoints: readonly Checkpoint[],
   folders: Folders,
 ): Promise<ReadonlyMap<Checkpoint, FileLocation>> {
-  const byFolder = new Map<string, FolderInodes>();
+  const locate = streamLocator(folders);
   const locations = new Map<Checkpoint, FileLocation>();
-  for (const record of records) {
-    let location: FileLocation = { kind: "gone" };
-    for (const folder of foldersOf(record)) {
-      const inodes = byFolder.get(folder) ?? (await folders.list(folder));
-      byFolder.set(folder, inodes);
-      const file = inodes.files.get(record.ino);
-      if (file?.birthtimeNs === record.birthtimeNs) location = locationAt(file.path, record) ?? location;
-      else if (!inodes.isComplete && location.kind === "gone") location = { kind: "unknown" };
-    }
-    locations.set(record, location);
+  for (const checkpoint of checkpoints) {
+    const location = await locate(checkpoint);
+    locations.set(
+      checkpoint,
+      location.kind === "file" ? withSize(location.path, checkpoint) : { kind: location.kind },
+    );
   }
   return locations;
 }
 
-/** Returns undefined if the file has moved since the folder was listed. */
-function locationAt(path: string, { ino }: Checkpoint): FileLocation | undefined {
+/** The file may have moved since its folder was listed. */
+function withSize(path: string, { ino }: Checkpoint): FileLocation {
   const stats = statSync(path, { bigint: true, throwIfNoEntry: false });
-  return stats?.ino === ino ? { kind: "there", path, size: Number(stats.size) } : undefined;
+  return stats?.ino === ino ? { kind: "file", path, size: Number(stats.size) } : { kind: "gone" };
 }

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { errorCode } from "../../../../base/errors.ts";
 import { statFile } from "../../../../base/fs/file-stats.ts";
 import { readFolder } from "../../../../base/fs/read-folder.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDetached, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { MountTable } from "./mounts.ts";
 
 /** The search for rotated files covers this many direct subfolders of a log's folder. */
@@ -60,7 +60,7 @@ const NAMES_PER_FOLDER_MAX = 100_000;
 /** A folder that changes during the listing is read up to this many times. The last result is used as it is. */
 const TRIES_MAX = 3;
 
-export interface FoundInode {
+interface FoundInode {
   readonly path: string;
   readonly dev: bigint;
   readonly birthtimeNs: bigint;
@@ -172,6 +172,47 @@ async function namesIn(folder: string, namesMax: number): Promise<readonly Diren
 }
 
 /** The directories in which the checkpoint's file has been found. */
-export function foldersOf({ path, folder }: Checkpoint): readonly string[] {
+export function foldersOf({ path, folder }: Pick<Checkpoint, "path" | "folder">): readonly string[] {
   return folder === undefined ? [dirname(path)] : [dirname(path), folder];
+}
+
+/** `archive`: only a compressed file has the content. `key` is the {@link stableKeyOf} of the file at `path`. */
+export type StreamLocation =
+  | { readonly kind: "file" | "archive"; readonly path: string; readonly key: string }
+  /** `unknown`: one of the checkpoint's folders is unreadable. */
+  | { readonly kind: "gone" | "unknown" };
+
+type Locatable = Pick<
+  Checkpoint,
+  "path" | "folder" | "ino" | "birthtimeNs" | "cutBy" | "isGone" | "isPacked" | "packedAs"
+>;
+
+/** Returns a function that finds a checkpoint's file, or else its archive, where a scan would. It lists each folder once. */
+export function streamLocator(folders: Folders): (checkpoint: Locatable) => Promise<StreamLocation> {
+  const listings = new Map<string, FolderInodes>();
+  const list = async (folder: string) => {
+    const listing = listings.get(folder) ?? (await folders.list(folder));
+    listings.set(folder, listing);
+    return listing;
+  };
+  return async (checkpoint) => {
+    const own = foldersOf(checkpoint);
+    const subfolders = (await list(dirname(checkpoint.path))).folders.slice(0, SUBFOLDERS_MAX);
+    const keys = [isDetached(checkpoint) ? [] : stableKeyOf(checkpoint), checkpoint.packedAs ?? []].flat();
+    let isComplete = true;
+    for (const key of keys) {
+      const [ino = 0n, btime] = key.split(":").map(BigInt);
+      const kind = checkpoint.isPacked === true || key === checkpoint.packedAs ? "archive" : "file";
+      for (const folder of [...own, ...subfolders]) {
+        const listing = await list(folder);
+        const file = listing.files.get(ino);
+        // A btime of 0 matches any: its availability depends on the kernel and on a container's seccomp profile.
+        if (file !== undefined && (file.birthtimeNs === btime || file.birthtimeNs === 0n || btime === 0n))
+          return { kind, path: file.path, key: stableKeyOf({ ...file, ino }) };
+        // A subfolder, such as `lost+found`, may never be readable.
+        isComplete &&= listing.isComplete || !own.includes(folder);
+      }
+    }
+    return { kind: isComplete ? "gone" : "unknown" };
+  };
 }

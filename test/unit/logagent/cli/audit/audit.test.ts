@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, renameSync, truncateSync, unlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, renameSync, truncateSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -149,6 +149,34 @@ suite("audit()", () => {
       ["moved", 2, 2],
     ]);
     assert.deepEqual(problems, []);
+  });
+
+  test("finds a file with unshipped bytes that was moved into a subfolder while the agent was stopped", async () => {
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    writeFileSync(fixture.path("a.log"), "line 1\n");
+    const running = fixture.start({ path: fixture.path("a.log") });
+    await fixture.step(running);
+    await fixture.stop(running);
+    mkdirSync(fixture.path("old"));
+    renameSync(fixture.path("a.log"), fixture.path("old/a.log.1"));
+    const { rows, problems } = await auditOf(fixture, false);
+    assert.deepEqual([rows.map(({ state, size }) => [state, size]), problems], [[["moved", 7]], []]);
+  });
+
+  test("finds unshipped bytes in the compressed file that their checkpoint continues in", async () => {
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    fixture.clock.wallMs = Date.now;
+    writeFileSync(fixture.path("a.log"), "line 1\n");
+    const first = fixture.start({ path: fixture.path("a.log") });
+    await fixture.step(first);
+    await fixture.stop(first);
+    writeFileSync(fixture.path("a.log.1.gz"), gzipSync("line 1\n"));
+    unlinkSync(fixture.path("a.log"));
+    const second = fixture.start({ path: fixture.path("a.log") });
+    await fixture.run(second, 12_000);
+    await fixture.stop(second);
+    const { rows, problems } = await auditOf(fixture, false);
+    assert.deepEqual([rows.map(({ state, held }) => [state, held]), problems], [[["compressed", 7]], []]);
   });
 
   test("counts from where reading began", async () => {

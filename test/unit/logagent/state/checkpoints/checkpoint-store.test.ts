@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import {
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readFileSync,
   renameSync,
@@ -24,7 +25,11 @@ import {
   PRUNE_INTERVAL_MS,
   startPruning,
 } from "../../../../../logagent/inputs/file/registry/pruner.ts";
-import { type Checkpoint, NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
+import {
+  type Checkpoint,
+  NO_BYTES,
+  stableKeyOf,
+} from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { CheckpointStore } from "../../../../../logagent/state/checkpoints/checkpoint-store.ts";
 import {
   CHECKPOINT_INTERVAL_MS,
@@ -321,6 +326,42 @@ suite("checkpoints on disk", () => {
       assert.deepEqual([...store.all()], []);
       await store.close();
     });
+
+    for (const where of ["a subfolder", "an archive"]) {
+      test(`reports no loss for unshipped bytes in ${where}, until that file is deleted`, async () => {
+        const store = await open();
+        startPruning({
+          checkpoints: store,
+          folders: { list: listInodes },
+          clock,
+          logger: pino({ level: "silent" }),
+        });
+        const prune = async () => {
+          clock.advance(2 * CHECKPOINT_RETENTION_MS);
+          store.touch();
+          await store.persisted();
+          return { kept: [...store.all()].length, lost: store.lossesWithoutTask.bytesLost };
+        };
+        const log = join(folder, "app.log");
+        const rotated = join(folder, where === "a subfolder" ? "old/app.log.1" : "app.log.1.gz");
+        mkdirSync(join(folder, "old"));
+        writeFileSync(log, "line\n");
+        const { dev, ino, birthtimeNs } = statSync(log, { bigint: true });
+        const unshipped = { ...fields(log), dev, ino, birthtimeNs, offset: 0, seen: 5 };
+        if (where === "a subfolder") {
+          renameSync(log, rotated);
+          store.create(unshipped);
+        } else {
+          writeFileSync(rotated, "compressed");
+          unlinkSync(log);
+          store.create({ ...unshipped, packedAs: stableKeyOf(statSync(rotated, { bigint: true })) });
+        }
+        assert.deepEqual(await prune(), { kept: 1, lost: 0 });
+        unlinkSync(rotated);
+        assert.deepEqual(await prune(), { kept: 0, lost: 5 });
+        await store.close();
+      });
+    }
 
     test("prunes a checkpoint only after its file has been gone for the retention period", async () => {
       const store = await open();
