@@ -80,9 +80,10 @@ export class LazyExactlyOnce {
     return this.#beginnings?.enter(entry, deps);
   }
 
-  async load(): Promise<(entry: FileEntry, sender: Sender, start: StartOn) => InputTask> {
-    const [{ ExactlyOnce }, openSink] = await Promise.all([
+  async load(deps: TailDeps): Promise<(entry: FileEntry, sender: Sender, start: StartOn) => InputTask> {
+    const [{ ExactlyOnce }, { backlogWatcher }, openSink] = await Promise.all([
       import("../state/positions/exactly-once.ts"),
+      import("../state/positions/backlog.ts"),
       this.#deps.loadSink(),
     ]);
     this.#loaded ??= new ExactlyOnce({
@@ -92,7 +93,10 @@ export class LazyExactlyOnce {
       isExactlyOnce: (path) => this.#modeOf(path),
     });
     const loaded = this.#loaded;
-    return (entry, sender, start) => loaded.startTask(entry, sender, start);
+    return (entry, sender, start) => {
+      const watchBacklog = backlogWatcher(entry, deps, () => this.#beginnings?.get(entry.path));
+      return loaded.startTask(entry, sender, start, watchBacklog);
+    };
   }
 
   /** See {@link ExactlyOnce.close}. */

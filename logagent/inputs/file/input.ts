@@ -18,7 +18,7 @@ export function openFileInput(shared: InputDeps): Input<FileEntry> {
       const deps = { ...shared, ...sender };
       if (!isExactlyOnce(entry)) return startTailTask(entry, deps, scheduler);
       return startLazyTask(entry, deps, async (options) => {
-        const start = await exactlyOnce.load();
+        const start = await exactlyOnce.load(deps);
         await exactlyOnce.recordBeginning(entry, deps, options);
         return () =>
           start(entry, sender, (sink) => {

@@ -92,6 +92,10 @@ export class Beginnings {
     await this.#save();
   }
 
+  get(entryPath: string): Beginning | undefined {
+    return this.#byEntry.get(entryPath);
+  }
+
   /** Call this after the merge. Returns undefined if the entry is not new. */
   enter(entry: FileEntry, deps: TailDeps): Beginning | undefined {
     if (deps.checkpoints.wasApplied(entry.path)) return undefined;

@@ -18,6 +18,7 @@ import {
 import { sinkProblem } from "../../outputs/problems.ts";
 import type { InputTask, TailDeps } from "../../runtime/task.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
+import type { WatchBacklog } from "./backlog.ts";
 import { decodePosition } from "./format.ts";
 import { mergePositions } from "./merge.ts";
 import { Mirror } from "./mirror.ts";
@@ -79,9 +80,14 @@ export class Sessions {
   }
 
   /** `start` is called once per session, to start a tail task on that session's sink. */
-  startTask(entry: FileEntry, start: (sink: TailDeps["sink"]) => InputTask): InputTask {
+  startTask(
+    entry: FileEntry,
+    start: (sink: TailDeps["sink"]) => InputTask,
+    watchBacklog?: WatchBacklog,
+  ): InputTask {
     const task: SessionTask = new SessionTask(entry, {
       start,
+      watchBacklog,
       whyWaiting: () => this.#whyWaiting(),
       onStopped: () => this.#tasks.delete(task),
     });
@@ -89,7 +95,7 @@ export class Sessions {
     if (this.#current !== undefined) {
       this.#current.mirror.include(entry.path);
       task.join(this.#current);
-    }
+    } else task.awaitSession();
     this.#running ??= this.#before.then(() => this.#run(this.#closing.signal));
     return task;
   }
@@ -162,6 +168,7 @@ export class Sessions {
       this.#current = undefined;
       mirror.close();
       end.abort(new Error("the session has ended"));
+      for (const task of this.#tasks) task.awaitSession();
     }
   }
 

@@ -5,6 +5,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
@@ -216,6 +217,71 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
   });
 });
 
+suite("The backlog of an exactly-once entry without a session", { concurrency: true }, () => {
+  const sizeOf = (fixture: ExactlyOnceFixture, name?: string) => statSync(fixture.path(name)).size;
+  const isBehind = ({ supervisor }: Agent, bytes: number) =>
+    eventually(() => assert.equal(supervisor.statuses[0]?.bytesBehind, bytes), { timeoutMs: 20_000 });
+  const takeOffline = ({ broker }: ExactlyOnceFixture) => {
+    broker.hooks.fence = () => {
+      throw new DeliveryError("ECONNREFUSED", "The brokers are unreachable", { remedy: "retry" });
+    };
+  };
+
+  for (const from of ["beginning", "end"] as const) {
+    test(`grows while Kafka has never been reachable (from: ${from})`, async () => {
+      await using fixture = new ExactlyOnceFixture();
+      takeOffline(fixture);
+      fixture.write();
+      const skipped = from === "end" ? sizeOf(fixture) : 0;
+      const agent = await fixture.start({ from });
+      await eventually(() => assert.match(problemsOf(agent), /unreachable/));
+      fixture.write();
+      await isBehind(agent, sizeOf(fixture) - skipped);
+      fixture.broker.hooks = {};
+      await fixture.arrived(fixture.written.slice(from === "end" ? 3 : 0));
+      await isBehind(agent, 0);
+    });
+  }
+
+  test("counts from the checkpoints after a restart, including the rest of a rotated file", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    await (await shipSome(fixture)).stop();
+    const shipped = sizeOf(fixture);
+    fixture.write();
+    ROTATIONS.rename?.(fixture, "app.log.1");
+    fixture.write();
+    takeOffline(fixture);
+    await isBehind(await fixture.start(), sizeOf(fixture, "app.log.1") - shipped + sizeOf(fixture));
+  });
+
+  test("grows after the session is lost, while Kafka is unreachable", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    const agent = await shipSome(fixture, { path: fixture.path("*.log") });
+    await isBehind(agent, 0);
+    const shipped = sizeOf(fixture);
+    takeOffline(fixture);
+    fixture.broker.timeOut();
+    fixture.write();
+    await eventually(() => assert.match(problemsOf(agent), /unreachable/));
+    fixture.write();
+    fixture.write(3, "new.log");
+    await isBehind(agent, sizeOf(fixture) - shipped + sizeOf(fixture, "new.log"));
+  });
+
+  test("grows after another agent has taken the session", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    const agent = await shipSome(fixture);
+    const shipped = sizeOf(fixture);
+    // Another producer fences this one.
+    await fixture.start({ path: fixture.path("other.log") }, { data: "other" });
+    await eventually(() => assert.equal(fixture.broker.fences > 1, true));
+    fixture.write();
+    await eventually(() => assert.match(problemsOf(agent), /another agent has taken over/));
+    fixture.write();
+    await isBehind(agent, sizeOf(fixture) - shipped);
+  });
+});
+
 suite("An exactly-once entry, while its agent runs", { concurrency: true }, () => {
   test("keeps one key for a growing file, and deletes it with the checkpoint", async () => {
     await using fixture = new ExactlyOnceFixture();
@@ -351,6 +417,27 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
       await finish(fixture, agent);
     });
   }
+
+  test("ships a deleted file that it holds while the file IDs are renewed", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    const agent = await fixture.start({}, { drainMs: 100 });
+    await fixture.arrived();
+    fixture.broker.hooks.send = () => {
+      throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "retry" });
+    };
+    fixture.write();
+    rmSync(fixture.path());
+    await eventually(() => assert.ok(agent.supervisor.statuses[0]?.heldDeletedBytes));
+    agent.supervisor.stopAll();
+    await agent.supervisor.settled();
+    agent.checkpoints.renewIds();
+    agent.world.sender = { ip: IDENTITY, partitionBy: IDENTITY };
+    agent.apply({});
+    await eventually(() => assert.equal(fixture.broker.fences, 2));
+    fixture.broker.hooks = {};
+    await fixture.arrived();
+  });
 
   test("yields to a successor, and later resumes where the successor stopped", async () => {
     await using fixture = new ExactlyOnceFixture();
