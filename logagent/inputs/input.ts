@@ -7,6 +7,7 @@ import type { LazyExactlyOnce } from "../runtime/lazy-exactly-once.ts";
 import type { Scheduler } from "../runtime/scheduler.ts";
 import type { DetachedWork } from "../runtime/supervisor.ts";
 import type { InputTask, Sender, TailDeps, TaskDeps, TaskStatus } from "../runtime/task.ts";
+import type { Checkpoint } from "../state/checkpoints/checkpoint.ts";
 import type { JournaledLoss } from "../state/losses/loss-codec.ts";
 import type { OpenLimits } from "./file/fs/open.ts";
 
@@ -72,6 +73,8 @@ export interface DoctorContext {
   readonly config: AgentConfig;
   readonly target: Target;
   readonly limits: OpenLimits;
+  /** By entry path. */
+  readonly checkpoints: ReadonlyMap<string, readonly Checkpoint[]>;
   /** Collects the keys of readable files. Shared across entries, because a file is shipped only once. */
   readonly seen: Set<string>;
   readonly signal: AbortSignal;

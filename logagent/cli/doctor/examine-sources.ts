@@ -11,6 +11,7 @@ import type { AllCommands } from "../../inputs/kinds.ts";
 import { WrittenFiles } from "../../runtime/own-files/written-files.ts";
 import type { TopicNeeds } from "./checks/topics.ts";
 import { type CheckContext, deadline, WITHOUT_PERMISSIONS } from "./examination.ts";
+import { readCheckpoints } from "./facts/checkpoints.ts";
 
 export interface Sources {
   readonly topics: readonly TopicNeeds[];
@@ -37,7 +38,8 @@ export async function examineSources(
     mounts: new MountTable({ allowsNetwork: config.networkMounts }),
     own: WrittenFiles.open(config, { isAgent: false }),
   };
-  const probe = { ...deadline(timeoutMs), config, target, limits, seen: new Set<string>() };
+  const checkpoints = await readCheckpoints(config.dataDir);
+  const probe = { ...deadline(timeoutMs), config, target, limits, checkpoints, seen: new Set<string>() };
   const results: Diagnosis[] = [];
   try {
     for (const entry of target.hasPermissions ? entries : []) {

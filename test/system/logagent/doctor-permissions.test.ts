@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { appendFileSync, chmodSync, mkdirSync, renameSync, utimesSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { command } from "../../../logagent/diagnostics/checks/format.ts";
 import { DoctorFixture } from "../../e2e/doctor/doctor-fixture.ts";
 import { startLogstore } from "../../support/harness.ts";
 import { inNamespace, mustRun } from "../../support/namespace.ts";
+import { eventually } from "../../support/process.ts";
 
 inNamespace(import.meta.filename, () => {
   test("logagent doctor uses the running agent's capabilities, mounts, limits and environment, not root's", async () => {
@@ -45,6 +46,46 @@ inNamespace(import.meta.filename, () => {
     assert.equal(raise, "sysctl -w user.max_inotify_watches=6");
     await fixture.sh([`${raise}`]);
     (await fixture.doctor()).all("ok", "inotify");
+  });
+
+  test("logagent doctor reports unreadable rotated files, unless they are shipped or predate the agent", async () => {
+    await using store = await startLogstore();
+    const fixture = new DoctorFixture(store.endpoint);
+    const [behind, done, missed] = [
+      fixture.log("behind.log"),
+      fixture.log("done.log"),
+      fixture.log("missed.log"),
+    ];
+    utimesSync(fixture.log("done.log.9", 0o000), 1e9, 1e9);
+    await fixture.put([behind, done, missed].map((one) => ({ path: one, topic: "app" })));
+    {
+      await using agent = await fixture.startAgent();
+      await eventually(() => assert.equal(agent.output().match(/^a line$/gm)?.length, 3));
+      await agent.stop();
+    }
+    await using agent = await fixture.startAgent([
+      "setpriv",
+      "--bounding-set=-dac_override,-dac_read_search",
+    ]);
+    // The doctor takes its permissions from this process, which must not see the rotations.
+    process.kill(agent.pid, "SIGSTOP");
+    using _resume = { [Symbol.dispose]: () => process.kill(agent.pid, "SIGCONT") };
+    appendFileSync(behind, "unshipped\n");
+    for (const log of [behind, done]) {
+      renameSync(log, `${log}.1`);
+      chmodSync(`${log}.1`, 0o000);
+      writeFileSync(log, "");
+    }
+    // This file was created and rotated while the agent was paused.
+    renameSync(missed, `${missed}.2`);
+    fixture.log("missed.log.1", 0o000);
+    writeFileSync(missed, "");
+    const report = await fixture.doctor();
+    report.has("sources", "failed", /cannot read \S+behind.log.1: .*mode 0000.*have unshipped lines/);
+    report.has("sources", "warning", /cannot read \S+missed.log.1: .*may have unshipped lines/);
+    report.has("sources", "ok", /done.log: 1 file, readable/);
+    for (const log of [behind, missed]) chmodSync(`${log}.1`, 0o644);
+    (await fixture.doctor()).all("ok", "sources");
   });
 
   test("logagent doctor detects a data folder that is read-only and short of inodes", async () => {

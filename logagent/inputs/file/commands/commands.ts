@@ -7,7 +7,7 @@ import { collectFileFacts } from "./doctor-facts.ts";
 export const FILE_COMMANDS: InputCommands<FileEntry> = {
   preview: async (entry, context) => (await import("./preview.ts")).previewFiles(entry, context),
   async diagnose(entry, context) {
-    const facts = await collectFileFacts(entry, context);
+    const facts = await collectFileFacts(entry, context, context.checkpoints.get(entry.path));
     return { findings: checkFiles(facts, context.target), topics: facts.topics, folders: facts.folders };
   },
 };

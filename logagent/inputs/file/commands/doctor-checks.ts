@@ -18,7 +18,8 @@ const PROBLEMS_SHOWN_MAX = 3;
 /** Paths that are unreadable for the same reason: a folder, or files in one folder. */
 export interface Denial {
   readonly obstacle: Obstacle;
-  readonly kind: "files" | "folder";
+  /** `files` match the pattern. `unshipped` and `unknown` are rotated files that have, or may have, unshipped lines. */
+  readonly kind: "files" | "folder" | "unshipped" | "unknown";
   readonly paths: readonly string[];
 }
 
@@ -83,11 +84,11 @@ function checkDenial(
   const isLinked = kind === "files" && !paths.includes(obstacle.wanted);
   const name = isLinked ? undefined : facts.namePattern;
   const grant = ["setfacl", "-m", `u:${user}:r`];
+  const isRotated = kind === "unshipped" || kind === "unknown";
+  const files = isRotated ? paths : kind === "files" ? [obstacle.wanted] : [];
   const ofFiles =
-    name === undefined
-      ? kind === "files"
-        ? [command(...grant, obstacle.wanted)]
-        : []
+    name === undefined || isRotated
+      ? files.map((file) => command(...grant, file))
       : [`${command("find", folder, "-maxdepth", 1, "-type", "f", "-name", name, "-exec", ...grant)} {} +`];
   // The default ACL covers files that rotation creates later.
   const fix = grantRead(target, obstacle, [
@@ -98,7 +99,9 @@ function checkDenial(
   const text = `${facts.pattern}: user ${user} cannot read ${named === facts.pattern ? "it" : named}: ${obstacleText(obstacle, named)}`;
   const advice =
     "The new permission also applies to future files, unless they are created with mode 0600. Reading those requires CAP_DAC_READ_SEARCH.";
-  return failed(text, { advice, ...fix });
+  if (kind === "unknown")
+    return warning(`${text}; rotated files may have unshipped lines`, { advice, ...fix });
+  return failed(isRotated ? `${text}; rotated files have unshipped lines` : text, { advice, ...fix });
 }
 
 function checkProblem({ code, message }: Problem, target: Target): Finding {

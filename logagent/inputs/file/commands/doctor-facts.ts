@@ -11,6 +11,7 @@ import { variablesIn } from "../../../../conf/collect/variables.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { obstacleAt } from "../../../diagnostics/facts/obstacles.ts";
 import { textsOfFile } from "../../../pipeline/rules/path-variables.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { DoctorContext } from "../../input.ts";
 import { fileAt, findFiles, literalNameProblem } from "../discovery/glob-walk.ts";
 import { WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
@@ -18,13 +19,18 @@ import { isCompressed } from "../fs/decompress.ts";
 import { type OpenLimits, openLogFile } from "../fs/open.ts";
 import { fileKeyOf } from "../fs/times.ts";
 import type { Denial, FileFacts } from "./doctor-checks.ts";
+import { deniedRotatedFiles } from "./doctor-rotated.ts";
 
 export type FileProbe = Pick<DoctorContext, "limits" | "seen" | "signal">;
 
 type Pattern = Pick<FileEntry, "path" | "topic" | "fields" | "excludePaths"> & Partial<FileEntry>;
 
 /** Finds and opens an entry's files with the agent's own code. Rejects with the signal's reason. */
-export async function collectFileFacts(entry: Pattern, probe: FileProbe): Promise<FileFacts> {
+export async function collectFileFacts(
+  entry: Pattern,
+  probe: FileProbe,
+  checkpoints: readonly Checkpoint[] = [],
+): Promise<FileFacts> {
   const { limits, seen, signal } = probe;
   const globs = compileGlob(entry.path);
   const found = await findFiles(globs, { signal, mounts: limits.mounts, excluded: excludedPaths(entry) });
@@ -58,6 +64,9 @@ export async function collectFileFacts(entry: Pattern, probe: FileProbe): Promis
   const deniedFolders = found.problems.flatMap(({ code, params }) =>
     code === "folder-permission-denied" ? params.path : [],
   );
+  const rotated = await deniedRotatedFiles(checkpoints, probe);
+  const matched = new Set(denied);
+  const isUnmatched = (path: string) => !matched.has(path);
   const name = basename(entry.path);
   return {
     pattern: entry.path,
@@ -68,6 +77,8 @@ export async function collectFileFacts(entry: Pattern, probe: FileProbe): Promis
     denials: [
       ...(await denialsOf(deniedFolders, "folder", probe)),
       ...(await denialsOf(denied, "files", probe)),
+      ...(await denialsOf(rotated.unshipped.filter(isUnmatched), "unshipped", probe)),
+      ...(await denialsOf(rotated.unknown.filter(isUnmatched), "unknown", probe)),
     ],
     problems,
     folders: found.folders.slice(0, WATCHED_FOLDERS_MAX),
