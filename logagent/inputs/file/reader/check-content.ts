@@ -1,4 +1,5 @@
 import { fstatSync } from "node:fs";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import { isNamedAfter, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
 import {
   type BytesHash,
@@ -75,7 +76,10 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
 export function replaceStream(file: OpenFile, reason: LossReason, streams: Streams): void {
   const { context } = streams;
   const { checkpoint: before, usage } = file;
-  const isOverwrite = reason === "rewritten in place" ? isOverwritten(file) : isShredded(file);
+  const isOverwrite =
+    reason === "rewritten in place"
+      ? isOverwritten(file)
+      : unlessSystemError(() => isShredded(file)) === true;
   const noise = isOverwrite ? hashBefore(file.fd, file.size) : NO_BYTES;
   const wasQuiet = wasAtRest(file);
   const hasLeftPath = isRotated(file);

@@ -34,7 +34,7 @@ import {
   type ScanResult,
 } from "./findings.ts";
 import type { Whereabouts } from "./match-copy.ts";
-import { BEING_MADE, CHANGING, COPY_WAIT_MS, NEW, type Origin, Origins, repeatsLiveFile } from "./origins.ts";
+import { BACKUP, CHANGING, COPY_WAIT_MS, NEW, type Origin, Origins, repeatsLiveFile } from "./origins.ts";
 import { isWrittenAgain } from "./quick-search.ts";
 
 const NO_BIRTH: Verdict = {
@@ -203,7 +203,7 @@ export class Relatives {
       COPY_WAIT_MS;
     const mayWait = findings.scanResults.has(fileKeyOf(file.stats)) ? isFresh : mayBeNew;
     return mayWait && repeatsLiveFile(file, { ...live.place, isRewritten: live.isRewritten }, context)
-      ? BEING_MADE
+      ? BACKUP
       : origin;
   }
 

@@ -10,8 +10,8 @@ import {
 } from "../../../../base/patterns/rotated-names.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { statOf } from "../fs/stat.ts";
-import { fileKeyOf, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../fs/times.ts";
-import { lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
+import { endedNs, fileKeyOf, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../fs/times.ts";
+import { isBornSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import type { Relatives } from "./candidates.ts";
 import { ROTATION_TAKES_NS, type Verdict, wasRenamed } from "./classify.ts";
 import { hasStem } from "./directory-view.ts";
@@ -22,6 +22,9 @@ import { NEW } from "./origins.ts";
 const NEW_FILES_MAX = 1_000;
 /** A rename and the creation of the next file belong to one rotation if they are this close. */
 const ROTATION_MS = Number(ROTATION_TAKES_NS / NS_PER_MS);
+
+/** After the clock was set back, files created this recently are candidates. */
+const CLOCK_CHANGE_MS = 3_600_000;
 
 const MAY_HAVE_BEEN_AT_PATH: Verdict = {
   kind: "unclear",
@@ -59,6 +62,16 @@ export class MissedFiles {
   async find(facts: PathFacts, isInGap: IsInGap): Promise<void> {
     const { findings, view, context } = this.#relatives.parts;
     const { path, records, live } = facts;
+    // A log that was truncated, and then got its old lines again and more, looks like one with a backup.
+    const mayRepeat = ({ origin, stats }: Relative) =>
+      origin.kind === "being made" &&
+      origin.isOfLive === true &&
+      live !== undefined &&
+      live.place.stats.mtimeNs >= endedNs(stats);
+    const repeated = (this.#found.get(path) ?? []).filter((file) => isInGap(file) && mayRepeat(file));
+    if (repeated.length > 0 && live?.checkpoint !== undefined && !findings.unsurePaths.has(path))
+      findings.missed.set(live.checkpoint, []);
+
     const last = records
       .filter((one) => wasAtPath(one) && stableKeyOf(one) !== (live && stableKeyOf(live.place.stats)))
       .reduce<Checkpoint | undefined>((a, b) => (a && lastAtPathMs(a) > lastAtPathMs(b) ? a : b), undefined);
@@ -66,13 +79,23 @@ export class MissedFiles {
     const hasBirths = last.birthtimeNs !== 0n;
     const tenures = this.#tenures(facts);
     const target = context.deps.scans.mounts.linkTarget(path);
-    const options = { ...this.#options, isLinked: target !== undefined };
-    const fits = (file: NamedFile) =>
-      hasBirths ? fitsBetween(file, tenures, options) : isAfter(file, last) && hasStem(file.path, path);
+    const nowMs = context.deps.clock.wallMs();
+    const fits = (file: NamedFile) => {
+      // After the clock was set back, times before and after the change can't be compared.
+      if (lastAtPathMs(last) > nowMs)
+        return isBornSince(file, nowMs - CLOCK_CHANGE_MS) && hasStem(file.path, path);
+      if (!isInGap(file)) return false;
+      if (live !== undefined && isCopyOfEmptied(file, live.place)) return true;
+      if (target !== undefined && dirname(file.path) !== dirname(target)) return false;
+      const options = { ...this.#options, isLinked: target !== undefined };
+      return hasBirths
+        ? fitsBetween(file, tenures, options)
+        : isAfter(file, last) && hasStem(file.path, path);
+    };
     const files: NamedFile[] = [];
-    for (const folder of target === undefined ? await view.foldersFor(path, records) : [dirname(target)])
+    for (const folder of new Set([...(await view.foldersFor(path, records)), dirname(target ?? path)]))
       for (const file of await this.#newFilesIn(folder))
-        if (isInGap(file) && fits(file) && !this.#isOfOtherLog(file.path, path, target)) files.push(file);
+        if (fits(file) && !this.#isOfOtherLog(file.path, path, target)) files.push(file);
 
     const unreported = files.filter((file) => !records.some(({ unclear }) => unclear?.includes(file.path)));
     for (const file of unreported)
@@ -130,13 +153,15 @@ export class MissedFiles {
     if (known !== undefined) return known;
     const relatives = this.#relatives;
     const { view, context, findings } = relatives.parts;
+    const [{ searchedAtMs }, nowMs] = [this.#options, context.deps.clock.wallMs()];
+    const sinceMs = searchedAtMs > nowMs ? nowMs - CLOCK_CHANGE_MS : searchedAtMs;
     const isOfOtherLog = (path: string) =>
       unambiguousLivePaths(path).some(
         (log) => statOf(log) !== undefined && !this.#found.get(log)?.some((one) => one.path === path),
       );
     const files = (await view.list(folder)).files
       .entries()
-      .filter(([, { birthtimeNs }]) => birthtimeNs === 0n || msOf(birthtimeNs) >= this.#options.searchedAtMs)
+      .filter(([, { birthtimeNs }]) => birthtimeNs === 0n || msOf(birthtimeNs) >= sinceMs)
       .map(([ino, { path, dev, birthtimeNs }]) => ({ path, identity: { dev, ino, birthtimeNs } }))
       .filter((file) => !relatives.isKnown(file) && !findings.scanResults.has(fileKeyOf(file.identity)))
       .filter(({ path }) => !context.isForeign(path) && !isOfOtherLog(path))
@@ -177,6 +202,13 @@ function fitsBetween(
   const isRotated = isArchive || wasRenamed(stats);
   if (next === undefined) return isRotated && (isFirst || startMs - before.leftAfterMs <= ROTATION_MS);
   return endMs <= next.bornMs + KERNEL_TICK_MS && (isRotated || endMs >= next.bornMs - KERNEL_TICK_MS);
+}
+
+/** Whether the active file is empty, and was truncated right after this file was written. */
+function isCopyOfEmptied({ stats }: NamedFile, { stats: live }: NamedFile): boolean {
+  const sinceNs = live.mtimeNs - stats.mtimeNs;
+  const isEmptied = live.size === 0n && live.birthtimeNs !== 0n && live.mtimeNs > live.birthtimeNs;
+  return isEmptied && stats.birthtimeNs >= live.birthtimeNs && sinceNs >= 0n && sinceNs <= ROTATION_TAKES_NS;
 }
 
 /** Whether a file was written after a stream, and has been renamed or compressed. */

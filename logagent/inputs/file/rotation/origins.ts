@@ -53,13 +53,14 @@ export type Origin =
       readonly beginsAlike?: boolean;
     }
   /** It is a backup or an unfinished copy of a file that is still there, and that file is read. */
-  | { readonly kind: "being made" }
+  | { readonly kind: "being made"; readonly isOfLive?: boolean }
   /** It was renamed or is still written: the next search knows more. */
   | { readonly kind: "changing" }
   | { readonly kind: "unreadable"; readonly problem: Problem; readonly mayBeCopy?: boolean };
 
 export const NEW: Origin = { kind: "new", head: NO_BYTES };
-export const BEING_MADE: Origin = { kind: "being made" };
+const BEING_MADE: Origin = { kind: "being made" };
+export const BACKUP: Origin = { kind: "being made", isOfLive: true };
 export const CHANGING: Origin = { kind: "changing" };
 
 /** The file to explain, and the log that it is named after. */
@@ -205,7 +206,7 @@ export class Origins {
           beginsWith(live, digest) &&
           !(asked.isLiveRewritten === true && fstatSync(live).size === digest.size),
       );
-    return isBackup ? BEING_MADE : this.#asNew(packed);
+    return isBackup ? BACKUP : this.#asNew(packed);
   }
 
   /** A large file is not unpacked while it grows, unless the file beside it got its name later. */

@@ -1,4 +1,5 @@
 import { dirname } from "node:path";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import {
   type Checkpoint,
@@ -72,7 +73,10 @@ export function createSuccessor(
 ): Checkpoint {
   const { path, seenAtMs, leftAtMs } = before;
   // An earlier probe may have cached the old content.
-  const sample = firstSample({ path, identity, probe: new Probe(fd) }, { offset: 0, nowMs: seenAtMs });
+  const file = { path, identity, probe: new Probe(fd) };
+  const sample =
+    unlessSystemError(() => firstSample(file, { offset: 0, nowMs: seenAtMs })) ??
+    firstSample(file, { offset: 0, nowMs: seenAtMs, isReadable: false });
   return createCheckpoint(
     {
       ...sample,
