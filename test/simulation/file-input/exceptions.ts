@@ -79,10 +79,7 @@ export const EXCEPTIONS = {
       if (source?.kind !== "copy") return false;
       const { inode, number } = source.content;
       const later = history.world.contents.filter((next) => next.inode === inode && next.number > number);
-      return (
-        !history.isNearItsLog(inode.content) &&
-        later.every((next) => history.of(next).firstSize === undefined)
-      );
+      return !history.isNearItsLog(inode.content) && later.every((next) => !history.of(next).wasStatted);
     },
 
     "a copy that is made after the clock was set back": (content, history) =>

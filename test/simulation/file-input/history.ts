@@ -1,5 +1,6 @@
 import type { BigIntStats, Stats } from "node:fs";
 import { basename, dirname } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { CodedError } from "../../../base/errors.ts";
 import { compileGlob, matchesAny } from "../../../base/patterns/glob.ts";
 import type { Content } from "./content.ts";
@@ -11,6 +12,8 @@ import type { World } from "./world.ts";
 
 /** The agent writes checkpoints about once a second. What it saw this long before a crash, it must remember. */
 const DURABLE_AFTER_MS = 2_000;
+/** The agent is idle after this many turns of the event loop without a call. */
+const QUIET_TURNS = 8;
 
 /** What the disk has shown an agent of one content. */
 interface View {
@@ -40,7 +43,9 @@ export interface Trace {
   firstSize?: number;
   /** The end of the furthest read by any agent. */
   everReadTo: number;
-  firstSeenPoll?: number;
+  /** Whether an agent that still counts has called `stat` on it. */
+  wasStatted: boolean;
+  firstSeenPoll?: number | undefined;
   /** For how long the glob matched it while an agent was polling. */
   polledMs: number;
   /** When it first was where the docs don't promise that it is found. See {@link History.isReachable}. */
@@ -61,6 +66,8 @@ export class History implements FsWatcher {
   calls = 0;
   /** A task or the agent is stopping. */
   isEnding = false;
+  /** The running agent has been replaced, and does not know it yet. What it sees is lost, as in a crash. */
+  isFenced = false;
   hasClockJumped = false;
   hasClockGoneBack = false;
   /** Called when a running task closes the last descriptor of a file that it had open before this poll. */
@@ -100,7 +107,7 @@ export class History implements FsWatcher {
     const trace = this.#traces.get(content) ?? {
       ...{ createdPoll: this.#polls, isAfterClockChange: this.hasClockGoneBack, liveSize: content.size },
       ...{ createdNs: content.inode.ctimeNs, writtenNs: content.inode.mtimeNs },
-      ...{ seenSinceCrash: 0, everReadTo: 0, polledMs: 0, hadReadError: false },
+      ...{ seenSinceCrash: 0, everReadTo: 0, polledMs: 0, hadReadError: false, wasStatted: false },
     };
     this.#traces.set(content, trace);
     return trace;
@@ -232,7 +239,7 @@ export class History implements FsWatcher {
   rested(): void {
     for (const { content, ...view } of this.#served) {
       const trace = this.of(content);
-      if (!content.exists && !this.isOpen(content)) continue;
+      if (this.isFenced || (!content.exists && !this.isOpen(content))) continue;
       trace.seen = merge(trace.seen, view);
       trace.seenSinceCrash = Math.max(trace.seenSinceCrash, view.size);
       trace.firstSeenPoll ??= this.#polls;
@@ -287,6 +294,7 @@ export class History implements FsWatcher {
     this.#served = [];
     for (const [content, trace] of this.#traces) {
       trace.seen = trace.seen && memory.views.get(content);
+      if (trace.seen === undefined) Object.assign(trace, { firstSeenPoll: undefined, wasStatted: false });
       trace.seenSinceCrash = 0;
       trace.polledMs = 0;
     }
@@ -296,7 +304,9 @@ export class History implements FsWatcher {
 
   // The calls that the disk serves.
 
-  beforeCall(): void {
+  beforeCall(path?: string): void {
+    // Whether the agent probes for btime support depends on the runs before this one.
+    if (path?.startsWith("/proc/") === true) return;
     this.calls += 1;
     const interruption = this.#interruption;
     if (interruption === undefined || --interruption.callsLeft >= 0) return;
@@ -309,9 +319,19 @@ export class History implements FsWatcher {
     const content = showAsWorld(stats, path, this.world)?.content;
     if (content === undefined) return;
     this.of(content).firstSize ??= content.size;
+    this.of(content).wasStatted ||= !this.isFenced;
     // The size of a compressed or preallocated file does not show how much text it has.
     const size = Number(stats.size) === content.size ? content.size : 0;
     if (fd !== undefined) this.#served.push({ fd, content, size, readTo: 0 });
+  }
+
+  /** Decompression runs in the thread pool. Everything else finishes first, so that a seed replays. */
+  async beforeStream(): Promise<void> {
+    for (let quiet = 0; quiet < QUIET_TURNS; quiet += 1) {
+      const { calls } = this;
+      await nextTurn();
+      if (this.calls !== calls) quiet = 0;
+    }
   }
 
   opened(fd: number): void {

@@ -54,6 +54,22 @@ suite("a file that was rotated unseen is shipped or reported", () => {
     },
   );
   knownFault(
+    "if it reuses a known inode number, without creation times",
+    "It ignores a.log.1, although it lies between the known a.log.2 and the live file and matches no checkpoint's hashes.",
+    {
+      hasBirthTimes: false,
+      ops: [append, poll, rotate, { op: "crash" }, { op: "compress" }, start, poll, rotate, append, rotate],
+    },
+  );
+  knownFault(
+    "if it was empty and is deleted behind a copy, without creation times",
+    "It drops the empty file's checkpoint silently, although it had closed the file and could report a possible loss.",
+    {
+      hasBirthTimes: false,
+      ops: [append, poll, copytruncate, poll, append, { op: "delete" }],
+    },
+  );
+  knownFault(
     "after the clock was set back",
     "It ignores a.log.1 as too old, although the name is new and lies between the known a.log.2 and the live file.",
     {
@@ -137,6 +153,7 @@ suite("a copytruncate copy continues its file", () => {
         append,
         ackAll,
         poll,
+        ack,
         { op: "freeze" },
         poll,
         ack,
@@ -222,14 +239,6 @@ suite("bytes that were seen and are lost get a loss record with their range", ()
       ],
     },
   );
-  knownFault(
-    "if a fenced agent had sent them",
-    "It drops the checkpoint without reporting the lines in flight, although it knows that they were not committed.",
-    {
-      delivery: "exactly-once",
-      ops: [{ op: "freeze" }, poll, ackAll, append, { op: "thaw" }, poll, truncate],
-    },
-  );
 });
 
 suite("there is no false alarm", () => {
@@ -265,6 +274,13 @@ suite("there is no false alarm", () => {
 
 suite("known files keep their order", () => {
   knownFault(
+    "across a crash, if one is a copy of the other's file",
+    "It sorts by btime, although the copy holds older lines than the file that it was made from.",
+    {
+      ops: [poll, append, copytruncate, poll, append, poll, rotate, poll, { op: "crash" }],
+    },
+  );
+  knownFault(
     "after the clock was set back",
     "It sorts by btime, although it has seen the older file at the path before the newer one existed.",
     {
@@ -283,6 +299,15 @@ suite("known files keep their order", () => {
 });
 
 suite("a file keeps its id", () => {
+  knownFault(
+    "if a copy overwrites a former file of the image",
+    "It takes the copy for a copy-up of the image's empty file, although it has another checkpoint's hashes.",
+    {
+      naming: "cyclic",
+      hasImage: true,
+      ops: [copytruncate, poll, poll, rotate, rotate, rotate, longLine, poll, { op: "crash" }, copytruncate],
+    },
+  );
   knownFault(
     "if it is copied up and then renamed",
     "It does not recognize the file, although it has the checkpoint's hashes.",

@@ -16,6 +16,8 @@ export interface FsWatcher {
   read?(fd: number, position: number, bytes: number): void;
   /** How many of these bytes are read at one time; throws what the kernel would say. */
   readable?(fd: number, position: number, bytes: number): number;
+  /** Delays the opening of a read stream, with which decompression starts. */
+  beforeStream?(): Promise<void>;
 }
 
 let watcher: FsWatcher | undefined;
@@ -53,6 +55,10 @@ Object.assign(fs, {
     const fd = real.openSync(path, ...rest);
     watcher?.opened?.(fd);
     return fd;
+  },
+  open: (...args: Parameters<typeof real.open>) => {
+    if (watcher?.beforeStream === undefined) real.open(...args);
+    else void watcher.beforeStream().then(() => real.open(...args));
   },
   closeSync: (fd: number) => {
     watcher?.closes?.(fd);

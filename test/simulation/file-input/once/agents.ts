@@ -103,7 +103,10 @@ export class ExactlyOnceAgents extends Agents {
     const { history, oracle, random } = this.options;
     const [producer, clock] = [new ModelProducer(this.sink), new ProcessClock(this.options.clock)];
     const life = await this.begin({ sink: producer, clock });
-    const onSource = () => oracle.taskStarted(this.positions);
+    const onSource = () => {
+      history.isFenced &&= !this.sink.hasSession;
+      oracle.taskStarted(this.positions);
+    };
     this.#once = new OnceLife({
       life,
       producer,
@@ -182,6 +185,7 @@ export class ExactlyOnceAgents extends Agents {
     this.dataDisk = frozen.dataDisk;
     this.hasEntry = frozen.hasEntry;
     frozen.thawDescriptors();
+    this.options.history.isFenced = true;
     this.options.history.lostData();
     clock.thaw();
     await life.rest();
