@@ -3,7 +3,7 @@
 const COMPRESSED = /(?:\.tar)?\.(?:gz|zst|xz|bz2|lz4|lzma|zip|br|Z|tar|tgz)$/;
 const MONTHS = /(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)(?![a-z])/g;
 /** A rotation mark: numbers, dates and times in a row, or `old`. Caddy appends the reason (`-size`, `-time`). */
-const MARKS = new RegExp(
+const SUFFIXES = new RegExp(
   `\\d(?:(?:[\\d._:T,+-]|${MONTHS.source})*(?:\\d|${MONTHS.source}))?(?:(?<=\\.\\d{3})-(?:size|time))?|(?<=[._-])old(?=\\.|$)`,
   "g",
 );
@@ -24,23 +24,29 @@ const NUMBER_AND_DATE = /^(?!1[6-9]\d{8}$)\d{1,5}?(?=[._-]?20\d\d[._-]?[01]\d[._
 /** svlogd and multilog write to `current`, and name rotated files by a TAI64N timestamp. */
 const TAI_NAME = /^@([\da-f]{24})(?:\.[a-z])?$/;
 /** What a live file may have in place of a mark: `app.0.log`, `svc_rCURRENT.log`. */
-const LIVE_MARKS = /CURRENT|(?<!\d)0+(?!\d)/g;
+const ACTIVE_SUFFIXES = /CURRENT|(?<!\d)0+(?!\d)/g;
 /** Smaller numbers are rotation counters (lowest is newest). Larger ones are dates. */
 const DATES_FROM = 10_000;
 
+/** A number up to this counts generations. A larger one may be a port or a process id. */
+const SMALL_NUMBER_MAX = 99;
+
+/** A plain number. Times have more digits, and only counters are padded with zeros. */
+const NUMBER = /^[1-9]\d{0,6}$/;
+
 /** A cheap pre-filter for MARKS. */
-const MAY_HAVE_MARKS = /\d|old/;
+const MAY_HAVE_SUFFIX = /\d|old/;
 
 /** One interpretation of a name as that of a rotated file. The examples are for `app-2.log`. */
-export interface GenerationName {
+export interface RotatedName {
   /** The name before rotation: `app.log`. */
-  readonly before: string;
+  readonly original: string;
   /** What rotation added: `2`. */
-  readonly mark: string;
+  readonly suffix: string;
   /** The name with `*` in place of the mark and its separator: `app*.log`. */
-  readonly gap: string;
+  readonly wildcard: string;
   /** The name with placeholders for the mark's numbers, which all generations of a log share: `app-#.log`. */
-  readonly form: string;
+  readonly template: string;
   /** The mark follows a complete name (`app.log.2`), so this is unlikely to be another program's file. */
   readonly isAppended: boolean;
   /** The `rotated` glob of the entry matches the file, so its name needs no interpretation. */
@@ -60,49 +66,49 @@ export function uncompressedPath(path: string): string {
  * Every way to read `path` as a rotated file, longest original name first. `a.log` is a candidate for `a.log.1`,
  * `a.log-20261121`, `a-1.log`, `a2.log`, `a.2026-11-21.log`, `20261121-a.log` and their compressed forms.
  */
-export function parseRotatedName(path: string): readonly GenerationName[] {
-  const name = uncompressedPath(path.slice(path.lastIndexOf("/") + 1));
-  const [, taiMark] = TAI_NAME.exec(name) ?? [];
-  if (taiMark !== undefined)
-    return [{ before: "current", mark: taiMark, gap: "@*", form: "@#", isAppended: true }];
-  return [...name.matchAll(MARKS)].flatMap(({ 0: marks, index }) => {
-    const end = index + marks.length;
+export function parseRotatedName(path: string): readonly RotatedName[] {
+  const name = uncompressedPath(nameOf(path));
+  const [, timestamp] = TAI_NAME.exec(name) ?? [];
+  if (timestamp !== undefined)
+    return [{ original: "current", suffix: timestamp, wildcard: "@*", template: "@#", isAppended: true }];
+  return [...name.matchAll(SUFFIXES)].flatMap(({ 0: suffixes, index }) => {
+    const end = index + suffixes.length;
     const rest = name.slice(end);
-    if (index === 0) return frontMark(name, marks);
+    if (index === 0) return parseLeadingDate(name, suffixes);
     if (!EXTENSIONS.test(rest)) return [];
-    return startsOfMarks(name, index, end).map((from) => {
-      const before = name.slice(0, from) + rest;
-      const mark = name.slice(from, end).replace(/^[._-]+/, "");
-      const gap = `${name.slice(0, from)}*${rest}`;
-      const form = name.slice(0, from) + formOf(name.slice(from, end)) + rest;
-      const isClear = name[from] === "." || before.includes(".") || isDate(mark) || mark === "old";
-      return { before, mark, gap, form, isAppended: rest === "" && isClear };
+    return startsOfSuffix(name, index, end).map((from) => {
+      const original = name.slice(0, from) + rest;
+      const suffix = name.slice(from, end).replace(/^[._-]+/, "");
+      const wildcard = `${name.slice(0, from)}*${rest}`;
+      const template = name.slice(0, from) + templateOf(name.slice(from, end)) + rest;
+      const isClear = name[from] === "." || original.includes(".") || isDate(suffix) || suffix === "old";
+      return { original, suffix, wildcard, template, isAppended: rest === "" && isClear };
     });
   });
 }
 
 /** Candidates for a name without a mark: `a.log` for `a.log.gz`, and possibly for `a.log.Mon` or `a.log-f3a9`. */
-export function parseUnmarkedName(path: string): readonly GenerationName[] {
-  const name = uncompressedPath(path.slice(path.lastIndexOf("/") + 1));
-  const unmarked = (before: string, isAppended: boolean) => ({
-    before,
-    mark: "",
-    gap: before,
-    form: name,
+export function parseUnsuffixedName(path: string): readonly RotatedName[] {
+  const name = uncompressedPath(nameOf(path));
+  const unsuffixed = (original: string, isAppended: boolean) => ({
+    original,
+    suffix: "",
+    wildcard: original,
+    template: name,
     isAppended,
   });
   const whole = WHOLE_NAME.exec(name)?.[0];
   return [
-    ...(isCompressedName(path) ? [unmarked(name, true)] : []),
-    ...(whole === undefined ? [] : [unmarked(whole, false)]),
+    ...(isCompressedName(path) ? [unsuffixed(name, true)] : []),
+    ...(whole === undefined ? [] : [unsuffixed(whole, false)]),
   ];
 }
 
 /** The `gap` forms of a live file's name that has a mark of its own: `app*.log` for `app.0.log`. */
-export function gapsOfLiveName(name: string): readonly string[] {
-  return [...name.matchAll(LIVE_MARKS)].map(({ 0: mark, index }) => {
+export function wildcardsOfActiveName(name: string): readonly string[] {
+  return [...name.matchAll(ACTIVE_SUFFIXES)].map(({ 0: suffix, index }) => {
     const from = SEPARATORS.includes(name[index - 1] ?? "none") ? index - 1 : index;
-    return `${name.slice(0, from)}*${name.slice(index + mark.length)}`;
+    return `${name.slice(0, from)}*${name.slice(index + suffix.length)}`;
   });
 }
 
@@ -110,36 +116,41 @@ export function gapsOfLiveName(name: string): readonly string[] {
  * The names that a file certainly had before rotation: `app.log` for `app.log.1`, `app.log.2.gz` and
  * `app-20261121.log`, but not for `app-2.log`, which a second program may be writing.
  */
-export function unambiguousLiveNames(name: string): readonly string[] {
-  if (!MAY_HAVE_MARKS.test(name) && !isCompressedName(name)) return [];
-  const before = parseRotatedName(name)
-    .filter(({ isAppended, mark }) => isAppended || mark === "old" || isDate(mark))
-    .map((one) => one.before);
-  return isCompressedName(name) ? [uncompressedPath(name), ...before] : before;
+export function unambiguousActiveNames(name: string): readonly string[] {
+  if (!MAY_HAVE_SUFFIX.test(name) && !isCompressedName(name)) return [];
+  const original = parseRotatedName(name)
+    .filter(({ isAppended, suffix }) => isAppended || suffix === "old" || isDate(suffix))
+    .map((one) => one.original);
+  return isCompressedName(name) ? [uncompressedPath(name), ...original] : original;
 }
 
-/** Like {@link unambiguousLiveNames}, as paths in the folder of `path`. */
-export function unambiguousLivePaths(path: string): readonly string[] {
+/** Like {@link unambiguousActiveNames}, as paths in the folder of `path`. */
+export function unambiguousActivePaths(path: string): readonly string[] {
   const nameAt = path.lastIndexOf("/") + 1;
-  return unambiguousLiveNames(path.slice(nameAt)).map((name) => path.slice(0, nameAt) + name);
+  return unambiguousActiveNames(path.slice(nameAt)).map((name) => path.slice(0, nameAt) + name);
 }
 
 /** The lookup keys for the generations of the log at `path`. They match a generation's `before` or `gap`. */
 export function keysOfLog(path: string): readonly string[] {
-  const name = path.slice(path.lastIndexOf("/") + 1);
-  return [name, ...gapsOfLiveName(name)];
+  const name = nameOf(path);
+  return [name, ...wildcardsOfActiveName(name)];
+}
+
+/** The lookup keys of the logs that `path` may be a rotated file of. See {@link keysOfLog}. */
+export function keysOfRotated(path: string): readonly string[] {
+  return parseRotatedName(path).flatMap(({ original, wildcard }) => [original, wildcard]);
 }
 
 /** Whether `path` is named like a rotated generation of `log`. */
 export function isNamedAfter(path: string, { log }: { readonly log: string }): boolean {
   const keys = keysOfLog(log);
   if (uncompressedPath(path) === log) return path !== log;
-  return parseRotatedName(path).some(({ before, gap }) => keys.includes(before) || keys.includes(gap));
+  return keysOfRotated(path).some((key) => keys.includes(key));
 }
 
 /** Whether a mark begins with a year and a month. */
-export function isDate(mark: string): boolean {
-  return DATE.test(mark);
+export function isDate(suffix: string): boolean {
+  return DATE.test(suffix);
 }
 
 /** Whether a name consists only of a date or timestamp. */
@@ -148,25 +159,47 @@ export function isOnlyDate(name: string): boolean {
 }
 
 /** Whether a mark has a number before its date. That number may be part of another log's name. */
-export function isNumberAndDate(mark: string): boolean {
-  return !isDate(mark) && NUMBER_AND_DATE.test(mark);
+export function isNumberAndDate(suffix: string): boolean {
+  return !isDate(suffix) && NUMBER_AND_DATE.test(suffix);
+}
+
+/** Whether a number in a name is too large to count rotations. */
+export function mayBePort(suffix: string): boolean {
+  return NUMBER.test(suffix) && !isDate(suffix) && Number(suffix) > SMALL_NUMBER_MAX;
+}
+
+/** Replaces numbers that are long enough to be dates with `@`, and other numbers with `#`. */
+export function templateOf(suffix: string): string {
+  return suffix
+    .replace(MONTHS, "#")
+    .replace(/\d{8,}/g, "@")
+    .replace(/\d+(?:-(?:size|time)$)?/g, "#");
+}
+
+/** Guesses which part of a name rotation changes: a date and the numbers after it, or else the last number. */
+export function changingPartOf(path: string): Pick<RotatedName, "suffix" | "template"> {
+  const name = uncompressedPath(nameOf(path));
+  const { 0: suffix = "", index = 0 } = DATE_IN_NAME.exec(name) ?? LAST_NUMBER.exec(name) ?? {};
+  // A long number after a date may be a port, so it gets a different form from a short one.
+  const template = templateOf(suffix) + (isDate(suffix) && /\D\d{4,}$/.test(suffix) ? "#" : "");
+  return { suffix, template: name.slice(0, index) + template + name.slice(index + suffix.length) };
 }
 
 /** Orders the marks of one log's generations, oldest first. */
-export function compareMarks(a: string, b: string): number {
+export function compareSuffixes(a: string, b: string): number {
   const [numbersA, numbersB] = [numbersIn(a), numbersIn(b)];
   const length = Math.max(numbersA.length, numbersB.length);
   for (let at = 0; at < length; at += 1) {
     const [one = -1, other = -1] = [numbersA[at], numbersB[at]];
     if (one === other) continue;
-    const areGenerations = length === 1 && one < DATES_FROM && other < DATES_FROM;
-    return areGenerations ? other - one : one - other;
+    const areCounters = length === 1 && one < DATES_FROM && other < DATES_FROM;
+    return areCounters ? other - one : one - other;
   }
   return 0;
 }
 
 /** The possible starts of the mark, separator included, last first. Earlier numbers may belong to the name. */
-function startsOfMarks(name: string, from: number, end: number): readonly number[] {
+function startsOfSuffix(name: string, from: number, end: number): readonly number[] {
   const starts: number[] = [];
   for (let at = end - 1; at > from; at -= 1) if (SEPARATORS.includes(name[at] ?? "")) starts.push(at);
   const isSeparator = (at: number) => at > 0 && SEPARATORS.includes(name[at] ?? "");
@@ -178,42 +211,27 @@ function startsOfMarks(name: string, from: number, end: number): readonly number
 }
 
 /** Parses a leading date, as in `20261121-a.log`. Any other leading number is part of the name. */
-function frontMark(name: string, mark: string): readonly GenerationName[] {
-  const before = name.slice(mark.length + 1);
-  if (!isDate(mark) || !SEPARATORS.includes(name[mark.length] ?? "none") || !/^[A-Za-z]/.test(before))
+function parseLeadingDate(name: string, suffix: string): readonly RotatedName[] {
+  const original = name.slice(suffix.length + 1);
+  if (!isDate(suffix) || !SEPARATORS.includes(name[suffix.length] ?? "none") || !/^[A-Za-z]/.test(original))
     return [];
-  const separator = name[mark.length] ?? "";
-  return [{ before, mark, gap: `*${before}`, form: formOf(mark) + separator + before, isAppended: false }];
+  const separator = name[suffix.length] ?? "";
+  return [
+    {
+      original,
+      suffix,
+      wildcard: `*${original}`,
+      template: templateOf(suffix) + separator + original,
+      isAppended: false,
+    },
+  ];
 }
 
-/** Replaces numbers that are long enough to be dates with `@`, and other numbers with `#`. */
-export function formOf(mark: string): string {
-  return mark
-    .replace(MONTHS, "#")
-    .replace(/\d{8,}/g, "@")
-    .replace(/\d+(?:-(?:size|time)$)?/g, "#");
+function nameOf(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1);
 }
 
-/** Guesses which part of a name rotation changes: a date and the numbers after it, or else the last number. */
-export function changingPartOf(path: string): Pick<GenerationName, "mark" | "form"> {
-  const name = uncompressedPath(path.slice(path.lastIndexOf("/") + 1));
-  const { 0: mark = "", index = 0 } = DATE_IN_NAME.exec(name) ?? LAST_NUMBER.exec(name) ?? {};
-  // A long number after a date may be a port, so it gets a different form from a short one.
-  const form = formOf(mark) + (isDate(mark) && /\D\d{4,}$/.test(mark) ? "#" : "");
-  return { mark, form: name.slice(0, index) + form + name.slice(index + mark.length) };
-}
-
-function numbersIn(mark: string): readonly number[] {
+function numbersIn(suffix: string): readonly number[] {
   // Fast path: sorting calls this often, and most marks are a single number.
-  return ONE_NUMBER.test(mark) ? [Number(mark)] : (mark.match(/\d+/g) ?? []).map(Number);
+  return ONE_NUMBER.test(suffix) ? [Number(suffix)] : (suffix.match(/\d+/g) ?? []).map(Number);
 }
-
-/** Whether a number in a name is too large to count rotations. */
-export function mayBePort(mark: string): boolean {
-  return NUMBER.test(mark) && !isDate(mark) && Number(mark) > SMALL_NUMBER_MAX;
-}
-
-/** A number up to this counts generations. A larger one may be a port or a process id. */
-const SMALL_NUMBER_MAX = 99;
-/** A plain number. Times have more digits, and only counters are padded with zeros. */
-const NUMBER = /^[1-9]\d{0,6}$/;

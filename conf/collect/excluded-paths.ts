@@ -1,5 +1,5 @@
 import { compileGlob, type Glob, matcherIn, matchesAny } from "../../base/patterns/glob.ts";
-import { unambiguousLiveNames } from "../../base/patterns/rotated-names.ts";
+import { unambiguousActiveNames } from "../../base/patterns/rotated-names.ts";
 import type { Entry } from "./entry.ts";
 
 /** A matcher for an entry's `excludePaths`. */
@@ -29,7 +29,7 @@ export function excludedPaths({
       }
       if (matches === undefined) return false;
       const name = path.slice(nameAt);
-      return matches(name) || unambiguousLiveNames(name).some(matches);
+      return matches(name) || unambiguousActiveNames(name).some(matches);
     },
     hasAllIn: (path) => matchesAny(wholeFolders, path),
   };

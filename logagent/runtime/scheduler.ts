@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../base/async/clock.ts";
 import { TimeSlice } from "../../base/async/slice.ts";
 import type { Logger } from "../../base/log/logger.ts";
-import { FolderHints } from "../inputs/file/discovery/watcher.ts";
+import { DirectoryWatcher } from "../inputs/file/discovery/watcher.ts";
 
 /** The minimum interval between rounds of ticks. It coalesces wakeups and still reacts quickly to inotify hints. */
 export const TICK_MIN_MS = 20;
@@ -33,7 +33,7 @@ interface TickState {
  */
 export class Scheduler {
   /** The inotify watches on the folders of all tasks. */
-  readonly hints: FolderHints;
+  readonly hints: DirectoryWatcher;
   readonly #clock: Clock;
   readonly #tasks = new Map<ScheduledTask, TickState>();
   #isRunning = false;
@@ -45,7 +45,7 @@ export class Scheduler {
   #runningTicks = 0;
 
   constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
-    this.hints = new FolderHints(options);
+    this.hints = new DirectoryWatcher(options);
     this.#clock = options.clock;
   }
 

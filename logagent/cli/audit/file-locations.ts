@@ -1,5 +1,6 @@
 import { statSync } from "node:fs";
-import { type Folders, type StreamLocation, streamLocator } from "../../inputs/file/fs/directory-cache.ts";
+import { type Folders } from "../../inputs/file/fs/directory-cache.ts";
+import { type StreamLocation, streamLocator } from "../../inputs/file/fs/locate.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 
 /** Where a checkpoint's content is now. A plain file has its size. */

@@ -4,10 +4,10 @@ import { isFolderLocked } from "../../../base/fs/folder-lock.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import { isFileEntry } from "../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
-import { FolderIndex } from "../../inputs/file/fs/directory-cache.ts";
+import { DirectoryCache } from "../../inputs/file/fs/directory-cache.ts";
 import { MountTable } from "../../inputs/file/fs/mounts.ts";
 import { inspect } from "../../inputs/file/inspect.ts";
-import { howToShip, unclearProblem } from "../../inputs/file/scan/ambiguous-files.ts";
+import { ambiguousProblem, howToShip } from "../../inputs/file/scan/ambiguous-files.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { type Audit, audit } from "../audit/audit.ts";
 import { auditText, lossesText } from "../audit/audit-text.ts";
@@ -43,7 +43,7 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
   const hasAgent = await hasAgentIn(config.dataDir);
   const written = await readAccounts(dataPath(config.dataDir, "checkpoints"));
   const mounts = new MountTable({ allowsNetwork: config.networkMounts });
-  const locations = await locateFiles(written.checkpoints.files, new FolderIndex(mounts));
+  const locations = await locateFiles(written.checkpoints.files, new DirectoryCache(mounts));
   const accounts = audit(written, { locations, hasAgent });
   const result = { ...accounts, problems: [...accounts.problems, ...(await unshippedFiles(config))] };
   if (output === "json") process.stdout.write(json(written, result));
@@ -66,7 +66,7 @@ async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
     if (agent === undefined) return [];
     for (const entry of agent.entries.filter(isFileEntry)) {
       const { unclear, missed } = await inspect(entry, agent.deps);
-      messages.push(...messagesOf(unclear.map(unclearProblem)));
+      messages.push(...messagesOf(unclear.map(ambiguousProblem)));
       for (const { path, logPath } of missed)
         messages.push(
           `Not shipped: ${path} is a rotated file of ${logPath} that the agent missed; ${howToShip(path)}`,

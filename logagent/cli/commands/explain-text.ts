@@ -1,14 +1,13 @@
-import { closeSync } from "node:fs";
 import { dirname, relative } from "node:path";
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import { printable } from "../../../base/text/printable.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isCompressed } from "../../inputs/file/fs/decompress.ts";
 import { contentOf } from "../../inputs/file/fs/hash.ts";
-import { openLogFile, peek } from "../../inputs/file/fs/open.ts";
+import { openProblem, peek } from "../../inputs/file/fs/open.ts";
 import type { Inspection } from "../../inputs/file/inspect.ts";
-import type { Relative } from "../../inputs/file/rotation/findings.ts";
-import { howToShip, type UnclearFile } from "../../inputs/file/scan/ambiguous-files.ts";
+import type { Candidate } from "../../inputs/file/rotation/findings.ts";
+import { type AmbiguousFile, howToShip } from "../../inputs/file/scan/ambiguous-files.ts";
 import type { Action, Decision, Step } from "../../inputs/file/scan/plan.ts";
 import type { Place } from "../../inputs/file/stream/age.ts";
 import { compareAges } from "../../inputs/file/stream/age.ts";
@@ -24,7 +23,7 @@ export interface ExplainedFile {
   readonly logPath: string;
   /** Undefined if the file is gone. */
   readonly path: string | undefined;
-  readonly kind: Place["kind"] | "missed" | "unclear" | "other";
+  readonly kind: Place["kind"] | "missed" | "ambiguous" | "other";
   /** "ACKED of SIZE", in bytes. */
   readonly shipped: string;
   readonly action: Action;
@@ -40,7 +39,7 @@ const STATE_LABELS: Readonly<Record<ExplainedFile["kind"], string>> = {
   taken: "claimed",
   unknown: "unknown",
   missed: "missed",
-  unclear: "ambiguous",
+  ambiguous: "ambiguous",
   other: "other",
 };
 
@@ -53,18 +52,18 @@ const ACTION_LABELS: Readonly<Record<Action, string>> = {
 
 /** The generations of each logPath, oldest first, followed by the files that only resemble generations. */
 export function rowsOf(
-  { steps, relatives, unclear, missed }: Inspection,
+  { steps, candidates, unclear, missed }: Inspection,
   deps: TailDeps,
 ): readonly ExplainedFile[] {
   const named = new Set([
-    ...relatives.map(({ path }) => path),
+    ...candidates.map(({ path }) => path),
     ...steps.flatMap(({ scanResult: { place } }) => (place.kind === "compressed" ? place.path : [])),
   ]);
   // A compressed file that the pattern matches is shown with the log that it belongs to.
   const isShownElsewhere = ({ scanResult: { isMatched, logPath } }: Step) =>
     isMatched && isCompressedName(logPath) && named.has(logPath);
   const waits = waitsOf(steps);
-  const generations = steps
+  const streamRows = steps
     .filter(
       (step) =>
         !isShownElsewhere(step) &&
@@ -73,17 +72,17 @@ export function rowsOf(
           step.scanResult.checkpoint?.account.seen !== 0),
     )
     .sort(shippedByAge)
-    .map((step) => withWait(rowOfStep(step, relatives, deps), waits.get(step.stream)));
+    .map((step) => withWait(rowOfStep(step, candidates, deps), waits.get(step.stream)));
   const others = new Map<string | undefined, ExplainedFile>();
-  const add = ({ path, logPath }: UnclearFile, kind: ExplainedFile["kind"], why: string) =>
+  const add = ({ path, logPath }: AmbiguousFile, kind: ExplainedFile["kind"], why: string) =>
     others.set(path, { logPath, path, kind, shipped: "-", action: "leave", why });
-  for (const file of relatives)
-    add(file, file.origin.kind === "copy" ? "compressed" : "other", whyLeft(file));
+  for (const file of candidates)
+    add(file, file.origin.kind === "copy" ? "compressed" : "other", whySkipped(file));
   for (const file of missed)
     add(file, "missed", `rotated file that was never shipped; ${howToShip(file.path)}`);
-  for (const file of unclear) add(file, "unclear", `may be another program's log; ${howToShip(file.path)}`);
-  for (const { path } of generations) others.delete(path);
-  return [...generations, ...others.values()];
+  for (const file of unclear) add(file, "ambiguous", `may be another program's log; ${howToShip(file.path)}`);
+  for (const { path } of streamRows) others.delete(path);
+  return [...streamRows, ...others.values()];
 }
 
 export function pathLines(
@@ -150,7 +149,7 @@ function shippedByAge(a: Step, b: Step): number {
 
 function rowOfStep(
   { scanResult: { logPath, place, checkpoint }, action, why }: Step,
-  relatives: readonly Relative[],
+  candidates: readonly Candidate[],
   deps: TailDeps,
 ): ExplainedFile {
   const path = "path" in place ? place.path : undefined;
@@ -171,7 +170,7 @@ function rowOfStep(
   if (opened !== undefined) return { ...row, ...opened };
   const evidence =
     checkpoint === undefined && place.kind === "moved"
-      ? relatives.find((one) => one.path === path)?.verdict
+      ? candidates.find((one) => one.path === path)?.classification
       : undefined;
   const hasLoss = checkpoint !== undefined && checkpoint.account.lost + checkpoint.account.lossesUnknown > 0;
   return {
@@ -189,9 +188,8 @@ function onOpening(
   { allow, scans }: TailDeps,
 ): Decision | undefined {
   const limits = { allow, mounts: scans.mounts };
-  const opened = openLogFile(path, limits);
-  if (opened.kind === "refused") return { action: "leave", why: opened.problem.message };
-  if (opened.kind === "open") closeSync(opened.fd);
+  const refusal = openProblem(path, limits);
+  if (refusal !== undefined) return { action: "leave", why: refusal.message };
   return peek(path, limits, ({ fd, stats }): Decision | undefined => {
     if (isCompressed(fd))
       return { action: "leave", why: "compressed, and not a rotated file that the agent missed" };
@@ -204,10 +202,10 @@ function onOpening(
   });
 }
 
-function whyLeft({ origin, verdict }: Relative): string {
-  if (origin.kind === "copy" || origin.kind === "being made") return "copy of another file of this log";
+function whySkipped({ origin, classification }: Candidate): string {
+  if (origin.kind === "copy" || origin.kind === "duplicate") return "copy of another file of this log";
   if (origin.kind === "unreadable") return origin.problem.message;
   if (origin.kind === "changing")
     return "this file or the active file has just changed; the agent's next scan evaluates it";
-  return verdict?.why ?? "its creation time shows that it is not a rotated file that the agent missed";
+  return classification?.why ?? "its creation time shows that it is not a rotated file that the agent missed";
 }

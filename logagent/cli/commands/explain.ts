@@ -5,7 +5,7 @@ import { parseRotatedName, uncompressedPath } from "../../../base/patterns/rotat
 import { type FileEntry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
-import { LEFT_OUT } from "../../inputs/file/discovery/owners.ts";
+import { EXCLUDED } from "../../inputs/file/discovery/owners.ts";
 import { foldersOf } from "../../inputs/file/fs/directory-cache.ts";
 import { statOf } from "../../inputs/file/fs/stat.ts";
 import { inspect } from "../../inputs/file/inspect.ts";
@@ -62,17 +62,19 @@ async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly Pa
     if (isOwner || logPaths.size > 0)
       blocks.push(...originNotes(entry, agent), ...messagesOf(inspection.problems));
   }
-  if (blocks.length === 0) blocks.push(whyOff(path, agent) ?? whyUnclaimed(path, agent.deps));
+  if (blocks.length === 0) blocks.push(whyOff(path, agent) ?? whyUnmatched(path, agent.deps));
   return blocks;
 }
 
 /** The entry that matches a path, and the entries whose logs may have been rotated to it. */
 function entriesNear(path: string, { entries, deps }: AgentOnDisk): readonly FileEntry[] {
   const folders = [dirname(path), dirname(dirname(path))];
-  const logs = folders.flatMap((folder) => parseRotatedName(path).map(({ before }) => join(folder, before)));
+  const logs = folders.flatMap((folder) =>
+    parseRotatedName(path).map(({ original }) => join(folder, original)),
+  );
   const near = new Set([path, uncompressedPath(path), ...logs].map((one) => deps.owners.ownerOf(one)));
-  for (const record of deps.checkpoints.all())
-    if (foldersOf(record).some((folder) => folders.includes(folder))) near.add(record.entry);
+  for (const checkpoint of deps.checkpoints.all())
+    if (foldersOf(checkpoint).some((folder) => folders.includes(folder))) near.add(checkpoint.entry);
   return entries.filter(isFileEntry).filter((entry) => near.has(entry.path));
 }
 
@@ -82,8 +84,8 @@ function isSameFileAs(found: string | undefined, requested: string): boolean {
   return one !== undefined && other !== undefined && keyOf(one) === keyOf(other);
 }
 
-function whyUnclaimed(path: string, { owners }: TailDeps): string {
-  if (owners.ownerOf(path) === LEFT_OUT)
+function whyUnmatched(path: string, { owners }: TailDeps): string {
+  if (owners.ownerOf(path) === EXCLUDED)
     return `${path} is not shipped: it matches the excludePaths of its entry.`;
   const stats = statOf(path);
   if (stats === undefined)

@@ -119,7 +119,7 @@ function probe(
   const real = realPathOf(path);
   if (real !== undefined && !allow.allows(real)) return NOTES.outside;
   const found = fileAt(path, globs);
-  if (found.kind === "strange") return NOTES.unreadable;
+  if (found.kind === "refused") return NOTES.unreadable;
   if (found.kind === "none" || real === undefined) return undefined;
   if (own?.whatIs(real, found.stats) !== undefined) return NOTES.own;
   return mayOpen(path) ? found.stats : NOTES.unreadable;

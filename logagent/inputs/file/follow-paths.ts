@@ -1,7 +1,7 @@
 import { TimeSlice } from "../../../base/async/slice.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
-import { LEFT_OUT } from "./discovery/owners.ts";
+import { EXCLUDED } from "./discovery/owners.ts";
 import { commit } from "./registry/commit.ts";
 import type { StreamEvent } from "./stream/transitions.ts";
 import type { TailDeps } from "./task/context.ts";
@@ -15,9 +15,7 @@ export async function followPaths(
   entries: readonly (Pick<FileEntry, "path" | "topic"> & Partial<FileEntry>)[],
   { checkpoints, owners, clock, scans }: Pick<TailDeps, "checkpoints" | "owners" | "clock" | "scans">,
 ): Promise<void> {
-  const widened = entries.filter(
-    (entry) => owners.leavesOutLess(entry) && checkpoints.wasApplied(entry.path),
-  );
+  const widened = entries.filter((entry) => owners.excludesLess(entry) && checkpoints.wasApplied(entry.path));
   owners.setOrder(entries);
   // Files that were rotated while excluded are not searched for. The same holds for files rotated before the entry existed.
   for (const { path } of widened) checkpoints.markApplied(path);
@@ -25,17 +23,17 @@ export async function followPaths(
   await scans.runFirst(async () => {
     const slice = new TimeSlice(clock);
     for (const checkpoint of [...checkpoints.all()]) {
-      const entry = owners.heirOf(checkpoint);
-      const wasLeftOut = checkpoint.entry === LEFT_OUT;
-      const heir = byPath.get(entry ?? "");
+      const entry = owners.newOwnerOf(checkpoint);
+      const wasExcluded = checkpoint.entry === EXCLUDED;
+      const newOwner = byPath.get(entry ?? "");
       const dispatch = (event: StreamEvent) => commit(checkpoints, { checkpoint }, event);
-      if (entry === LEFT_OUT) dispatch({ kind: "reassigned", owner: { entry, topic: checkpoint.topic } });
-      else if (heir !== undefined) {
+      if (entry === EXCLUDED) dispatch({ kind: "reassigned", owner: { entry, topic: checkpoint.topic } });
+      else if (newOwner !== undefined) {
         dispatch({
           kind: "reassigned",
-          owner: { entry: heir.path, topic: topicOfFile(heir, checkpoint.path) },
+          owner: { entry: newOwner.path, topic: topicOfFile(newOwner, checkpoint.path) },
         });
-        if (wasLeftOut) dispatch({ kind: "searched", isAtPath: true, atMs: clock.wallMs() });
+        if (wasExcluded) dispatch({ kind: "searched", isAtPath: true, atMs: clock.wallMs() });
       }
       if (slice.isOver) await slice.yieldTurn();
     }

@@ -3,12 +3,12 @@ import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Problem } from "../../../conf/diagnostics/problems.ts";
 import { fileKeyOf, msOf } from "./fs/times.ts";
 import { CHECKPOINT_RETENTION_MS } from "./registry/pruner.ts";
-import type { GapRule, PathFacts, Relative } from "./rotation/findings.ts";
-import { type UnclearFile, unclearFiles } from "./scan/ambiguous-files.ts";
+import type { BlindWindowRule, Candidate, PathFacts } from "./rotation/findings.ts";
+import { type AmbiguousFile, ambiguousFiles } from "./scan/ambiguous-files.ts";
 import { FINISHED_KEPT_MAX } from "./scan/apply.ts";
 import type { Step } from "./scan/plan.ts";
 import { Survey } from "./scan/survey.ts";
-import { isBornSince, lastAtPathMs, wasAtPath } from "./stream/blind-window.ts";
+import { isCreatedSince, lastAtPathMs, wasAtPath } from "./stream/blind-window.ts";
 import { SourceContext, type TailDeps } from "./task/context.ts";
 import { Streams } from "./task/streams.ts";
 
@@ -16,10 +16,10 @@ import { Streams } from "./task/streams.ts";
 export interface Inspection {
   readonly steps: readonly Step[];
   /** Files without a checkpoint that are named like generations. */
-  readonly relatives: readonly Relative[];
-  readonly unclear: readonly UnclearFile[];
+  readonly candidates: readonly Candidate[];
+  readonly unclear: readonly AmbiguousFile[];
   /** Generations that no agent has shipped, and that none will look for any more. */
-  readonly missed: readonly Relative[];
+  readonly missed: readonly Candidate[];
   /** Sentences about the obstacles that the scan met. */
   readonly problems: readonly Problem[];
 }
@@ -29,11 +29,11 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
   const context = new SourceContext(entry, deps);
   const { signal } = new AbortController();
   const { findings, steps } = await new Survey(new Streams(context)).take({ signal });
-  const unclear = unclearFiles(findings, context);
-  const packedSinceMs = recordsKeptSinceMs(steps, deps.clock.wallMs());
+  const unclear = ambiguousFiles(findings, context);
+  const archivesSinceMs = retainedSinceMs(steps, deps.clock.wallMs());
   const past = await new Survey(new Streams(context)).take({
     signal,
-    gapOf: (facts) => allGaps(facts, packedSinceMs),
+    blindWindowOf: (facts) => allBlindWindows(facts, archivesSinceMs),
   });
   // Somebody may have compressed a shipped generation anew.
   const vanished = new Set(
@@ -43,15 +43,17 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
         : [],
     ),
   );
-  const isMissed = ({ verdict, origin, path, stats, logPath }: Relative) => {
+  const isMissed = ({ classification, origin, path, stats, logPath }: Candidate) => {
     if (
-      verdict?.kind !== "generation" ||
-      past.findings.unsurePaths.has(logPath) ||
+      classification?.kind !== "rotated" ||
+      past.findings.racedPaths.has(logPath) ||
       unclear.some((file) => file.path === path)
     )
       return false;
     if (
-      findings.relatives.some((one) => one.verdict !== undefined && fileKeyOf(one.stats) === fileKeyOf(stats))
+      findings.candidates.some(
+        (one) => one.classification !== undefined && fileKeyOf(one.stats) === fileKeyOf(stats),
+      )
     )
       return false;
     if (isCompressedName(path))
@@ -60,32 +62,42 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
       );
     return stats.size > 0n && !findings.scanResults.has(fileKeyOf(stats));
   };
-  const { relatives } = past.findings;
-  return { steps, relatives, unclear, missed: relatives.filter(isMissed), problems: context.problems.list() };
+  const { candidates } = past.findings;
+  return {
+    steps,
+    candidates,
+    unclear,
+    missed: candidates.filter(isMissed),
+    problems: context.problems.list(),
+  };
 }
 
 /** The agent searches the present gap of a logPath. This rule also covers the earlier ones, between the files that it saw. */
-function allGaps({ records }: PathFacts, packedSinceMs: number): ReturnType<GapRule> {
+function allBlindWindows({ checkpoints }: PathFacts, archivesSinceMs: number): ReturnType<BlindWindowRule> {
   // Older agents kept no records of copies and compressed files, so their time is left out.
-  const seen = records.filter((checkpoint) => wasAtPath(checkpoint) && checkpoint.foundAtMs !== undefined);
+  const seen = checkpoints.filter(
+    (checkpoint) => wasAtPath(checkpoint) && checkpoint.foundAtMs !== undefined,
+  );
   const sinceMs = seen.reduce(
     (earliestMs, checkpoint) => Math.min(earliestMs, lastAtPathMs(checkpoint)),
     Number.POSITIVE_INFINITY,
   );
   return (file) => {
-    if (isCompressedName(file.path)) return isBornSince(file, Math.max(sinceMs, packedSinceMs));
-    const bornMs = msOf(file.stats.birthtimeNs);
+    if (isCompressedName(file.path)) return isCreatedSince(file, Math.max(sinceMs, archivesSinceMs));
+    const createdMs = msOf(file.stats.birthtimeNs);
     const isCovered = seen.some(
-      (checkpoint) => msOf(checkpoint.birthtimeNs) <= bornMs && bornMs < lastAtPathMs(checkpoint),
+      (checkpoint) => msOf(checkpoint.birthtimeNs) <= createdMs && createdMs < lastAtPathMs(checkpoint),
     );
     return (
-      bornMs >= sinceMs && !isCovered && seen.some((checkpoint) => msOf(checkpoint.birthtimeNs) >= bornMs)
+      createdMs >= sinceMs &&
+      !isCovered &&
+      seen.some((checkpoint) => msOf(checkpoint.birthtimeNs) >= createdMs)
     );
   };
 }
 
 /** A compressed file from before this time may be made of a file whose checkpoint is forgotten. */
-function recordsKeptSinceMs(steps: readonly Step[], nowMs: number): number {
+function retainedSinceMs(steps: readonly Step[], nowMs: number): number {
   const deleted = steps.filter(
     ({ scanResult: { place } }) => place.kind === "gone" || place.kind === "compressed",
   );

@@ -23,13 +23,13 @@ export function tailStatus(
   const waitingFiles = source.waitingFiles;
   const problems = [
     ...context.problems.list(),
-    ...waitingProblem(waitingFiles, context),
+    ...descriptorProblem(waitingFiles, context),
     // Every file waits while its topic does.
     ...(waiting.length === 0 ? source.waitProblems : []),
     ...source.cpuProblems,
   ];
-  const { bytesRead, bytesAcked, linesAcked, bytesLost, lossesUnknown, linesRejected } = totals;
-  const { linesCut, linesTruncated, bytesTruncated, linesDropped } = totals;
+  const { bytesRead, bytesAcked, linesAcked, bytesLost, lossesUnknown, copyTruncations } = totals;
+  const { linesRejected, linesCut, linesTruncated, bytesTruncated, linesDropped } = totals;
   return {
     path: entry.path,
     topic: entry.topic,
@@ -49,7 +49,7 @@ export function tailStatus(
     linesAcked,
     bytesLost,
     lossesUnknown,
-    copyTruncations: totals.copyTruncations,
+    copyTruncations,
     linesRejected,
     linesCut,
     linesTruncated,
@@ -75,7 +75,7 @@ function runningState(isWaiting: boolean, context: SourceContext, source: TailSo
   return nowMs - sinceMs >= MISSING_AFTER_MS ? "waiting for file" : "running";
 }
 
-function waitingProblem(waiting: number, { deps }: SourceContext): readonly Problem[] {
+function descriptorProblem(waiting: number, { deps }: SourceContext): readonly Problem[] {
   // Files also wait for acks and for older generations, which has nothing to do with the limit.
   if (waiting === 0 || deps.registry.descriptors.hasRoomFor(waiting)) return [];
   const { limit, limitMax } = deps.registry.descriptors;

@@ -5,8 +5,8 @@ import type { Problem } from "../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
-import { LEFT_OUT } from "./discovery/owners.ts";
-import type { FolderHints, Hint } from "./discovery/watcher.ts";
+import { EXCLUDED } from "./discovery/owners.ts";
+import type { DirectoryWatcher, Hint } from "./discovery/watcher.ts";
 import { closeFile } from "./reader/close.ts";
 import { Shipping } from "./reader/ship.ts";
 import { Tailer } from "./reader/tailer.ts";
@@ -33,7 +33,7 @@ export class TailSource {
   #pollDuringScan: Promise<void> | undefined;
   readonly #stopping = new AbortController();
 
-  constructor(context: SourceContext, watches?: Pick<FolderHints, "silentSinceMs">) {
+  constructor(context: SourceContext, watches?: Pick<DirectoryWatcher, "silentSinceMs">) {
     this.#context = context;
     this.#streams = new Streams(context, () => {
       const { trustsFolders, folders } = this.#scanner.survey;
@@ -192,7 +192,7 @@ export class TailSource {
     // The sink keeps lines that are in no file, if an entry still ships their path. With exactly-once delivery it keeps
     // none: their commit would move no checkpoint, and the next task could find the same lines in a copy.
     const isKept = ({ cutBy, path }: Checkpoint) =>
-      !isExactlyOnce(entry) && cutBy !== undefined && (deps.owners.ownerOf(path) ?? LEFT_OUT) !== LEFT_OUT;
+      !isExactlyOnce(entry) && cutBy !== undefined && (deps.owners.ownerOf(path) ?? EXCLUDED) !== EXCLUDED;
     const inFlight = [...this.#streams.draining].flatMap(({ cursor }) => cursor?.acks ?? []);
     deps.sink.abandon?.({
       topics: this.topics,

@@ -1,5 +1,5 @@
 import { compileGroups, type GroupPattern } from "../../../base/patterns/linear-pattern.ts";
-import { unambiguousLivePaths } from "../../../base/patterns/rotated-names.ts";
+import { unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts";
 import { expectedOfTopic } from "../../../conf/collect/common-fields.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { isPodPattern } from "../../../conf/collect/pod-variables.ts";
@@ -43,7 +43,7 @@ export function topicOfFile(entry: TemplatedEntry, path: string): string {
 
 /** The pattern's named groups as variables, matched against the path or else its name before rotation. */
 export function pathVariables(pattern: GroupPattern, path: string): Variables | undefined {
-  for (const one of [path, ...unambiguousLivePaths(path)]) {
+  for (const one of [path, ...unambiguousActivePaths(path)]) {
     const groups = pattern.groupsIn(one);
     if (groups !== undefined) return new Map([...groups].map(([name, value]) => [name.toLowerCase(), value]));
   }

@@ -1,10 +1,10 @@
 import { fstatSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { unambiguousLivePaths } from "../../../base/patterns/rotated-names.ts";
+import { unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
 import type { OwnFiles } from "../../inputs/file/fs/open.ts";
-import { presentPath } from "../../inputs/file/fs/open.ts";
+import { currentPath } from "../../inputs/file/fs/open.ts";
 import { statOf } from "../../inputs/file/fs/stat.ts";
 import { outputFileName } from "../../outputs/topic-file-name.ts";
 import { type FileIdentity, keyOf } from "../../state/checkpoints/checkpoint.ts";
@@ -142,7 +142,7 @@ export class WrittenFiles implements OwnFiles {
 
 function redirectedStream(fd: number, what: string): readonly Stream[] {
   const stats = fstatSync(fd, { bigint: true });
-  return stats.isFile() ? [{ what, key: keyOf(stats), path: presentPath(fd) }] : [];
+  return stats.isFile() ? [{ what, key: keyOf(stats), path: currentPath(fd) }] : [];
 }
 
 /** Compares inodes, because symlinks and bind mounts give a folder several paths. */
@@ -153,5 +153,5 @@ function isSameFolder(...paths: readonly [string, string]): boolean {
 
 /** The path, and the path without logrotate's suffixes. `app-2026-01-01.log` may be another program's log. */
 function withRotated(path: string): readonly string[] {
-  return [path, ...unambiguousLivePaths(path).filter((before) => path.startsWith(before))];
+  return [path, ...unambiguousActivePaths(path).filter((before) => path.startsWith(before))];
 }

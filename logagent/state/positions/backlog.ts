@@ -3,10 +3,10 @@ import { TimeSlice } from "../../../base/async/slice.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
-import { streamLocator } from "../../inputs/file/fs/directory-cache.ts";
+import { streamLocator } from "../../inputs/file/fs/locate.ts";
 import { statOf } from "../../inputs/file/fs/stat.ts";
 import { msOf } from "../../inputs/file/fs/times.ts";
-import { PatternFiles } from "../../inputs/file/scan/matches.ts";
+import { GlobMatcher } from "../../inputs/file/scan/matches.ts";
 import { SourceContext, type TailDeps } from "../../inputs/file/task/context.ts";
 import { isIgnoredByAge } from "../../pipeline/rules/ignore-older.ts";
 import { stableKeyOf } from "../checkpoints/checkpoint.ts";
@@ -54,7 +54,7 @@ async function measure(
   const { checkpoints, clock, scans } = deps;
   // Silent, because the task reports the same problems at its first scan.
   const context = new SourceContext(entry, { ...deps, logger: deps.logger.child({}, { level: "silent" }) });
-  const { present } = await new PatternFiles(context).match(options);
+  const { present } = await new GlobMatcher(context).match(options);
   const matches = new Map(present.values().map((file) => [stableKeyOf(file.stats), file]));
   const started = checkpoints.wasApplied(entry.path) ? [] : (beginning?.stored.files ?? []);
   const known = new Set([

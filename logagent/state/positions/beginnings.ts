@@ -6,16 +6,16 @@ import { TimeSlice } from "../../../base/async/slice.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import { isCompressedName, unambiguousLivePaths } from "../../../base/patterns/rotated-names.ts";
+import { isCompressedName, unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isCompressed } from "../../inputs/file/fs/decompress.ts";
 import { type OpenedFile, peek } from "../../inputs/file/fs/open.ts";
 import { Probe } from "../../inputs/file/fs/probe.ts";
 import { isAtItsPath } from "../../inputs/file/fs/stat.ts";
 import { writtenSize } from "../../inputs/file/fs/zero-padding.ts";
-import { PatternFiles } from "../../inputs/file/scan/matches.ts";
+import { GlobMatcher } from "../../inputs/file/scan/matches.ts";
 import { neverAtPathMs } from "../../inputs/file/stream/blind-window.ts";
-import type { EntryBeginning, TailDeps } from "../../inputs/file/task/context.ts";
+import type { InitialSnapshot, TailDeps } from "../../inputs/file/task/context.ts";
 import { SourceContext } from "../../inputs/file/task/context.ts";
 import { firstSample, lastLineStart } from "../../inputs/file/task/new-checkpoints.ts";
 import { isIgnoredByAge } from "../../pipeline/rules/ignore-older.ts";
@@ -180,7 +180,7 @@ export class Beginnings {
  * long the brokers take to respond. Only the positions topic can confirm that the entry is new, so the snapshot enters
  * the checkpoints after the merge.
  */
-export class Beginning implements EntryBeginning {
+export class Beginning implements InitialSnapshot {
   readonly atMs: number;
   readonly keys: ReadonlySet<string>;
   readonly stored: StoredBeginning;
@@ -201,7 +201,7 @@ export class Beginning implements EntryBeginning {
     // Silent, because the task reports the same problems at its first scan.
     const context = new SourceContext(entry, { ...deps, logger: deps.logger.child({}, { level: "silent" }) });
     await deps.scans.run(async () => {
-      const { present } = await new PatternFiles(context).match(options);
+      const { present } = await new GlobMatcher(context).match(options);
       const slice = new TimeSlice(deps.clock);
       for (const [key, { paths }] of present) {
         stored.keys.push(key);
@@ -224,7 +224,7 @@ export class Beginning implements EntryBeginning {
       const { path } = fields;
       if (checkpoints.find(fields).length > 0 || owners.ownerOf(path) !== entry.path) continue;
       // The first scan decides whether a file with a rotated name is a log of its own.
-      const isLeftToScan = unambiguousLivePaths(path).length > 0 && isAtItsPath(fields);
+      const isLeftToScan = unambiguousActivePaths(path).length > 0 && isAtItsPath(fields);
       if (entry.from === "beginning" && (knownPaths.has(path) || isLeftToScan)) continue;
       const topic = topicOfFile(entry, path);
       checkpoints.create({

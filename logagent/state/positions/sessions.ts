@@ -36,7 +36,7 @@ export interface SessionsDeps {
   /** The caller closes it. */
   readonly sink: TransactionalSink;
   readonly checkpoints: CheckpointStore;
-  readonly owners: Pick<PathOwners, "heirOf">;
+  readonly owners: Pick<PathOwners, "newOwnerOf">;
   /** Undefined if the entry is not in the config. */
   readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
   /** Resolves when none of the agent's tasks is stopping. Undefined if the agent has no other tasks. */
@@ -184,7 +184,7 @@ export class Sessions {
     const merged = mergePositions(positions, {
       identity,
       checkpoints,
-      ownerOf: (checkpoint) => owners.heirOf(checkpoint) ?? checkpoint.entry,
+      ownerOf: (checkpoint) => owners.newOwnerOf(checkpoint) ?? checkpoint.entry,
       isExactlyOnce,
       isAtItsPath,
     });

@@ -5,7 +5,7 @@ import { hashHead } from "../../../logagent/inputs/file/fs/hash.ts";
 import { MountTable } from "../../../logagent/inputs/file/fs/mounts.ts";
 import { WrittenEnd } from "../../../logagent/inputs/file/fs/zero-padding.ts";
 import { OpenFile } from "../../../logagent/inputs/file/registry/open-file.ts";
-import { FolderView } from "../../../logagent/inputs/file/rotation/directory-view.ts";
+import { DirectoryView } from "../../../logagent/inputs/file/rotation/directory-view.ts";
 import { Cursor, LogPath, Stream } from "../../../logagent/inputs/file/stream/stream.ts";
 import type { StreamEvent } from "../../../logagent/inputs/file/stream/transitions.ts";
 import { Streams } from "../../../logagent/inputs/file/task/streams.ts";
@@ -89,12 +89,12 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
     });
   },
   "a sibling that is taken for a generation by its name": (mock) => {
-    const { namesakes } = FolderView.prototype;
+    const { namedAfter } = DirectoryView.prototype;
     mock.method(
-      FolderView.prototype,
-      "namesakes",
-      async function (this: FolderView, ...args: Parameters<typeof namesakes>) {
-        return (await namesakes.apply(this, args)).map((one) => ({
+      DirectoryView.prototype,
+      "namedAfter",
+      async function (this: DirectoryView, ...args: Parameters<typeof namedAfter>) {
+        return (await namedAfter.apply(this, args)).map((one) => ({
           ...one,
           name: { ...one.name, isAppended: true },
         }));

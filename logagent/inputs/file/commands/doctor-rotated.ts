@@ -1,12 +1,12 @@
-import { closeSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { keysOfLog, parseRotatedName, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import { keysOfLog, keysOfRotated, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
 import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { DoctorContext } from "../../input.ts";
-import { FolderIndex, type Folders, SUBFOLDERS_MAX, streamLocator } from "../fs/directory-cache.ts";
-import { openLogFile } from "../fs/open.ts";
+import { DirectoryCache, type Folders, foldersToSearch } from "../fs/directory-cache.ts";
+import { streamLocator } from "../fs/locate.ts";
+import { openProblem } from "../fs/open.ts";
 import { statOf } from "../fs/stat.ts";
 import { msOf } from "../fs/times.ts";
 
@@ -18,14 +18,10 @@ export async function deniedRotatedFiles(
   checkpoints: readonly Checkpoint[],
   { limits, signal }: Pick<DoctorContext, "limits" | "signal">,
 ): Promise<Record<"unshipped" | "unknown", readonly string[]>> {
-  const folders = new FolderIndex(limits.mounts);
+  const folders = new DirectoryCache(limits.mounts);
   const locate = streamLocator(folders);
   const slice = new TimeSlice(systemClock);
-  const isDenied = (path: string) => {
-    const opened = openLogFile(path, limits);
-    if (opened.kind === "open") closeSync(opened.fd);
-    return opened.kind === "refused" && opened.problem.code === "file-permission-denied";
-  };
+  const isDenied = (path: string) => openProblem(path, limits)?.code === "file-permission-denied";
   const known = new Set<string>();
   const unshipped = new Set<string>();
   for (const checkpoint of checkpoints) {
@@ -53,10 +49,11 @@ async function* candidates(checkpoints: readonly Checkpoint[], folders: Folders)
     for (const { path, seenAtMs, foundAtMs = seenAtMs } of logs)
       for (const name of keysOfLog(path))
         foundAtMsByName.set(name, Math.min(foundAtMs, foundAtMsByName.get(name) ?? foundAtMs));
-    for (const folder of [parent, ...(await folders.list(parent)).folders.slice(0, SUBFOLDERS_MAX)]) {
+    for (const folder of foldersToSearch(parent, await folders.list(parent))) {
       for (const [ino, { path, birthtimeNs }] of (await folders.list(folder)).files) {
-        const names = parseRotatedName(path).flatMap(({ before, gap }) => [before, gap]);
-        const name = [...names, basename(uncompressedPath(path))].find((one) => foundAtMsByName.has(one));
+        const name = [...keysOfRotated(path), basename(uncompressedPath(path))].find((one) =>
+          foundAtMsByName.has(one),
+        );
         // A subfolder may have its own log of this name.
         if (name === undefined || (folder !== parent && statOf(join(folder, name)) !== undefined)) continue;
         yield { path, key: stableKeyOf({ ino, birthtimeNs }), sinceMs: foundAtMsByName.get(name) ?? 0 };

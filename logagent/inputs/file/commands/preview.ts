@@ -15,7 +15,7 @@ export async function previewFiles(entry: FileEntry, preview: PreviewContext): P
   const source = new TailSource(context);
   try {
     await ship(source, signal, follow);
-    await showHeld(source, entry, preview);
+    await showIncompleteEnds(source, entry, preview);
     for (const problem of context.problems.list()) note(problem.message);
     if (source.openFiles > 0) return context.totals;
     throw new CodedError("ENOFILE", `Cannot preview ${entry.path}: no readable file matches`);
@@ -36,14 +36,18 @@ async function ship(source: TailSource, signal: AbortSignal, follow: boolean): P
 }
 
 /** Shows the incomplete records at the ends of files, which an agent would hold back. */
-async function showHeld(source: TailSource, entry: FileEntry, preview: PreviewContext): Promise<void> {
+async function showIncompleteEnds(
+  source: TailSource,
+  entry: FileEntry,
+  preview: PreviewContext,
+): Promise<void> {
   const { signal, note, showIncomplete } = preview;
   for (const file of source.files) {
-    const held = file.size - file.cursor.offset;
-    if (held <= 0 || file.hasUnread || signal.aborted) continue;
+    const unshipped = file.size - file.cursor.offset;
+    if (unshipped <= 0 || file.hasUnread || signal.aborted) continue;
     const what = entry.multiline === undefined ? "line" : "record";
     note(
-      `${file.stream.logPath}: the last ${what} (${counted(held, "byte")}) may be incomplete, so the agent would wait for the rest`,
+      `${file.stream.logPath}: the last ${what} (${counted(unshipped, "byte")}) may be incomplete, so the agent would wait for the rest`,
     );
     await showIncomplete(() => source.shipWhole(file));
   }

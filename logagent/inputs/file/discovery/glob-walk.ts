@@ -26,6 +26,9 @@ const DEPTH_MAX = 64;
 /** The walk yields to the event loop after this many names. */
 const NAMES_PER_TURN = 2_000;
 
+/** Wildcard characters. Real file names may contain them too. */
+const WILD = /[[\]{}?*]/;
+
 const inSlices = runInSlices({ clock: systemClock, later: systemLater });
 
 export interface FoundFiles {
@@ -71,8 +74,46 @@ export async function findFiles(globs: readonly Glob[], options: WalkOptions): P
   };
 }
 
-function literalDepth(glob: Glob): number {
-  return glob.segments.findIndex((segment) => segment.kind !== "literal");
+/** The result of a stat on a path that a pattern matches. */
+export type FileAt =
+  | { readonly kind: "file"; readonly stats: FileStats }
+  | { readonly kind: "none" }
+  /** The path is not a regular file, or access is denied. */
+  | { readonly kind: "refused"; readonly problem: Problem };
+
+export function fileAt(path: string, globs: readonly Glob[]): FileAt {
+  try {
+    const stats = statFile(path);
+    if (stats?.isFile()) {
+      const { dev, ino, birthtimeNs, size, mtimeNs, ctimeNs, nlink } = stats;
+      return {
+        kind: "file",
+        stats: { dev, ino, birthtimeNs, size, mtimeNs, ctimeNs, hasOneName: nlink === 1n },
+      };
+    }
+    // A pattern that also matches folders is no mistake.
+    const isNamed = globs.some((glob) => glob.isLiteral && glob.literalPrefix === path);
+    if (stats === undefined || (stats.isDirectory() && !isNamed)) return { kind: "none" };
+    return { kind: "refused", problem: wrongTypeProblem(path, stats) };
+  } catch (error) {
+    if (errorCode(error) === "ENOTDIR") return { kind: "none" };
+    return { kind: "refused", problem: fileErrorProblem("stat", path, error) };
+  }
+}
+
+/**
+ * Detects a file that is named exactly like the pattern, but does not match it: `[shop].log`. Returns a clause with the
+ * correct spelling, or undefined if there is no such file.
+ */
+export function literalNameProblem(
+  pattern: string,
+  mounts: Pick<MountTable, "refusalBehind">,
+): string | undefined {
+  if (!WILD.test(pattern) || matchesAny(compileGlob(pattern), pattern)) return undefined;
+  if (mounts.refusalBehind(pattern) !== undefined) return undefined;
+  if (statOf(pattern) === undefined) return undefined;
+  const spelling = JSON.stringify(escapeGlob(pattern));
+  return `a file with exactly this name exists, but the path is a glob that does not match it; escape it as ${spelling}`;
 }
 
 class Walk {
@@ -119,7 +160,7 @@ class Walk {
 
   async #descend(folder: string, glob: Glob, at: number): Promise<void> {
     const segment = glob.segments[at];
-    if (segment === undefined || !this.#mayGoOn(folder, glob)) return;
+    if (segment === undefined || !this.#mayEnter(folder, glob)) return;
     if (segment.kind === "literal") return this.#step(child(folder, segment.name), glob, at);
     if (segment.kind === "any-depth") {
       if (this.#entered.has(`${at} ${folder}`)) return;
@@ -128,9 +169,9 @@ class Walk {
     }
     const isLast = at === glob.segments.length - 1;
     for (const [index, entry] of (await this.#read(folder, { segment, isLast })).entries()) {
-      if (index % NAMES_PER_TURN === NAMES_PER_TURN - 1) await this.#giveTurn();
+      if (index % NAMES_PER_TURN === NAMES_PER_TURN - 1) await this.#yieldTurn();
       const path = child(folder, entry.name);
-      if (isMisread(entry, path)) this.#cannotName(path, { entry, segment, isLast });
+      if (isInvalidUtf8(entry, path)) this.#reportInvalidName(path, { entry, segment, isLast });
       else if (segment.kind === "wild") await this.#step(path, glob, at, entry);
       else if (entry.isDirectory()) await this.#descend(path, glob, at);
       else this.#add(path, entry);
@@ -145,7 +186,7 @@ class Walk {
     }
   }
 
-  async #giveTurn(): Promise<void> {
+  async #yieldTurn(): Promise<void> {
     await nextTurn();
     this.#signal.throwIfAborted();
   }
@@ -167,7 +208,7 @@ class Walk {
     this.#report(problem("too-many-files", { limit: this.#filesMax }));
   }
 
-  #cannotName(
+  #reportInvalidName(
     path: string,
     {
       entry,
@@ -192,7 +233,7 @@ class Walk {
     this.refusals.set(path, refusalProblem(path, refusal));
   }
 
-  #mayGoOn(folder: string, glob: Glob): boolean {
+  #mayEnter(folder: string, glob: Glob): boolean {
     if (this.#isFull) return false;
     if (folder.split("/").length > DEPTH_MAX) {
       this.#report(problem("folder-too-deep", { path: folder, limit: DEPTH_MAX }));
@@ -222,7 +263,7 @@ class Walk {
       for await (const entries of readFolder(folder)) {
         this.#signal.throwIfAborted();
         for (const entry of entries) {
-          if (leadsOn(entry, segment, isLast) && !this.#isExcluded(folder, entry, isLast)) found.push(entry);
+          if (mayMatch(entry, segment, isLast) && !this.#isExcluded(folder, entry, isLast)) found.push(entry);
         }
         if (found.length <= limit) continue;
         if (isLast) this.#full();
@@ -256,13 +297,17 @@ class Walk {
   }
 }
 
-function leadsOn(entry: Dirent, segment: Segment, isLast: boolean): boolean {
+function literalDepth(glob: Glob): number {
+  return glob.segments.findIndex((segment) => segment.kind !== "literal");
+}
+
+function mayMatch(entry: Dirent, segment: Segment, isLast: boolean): boolean {
   if (segment.kind === "wild") return segment.matches(entry.name);
   return !entry.name.startsWith(".") && (isLast || entry.isDirectory());
 }
 
 /** Node decodes invalid UTF-8 in a name as U+FFFD, and no file has the decoded name. But a valid name may contain U+FFFD too. */
-function isMisread(entry: Dirent, path: string): boolean {
+function isInvalidUtf8(entry: Dirent, path: string): boolean {
   if (!entry.name.includes("\ufffd")) return false;
   // A folder may allow listing but not entering. That error is reported when the file is opened.
   return unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false }) === undefined) ?? false;
@@ -270,49 +315,4 @@ function isMisread(entry: Dirent, path: string): boolean {
 
 function child(folder: string, name: string): string {
   return folder === "/" ? `/${name}` : `${folder}/${name}`;
-}
-
-/** Wildcard characters. Real file names may contain them too. */
-const WILD = /[[\]{}?*]/;
-
-/**
- * Detects a file that is named exactly like the pattern, but does not match it: `[shop].log`. Returns a clause with the
- * correct spelling, or undefined if there is no such file.
- */
-export function literalNameProblem(
-  pattern: string,
-  mounts: Pick<MountTable, "refusalBehind">,
-): string | undefined {
-  if (!WILD.test(pattern) || matchesAny(compileGlob(pattern), pattern)) return undefined;
-  if (mounts.refusalBehind(pattern) !== undefined) return undefined;
-  if (statOf(pattern) === undefined) return undefined;
-  const spelling = JSON.stringify(escapeGlob(pattern));
-  return `a file with exactly this name exists, but the path is a glob that does not match it; escape it as ${spelling}`;
-}
-
-/** The result of a stat on a path that a pattern matches. */
-export type FileAt =
-  | { readonly kind: "file"; readonly stats: FileStats }
-  | { readonly kind: "none" }
-  /** The path is not a regular file, or access is denied. */
-  | { readonly kind: "strange"; readonly problem: Problem };
-
-export function fileAt(path: string, globs: readonly Glob[]): FileAt {
-  try {
-    const stats = statFile(path);
-    if (stats?.isFile()) {
-      const { dev, ino, birthtimeNs, size, mtimeNs, ctimeNs, nlink } = stats;
-      return {
-        kind: "file",
-        stats: { dev, ino, birthtimeNs, size, mtimeNs, ctimeNs, hasOneName: nlink === 1n },
-      };
-    }
-    // A pattern that also matches folders is no mistake.
-    const isNamed = globs.some((glob) => glob.isLiteral && glob.literalPrefix === path);
-    if (stats === undefined || (stats.isDirectory() && !isNamed)) return { kind: "none" };
-    return { kind: "strange", problem: wrongTypeProblem(path, stats) };
-  } catch (error) {
-    if (errorCode(error) === "ENOTDIR") return { kind: "none" };
-    return { kind: "strange", problem: fileErrorProblem("stat", path, error) };
-  }
 }

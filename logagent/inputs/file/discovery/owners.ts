@@ -1,12 +1,12 @@
 import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
-import { unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
+import { unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { ENTRIES_MAX } from "../../../../conf/collect/parse-config.ts";
 import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 
-interface Claimant {
+interface Owner {
   readonly path: string;
   /** Its place in the config. */
   readonly place: number;
@@ -17,10 +17,10 @@ interface Claimant {
 }
 
 /** The fields that decide which files an entry owners. */
-type Claiming = Pick<FileEntry, "path"> & Partial<Pick<FileEntry, "excludePaths">>;
+type OwnerConfig = Pick<FileEntry, "path"> & Partial<Pick<FileEntry, "excludePaths">>;
 
 /** The owner of a file that every matching entry excludes. No real entry has this path. */
-export const LEFT_OUT = "left out";
+export const EXCLUDED = "left out";
 
 /** The cache of compiled patterns fits all current entries and the remembered ones of earlier configs. It is cleared when full. */
 const PATTERNS_MAX = ENTRIES_MAX + APPLIED_ENTRIES_MAX;
@@ -34,18 +34,18 @@ const OWNER_CACHE_MAX = 200_000;
 export class PathOwners {
   #version = 0;
   /** By the path of the entry, in config order. */
-  #order: ReadonlyMap<string, Claimant> = new Map();
-  #byFolder = new PatternIndex<Claimant>();
+  #order: ReadonlyMap<string, Owner> = new Map();
+  #byFolder = new PatternIndex<Owner>();
   readonly #patterns = new Map<string, readonly Glob[]>();
   readonly #owners = new Map<string, string | undefined>();
 
   /** Sets the order. `followPaths` calls it with every entry before the tasks of a config start or stop. */
-  setOrder(entries: readonly (string | Claiming)[]): void {
-    this.#setOrder(entries.map((entry, place) => this.#claimantOf(entry, place)));
+  setOrder(entries: readonly (string | OwnerConfig)[]): void {
+    this.#setOrder(entries.map((entry, place) => this.#toOwner(entry, place)));
   }
 
   /** Would this entry claim files that it excludes now? Call this before `setOrder`. */
-  leavesOutLess({ path, excludePaths = [] }: Claiming): boolean {
+  excludesLess({ path, excludePaths = [] }: OwnerConfig): boolean {
     const now = this.#order.get(path)?.excludePaths ?? [];
     return now.some((pattern) => !excludePaths.includes(pattern));
   }
@@ -56,21 +56,21 @@ export class PathOwners {
   }
 
   /** Appends an entry, unless it is already in the order. */
-  add(entry: string | Claiming): void {
+  add(entry: string | OwnerConfig): void {
     const path = typeof entry === "string" ? entry : entry.path;
     if (!this.#order.has(path))
-      this.#setOrder([...this.#order.values(), this.#claimantOf(entry, this.#order.size)]);
+      this.#setOrder([...this.#order.values(), this.#toOwner(entry, this.#order.size)]);
   }
 
-  #setOrder(claimants: readonly Claimant[]): void {
-    this.#order = new Map(claimants.map((claimant) => [claimant.path, claimant]));
+  #setOrder(candidates: readonly Owner[]): void {
+    this.#order = new Map(candidates.map((candidate) => [candidate.path, candidate]));
     this.#byFolder = new PatternIndex();
-    for (const claimant of claimants) this.#byFolder.add(claimant.globs, claimant);
+    for (const candidate of candidates) this.#byFolder.add(candidate.globs, candidate);
     this.#owners.clear();
     this.#version += 1;
   }
 
-  #claimantOf(entry: string | Claiming, place: number): Claimant {
+  #toOwner(entry: string | OwnerConfig, place: number): Owner {
     const { path, excludePaths = [] } = typeof entry === "string" ? { path: entry } : entry;
     const excluded = excludedPaths({ excludePaths });
     return { path, place, globs: this.globsOf(path), excludePaths, excluded };
@@ -101,30 +101,30 @@ export class PathOwners {
   }
 
   #find(path: string): string | undefined {
-    let isLeftOut = false;
-    const claimants = [...this.#byFolder.leadingTo(path)].sort((a, b) => a.place - b.place);
-    for (const claimant of claimants) {
-      if (!matchesAny(claimant.globs, path)) continue;
-      if (claimant.excluded?.has(path) !== true) return claimant.path;
-      isLeftOut = true;
+    let isExcluded = false;
+    const candidates = [...this.#byFolder.leadingTo(path)].sort((a, b) => a.place - b.place);
+    for (const candidate of candidates) {
+      if (!matchesAny(candidate.globs, path)) continue;
+      if (candidate.excluded?.has(path) !== true) return candidate.path;
+      isExcluded = true;
     }
-    if (!isLeftOut) return undefined;
+    if (!isExcluded) return undefined;
     // A rotated file of a shipped log still belongs to that log, under any name. Its lines were not excluded.
-    return unambiguousLivePaths(path).some((one) => this.#isShipped(one)) ? undefined : LEFT_OUT;
+    return unambiguousActivePaths(path).some((one) => this.#isShipped(one)) ? undefined : EXCLUDED;
   }
 
   #isShipped(path: string): boolean {
     const owner = this.ownerOf(path);
-    return owner !== undefined && owner !== LEFT_OUT;
+    return owner !== undefined && owner !== EXCLUDED;
   }
 
   /**
    * The entry that takes over a file from its current entry, or LEFT_OUT. Undefined: the file keeps its entry. If the entry found the
    * file under a later name, it keeps the file for as long as it is in the config.
    */
-  heirOf({ path, entry }: Pick<Checkpoint, "path" | "entry">): string | undefined {
-    const claimant = this.#order.get(entry);
-    if (claimant !== undefined && !matchesAny(claimant.globs, path)) return undefined;
+  newOwnerOf({ path, entry }: Pick<Checkpoint, "path" | "entry">): string | undefined {
+    const candidate = this.#order.get(entry);
+    if (candidate !== undefined && !matchesAny(candidate.globs, path)) return undefined;
     const owner = this.ownerOf(path);
     return owner === entry ? undefined : owner;
   }

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import PQueue from "p-queue";
-import { FolderIndex } from "../fs/directory-cache.ts";
+import { DirectoryCache } from "../fs/directory-cache.ts";
 import { MountTable } from "../fs/mounts.ts";
 
 /** The interval between two scans for new names. */
@@ -8,26 +8,29 @@ export const SCAN_MS = 1_000;
 /** A hint starts a scan early, but at least this long after the last one. */
 export const SCAN_MIN_MS = 100;
 /** The pause after a scan is at least this many times its duration. */
-const REST_FACTOR = 4;
+const PAUSE_FACTOR = 4;
 /** The limit of that pause. A scan also takes long if the agent was stopped in the middle of it. */
 export const REST_MAX_MS = 30_000;
 
 /** Files that have left the pattern are searched for this often, unless something has changed. */
 export const SEARCH_MS = 10_000;
 
+/** The limit on concurrent scans for all tasks of an agent. One turn of the event loop starts at most this many. */
+export const SCANS_AT_ONCE_MAX = 4;
+
 /** Schedules the scans of a task, and its searches for rotated files. Times are monotonic milliseconds. */
-export class ScanTiming {
+export class ScanSchedule {
   nextMs = 0;
   nextSearchMs = 0;
   /** How many have begun. */
   scans = 0;
   #endedAtMs = 0;
-  #restMs = 0;
-  #leftOutMs = 0;
+  #pauseMs = 0;
+  #excludedMs = 0;
 
   /** Excludes the time spent opening files from the pause. Otherwise thousands of new files would delay the next scan by a minute. */
   leaveOut(ms: number): void {
-    this.#leftOutMs += ms;
+    this.#excludedMs += ms;
   }
 
   /** Schedules the next scan. `isStale`: files were renamed during this one. */
@@ -41,11 +44,11 @@ export class ScanTiming {
     readonly isStale: boolean;
   }): void {
     this.#endedAtMs = endedAtMs;
-    this.#restMs = Math.min((endedAtMs - beganAtMs - this.#leftOutMs) * REST_FACTOR, REST_MAX_MS);
-    this.#leftOutMs = 0;
+    this.#pauseMs = Math.min((endedAtMs - beganAtMs - this.#excludedMs) * PAUSE_FACTOR, REST_MAX_MS);
+    this.#excludedMs = 0;
     // Scans lie on the grid of the looks, so an idle agent wakes once for both.
     const gridMs = SCAN_MS - (endedAtMs % SCAN_MS);
-    this.nextMs = endedAtMs + Math.max(SCAN_MIN_MS, isStale ? 0 : gridMs, this.#restMs);
+    this.nextMs = endedAtMs + Math.max(SCAN_MIN_MS, isStale ? 0 : gridMs, this.#pauseMs);
   }
 
   searchSoon(): void {
@@ -55,12 +58,9 @@ export class ScanTiming {
 
   /** Starts the next scan as early as the pause allows. */
   hurry(): void {
-    this.nextMs = Math.min(this.nextMs, this.#endedAtMs + Math.max(SCAN_MIN_MS, this.#restMs));
+    this.nextMs = Math.min(this.nextMs, this.#endedAtMs + Math.max(SCAN_MIN_MS, this.#pauseMs));
   }
 }
-
-/** The limit on concurrent scans for all tasks of an agent. One turn of the event loop starts at most this many. */
-export const SCANS_AT_ONCE_MAX = 4;
 
 /**
  * Lets only a few tasks of an agent scan at a time. A thousand scans at once would block the event loop, and so every delivery.
@@ -68,16 +68,16 @@ export const SCANS_AT_ONCE_MAX = 4;
  */
 export class ScanQueue {
   /** The folder listings that all scans share. */
-  readonly folders: FolderIndex;
+  readonly folders: DirectoryCache;
   /** Tells which mounts scans must not touch. */
   readonly mounts: MountTable;
   readonly #queue = new PQueue({ concurrency: SCANS_AT_ONCE_MAX });
   /** The number of running `runFirst` calls. New scans wait for them. */
-  #holdUps = 0;
+  #pauses = 0;
 
   constructor(mounts: MountTable = new MountTable()) {
     this.mounts = mounts;
-    this.folders = new FolderIndex(mounts);
+    this.folders = new DirectoryCache(mounts);
   }
 
   /** Scans that wait for their turn. */
@@ -87,13 +87,13 @@ export class ScanQueue {
 
   /** Runs `work`. No new scan starts until it has ended. */
   async runFirst(work: () => Promise<void>): Promise<void> {
-    this.#holdUps += 1;
+    this.#pauses += 1;
     this.#queue.pause();
     try {
       await work();
     } finally {
-      this.#holdUps -= 1;
-      if (this.#holdUps === 0) this.#queue.start();
+      this.#pauses -= 1;
+      if (this.#pauses === 0) this.#queue.start();
     }
   }
 

@@ -38,7 +38,7 @@ interface Folder {
  * event, and `watchAgain` restarts it. So a busy file costs one event per beat, not one per write. The folder's modification time
  * covers the pause between two watches, so added or removed names are never missed.
  */
-export class FolderHints {
+export class DirectoryWatcher {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #folders = new Map<string, Folder>();
@@ -116,11 +116,11 @@ export class FolderHints {
       watcher.on("change", (event, name) => {
         this.#end(path, folder, watcher);
         const kind = event === "rename" ? "name" : "content";
-        this.#tell(folder, { kind, path: join(path, String(name)) });
+        this.#notify(folder, { kind, path: join(path, String(name)) });
       });
       watcher.on("error", () => this.#end(path, folder, watcher));
       folder.watcher = watcher;
-      this.#lookForNames(path, folder);
+      this.#checkForNewNames(path, folder);
     } catch (error) {
       // The folder is missing, access is denied, or no inotify watches are left. Polling finds the changes instead.
       if (this.#isWarned) return;
@@ -140,15 +140,15 @@ export class FolderHints {
     this.#ended.add(path);
   }
 
-  #lookForNames(path: string, folder: Folder): void {
+  #checkForNewNames(path: string, folder: Folder): void {
     const { mtimeNs, mtimeMs, dev, ino } = statSync(path, { bigint: true });
     folder.watched = { key: keyOf({ dev, ino }), sinceMs: this.#clock.monotonicMs() };
-    if (mtimeNs !== folder.changedAtNs) this.#tell(folder, { kind: "names" });
+    if (mtimeNs !== folder.changedAtNs) this.#notify(folder, { kind: "names" });
     const isSettled = this.#clock.wallMs() - Number(mtimeMs) >= KERNEL_TICK_MS;
     folder.changedAtNs = isSettled ? mtimeNs : undefined;
   }
 
-  #tell(folder: Folder, hint: Hint): void {
+  #notify(folder: Folder, hint: Hint): void {
     for (const target of folder.targets) target.hint(hint);
   }
 }

@@ -5,29 +5,50 @@ import type { Transform } from "node:stream";
 import { createBrotliDecompress, createGunzip, createZstdDecompress } from "node:zlib";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import type { LossReason } from "../../../state/checkpoints/checkpoint.ts";
-import { beginsPacked, mayBecomePacked, type Packing, packingOf } from "./formats.ts";
+import {
+  type CompressionFormat,
+  compressionOf,
+  mayBeUnfinishedArchive,
+  startsCompressed,
+} from "./formats.ts";
 import type { FileBytes } from "./probe.ts";
 
 const NS_PER_SECOND = 1_000_000_000;
 
+/** A decompressor. It may stop before the end of its input. */
+interface Decompressor extends Transform {
+  /** Compressed bytes that it has used. */
+  readonly bytesWritten: number;
+}
+
+/** The formats that can be read. */
+const DECOMPRESSORS: { readonly [format in CompressionFormat]?: () => Decompressor } = {
+  gzip: createGunzip,
+  zstd: createZstdDecompress,
+  brotli: createBrotliDecompress,
+};
+
+/** The file is not a complete, valid compressed file. */
+class DamagedFile extends Error {}
+
 /** Is the content of an open file compressed, or will it be? Then its bytes are no lines. */
 export function isCompressed(file: FileBytes): boolean {
-  return packingOf(file) !== undefined || mayBecomePacked(file);
+  return compressionOf(file) !== undefined || mayBeUnfinishedArchive(file);
 }
 
 /** Why the content of a compressed file could not be unpacked. */
 export function whyUnreadable(fd: number): LossReason {
-  const packing = packingOf(fd);
-  return packing === undefined || isReadable(packing)
+  const format = compressionOf(fd);
+  return format === undefined || DECOMPRESSORS[format] !== undefined
     ? "compressed, and damaged"
-    : `compressed as ${packing}, which is not read`;
+    : `compressed as ${format}, which is not read`;
 }
 
 /**
  * Unpacks a file into an unlinked file with the modification time `endedAtNs`. Returns its descriptor, which the caller closes.
  * Undefined: the compressed file is incomplete or damaged. Throws disk errors.
  */
-export async function unpack(
+export async function decompress(
   fd: number,
   options: Abortable & {
     /** The folder that stores the content while it is open, and its temporary name. */
@@ -36,8 +57,8 @@ export async function unpack(
     readonly endedAtNs: bigint;
   },
 ): Promise<number | undefined> {
-  const content = openNameless(join(options.folder, options.name));
-  let isWhole = false;
+  const content = openUnlinked(join(options.folder, options.name));
+  let isComplete = false;
   try {
     // A separate handle is used, because closing it waits for pending writes.
     const file = await open(`/proc/self/fd/${content}`, "r+");
@@ -48,15 +69,39 @@ export async function unpack(
     } finally {
       await file.close();
     }
-    isWhole = true;
+    isComplete = true;
   } finally {
-    if (!isWhole) closeSync(content);
+    if (!isComplete) closeSync(content);
   }
   return content;
 }
 
+/** Passes chunks of the content to `take` until `take` returns false. Returns false if the file is incomplete or damaged. */
+export async function eachChunk(
+  fd: number,
+  { signal }: Abortable,
+  take: (chunk: Buffer) => boolean | Promise<boolean>,
+): Promise<boolean> {
+  const format = compressionOf(fd);
+  if (format === undefined) return false;
+  try {
+    let isFirst = true;
+    for await (const chunk of decompressedChunks(fd, format)) {
+      signal.throwIfAborted();
+      // A file that was compressed twice has no lines either.
+      if (isFirst && startsCompressed(chunk)) return false;
+      isFirst = false;
+      if (!(await take(chunk))) break;
+    }
+    return true;
+  } catch (error) {
+    if (error instanceof DamagedFile) return false;
+    throw error;
+  }
+}
+
 /** Creates a file that disappears when it is closed. It is unlinked in the same turn, so no other code can open it by name. */
-function openNameless(path: string): number {
+function openUnlinked(path: string): number {
   rmSync(path, { force: true });
   const fd = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_EXCL, 0o600);
   unlinkSync(path);
@@ -68,63 +113,19 @@ async function writeAll(file: FileHandle, chunk: Buffer): Promise<true> {
   return true;
 }
 
-/** Passes chunks of the content to `take` until `take` returns false. Returns false if the file is incomplete or damaged. */
-export async function eachChunk(
-  fd: number,
-  { signal }: Abortable,
-  take: (chunk: Buffer) => boolean | Promise<boolean>,
-): Promise<boolean> {
-  const packing = packingOf(fd);
-  if (packing === undefined) return false;
-  try {
-    let isFirst = true;
-    for await (const chunk of unpackedChunks(fd, packing)) {
-      signal.throwIfAborted();
-      // A file that was compressed twice has no lines either.
-      if (isFirst && beginsPacked(chunk)) return false;
-      isFirst = false;
-      if (!(await take(chunk))) break;
-    }
-    return true;
-  } catch (error) {
-    if (error instanceof DamagedFile) return false;
-    throw error;
-  }
-}
-
-/** A decompressor. It may stop before the end of its input. */
-interface Engine extends Transform {
-  /** Compressed bytes that it has used. */
-  readonly bytesWritten: number;
-}
-
-/** The formats that can be read. */
-const ENGINES: { readonly [packing in Packing]?: () => Engine } = {
-  gzip: createGunzip,
-  zstd: createZstdDecompress,
-  brotli: createBrotliDecompress,
-};
-
-/** The file is not a complete, valid compressed file. */
-class DamagedFile extends Error {}
-
-function isReadable(packing: Packing): boolean {
-  return ENGINES[packing] !== undefined;
-}
-
 /**
  * Yields the content of a compressed file in chunks. It reads all concatenated members, and skips zeros between or after them.
  * Throws DamagedFile and disk errors.
  */
-async function* unpackedChunks(fd: number, packing: Packing): AsyncGenerator<Buffer, void> {
-  const newEngine = ENGINES[packing];
-  if (newEngine === undefined) throw new DamagedFile(`cannot read ${packing}`);
+async function* decompressedChunks(fd: number, format: CompressionFormat): AsyncGenerator<Buffer, void> {
+  const create = DECOMPRESSORS[format];
+  if (create === undefined) throw new DamagedFile(`cannot read ${format}`);
   // The stream opens a separate descriptor, and closes it.
   const file = createReadStream(`/proc/self/fd/${fd}`);
   const input = new Input(file[Symbol.asyncIterator]());
   try {
     for (let isFirst = true; isFirst || (await input.skipZeros()); isFirst = false) {
-      yield* contentOf(newEngine(), input);
+      yield* contentOf(create(), input);
     }
   } finally {
     file.destroy();
@@ -132,10 +133,10 @@ async function* unpackedChunks(fd: number, packing: Packing): AsyncGenerator<Buf
 }
 
 /** Yields the output of one engine. */
-async function* contentOf(engine: Engine, input: Input): AsyncGenerator<Buffer, void> {
-  const feeding = feed(engine, input);
+async function* contentOf(decompressor: Decompressor, input: Input): AsyncGenerator<Buffer, void> {
+  const feeding = feed(decompressor, input);
   try {
-    yield* engine as AsyncIterable<Buffer>;
+    yield* decompressor as AsyncIterable<Buffer>;
   } catch (error) {
     throw input.failure ?? new DamagedFile("incomplete compressed data", { cause: error });
   }
@@ -143,26 +144,26 @@ async function* contentOf(engine: Engine, input: Input): AsyncGenerator<Buffer, 
 }
 
 /** Gives an engine one chunk after another, and takes back what it did not use. */
-async function feed(engine: Engine, input: Input): Promise<void> {
+async function feed(decompressor: Decompressor, input: Input): Promise<void> {
   let given = 0;
   try {
     for (let chunk = await input.next(); chunk !== undefined; chunk = await input.next()) {
-      if (!(await isWritten(engine, chunk))) return;
+      if (!(await isWritten(decompressor, chunk))) return;
       given += chunk.byteLength;
-      const left = given - engine.bytesWritten;
+      const left = given - decompressor.bytesWritten;
       if (left === 0) continue;
-      input.takeBack(chunk.subarray(chunk.byteLength - left));
+      input.unread(chunk.subarray(chunk.byteLength - left));
       return;
     }
-    engine.end();
+    decompressor.end();
   } catch (error) {
-    engine.destroy(error as Error);
+    decompressor.destroy(error as Error);
   }
 }
 
 /** False: the engine has no reader any more, or it has failed. The reader gets that error. */
-function isWritten(engine: Engine, chunk: Buffer): Promise<boolean> {
-  return new Promise((resolve) => engine.write(chunk, (error) => resolve(error == null)));
+function isWritten(decompressor: Decompressor, chunk: Buffer): Promise<boolean> {
+  return new Promise((resolve) => decompressor.write(chunk, (error) => resolve(error == null)));
 }
 
 /** The compressed bytes. */
@@ -189,7 +190,7 @@ class Input {
     }
   }
 
-  takeBack(rest: Buffer): void {
+  unread(rest: Buffer): void {
     this.#rest = rest;
   }
 
@@ -198,7 +199,7 @@ class Input {
     for (let chunk = await this.next(); chunk !== undefined; chunk = await this.next()) {
       const at = chunk.findIndex((byte) => byte !== 0);
       if (at === -1) continue;
-      this.takeBack(chunk.subarray(at));
+      this.unread(chunk.subarray(at));
       return true;
     }
     return false;

@@ -4,61 +4,18 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { errorCode } from "../../../../base/errors.ts";
 import { statFile } from "../../../../base/fs/file-stats.ts";
 import { readFolder } from "../../../../base/fs/read-folder.ts";
-import { type Checkpoint, isDetached, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { MountTable } from "./mounts.ts";
+import { statOf } from "./stat.ts";
 
 /** The search for rotated files covers this many direct subfolders of a log's folder. */
 export const SUBFOLDERS_MAX = 100;
 /** The cache holds this many folders. The oldest are dropped first. */
 const FOLDERS_MAX = 1_000;
 
-interface Known {
-  /** When a name was last added or removed. */
-  readonly mtimeNs: bigint | undefined;
-  /** The folder did not change between two looks. So no change is hidden in the clock tick of the first look. */
-  readonly isSure: boolean;
-  readonly inodes: FolderInodes;
-}
-
-/** Caches folder listings for all tasks of an agent. A folder is read again only when names were added or removed. */
-export class FolderIndex {
-  readonly #known = new Map<string, Known>();
-  readonly #mounts: MountTable;
-
-  constructor(mounts: MountTable) {
-    this.#mounts = mounts;
-  }
-
-  /** Whether a directory with this mtime has changed since it was last listed. */
-  hasChanged(folder: string, mtimeNs: bigint): boolean {
-    return this.#known.get(folder)?.mtimeNs !== mtimeNs;
-  }
-
-  /** Drops a listing that has turned out to be stale. */
-  forget(folder: string): void {
-    this.#known.delete(folder);
-  }
-
-  async list(folder: string): Promise<FolderInodes> {
-    const mayFollow = (path: string) => this.#mounts.refusalBehind(path) === undefined;
-    if (!mayFollow(folder)) return { files: new Map(), folders: [], isComplete: false };
-    const mtimeNs = folderMtimeNs(folder);
-    const known = this.#known.get(folder);
-    const isSame = mtimeNs !== undefined && known?.mtimeNs === mtimeNs;
-    if (isSame && known.isSure) return known.inodes;
-    const inodes = await listInodes(folder, { mayFollow });
-    this.#known.delete(folder);
-    this.#known.set(folder, { mtimeNs, isSure: isSame && inodes.isComplete, inodes });
-    for (const oldest of this.#known.keys()) {
-      if (this.#known.size <= FOLDERS_MAX) break;
-      this.#known.delete(oldest);
-    }
-    return inodes;
-  }
-}
-
 /** Names processed between yields to the event loop. */
 const NAMES_PER_TURN = 1_000;
+
 /** Bounds memory, because the path of every regular file is kept. */
 const NAMES_PER_FOLDER_MAX = 100_000;
 
@@ -73,7 +30,7 @@ interface FoundInode {
   readonly otherPaths?: readonly string[];
 }
 
-export interface FolderInodes {
+export interface DirectoryListing {
   /** Regular files, by inode. */
   readonly files: ReadonlyMap<bigint, FoundInode>;
   /** Paths of the subfolders. */
@@ -84,19 +41,58 @@ export interface FolderInodes {
   readonly vanished?: readonly string[];
 }
 
-/** Lists folders. The agent's implementation, FolderIndex, checks the mount table first. */
-export interface Folders {
-  list(folder: string): Promise<FolderInodes>;
+export interface ListedFile {
+  readonly path: string;
+  readonly identity: FileIdentity;
 }
 
-/**
- * Lists a folder's files by inode. A missing folder is empty. The listing is repeated if the folder changes meanwhile,
- * because a concurrent rename can hide a file from it.
- */
-export async function listInodes(folder: string, options: ListOptions = {}): Promise<FolderInodes> {
-  for (let tries = 1; ; tries += 1) {
-    const { hasChanged, ...inodes } = await readOnce(folder, options);
-    if (!hasChanged || tries === TRIES_MAX) return inodes;
+/** Lists folders. The agent's implementation, FolderIndex, checks the mount table first. */
+export interface Folders {
+  list(folder: string): Promise<DirectoryListing>;
+}
+
+interface CachedListing {
+  /** When a name was last added or removed. */
+  readonly mtimeNs: bigint | undefined;
+  /** The folder did not change between two looks. So no change is hidden in the clock tick of the first look. */
+  readonly isSettled: boolean;
+  readonly listing: DirectoryListing;
+}
+
+/** Caches folder listings for all tasks of an agent. A folder is read again only when names were added or removed. */
+export class DirectoryCache {
+  readonly #cache = new Map<string, CachedListing>();
+  readonly #mounts: MountTable;
+
+  constructor(mounts: MountTable) {
+    this.#mounts = mounts;
+  }
+
+  /** Whether a directory with this mtime has changed since it was last listed. */
+  hasChanged(folder: string, mtimeNs: bigint): boolean {
+    return this.#cache.get(folder)?.mtimeNs !== mtimeNs;
+  }
+
+  /** Drops a listing that has turned out to be stale. */
+  forget(folder: string): void {
+    this.#cache.delete(folder);
+  }
+
+  async list(folder: string): Promise<DirectoryListing> {
+    const mayFollow = (path: string) => this.#mounts.refusalBehind(path) === undefined;
+    if (!mayFollow(folder)) return { files: new Map(), folders: [], isComplete: false };
+    const mtimeNs = folderMtimeNs(folder);
+    const known = this.#cache.get(folder);
+    const isSame = mtimeNs !== undefined && known?.mtimeNs === mtimeNs;
+    if (isSame && known.isSettled) return known.listing;
+    const listing = await listInodes(folder, { mayFollow });
+    this.#cache.delete(folder);
+    this.#cache.set(folder, { mtimeNs, isSettled: isSame && listing.isComplete, listing });
+    for (const oldest of this.#cache.keys()) {
+      if (this.#cache.size <= FOLDERS_MAX) break;
+      this.#cache.delete(oldest);
+    }
+    return listing;
   }
 }
 
@@ -107,10 +103,54 @@ export interface ListOptions {
   readonly namesMax?: number;
 }
 
+/**
+ * Lists a folder's files by inode. A missing folder is empty. The listing is repeated if the folder changes meanwhile,
+ * because a concurrent rename can hide a file from it.
+ */
+export async function listInodes(folder: string, options: ListOptions = {}): Promise<DirectoryListing> {
+  for (let tries = 1; ; tries += 1) {
+    const { hasChanged, ...listing } = await readOnce(folder, options);
+    if (!hasChanged || tries === TRIES_MAX) return listing;
+  }
+}
+
+/** The directories that a search covers: the log's own, those where its files were found, and its direct subdirectories. */
+export function foldersToSearch(
+  logFolder: string,
+  listing: DirectoryListing,
+  checkpoints: readonly Pick<Checkpoint, "path" | "folder">[] = [],
+): ReadonlySet<string> {
+  return new Set([logFolder, ...checkpoints.flatMap(foldersOf), ...listing.folders.slice(0, SUBFOLDERS_MAX)]);
+}
+
+/** Returns a function that lists each directory only once, so that one search sees one state of it. */
+export function listOnce(folders: Folders): Folders["list"] {
+  const listings = new Map<string, DirectoryListing>();
+  return async (folder) => {
+    const listing = listings.get(folder) ?? (await folders.list(folder));
+    listings.set(folder, listing);
+    return listing;
+  };
+}
+
+export function toListedFile([ino, { path, dev, birthtimeNs }]: readonly [bigint, FoundInode]): ListedFile {
+  return { path, identity: { dev, ino, birthtimeNs } };
+}
+
+/** The directories in which the checkpoint's file has been found. */
+export function foldersOf({ path, folder }: Pick<Checkpoint, "path" | "folder">): readonly string[] {
+  return folder === undefined ? [dirname(path)] : [dirname(path), folder];
+}
+
+/** The folder's mtime, which changes when a name is added or removed. Undefined if the stat fails. */
+export function folderMtimeNs(folder: string): bigint | undefined {
+  return statOf(folder)?.mtimeNs;
+}
+
 async function readOnce(
   folder: string,
   { mayFollow, namesMax = NAMES_PER_FOLDER_MAX }: ListOptions,
-): Promise<FolderInodes & { readonly hasChanged: boolean }> {
+): Promise<DirectoryListing & { readonly hasChanged: boolean }> {
   const files = new Map<bigint, FoundInode>();
   const folders: string[] = [];
   const vanished: string[] = [];
@@ -123,8 +163,10 @@ async function readOnce(
     const path = join(folder, entry.name);
     if (entry.isSymbolicLink() && mayFollow?.(path) === false) continue;
     // Do not stat a subfolder: it may be the mount point of a filesystem that hangs.
-    if (entry.isDirectory()) folders.push(path);
-    if (entry.isDirectory()) continue;
+    if (entry.isDirectory()) {
+      folders.push(path);
+      continue;
+    }
     try {
       const stats = statFile(path);
       if (stats?.isFile()) files.set(stats.ino, withPath(files.get(stats.ino), path, stats));
@@ -149,17 +191,6 @@ function withPath(
   return { ...known, otherPaths: [...(known.otherPaths ?? []), path] };
 }
 
-/** The folder's mtime, which changes when a name is added or removed. Undefined if the stat fails. */
-export function folderMtimeNs(folder: string): bigint | undefined {
-  try {
-    return statFile(folder)?.mtimeNs;
-  } catch (error) {
-    // The listing that follows reports the error.
-    if (errorCode(error) !== undefined) return undefined;
-    throw error;
-  }
-}
-
 /** Undefined if the folder is unreadable. */
 async function namesIn(folder: string, namesMax: number): Promise<readonly Dirent[] | undefined> {
   const names: Dirent[] = [];
@@ -174,50 +205,4 @@ async function namesIn(folder: string, namesMax: number): Promise<readonly Diren
     if (errorCode(error) !== undefined) return undefined;
     throw error;
   }
-}
-
-/** The directories in which the checkpoint's file has been found. */
-export function foldersOf({ path, folder }: Pick<Checkpoint, "path" | "folder">): readonly string[] {
-  return folder === undefined ? [dirname(path)] : [dirname(path), folder];
-}
-
-/** `archive`: only a compressed file has the content. `key` is the {@link stableKeyOf} of the file at `path`. */
-export type StreamLocation =
-  | { readonly kind: "file" | "archive"; readonly path: string; readonly key: string }
-  /** `unknown`: one of the checkpoint's folders is unreadable. */
-  | { readonly kind: "gone" | "unknown" };
-
-type Locatable = Pick<
-  Checkpoint,
-  "path" | "folder" | "ino" | "birthtimeNs" | "cutBy" | "isGone" | "isPacked" | "packedAs"
->;
-
-/** Returns a function that finds a checkpoint's file, or else its archive, where a scan would. It lists each folder once. */
-export function streamLocator(folders: Folders): (checkpoint: Locatable) => Promise<StreamLocation> {
-  const listings = new Map<string, FolderInodes>();
-  const list = async (folder: string) => {
-    const listing = listings.get(folder) ?? (await folders.list(folder));
-    listings.set(folder, listing);
-    return listing;
-  };
-  return async (checkpoint) => {
-    const own = foldersOf(checkpoint);
-    const subfolders = (await list(dirname(checkpoint.path))).folders.slice(0, SUBFOLDERS_MAX);
-    const keys = [isDetached(checkpoint) ? [] : stableKeyOf(checkpoint), checkpoint.packedAs ?? []].flat();
-    let isComplete = true;
-    for (const key of keys) {
-      const [ino = 0n, btime] = key.split(":").map(BigInt);
-      const kind = checkpoint.isPacked === true || key === checkpoint.packedAs ? "archive" : "file";
-      for (const folder of [...own, ...subfolders]) {
-        const listing = await list(folder);
-        const file = listing.files.get(ino);
-        // A btime of 0 matches any: its availability depends on the kernel and on a container's seccomp profile.
-        if (file !== undefined && (file.birthtimeNs === btime || file.birthtimeNs === 0n || btime === 0n))
-          return { kind, path: file.path, key: stableKeyOf({ ...file, ino }) };
-        // A subfolder, such as `lost+found`, may never be readable.
-        isComplete &&= listing.isComplete || !own.includes(folder);
-      }
-    }
-    return { kind: isComplete ? "gone" : "unknown" };
-  };
 }

@@ -1,5 +1,5 @@
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
-import { presentPath } from "./open.ts";
+import { currentPath } from "./open.ts";
 import { bytesAt, descriptorOf, type FileBytes } from "./probe.ts";
 
 /** Formats of compressed files, by the names of the programs that write them. */
@@ -19,7 +19,7 @@ const MAGICS = {
   rar: /^526172211a07/,
 } as const;
 
-export type Packing = keyof typeof MAGICS | "brotli" | "tar";
+export type CompressionFormat = keyof typeof MAGICS | "brotli" | "tar";
 
 const FORMATS = Object.entries(MAGICS) as (readonly [keyof typeof MAGICS, RegExp])[];
 const MAGIC_BYTES = 10;
@@ -39,7 +39,7 @@ const TEXT_BYTES = 256;
 const NOT_TEXT = /[\x00-\x06\x0e-\x1a\x1c-\x1f]/;
 
 /** Detects the compression format of an open file from its first bytes. Undefined: it is not compressed, or it is too early to tell. */
-export function packingOf(file: FileBytes): Packing | undefined {
+export function compressionOf(file: FileBytes): CompressionFormat | undefined {
   let at = 0;
   for (let frames = 0; frames < SKIPPABLE_MAX; frames += 1) {
     const head = bytesAt(file, at, MAGIC_BYTES);
@@ -58,7 +58,7 @@ export function packingOf(file: FileBytes): Packing | undefined {
 }
 
 /** Does a content begin like an archive or a compressed file? */
-export function beginsPacked(bytes: Buffer): boolean {
+export function startsCompressed(bytes: Buffer): boolean {
   const hex = bytes.toString("hex", 0, MAGIC_BYTES);
   const isTar =
     bytes.includes(0) && bytes.toString("latin1", TAR.at, TAR.at + TAR.magic.length) === TAR.magic;
@@ -69,8 +69,14 @@ export function beginsPacked(bytes: Buffer): boolean {
  * Will an open file become a compressed file? A compressor creates its output before it writes to it. So a file with a compressed
  * name counts as compressed while it contains no text.
  */
-export function mayBecomePacked(file: FileBytes): boolean {
+export function mayBeUnfinishedArchive(file: FileBytes): boolean {
   return isCompressedName(pathOf(file)) && !isText(file);
+}
+
+/** Does a file begin with plain text? Then it is neither compressed nor noise. */
+export function isText(file: FileBytes): boolean {
+  const head = bytesAt(file, 0, TEXT_BYTES);
+  return head.byteLength > 0 && !NOT_TEXT.test(head.toString("latin1"));
 }
 
 function hasName(file: FileBytes, name: RegExp): boolean {
@@ -78,11 +84,5 @@ function hasName(file: FileBytes, name: RegExp): boolean {
 }
 
 function pathOf(file: FileBytes): string {
-  return presentPath(descriptorOf(file)) ?? "";
-}
-
-/** Does a file begin with plain text? Then it is neither compressed nor noise. */
-export function isText(file: FileBytes): boolean {
-  const head = bytesAt(file, 0, TEXT_BYTES);
-  return head.byteLength > 0 && !NOT_TEXT.test(head.toString("latin1"));
+  return currentPath(descriptorOf(file)) ?? "";
 }

@@ -98,8 +98,8 @@ export class MountTable {
 
   /** Checks any other path. Follows its links one by one, but never into a refused mount. */
   refusalBehind(path: string): MountRefusal | undefined {
-    const asItIs = this.refusal(path);
-    if (asItIs !== undefined || !this.#hasNetwork || this.#allowsNetwork) return asItIs;
+    const direct = this.refusal(path);
+    if (direct !== undefined || !this.#hasNetwork || this.#allowsNetwork) return direct;
     let at = "/";
     let links = 0;
     for (let rest = namesOf(path); rest.length > 0; ) {

@@ -30,6 +30,26 @@ export interface OpenLimits {
   readonly own?: OwnFiles | undefined;
 }
 
+/** Tells the files that the agent writes itself. */
+export interface OwnFiles {
+  /** Goes up when more files may have become its own. */
+  readonly version: number;
+  /** Words that follow "it is". Undefined: the file may be read. `path` has its links resolved. */
+  whatIs(path: string, file: FileIdentity): string | undefined;
+}
+
+/** The paths that may be opened. Pass the path that the kernel gives for an open descriptor, with links resolved. */
+export interface AllowList {
+  readonly patterns: readonly string[];
+  allows(path: string): boolean;
+}
+
+/** A file that a look has found under this name. */
+interface FoundFile {
+  readonly path: string;
+  readonly stats: FileIdentity;
+}
+
 /**
  * Opens a file for reading without blocking (a FIFO would block). It checks the type and the real path of the descriptor before
  * the first read. A check before the open is not enough, because the path could lead to another file by then.
@@ -42,15 +62,17 @@ export function openLogFile(path: string, limits: OpenLimits): OpenResult {
     if (errorCode(error) === "ENOENT") return { kind: "gone" };
     return { kind: "refused", problem: fileErrorProblem("open", path, error) };
   }
-  const result = inspect(fd, path, limits);
+  const result = checkOpened(fd, path, limits);
   if (result.kind !== "open") closeSync(fd);
   return result;
 }
 
-/** A file that a look has found under this name. */
-interface FoundFile {
-  readonly path: string;
-  readonly stats: FileIdentity;
+/** As {@link openLogFile}, for a file that a look has found. It counts as gone if another file has its name by now. */
+export function openAgain(found: FoundFile, limits: OpenLimits): OpenResult {
+  const opened = openLogFile(found.path, limits);
+  if (opened.kind !== "open" || stableKeyOf(opened.stats) === stableKeyOf(found.stats)) return opened;
+  closeSync(opened.fd);
+  return { kind: "gone" };
 }
 
 /**
@@ -74,25 +96,39 @@ export function peek<T>(
   }
 }
 
-/** As {@link openLogFile}, for a file that a look has found. It counts as gone if another file has its name by now. */
-export function openAgain(found: FoundFile, limits: OpenLimits): OpenResult {
-  const opened = openLogFile(found.path, limits);
-  if (opened.kind !== "open" || stableKeyOf(opened.stats) === stableKeyOf(found.stats)) return opened;
-  closeSync(opened.fd);
-  return { kind: "gone" };
+/** Why the file can't be opened. Undefined if it can, or if it does not exist. */
+export function openProblem(path: string, limits: OpenLimits): Problem | undefined {
+  const opened = openLogFile(path, limits);
+  if (opened.kind === "open") closeSync(opened.fd);
+  return opened.kind === "refused" ? opened.problem : undefined;
 }
 
 /** Where an open file is now; undefined when that name is gone. */
-export function presentPath(fd: number): string | undefined {
+export function currentPath(fd: number): string | undefined {
   const path = pathOf(fd);
   return DELETED.test(path) ? undefined : path;
+}
+
+/** The problem of an entry that matches a file of the agent. `real` is the path with its links resolved. Undefined: it is no such file. */
+export function ownFileProblem(
+  { path, stats, real }: { readonly path: string; readonly stats: FileIdentity; readonly real: string },
+  own: OwnFiles | undefined,
+): Problem | undefined {
+  const what = own?.whatIs(real, stats);
+  return what === undefined ? undefined : problem("own-output", { path, reason: what });
+}
+
+/** Compiles the `allow` option; names that start with a dot are included. Throws CodedError "EGLOB". */
+export function compileAllowList(patterns: readonly string[]): AllowList {
+  const globs = patterns.flatMap((pattern) => compileGlob(pattern, { dot: true }));
+  return { patterns, allows: (path) => matchesAny(globs, path) };
 }
 
 function pathOf(fd: number): string {
   return readlinkSync(`/proc/self/fd/${fd}`);
 }
 
-function inspect(fd: number, path: string, { allow, mounts, own }: OpenLimits): OpenResult {
+function checkOpened(fd: number, path: string, { allow, mounts, own }: OpenLimits): OpenResult {
   try {
     const stats = statOpenFile(fd);
     if (!stats.isFile()) return { kind: "refused", problem: wrongTypeProblem(path, stats) };
@@ -110,33 +146,4 @@ function inspect(fd: number, path: string, { allow, mounts, own }: OpenLimits): 
   } catch (error) {
     return { kind: "refused", problem: fileErrorProblem("stat", path, error) };
   }
-}
-
-/** Tells the files that the agent writes itself. */
-export interface OwnFiles {
-  /** Goes up when more files may have become its own. */
-  readonly version: number;
-  /** Words that follow "it is". Undefined: the file may be read. `path` has its links resolved. */
-  whatIs(path: string, file: FileIdentity): string | undefined;
-}
-
-/** The problem of an entry that matches a file of the agent. `real` is the path with its links resolved. Undefined: it is no such file. */
-export function ownFileProblem(
-  { path, stats, real }: { readonly path: string; readonly stats: FileIdentity; readonly real: string },
-  own: OwnFiles | undefined,
-): Problem | undefined {
-  const what = own?.whatIs(real, stats);
-  return what === undefined ? undefined : problem("own-output", { path, reason: what });
-}
-
-/** The paths that may be opened. Pass the path that the kernel gives for an open descriptor, with links resolved. */
-export interface AllowList {
-  readonly patterns: readonly string[];
-  allows(path: string): boolean;
-}
-
-/** Compiles the `allow` option; names that start with a dot are included. Throws CodedError "EGLOB". */
-export function compileAllowList(patterns: readonly string[]): AllowList {
-  const globs = patterns.flatMap((pattern) => compileGlob(pattern, { dot: true }));
-  return { patterns, allows: (path) => matchesAny(globs, path) };
 }

@@ -3,7 +3,11 @@ import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import type { MountRefusal } from "./mounts.ts";
 
-/** Classifies the reasons why a file or folder cannot be read. */
+const REFUSAL_CODES = {
+  network: "network-mount",
+  kernel: "kernel-file",
+  "outside allow": "path-not-allowed",
+} as const;
 
 /** For a system call on a file that failed. `action` completes "Cannot …". */
 export function fileErrorProblem(action: "open" | "stat" | "read", path: string, error: unknown): Problem {
@@ -46,12 +50,6 @@ export function refusalProblem(path: string, { kind, why }: MountRefusal, real =
   const target = real === path ? undefined : real;
   return problem(REFUSAL_CODES[kind], { action: "read", path, target, reason: why });
 }
-
-const REFUSAL_CODES = {
-  network: "network-mount",
-  kernel: "kernel-file",
-  "outside allow": "path-not-allowed",
-} as const;
 
 function typeName(stats: BigIntStats): string {
   if (stats.isDirectory()) return "a directory";

@@ -4,16 +4,16 @@ import type { Mount } from "./mounts.ts";
 import { statOf } from "./stat.ts";
 
 /** These file systems, or their servers, may generate inode numbers on access. The numbers change with the next mount. */
-const MADE_UP_NUMBERS = /^(9p|afs|cifs|exfat|fuse|fuse\..+|fuseblk|msdos|smb3|smbfs|vfat)$/;
+const UNSTABLE_INODE_TYPES = /^(9p|afs|cifs|exfat|fuse|fuse\..+|fuseblk|msdos|smb3|smbfs|vfat)$/;
 
 /** Can a file on this mount get another inode number or birth time, and still be the same file? */
 export function mayRenumber(mount: Mount, file: Pick<Checkpoint, "path" | "birthtimeNs">): boolean {
-  return makesUpNumbers(mount) || (mount.type === "overlay" && isOfLowerLayer(mount, file));
+  return hasUnstableInodes(mount) || (mount.type === "overlay" && isOfLowerLayer(mount, file));
 }
 
 /** Do inode numbers lose their meaning when the file system is mounted again? */
-export function makesUpNumbers({ type }: Mount): boolean {
-  return MADE_UP_NUMBERS.test(type);
+export function hasUnstableInodes({ type }: Mount): boolean {
+  return UNSTABLE_INODE_TYPES.test(type);
 }
 
 /**

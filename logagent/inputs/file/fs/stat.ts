@@ -4,6 +4,14 @@ import { statFile } from "../../../../base/fs/file-stats.ts";
 import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { FileStamp } from "./times.ts";
 
+/** Some file systems keep times in steps of two seconds. A younger time may hide the next change. */
+export const FOLDER_SETTLED_MS = 2_500;
+
+/** What a scan keeps of each file. A whole stat has many more fields. */
+export interface FileStats extends FileIdentity, Omit<FileStamp, "birthtimeNs"> {
+  readonly hasOneName: boolean;
+}
+
 /** Undefined: the path does not exist, or access is denied. */
 export function statOf(path: string): BigIntStats | undefined {
   return unlessSystemError(() => statFile(path));
@@ -19,14 +27,6 @@ export function isAtItsPath(file: FileIdentity & { readonly path: string }): boo
 export function realPathOf(path: string): string | undefined {
   return unlessSystemError(() => realpathSync.native(path));
 }
-
-/** What a scan keeps of each file. A whole stat has many more fields. */
-export interface FileStats extends FileIdentity, Omit<FileStamp, "birthtimeNs"> {
-  readonly hasOneName: boolean;
-}
-
-/** Some file systems keep times in steps of two seconds. A younger time may hide the next change. */
-export const FOLDER_SETTLED_MS = 2_500;
 
 /** A text that changes when a name comes or goes in one of the folders. Undefined: there is no such text now. */
 export function foldersStamp(folders: readonly string[], wallMs: number): string | undefined {

@@ -25,7 +25,7 @@ interface Topic {
  * Tracks the shipping files of one task by topic. When a topic accepts nothing, its files release the chunks that others need.
  * Then one file at a time retries with a small chunk, until the topic accepts lines again.
  */
-export class TopicTurns {
+export class TopicBackpressure {
   readonly #context: SourceContext;
   readonly #topics = new Map<string, Topic>();
   readonly #keys: RecordKeys;
@@ -79,7 +79,7 @@ export class TopicTurns {
   hasTurn(shipment: Shipment): boolean {
     const topic = this.#topicOf(shipment);
     if (topic?.shipping.has(shipment) !== true) {
-      this.#sayWhy(shipment);
+      this.#reportNoTopic(shipment);
       return false;
     }
     return !this.isStuckFor(shipment) || topic.shipping.values().next().value === shipment;
@@ -104,7 +104,7 @@ export class TopicTurns {
     for (const [name, topic] of this.#topics) {
       if (topic.shipping.size === 0) continue;
       const isKnown = deps.sink.topic(name).kind === "waiting";
-      const holdsUpOthers = ({ deliveringSinceMs }: Shipment) =>
+      const blocksOthers = ({ deliveringSinceMs }: Shipment) =>
         deliveringSinceMs !== undefined && (isKnown || nowMs - deliveringSinceMs >= STUCK_AFTER_MS);
       const waiting = [...topic.shipping]
         .filter(
@@ -112,7 +112,7 @@ export class TopicTurns {
             !this.#canAccept(shipment) || nowMs - (shipment.deliveringSinceMs ?? nowMs) >= STUCK_AFTER_MS,
         )
         .filter(({ abort }) => !abort.signal.aborted);
-      if (!waiting.some(holdsUpOthers)) continue;
+      if (!waiting.some(blocksOthers)) continue;
       topic.isStuck = true;
       // All shipments share one error, because a stack trace is expensive.
       const reason = new Error("the topic is not accepting records");
@@ -144,7 +144,7 @@ export class TopicTurns {
     return this.#topics.size < TOPICS_PER_ENTRY_MAX;
   }
 
-  #sayWhy(shipment: Shipment): void {
+  #reportNoTopic(shipment: Shipment): void {
     const found = textsOfFile(this.#context.entry, shipment.checkpoint.path);
     const why =
       "problem" in found

@@ -1,6 +1,6 @@
 import { fstatSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import { isNamedAfter, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
+import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import {
   type BytesHash,
   type Checkpoint,
@@ -19,7 +19,7 @@ import {
   longerHead,
   TAIL_BYTES,
 } from "../fs/hash.ts";
-import { presentPath } from "../fs/open.ts";
+import { currentPath } from "../fs/open.ts";
 import { descriptorOf, type FileBytes, isNoise } from "../fs/probe.ts";
 import type { OpenFile, Poll, Usage } from "../registry/open-file.ts";
 import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
@@ -213,8 +213,8 @@ function isOverwritten(file: OpenFile): boolean {
 /** Whether it is a rotated file with random bytes. The glob may have first matched it under its rotated name. */
 function isShredded(file: OpenFile): boolean {
   if (!isNoise(file.fd)) return false;
-  const path = presentPath(file.fd);
-  return path === undefined || isRotated(file) || unambiguousLivePaths(path).length > 0;
+  const path = currentPath(file.fd);
+  return path === undefined || isRotated(file) || unambiguousActivePaths(path).length > 0;
 }
 
 /** Whether the last poll saw all that the file had before it changed. */
@@ -236,6 +236,6 @@ function hasSecondName({ fd }: OpenFile): boolean {
 }
 
 function hasRotatedName({ fd, stream, isDecompressed }: OpenFile): boolean {
-  const path = isDecompressed ? undefined : presentPath(fd);
+  const path = isDecompressed ? undefined : currentPath(fd);
   return path !== undefined && isNamedAfter(path, { log: stream.logPath });
 }

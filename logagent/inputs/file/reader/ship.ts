@@ -14,7 +14,7 @@ import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../shared/c
 import { hashOf, TAIL_BYTES } from "../fs/hash.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
-import { TopicTurns } from "./backpressure.ts";
+import { TopicBackpressure } from "./backpressure.ts";
 import { FileEncodings } from "./encodings.ts";
 import { type ChunkRead, readChunk, type Shipment } from "./read-chunk.ts";
 
@@ -244,7 +244,7 @@ export class Shipping {
   readonly encodings: FileEncodings;
   readonly scheduler: RuleScheduler;
   readonly chunkQuota = new ByteSemaphore(CHUNK_QUOTA_BYTES);
-  readonly topicTurns: TopicTurns;
+  readonly topicTurns: TopicBackpressure;
   /** One limit for all files of the entry together. */
   readonly rateLimit: RateLimit | undefined;
   readonly report: LineReport;
@@ -258,7 +258,7 @@ export class Shipping {
     this.host = context.deps.machineName ?? hostname();
     this.scheduler = new RuleScheduler(context.deps);
     this.encodings = new FileEncodings(entry, problems, this.scheduler.budget);
-    this.topicTurns = new TopicTurns(context, this.chunkQuota);
+    this.topicTurns = new TopicBackpressure(context, this.chunkQuota);
     this.rateLimit = entry.rateLimit === undefined ? undefined : new RateLimit(entry.rateLimit);
     this.report = new LineReport(context);
   }

@@ -398,7 +398,7 @@ function nextForRotated(
 /** Whether the file times show that the writer moved on long ago, as after a restart. They all come from one clock. */
 function isLongQuiet({ stream, mtimeMs, paddedTo }: OpenFile, { files }: Streams): boolean {
   const newer = stream.path.streams.slice(stream.path.streams.indexOf(stream) + 1);
-  const leftByMs = newer.find(({ age }) => age.bornMs !== 0)?.age.bornMs;
+  const leftByMs = newer.find(({ age }) => age.createdMs !== 0)?.age.createdMs;
   // Writes through mmap may not update the mtime.
   if (leftByMs === undefined || paddedTo !== undefined) return false;
   const quietMs = Math.max(mtimeMs, leftByMs) + ROTATE_QUIET_MS;

@@ -18,7 +18,7 @@ export class DeletedFiles {
   readonly #bytesMax: number;
   readonly #logger: Logger;
   /** The bytes of each file, in order of deletion. */
-  readonly #held = new Map<DiskHolder, number>();
+  readonly #files = new Map<DiskHolder, number>();
   #heldBytes = 0;
   #warnFromBytes = HELD_WARN_BYTES;
 
@@ -34,18 +34,18 @@ export class DeletedFiles {
   /** Call this after each look at a file, whether it is deleted or not. */
   note(file: DiskHolder): void {
     const bytes = file.heldDeletedBytes;
-    const before = this.#held.get(file) ?? 0;
+    const before = this.#files.get(file) ?? 0;
     if (bytes === before) return;
     this.#heldBytes += bytes - before;
-    if (bytes > 0) this.#held.set(file, bytes);
-    else this.#held.delete(file);
+    if (bytes > 0) this.#files.set(file, bytes);
+    else this.#files.delete(file);
     this.#warn();
   }
 
   /** Call this when the file is no longer held. */
   forget(file: DiskHolder): void {
-    this.#heldBytes -= this.#held.get(file) ?? 0;
-    this.#held.delete(file);
+    this.#heldBytes -= this.#files.get(file) ?? 0;
+    this.#files.delete(file);
     this.#warn();
   }
 
@@ -53,7 +53,7 @@ export class DeletedFiles {
   mustGo(): readonly DiskHolder[] {
     const going: DiskHolder[] = [];
     let excessBytes = this.#heldBytes - this.#bytesMax;
-    for (const [file, bytes] of this.#held) {
+    for (const [file, bytes] of this.#files) {
       if (excessBytes <= 0) break;
       // It may have been acknowledged since the last look.
       if (file.heldDeletedBytes > 0) going.push(file);
@@ -66,9 +66,9 @@ export class DeletedFiles {
     if (this.#heldBytes < HELD_WARN_BYTES / 2) this.#warnFromBytes = HELD_WARN_BYTES;
     if (this.#heldBytes < this.#warnFromBytes) return;
     while (this.#warnFromBytes <= this.#heldBytes) this.#warnFromBytes *= 2;
-    const [oldest] = this.#held.keys();
+    const [oldest] = this.#files.keys();
     this.#logger.warn(
-      { heldBytes: this.#heldBytes, files: this.#held.size, oldest: oldest?.checkpoint.path },
+      { heldBytes: this.#heldBytes, files: this.#files.size, oldest: oldest?.checkpoint.path },
       "deleted files are kept open until the sink acknowledges them, and still use disk space",
     );
   }

@@ -11,7 +11,7 @@ export const ASKED_AGAIN_MS = 30_000;
 /** The limit stays lower for this long after the kernel has run out of descriptors. */
 export const EXHAUSTED_MS = 10_000;
 /** This share of the held descriptors is then freed for sockets, checkpoints and folders. */
-const SPARED_OF_HELD = 0.1;
+const SPARE_FRACTION = 0.1;
 
 /** The cost of closing a held file. Times are monotonic milliseconds. */
 export type CloseCost =
@@ -23,6 +23,8 @@ export type CloseCost =
   | { readonly kind: "busy"; readonly sinceMs: number }
   /** It may lose bytes, because it may not be found again. */
   | { readonly kind: "bound" };
+
+const CLOSE_ORDER = { idle: 0, lingering: 1, busy: 2 } as const;
 
 /** A file that takes up a descriptor. */
 export interface DescriptorHolder {
@@ -46,7 +48,7 @@ interface Waiter {
 export class DescriptorLimit {
   /** The configured limit. */
   readonly limitMax: number;
-  readonly #held = new Set<DescriptorHolder>();
+  readonly #open = new Set<DescriptorHolder>();
   /** By file key, in order of arrival. */
   readonly #queue = new Map<string, Waiter>();
   #limit: number;
@@ -68,12 +70,12 @@ export class DescriptorLimit {
   }
 
   get held(): number {
-    return this.#held.size;
+    return this.#open.size;
   }
 
   /** Descriptors that are neither held nor reserved. */
   get free(): number {
-    return this.#limit - this.#held.size - this.#granted;
+    return this.#limit - this.#open.size - this.#granted;
   }
 
   get waiting(): number {
@@ -82,7 +84,7 @@ export class DescriptorLimit {
 
   /** Can any task open this many files now? */
   hasRoomFor(files: number): boolean {
-    return this.#held.size + files <= this.#limit && this.#queue.size === 0;
+    return this.#open.size + files <= this.#limit && this.#queue.size === 0;
   }
 
   /** Returns true only once: the first time that files have to wait. */
@@ -111,19 +113,19 @@ export class DescriptorLimit {
   /** Call this when a file was opened. */
   add(file: DescriptorHolder): void {
     this.withdraw(file.key);
-    this.#held.add(file);
+    this.#open.add(file);
   }
 
   /** Call this when a file was closed. */
   delete(file: DescriptorHolder): void {
-    this.#held.delete(file);
+    this.#open.delete(file);
   }
 
   /** Call this when the kernel has no descriptor left. It lowers the limit below the number of held files. */
   exhausted(nowMs: number): void {
     if (this.#loweredAtMs !== undefined && nowMs - this.#loweredAtMs < ROOM_INTERVAL_MS) return;
     this.#loweredAtMs = nowMs;
-    this.#limit = Math.max(1, Math.floor(this.#held.size * (1 - SPARED_OF_HELD)));
+    this.#limit = Math.max(1, Math.floor(this.#open.size * (1 - SPARE_FRACTION)));
   }
 
   /** Tells files to give way to those that wait. Call it often. */
@@ -134,16 +136,16 @@ export class DescriptorLimit {
       this.#loweredAtMs = undefined;
       this.#limit = this.limitMax;
     }
-    if (this.#queue.size === 0 && this.#held.size <= this.#limit) return;
-    this.#takeBack(nowMs);
-    let count = this.#held.size - this.#limit;
+    if (this.#queue.size === 0 && this.#open.size <= this.#limit) return;
+    this.#revokeStaleGrants(nowMs);
+    let count = this.#open.size - this.#limit;
     for (const waiter of this.#queue.values()) if (isAsking(waiter, nowMs)) count += 1;
     // A file that was told to close no longer counts if it takes too long.
-    for (const { givesWaySinceMs } of this.#held) {
+    for (const { givesWaySinceMs } of this.#open) {
       if (givesWaySinceMs !== undefined && nowMs - givesWaySinceMs < TURN_MS) count -= 1;
     }
-    const staying = [...this.#held].filter((file) => file.givesWaySinceMs === undefined);
-    const turnMs = Math.max(TURN_MS, this.#held.size * TURN_PER_FILE_MS);
+    const staying = [...this.#open].filter((file) => file.givesWaySinceMs === undefined);
+    const turnMs = Math.max(TURN_MS, this.#open.size * TURN_PER_FILE_MS);
     let others = 0;
     for (const file of filesToClose(staying, { count, nowMs, turnMs })) {
       if (file.closeCost.kind !== "idle") others += 1;
@@ -166,7 +168,7 @@ export class DescriptorLimit {
   }
 
   /** Frees the descriptors that are reserved for files that have stopped asking. */
-  #takeBack(nowMs: number): void {
+  #revokeStaleGrants(nowMs: number): void {
     for (const waiter of this.#queue.values()) {
       if (waiter.grantedAtMs === undefined || isAsking(waiter, nowMs)) continue;
       waiter.grantedAtMs = undefined;
@@ -190,29 +192,12 @@ export function filesToClose<File extends Pick<DescriptorHolder, "closeCost">>(
   if (count <= 0) return [];
   const leaving = [...files].flatMap((file) => {
     const { closeCost } = file;
-    const rank = rankOf(closeCost, nowMs - turnMs);
-    return rank === undefined || closeCost.kind === "bound"
-      ? []
-      : [{ file, rank, sinceMs: closeCost.sinceMs }];
+    if (closeCost.kind === "bound" || (closeCost.kind === "busy" && closeCost.sinceMs > nowMs - turnMs))
+      return [];
+    return [{ file, rank: CLOSE_ORDER[closeCost.kind], sinceMs: closeCost.sinceMs }];
   });
   leaving.sort((a, b) => a.rank - b.rank || a.sinceMs - b.sinceMs);
   return leaving.slice(0, count).map(({ file }) => file);
-}
-
-/** Undefined: the file stays open. A busy file has had its turn if it was opened by `openedByMs`. */
-function rankOf(closeCost: CloseCost, openedByMs: number): number | undefined {
-  switch (closeCost.kind) {
-    case "idle":
-      return 0;
-    case "lingering":
-      return 1;
-    case "busy":
-      return closeCost.sinceMs <= openedByMs ? 2 : undefined;
-    case "bound":
-      return undefined;
-    default:
-      return closeCost satisfies never;
-  }
 }
 
 function isAsking({ askedAtMs }: Waiter, nowMs: number): boolean {

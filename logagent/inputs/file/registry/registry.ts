@@ -8,7 +8,7 @@ import {
   keyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import { LEFT_OUT, type PathOwners } from "../discovery/owners.ts";
+import { EXCLUDED, type PathOwners } from "../discovery/owners.ts";
 import { commitWithoutTask } from "./commit.ts";
 import { DeletedFiles } from "./deleted-files.ts";
 import { DescriptorLimit } from "./descriptor-limit.ts";
@@ -193,7 +193,7 @@ export class FileRegistry {
   #ownerOf({ logPath, checkpoint }: Orphan): string | undefined {
     const { owners } = this.#options;
     const owner = owners.ownerOf(logPath) ?? owners.known(checkpoint.entry);
-    return owner === LEFT_OUT ? undefined : owner;
+    return owner === EXCLUDED ? undefined : owner;
   }
 
   #closeOrphan(file: OpenFile): void {

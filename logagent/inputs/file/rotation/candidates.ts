@@ -1,7 +1,7 @@
 import { basename, dirname, join } from "node:path";
+import type { Abortable } from "../../../../base/async/abort.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import {
-  type GenerationName,
   isCompressedName,
   parseRotatedName,
   uncompressedPath,
@@ -15,364 +15,353 @@ import {
   isUnreadCompressed,
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
+import type { ListedFile } from "../fs/directory-cache.ts";
 import { contentOf, holdsBefore } from "../fs/hash.ts";
 import { type OpenLimits, peek } from "../fs/open.ts";
 import { statOf } from "../fs/stat.ts";
-import { bornNs, fileKeyOf, hasTimeOf, msOf, type NamedFile } from "../fs/times.ts";
+import { createdNs, fileKeyOf, hasMtimeOf, msOf, type NamedFile } from "../fs/times.ts";
 import { byAge, wasRotatedBefore } from "../stream/age.ts";
-import { isBornSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
+import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { continues } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
-import { judgeSuspects, mayBeStranger, type PlacedName, type Verdict } from "./classify.ts";
-import type { FolderView, Namesake } from "./directory-view.ts";
+import { type Classification, classify, mayBeUnrelated, type PlacedName } from "./classify.ts";
+import type { DirectoryView, NameMatch } from "./directory-view.ts";
 import {
+  type Candidate,
   type Findings,
-  type IsInGap,
+  type IsInWindow,
   mayReuseInode,
   type PathFacts,
-  type Relative,
   type ScanResult,
 } from "./findings.ts";
-import type { Whereabouts } from "./match-copy.ts";
-import { BACKUP, CHANGING, COPY_WAIT_MS, NEW, type Origin, Origins, repeatsLiveFile } from "./origins.ts";
+import type { PlaceOrFd } from "./match-copy.ts";
+import { BACKUP, CHANGING, COPY_WAIT_MS, isCopyOfActive, NEW, type Origin, Origins } from "./origins.ts";
 import { isWrittenAgain } from "./quick-search.ts";
 
-const NO_BIRTH: Verdict = {
-  kind: "unclear",
+const NO_BTIME: Classification = {
+  kind: "ambiguous",
   why: "the file system has no creation times, so this compressed file may already have been shipped",
 };
 
-interface Parts {
-  readonly findings: Findings;
-  readonly view: FolderView;
-  readonly places: ReadonlyMap<Checkpoint, Whereabouts>;
-  readonly paths: ReadonlyMap<string, PathFacts>;
-  readonly context: SourceContext;
-}
+/** A path, with its name parsed as that of a rotated file. */
+export type Named = Omit<NameMatch, "identity">;
+type Unknown = NamedFile & Named;
+type Traced = Unknown & { readonly origin: Origin };
 
-/** The names of a path's known generations, and the unknown files that are named like them, the oldest first. */
-interface Namesakes {
+/** The files that are named after one log. */
+interface NamedFiles {
+  /** Its known rotated files. */
   readonly known: Named[];
-  readonly unknown: readonly Found[];
+  /** Files without a checkpoint, oldest first. */
+  readonly unknown: readonly Unknown[];
 }
 
-/** The facts about a file before the search reads it. `older` has the new files that came before it. */
-interface Clues {
-  readonly mayBeNew: boolean;
-  readonly hasRival: boolean;
-  readonly older: readonly Found[];
-  readonly known: readonly Named[];
-}
-
-/** One search among the files that have no checkpoint. It adds its results to `findings.relatives`. */
-export class Relatives {
-  readonly parts: Parts;
+/** The state of one search among the files that have no checkpoint. It adds its results to `findings.candidates`. */
+export class CandidateSearch {
+  readonly context: SourceContext;
+  readonly findings: Findings;
+  readonly view: DirectoryView;
+  readonly places: ReadonlyMap<Checkpoint, PlaceOrFd>;
+  readonly paths: ReadonlyMap<string, PathFacts>;
   readonly origins: Origins;
-  /** By {@link stableKeyOf}: the files that a checkpoint names as its copy, or that this search has explained. */
+  /** By {@link stableKeyOf}: the archives that checkpoints refer to, and the files that this search has accounted for. */
   readonly #explained: Set<string>;
 
-  constructor(parts: Parts, options: { readonly signal: AbortSignal }) {
-    this.parts = parts;
+  constructor(
+    parts: Pick<CandidateSearch, "context" | "findings" | "view" | "places" | "paths">,
+    options: Abortable,
+  ) {
+    this.context = parts.context;
+    this.findings = parts.findings;
+    this.view = parts.view;
+    this.places = parts.places;
+    this.paths = parts.paths;
     this.origins = new Origins(parts.context, parts.places, options);
     this.#explained = new Set([...parts.places.keys()].flatMap(({ packedAs }) => packedAs ?? []));
   }
 
-  /** Finds and judges the files that are named like generations of a path. */
-  async findNamedAfter(facts: PathFacts, isInGap: IsInGap): Promise<void> {
-    await this.judgeUnknown(facts, isInGap, await this.#namesakesOf(facts));
+  /** Finds and classifies the files that are named like rotated files of a path. */
+  async findNamedAfter(facts: PathFacts, isInWindow: IsInWindow): Promise<void> {
+    await this.classifyUnknown(facts, isInWindow, await this.#listNamedAfter(facts));
   }
 
-  /** Finds the origin of each unknown file, and judges the new ones. */
-  async judgeUnknown(facts: PathFacts, isInGap: IsInGap, namesakes: Namesakes): Promise<void> {
-    const { path: logPath, live } = facts;
-    const { known, unknown } = namesakes;
-    const hasComeRound =
-      live?.checkpoint !== undefined && hasEndedInPlace(live.checkpoint) && this.#countsOn(facts);
-    // Its copies can be told apart only when its checkpoint has been cut.
-    const isTruncated = unknown.length > 0 && !hasComeRound && this.#isTruncatedUnnoticed(facts);
-    const found: (Found & { readonly origin: Origin })[] = [];
+  /** Finds the origin of each unknown file, and classifies those that may hold a new stream. */
+  async classifyUnknown(
+    facts: PathFacts,
+    isInWindow: IsInWindow,
+    { known, unknown }: NamedFiles,
+  ): Promise<void> {
+    const { path: logPath, active } = facts;
+    const isNameReused =
+      active?.checkpoint !== undefined && hasEndedInPlace(active.checkpoint) && this.#isCyclicWriter(facts);
+    // A copy can be recognized only after the checkpoint has recorded the truncation.
+    const isTruncated = () => unknown.length > 0 && !isNameReused && this.#hasUnrecordedTruncation(facts);
+    const wasTruncated = isTruncated();
     const beside = [...known, ...unknown].filter(({ path }) => dirname(path) === dirname(logPath));
-    const hasRival = unknown.some((file) => isCompressedName(file.path) && isInGap(file));
-    const blanks = this.origins.orphansAt(logPath).filter(({ seen }) => seen === 0);
+    const hasNewArchive = unknown.some((file) => isCompressedName(file.path) && isInWindow(file));
+    const emptyOrphans = this.origins.orphansAt(logPath).filter(({ seen }) => seen === 0);
+    const fresh: Traced[] = [];
     for (const file of unknown) {
-      const mayBeNew = this.#mayBeNew(file, blanks, isInGap);
-      const origin: Origin = isTruncated
+      const mayBeNew = this.#mayBeNew(file, emptyOrphans, isInWindow);
+      const origin = wasTruncated
         ? CHANGING
-        : await this.#originOf(file, facts, { mayBeNew, hasRival, older: found, known });
+        : await this.#originOf(file, facts, { mayBeNew, hasNewArchive, older: fresh, known });
       if (origin.kind === "copy") known.push(file);
       if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
-        found.push({ ...file, origin });
-      else this.add({ ...file, logPath, origin, verdict: undefined });
+        fresh.push({ ...file, origin });
+      else this.add({ ...file, logPath, origin, classification: undefined });
     }
-    const countsOn = found.length > 0 && this.#countsOn(facts);
-    const verdicts = judgeFound(found, { ...facts, known, beside, countsOn }, this.parts);
-    for (const [at, file] of found.entries()) this.add({ ...file, logPath, verdict: verdicts[at] });
-    if (known.length === 0 && found.length === unknown.length) this.#noteOverrun(facts, verdicts);
-    // `copytruncate` may have taken its second step since the check above.
-    if (unknown.length > 0 && !hasComeRound && this.#isTruncatedUnnoticed(facts))
-      this.parts.findings.unsurePaths.add(logPath);
-    this.#noteUnsure(facts, unknown);
+    const classifications = fresh.length === 0 ? [] : this.#classify(fresh, facts, { known, beside });
+    for (const [at, file] of fresh.entries())
+      this.add({ ...file, logPath, classification: classifications[at] });
+    if (known.length === 0 && fresh.length === unknown.length) this.#checkOverrun(facts, classifications);
+    // `copytruncate` may have truncated the file since the first check.
+    if (isTruncated()) this.findings.racedPaths.add(logPath);
+    this.#checkRace(facts, unknown);
   }
 
-  /** Call this if all rotated files of a path are new. Rotation may then have deleted new ones too. */
-  #noteOverrun({ path, records }: PathFacts, verdicts: readonly Verdict[]): void {
-    const { findings, places } = this.parts;
-    const isShippedAndGone = (checkpoint: Checkpoint) =>
-      isDone(checkpoint) && places.get(checkpoint)?.kind === "gone";
-    if (verdicts.some(({ kind }) => kind === "generation") && records.some(isShippedAndGone))
-      findings.overrunPaths.add(path);
+  add(candidate: Candidate): void {
+    const { origin, classification, logPath, path, stats } = candidate;
+    if (origin.kind === "changing") this.findings.racedPaths.add(logPath);
+    const isRotated = classification?.kind === "rotated";
+    const isUntraceable = isRotated && mayReuseInode(path, stats);
+    if (origin.kind !== "new" || (isRotated && !isUntraceable)) this.#explained.add(stableKeyOf(stats));
+    this.findings.candidates.push(isUntraceable ? { ...candidate, classification: NO_BTIME } : candidate);
   }
 
-  /** A rotation during the search makes the logPath unsure. Its unknown files must then not begin lanes under their rotated names. */
-  #noteUnsure(facts: PathFacts, unknown: readonly Found[]): void {
-    const { unsurePaths } = this.parts.findings;
-    const isAffected = unknown.length + this.origins.orphansAt(facts.path).length > 0;
-    if (isAffected && this.#wasRotatedMeanwhile(facts)) unsurePaths.add(facts.path);
-    if (unsurePaths.has(facts.path)) for (const { path } of unknown) unsurePaths.add(path);
-  }
-
-  async #namesakesOf(facts: PathFacts): Promise<Namesakes> {
-    const { findings, view } = this.parts;
-    const { path, records } = facts;
-    const wasCut = this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
-    const own = new Set(
-      records.flatMap((checkpoint) => [
-        isDetached(checkpoint) ? undefined : stableKeyOf(checkpoint),
-        checkpoint.packedAs,
-      ]),
+  /** Whether a checkpoint or this search accounts for the file. */
+  isKnown({ path, identity }: ListedFile): boolean {
+    const mayBeReused = mayReuseInode(path, identity);
+    const isOfFile = (checkpoint: Checkpoint) =>
+      !isUnreadCompressed(checkpoint) &&
+      (!mayBeReused || checkpoint.isPacked === true || checkpoint.path === path);
+    return (
+      this.#explained.has(stableKeyOf(identity)) ||
+      this.context.deps.checkpoints.find(identity).some(isOfFile)
     );
-    const hasMovedOn = this.#hasMovedOn(path);
+  }
+
+  /** Whether a path is named like a rotated file of one of the entry's logs. */
+  isRotatedName(path: string): boolean {
+    const logs = parseRotatedName(path).map(({ original }) => join(dirname(path), original));
+    return logs.some((log) => this.paths.has(log) && !this.#hasWriterMovedOn(log));
+  }
+
+  async #listNamedAfter(facts: PathFacts): Promise<NamedFiles> {
+    const { findings, view, context } = this;
+    const { path, checkpoints } = facts;
+    const wasTruncated = this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
+    const ownKeys = new Set(
+      checkpoints.flatMap((one) => [isDetached(one) ? undefined : stableKeyOf(one), one.packedAs]),
+    );
+    const hasMovedOn = this.#hasWriterMovedOn(path);
     const known: Named[] = [];
-    const unknown: Found[] = [];
-    if (await view.mayMissNamesake(facts)) findings.unsurePaths.add(path);
-    for (const namesake of await view.namesakes(facts)) {
-      const { identity, name } = namesake;
-      const match = findings.scanResults.get(fileKeyOf(identity));
-      // A link of the entry leads to it, so it is the live file of that link's log.
-      if (
-        match?.place.kind === "live" &&
-        match.logPath !== namesake.path &&
-        (match.logPath === path ||
-          this.parts.context.deps.scans.mounts.linkTarget(match.logPath) !== undefined)
-      )
-        continue;
-      if (hasMovedOn && name.mark !== "" && this.parts.context.matches(uncompressedPath(namesake.path)))
-        continue;
-      if (isCompressedName(namesake.path)) findings.archivedPaths.add(path);
-      if (name.mark !== "" && own.has(stableKeyOf(identity))) known.push(namesake);
-      if (this.isKnown(namesake) && !(wasCut && this.#isCopiedOver(match))) continue;
-      // `app.log.1.gz` belongs to `app.log`, also if the pattern has once found `app.log.1` as a log by itself.
-      if (name.mark === "" && this.isGenerationName(path)) continue;
-      const file = view.stat(namesake);
-      if (file === undefined) findings.unsurePaths.add(path);
+    const unknown: Unknown[] = [];
+    if (await view.mayMissFile(facts)) findings.racedPaths.add(path);
+    for (const match of await view.namedAfter(facts)) {
+      const { identity, name } = match;
+      const scanResult = findings.scanResults.get(fileKeyOf(identity));
+      if (this.#isActiveThroughLink(scanResult, match, facts)) continue;
+      if (hasMovedOn && name.suffix !== "" && context.matches(uncompressedPath(match.path))) continue;
+      if (isCompressedName(match.path)) findings.archivedPaths.add(path);
+      if (name.suffix !== "" && ownKeys.has(stableKeyOf(identity))) known.push(match);
+      if (this.isKnown(match) && !(wasTruncated && this.#isOverwritten(scanResult))) continue;
+      // `app.log.1.gz` belongs to `app.log`, even if the glob once matched `app.log.1` as a log of its own.
+      if (name.suffix === "" && this.isRotatedName(path)) continue;
+      const file = view.stat(match);
+      if (file === undefined) findings.racedPaths.add(path);
       else unknown.push({ ...file, name });
     }
     return { known, unknown: unknown.sort(byAge) };
   }
 
-  async #originOf(
-    file: Found,
-    { path: logPath, live }: PathFacts,
-    { mayBeNew, hasRival, older, known }: Clues,
-  ): Promise<Origin> {
-    const orphans = this.origins.orphansAt(logPath);
-    const isPacked = isCompressedName(file.path);
-    const mustRead = isPacked
-      ? mayBeNew || hasRival || orphans.length > 0
-      : orphans.some((checkpoint) => this.origins.mayHavePlainCopy(checkpoint));
-    const origin = mustRead
-      ? await this.origins.of({
-          ...file,
-          logPath,
-          mayBeNew,
-          hasRival,
-          isLiveKnown: live?.checkpoint !== undefined,
-          isLiveRewritten: live?.isRewritten,
-          isDoubtful: isDoubtful(file, { path: logPath, known }),
-          bornAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
-        })
-      : NEW;
-    // Once it can be read, it may turn out to be the copy of a truncated stream.
-    if (origin.kind === "unreadable" && !isPacked) return { ...origin, mayBeCopy: true };
-    if (origin.kind !== "new" || live?.checkpoint === undefined) return origin;
-    // It may be made of the file that was live when the scan began.
-    if (isPacked) return mustRead && this.#wasRotatedMeanwhile({ path: logPath, live }) ? CHANGING : origin;
-    const { findings, context } = this.parts;
-    const isFresh =
-      context.deps.clock.wallMs() - msOf(file.name.isAppended ? file.stats.ctimeNs : bornNs(file.stats)) <
-      COPY_WAIT_MS;
-    const mayWait = findings.scanResults.has(fileKeyOf(file.stats)) ? isFresh : mayBeNew;
-    return mayWait && repeatsLiveFile(file, { ...live.place, isRewritten: live.isRewritten }, context)
-      ? BACKUP
-      : origin;
+  /** Whether the file is the active file of a log whose path links to it. */
+  #isActiveThroughLink(scanResult: ScanResult | undefined, file: Named, log: PathFacts): boolean {
+    if (scanResult?.place.kind !== "live" || scanResult.logPath === file.path) return false;
+    const { logPath } = scanResult;
+    return logPath === log.path || this.context.deps.scans.mounts.linkTarget(logPath) !== undefined;
   }
 
-  /** `blanks` are the records of files that are gone, and that were empty when they were last seen. A compressed file may be made of one. */
-  #mayBeNew(file: NamedFile, blanks: readonly Checkpoint[], isInGap: IsInGap): boolean {
-    const { context } = this.parts;
+  /** `cp app.log app.log.1` overwrites the previous copy. Without creation times, a copy may also reuse a deleted file's inode. */
+  #isOverwritten(scanResult: ScanResult | undefined): boolean {
+    const { checkpoint, place } = scanResult ?? {};
+    if (checkpoint === undefined || place?.kind !== "moved") return false;
+    if (this.places.get(checkpoint)?.kind !== "moved") return false;
+    if (isWrittenAgain(checkpoint, place.stats)) return true;
+    if (checkpoint.birthtimeNs !== 0n) return false;
+    return !isDistinct(checkpoint) || hasFingerprint(place, checkpoint, this.context.openLimits) === false;
+  }
+
+  /** Whether a file may hold an unshipped stream. An archive may be that of a missing file that was empty when last seen. */
+  #mayBeNew(file: NamedFile, emptyOrphans: readonly Checkpoint[], isInWindow: IsInWindow): boolean {
+    const { context } = this;
     if (context.isForeign(file.path)) return false;
-    const mayBeOf = (blank: Checkpoint) =>
-      isBornSince(file, lastAtPathMs(blank)) || hasTimeOf(file.stats, blank);
+    const mayBeOf = (orphan: Checkpoint) =>
+      isCreatedSince(file, lastAtPathMs(orphan)) || hasMtimeOf(file.stats, orphan);
     return (
-      isInGap(file) ||
-      (isCompressedName(file.path) && blanks.some(mayBeOf)) ||
+      isInWindow(file) ||
+      (isCompressedName(file.path) && emptyOrphans.some(mayBeOf)) ||
       context.deps.checkpoints.find(file.stats).some(isUnreadCompressed)
     );
   }
 
-  /** A copy is made before its file is truncated. So a first number that was written later is no copy, and neither is a known log. */
-  #countsOn({ path, live }: PathFacts): boolean {
-    const first = this.parts.paths.get(`${path}.1`)?.live;
-    if (first === undefined || live === undefined) return false;
-    if (first.checkpoint !== undefined) return true;
-    // The truncation may be still to come, or may have come during the scan.
-    if (repeatsLiveFile(first.place, live.place, this.parts.context)) return false;
-    return first.place.stats.mtimeNs > (statOf(path) ?? live.place.stats).mtimeNs;
+  /** Reads the file only if its origin can matter. `older` has the new files that precede it. */
+  async #originOf(
+    file: Unknown,
+    facts: PathFacts,
+    clues: {
+      readonly mayBeNew: boolean;
+      readonly hasNewArchive: boolean;
+      readonly older: readonly Unknown[];
+      readonly known: readonly Named[];
+    },
+  ): Promise<Origin> {
+    const { findings, context, origins } = this;
+    const { path: logPath, active } = facts;
+    const { mayBeNew, hasNewArchive, older, known } = clues;
+    const orphans = origins.orphansAt(logPath);
+    const isCompressed = isCompressedName(file.path);
+    const mustRead = isCompressed
+      ? mayBeNew || hasNewArchive || orphans.length > 0
+      : orphans.some((checkpoint) => origins.mayHavePlainCopy(checkpoint));
+    const place = (named: Named) => placedName(named, logPath);
+    const origin = mustRead
+      ? await origins.of({
+          ...file,
+          logPath,
+          mayBeNew,
+          hasNewArchive,
+          isActiveKnown: active?.checkpoint !== undefined,
+          isActiveRewritten: active?.isRewritten,
+          mayBeUnrelated: mayBeUnrelated({ name: place(file), isCompressed }, known.map(place)),
+          createdAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
+        })
+      : NEW;
+    // Once it is readable, it may turn out to be the copy of a truncated stream.
+    if (origin.kind === "unreadable" && !isCompressed) return { ...origin, mayBeCopy: true };
+    if (origin.kind !== "new" || active?.checkpoint === undefined) return origin;
+    // It may be the archive of the file that was active when the scan began.
+    if (isCompressed) return mustRead && this.#wasRotatedDuringScan(facts) ? CHANGING : origin;
+    const appearedAtMs = msOf(file.name.isAppended ? file.stats.ctimeNs : createdNs(file.stats));
+    const isRecent = context.deps.clock.wallMs() - appearedAtMs < COPY_WAIT_MS;
+    const mayWait = findings.scanResults.has(fileKeyOf(file.stats)) ? isRecent : mayBeNew;
+    return mayWait && isCopyOfActive(file, { ...active.place, isRewritten: active.isRewritten }, context)
+      ? BACKUP
+      : origin;
   }
 
-  /** Whether a file of the path no longer has its stream. It may have been rotated or deleted since its truncation. */
-  #isTruncatedUnnoticed({ records, live }: PathFacts): boolean {
-    const { places, context } = this.parts;
-    const located = records.map((checkpoint) => ({ checkpoint, place: places.get(checkpoint) }));
-    return [...located.filter(({ place }) => place?.kind !== "live"), live].some((one) => {
-      const { checkpoint, place } = one ?? {};
-      if (checkpoint === undefined || place === undefined || checkpoint.cutBy !== undefined) return false;
-      const isIntact = ({ fd }: { readonly fd: number }) => continues(checkpoint, contentOf(fd));
-      if (one === live && "stats" in place) return peek(place, context.openLimits, isIntact) === false;
-      if (isDone(checkpoint)) return false;
-      if (place.kind === "open") return unlessSystemError(() => isIntact(place)) === false;
-      return place.kind === "moved" && peek(place, context.openLimits, isIntact) === false;
+  /** Collects the facts for `classify`. `beside` has all files in the log's directory that are named after it. */
+  #classify(
+    files: readonly Traced[],
+    facts: PathFacts,
+    { known, beside }: Readonly<Record<"known" | "beside", readonly Named[]>>,
+  ): readonly Classification[] {
+    const { path: logPath, active } = facts;
+    const isCyclicWriter = this.#isCyclicWriter(facts);
+    const candidates = files.map((file) => ({
+      stats: file.stats,
+      name: placedName(file, logPath),
+      isMatched: this.findings.scanResults.get(fileKeyOf(file.stats))?.isMatched === true,
+      isCompressed: isCompressedName(file.path),
+      startsAlike: file.origin.kind === "new" && file.origin.startsAlike === true,
+      isUnrelatedToActive: this.#isUnrelatedToActive(file, facts),
+    }));
+    return classify(candidates, {
+      knownNames: known.map((file) => placedName(file, logPath)),
+      besideNames: beside.map(({ path, name }) => ({ ...name, isCompressed: isCompressedName(path) })),
+      activeCreatedNs: active?.place.stats.birthtimeNs || undefined,
+      isActiveKnown: active?.checkpoint !== undefined,
+      isCyclicWriter,
     });
   }
 
-  /** Has another file come to the path since the pattern was matched? */
-  #wasRotatedMeanwhile({ path, live }: Omit<PathFacts, "records">): boolean {
+  #isUnrelatedToActive(file: NamedFile, { active }: PathFacts): boolean {
+    if (active?.checkpoint === undefined || active.checkpoint.leftAtMs !== undefined) return false;
+    if (isCompressedName(file.path) || !isCreatedSince(file, lastAtPathMs(active.checkpoint))) return false;
+    const fingerprint = active.formerHead ?? active.checkpoint.fingerprint;
+    return hasFingerprint(file, { fingerprint }, this.context.openLimits) === false;
+  }
+
+  /** Call this if all rotated files of a path are new. Rotation may then have deleted new ones too. */
+  #checkOverrun({ path, checkpoints }: PathFacts, classifications: readonly Classification[]): void {
+    const isShippedAndGone = (one: Checkpoint) => isDone(one) && this.places.get(one)?.kind === "gone";
+    if (classifications.some(({ kind }) => kind === "rotated") && checkpoints.some(isShippedAndGone))
+      this.findings.overrunPaths.add(path);
+  }
+
+  /** Postpones the unknown files along with their log. Otherwise they would start as new logs under their rotated names. */
+  #checkRace(facts: PathFacts, unknown: readonly Unknown[]): void {
+    const { racedPaths } = this.findings;
+    const isAffected = unknown.length + this.origins.orphansAt(facts.path).length > 0;
+    if (isAffected && this.#wasRotatedDuringScan(facts)) racedPaths.add(facts.path);
+    if (racedPaths.has(facts.path)) for (const { path } of unknown) racedPaths.add(path);
+  }
+
+  #wasRotatedDuringScan({ path, active }: PathFacts): boolean {
     const now = statOf(path);
-    if (now?.isFile() !== true) return live !== undefined;
-    return live === undefined
-      ? !this.parts.findings.scanResults.has(fileKeyOf(now))
-      : live.key !== fileKeyOf(now);
+    if (now?.isFile() !== true) return active !== undefined;
+    return active === undefined
+      ? !this.findings.scanResults.has(fileKeyOf(now))
+      : active.key !== fileKeyOf(now);
   }
 
-  isGenerationName(path: string): boolean {
-    const logs = parseRotatedName(path).map(({ before }) => join(dirname(path), before));
-    return logs.some((log) => this.parts.paths.has(log) && !this.#hasMovedOn(log));
-  }
-
-  /** Has the writer left a path for good, and begun `PATH.1`? Then the further numbers are live files too. */
-  #hasMovedOn(path: string): boolean {
-    const [{ live, records = [] } = {}, next] = [
-      this.parts.paths.get(path),
-      this.parts.paths.get(`${path}.1`),
-    ];
-    const isLater = ({ birthtimeNs }: Checkpoint) => records.every((own) => own.birthtimeNs < birthtimeNs);
-    return live === undefined && next?.records.filter(wasAtPath).some(isLater) === true;
-  }
-
-  /** `cp app.log app.log.1` writes into the file of the last copy. Without births a copy may also get the number of a file that is gone. */
-  #isCopiedOver(scanResult: ScanResult | undefined): boolean {
-    const { checkpoint, place } = scanResult ?? {};
-    if (checkpoint === undefined || place?.kind !== "moved") return false;
-    if (this.parts.places.get(checkpoint)?.kind !== "moved") return false;
-    if (isWrittenAgain(checkpoint, place.stats)) return true;
-    if (checkpoint.birthtimeNs !== 0n) return false;
-    return !isDistinct(checkpoint) || beginsLike(place, checkpoint, this.parts.context.openLimits) === false;
-  }
-
-  isKnown({ path, identity }: Omit<Namesake, "name">): boolean {
-    const needsPacked = mayReuseInode(path, identity);
-    const isItsRecord = (checkpoint: Checkpoint) =>
-      !isUnreadCompressed(checkpoint) &&
-      (!needsPacked || checkpoint.isPacked === true || checkpoint.path === path);
+  /** Whether a file of the path was truncated, and its checkpoint does not say so yet. It may have been rotated or deleted since. */
+  #hasUnrecordedTruncation({ checkpoints, active }: PathFacts): boolean {
+    const isTruncated = (checkpoint: Checkpoint | undefined, file: NamedFile | { readonly fd: number }) => {
+      if (checkpoint === undefined || checkpoint.cutBy !== undefined) return false;
+      const isIntact = ({ fd }: { readonly fd: number }) => continues(checkpoint, contentOf(fd));
+      const result =
+        "fd" in file
+          ? unlessSystemError(() => isIntact(file))
+          : peek(file, this.context.openLimits, isIntact);
+      return result === false;
+    };
+    const isRotatedAndTruncated = (checkpoint: Checkpoint) => {
+      const place = this.places.get(checkpoint);
+      return (
+        (place?.kind === "open" || place?.kind === "moved") &&
+        !isDone(checkpoint) &&
+        isTruncated(checkpoint, place)
+      );
+    };
     return (
-      this.#explained.has(stableKeyOf(identity)) ||
-      this.parts.context.deps.checkpoints.find(identity).some(isItsRecord)
+      checkpoints.some(isRotatedAndTruncated) ||
+      (active !== undefined && isTruncated(active.checkpoint, active.place))
     );
   }
 
-  add(relative: Relative): void {
-    const { origin, verdict, logPath, stats } = relative;
-    if (origin.kind === "changing") this.parts.findings.unsurePaths.add(logPath);
-    const isUntraceable =
-      verdict?.kind === "generation" && stats.birthtimeNs === 0n && isCompressedName(relative.path);
-    if (origin.kind !== "new" || (verdict?.kind === "generation" && !isUntraceable))
-      this.#explained.add(stableKeyOf(stats));
-    this.parts.findings.relatives.push(isUntraceable ? { ...relative, verdict: NO_BIRTH } : relative);
+  /** Whether `PATH.1` is a log of its own. A copy would have no checkpoint, and would be written before `PATH` is truncated. */
+  #isCyclicWriter({ path, active }: PathFacts): boolean {
+    const next = this.paths.get(`${path}.1`)?.active;
+    if (next === undefined || active === undefined) return false;
+    if (next.checkpoint !== undefined) return true;
+    // The truncation may be still to come, or may have happened during the scan.
+    if (isCopyOfActive(next.place, active.place, this.context)) return false;
+    return next.place.stats.mtimeNs > (statOf(path) ?? active.place.stats).mtimeNs;
+  }
+
+  /** Whether the writer has left the path permanently for `PATH.1`. Then the higher numbers are active files too. */
+  #hasWriterMovedOn(path: string): boolean {
+    const { active, checkpoints = [] } = this.paths.get(path) ?? {};
+    const isLater = ({ birthtimeNs }: Checkpoint) =>
+      checkpoints.every((own) => own.birthtimeNs < birthtimeNs);
+    return (
+      active === undefined &&
+      this.paths.get(`${path}.1`)?.checkpoints.filter(wasAtPath).some(isLater) === true
+    );
   }
 }
 
-export type Named = Omit<Namesake, "identity">;
-export type Found = NamedFile & Named;
-
-/** The log that suspects are judged for, and the names that they are compared with. See `LogFacts`. */
-interface Log extends PathFacts {
-  readonly known: readonly Named[];
-  readonly beside: readonly Named[];
-  readonly countsOn: boolean;
-}
-
-/** Collects the facts that evidence.ts needs, and returns its verdict for each file. */
-function judgeFound(
-  found: readonly (Found & { readonly origin: Origin })[],
-  { path: logPath, live, known, beside, countsOn }: Log,
-  { findings: { scanResults }, context }: { readonly findings: Findings; readonly context: SourceContext },
-): readonly Verdict[] {
-  const suspects = found.map((file) => ({
-    ...file,
-    name: placedName(file, logPath),
-    isMatched: scanResults.get(fileKeyOf(file.stats))?.isMatched === true,
-    isCompressed: isCompressedName(file.path),
-    beginsAlike: file.origin.kind === "new" && file.origin.beginsAlike === true,
-    isNoCopyOfLive:
-      live?.checkpoint !== undefined &&
-      isNoCopyOfLive(
-        file,
-        { ...live.checkpoint, fingerprint: live.formerHead ?? live.checkpoint.fingerprint },
-        context,
-      ),
-  }));
-  return judgeSuspects(suspects, {
-    knownNames: known.map((file) => placedName(file, logPath)),
-    besideNames: beside.map(({ path, name }) => ({ ...name, isCompressed: isCompressedName(path) })),
-    liveBornNs: live?.place.stats.birthtimeNs || undefined,
-    isLiveKnown: live?.checkpoint !== undefined,
-    countsOn,
-  });
-}
-
-/** Do name and place leave open whether a file belongs to the log? */
-function isDoubtful(file: Named, { path: logPath, known }: Pick<Log, "path" | "known">): boolean {
-  return mayBeStranger(
-    { name: placedName(file, logPath), isCompressed: isCompressedName(file.path) },
-    known.map((other) => placedName(other, logPath)),
-  );
-}
-
-function isNoCopyOfLive(file: NamedFile, checkpoint: Checkpoint, { openLimits }: SourceContext): boolean {
-  const { leftAtMs } = checkpoint;
-  if (leftAtMs !== undefined || isCompressedName(file.path) || !isBornSince(file, lastAtPathMs(checkpoint)))
-    return false;
-  return beginsLike(file, checkpoint, openLimits) === false;
-}
-
-/** Does a plain file have the first bytes of a checkpoint? Undefined: it can't be read. */
-export function beginsLike(
+/** Whether a plain file starts with a stream's first bytes. Undefined if the file is unreadable. */
+export function hasFingerprint(
   file: NamedFile,
-  { fingerprint }: Checkpoint,
+  { fingerprint }: Pick<Checkpoint, "fingerprint">,
   limits: OpenLimits,
 ): boolean | undefined {
   return peek(file, limits, ({ fd }) => holdsBefore(fd, fingerprint, fingerprint.length));
 }
 
-/** A name that no rule foresees, but that a known generation of the log at `logPath` has taught. */
-export function learnedName(
-  logPath: string,
-  { mark, form }: Pick<GenerationName, "mark" | "form">,
-): GenerationName {
-  return { before: basename(logPath), mark, gap: form, form, isAppended: false };
-}
-
 function placedName({ path, name }: Named, logPath: string): PlacedName {
   const folder = dirname(path);
-  return { ...name, below: dirname(folder) === dirname(logPath) ? basename(folder) : undefined };
+  return { ...name, subfolder: dirname(folder) === dirname(logPath) ? basename(folder) : undefined };
 }

@@ -1,208 +1,281 @@
+// Decides whether a file without a checkpoint is a rotated file of a log. The name alone is no proof: `redis-6380.log` is
+// not a rotated `redis.log`.
+
 import {
-  compareMarks,
-  formOf,
-  type GenerationName,
+  compareSuffixes,
   isDate,
   isNumberAndDate,
   isOnlyDate,
   mayBePort,
   parseRotatedName,
+  type RotatedName,
+  templateOf,
 } from "../../../../base/patterns/rotated-names.ts";
-import type { FileStamp } from "../fs/times.ts";
+import { type FileStamp, wasRenamed } from "../fs/times.ts";
 
-/** Two events this close may belong to one rotation: a service may open its next log late. */
+/** Two events this close may belong to one rotation, because a service may open its next log late. */
 export const ROTATION_TAKES_NS = 10_000_000_000n;
-/** The usual names of a folder for rotated files. Another folder may belong to another program. */
-const ARCHIVE = /(?:^|[._-])(?:old|archived?|archives|backups?|bak|rotated|history)(?:[._-]?logs?)?$/i;
+/** The usual names of a directory for rotated files. Any other subdirectory may belong to another program. */
+const ARCHIVE_FOLDER = /(?:^|[._-])(?:old|archived?|archives|backups?|bak|rotated|history)(?:[._-]?logs?)?$/i;
 
-export interface PlacedName extends GenerationName {
-  /** The name of the file's folder, if that is directly below the log's. */
-  readonly below?: string | undefined;
+export interface PlacedName extends RotatedName {
+  /** The name of the file's directory, if that is a direct subdirectory of the log's. */
+  readonly subfolder?: string | undefined;
 }
 
-/** A file that has the name of a generation, and was born while no look saw the log's path. */
-export interface Suspect {
+/** A file that is named like a rotated file, and was created in a blind window of the log's path. */
+export interface CandidateFacts {
   readonly name: PlacedName;
   readonly stats: FileStamp;
   readonly isCompressed: boolean;
-  /** The entry's pattern matches it. If it is no generation, it is shipped as a log by itself. */
+  /** The entry's glob matches it. Unless it is a rotated file, it is shipped as a log of its own. */
   readonly isMatched: boolean;
-  /** It begins like a content that has lost its file. But they may share only a header. */
-  readonly beginsAlike?: boolean;
-  /** It was born after the agent last saw the live file, which has only grown since. And it does not begin like that file. */
-  readonly isNoCopyOfLive?: boolean;
+  /** It starts like a missing stream, but they may share only a header. */
+  readonly startsAlike?: boolean;
+  /** The active file has stayed at its path since before this one was created, and starts with different bytes. */
+  readonly isUnrelatedToActive?: boolean;
 }
 
-/** The known facts about the log. */
 export interface LogFacts {
-  /** The names that its known generations have now. */
+  /** The current names of its known rotated files. */
   readonly knownNames: readonly PlacedName[];
-  /** The names of all files in the log's folder that are named after it. */
-  readonly besideNames?: readonly (GenerationName & Pick<Suspect, "isCompressed">)[];
-  /** The birth of the live file; undefined if there is none, or births are not kept. */
-  readonly liveBornNs: bigint | undefined;
-  /** The live file is a known one, so the log may be rotated by copies. */
-  readonly isLiveKnown: boolean;
-  /** The writer goes on from name to name, as `rotatelogs -n` does: `app.log.1` is written after `app.log`, under that name. */
-  readonly countsOn?: boolean;
+  /** The names of all files in the log's directory that are named after it. */
+  readonly besideNames?: readonly (RotatedName & Pick<CandidateFacts, "isCompressed">)[];
+  /** Undefined if there is no active file, or the file system has no creation times. */
+  readonly activeCreatedNs: bigint | undefined;
+  /** The active file has a checkpoint, so the log may be rotated by copying. */
+  readonly isActiveKnown: boolean;
+  /** The writer moves from `app.log` on to `app.log.1` without renaming, as `rotatelogs -n` does. */
+  readonly isCyclicWriter?: boolean;
 }
 
-export interface Verdict {
-  /** `unclear`: the file may be another program's log. It is not shipped, and a note says so. */
-  readonly kind: "generation" | "other" | "unclear";
-  /** For people. */
+export interface Classification {
+  /** `ambiguous`: it may be another program's log. It is reported, and not shipped. */
+  readonly kind: "rotated" | "other" | "ambiguous";
+  /** For `logagent explain`. */
   readonly why: string;
 }
 
-/** Says for each suspect whether it was written at the log's path. A name alone is no proof: `redis-6380.log` is not a rotated `redis.log`. */
-export function judgeSuspects(suspects: readonly Suspect[], facts: LogFacts): readonly Verdict[] {
-  // A compressed file is born when it is compressed, which says nothing of the rotation.
-  const births = suspects.filter(({ isCompressed }) => !isCompressed).map(({ stats }) => stats.birthtimeNs);
-  if (facts.liveBornNs !== undefined) births.push(facts.liveBornNs);
-  const rotated = suspects.filter((suspect) => showsRotation(suspect) && hasSuccessor(suspect, births));
-  const rotatedForms = new Set(rotated.map(({ name }) => name.form));
-  return suspects.map((suspect) =>
-    judge(suspect, facts, {
-      isFormKnown: facts.knownNames.some(({ form }) => form === suspect.name.form),
-      isFormRotated: rotatedForms.has(suspect.name.form),
-      isMarkInLine: isMarkInLine(suspect, suspects, facts),
-      isMisplaced: isMisplaced(suspect, facts),
-      hasEnded: showsRotation(suspect) || hasSuccessor(suspect, births),
-    }),
-  );
+/** What the rules know about one candidate. */
+interface Evidence extends CandidateFacts, LogFacts {
+  /** It is a plain file that was created after the active file. */
+  readonly isNewer: boolean;
+  /** A known rotated file has its name template. */
+  readonly isTemplateKnown: boolean;
+  /** There are known rotated files, and none has its name template. */
+  readonly isTemplateForeign: boolean;
+  /** A candidate with its name template was rotated just when another file was created. */
+  readonly isTemplateRotated: boolean;
+  readonly isInSequence: boolean;
+  /** Its name or timestamps show that the writer has left it. */
+  readonly hasEnded: boolean;
 }
 
-/** Does the name alone make a file a generation of the log at `logPath`? */
-export function isClearlyOf(path: string, { logPath }: { readonly logPath: string }): boolean {
+interface Rule {
+  readonly when: (file: Evidence) => boolean;
+  readonly kind: Classification["kind"] | ((file: Evidence) => Classification["kind"]);
+  readonly why: string;
+}
+
+/** The first rule that applies decides. */
+const RULES: Readonly<Record<string, Rule>> = {
+  declared: {
+    when: ({ name }) => name.isDeclared === true,
+    kind: "rotated",
+    why: 'matches the "rotated" glob of its entry',
+  },
+  commonHeader: {
+    when: (file) => file.startsAlike === true && !file.isMatched && !file.isCompressed,
+    kind: "ambiguous",
+    why: "starts with the same bytes as the log, but that may be only a common header",
+  },
+  tooNew: {
+    when: (file) => file.isNewer && !mayBeCopy(file),
+    kind: "other",
+    why: "newer than the active file",
+  },
+  noRotation: {
+    when: (file) => file.isUnrelatedToActive === true && !file.isMatched && !wasRenamed(file.stats),
+    kind: "ambiguous",
+    why: "the active file was not rotated, and this is not a copy of it",
+  },
+  separateLog: {
+    when: ({ isMatched, activeCreatedNs, isCompressed, stats, isTemplateKnown }) =>
+      isMatched && activeCreatedNs === undefined && !isCompressed && !wasRenamed(stats) && !isTemplateKnown,
+    kind: "other",
+    why: "written under its current name, never renamed",
+  },
+  noSuffix: {
+    when: ({ name }) => name.suffix === "" && !name.isAppended,
+    kind: (file) => (!file.isMatched && file.isTemplateRotated ? "ambiguous" : "other"),
+    why: "its name has no rotation number or date",
+  },
+  outOfSequence: {
+    when: (file) => !file.isInSequence,
+    kind: (file) => (file.isTemplateForeign ? "other" : "ambiguous"),
+    why: "its number does not follow the sequence of the rotated files",
+  },
+  wrongDirectory: {
+    when: isMisplaced,
+    kind: "ambiguous",
+    why: "not in a directory where this log is known to be rotated",
+  },
+  foreignSuffix: {
+    when: (file) => file.name.isAppended && file.isTemplateForeign && !showsRotation(file),
+    kind: "ambiguous",
+    why: "never renamed, and the log's rotated files are named differently",
+  },
+  appendedSuffix: {
+    when: ({ name }) => name.isAppended,
+    kind: "rotated",
+    why: "its name is the log's name plus a suffix",
+  },
+  // From here on, the suffix is inside the name, as in `app-2.log`.
+  copy: {
+    when: (file) => file.isNewer,
+    kind: (file) => (followsKnownName(file) ? "rotated" : "ambiguous"),
+    why: "named like a copy of the log",
+  },
+  foreignTemplate: {
+    when: (file) => file.isTemplateForeign,
+    kind: (file) => (file.isTemplateRotated ? "ambiguous" : "other"),
+    why: "the log's rotated files are named differently",
+  },
+  concurrentWriter: {
+    when: ({ isCompressed, activeCreatedNs, stats }) =>
+      !isCompressed && activeCreatedNs !== undefined && stats.mtimeNs > activeCreatedNs + ROTATION_TAKES_NS,
+    kind: "ambiguous",
+    why: "still written to after the active file was created",
+  },
+  knownTemplate: {
+    when: (file) => file.hasEnded && file.isTemplateKnown,
+    kind: "rotated",
+    why: "named like the log's rotated files",
+  },
+  renamedOnRotation: {
+    when: (file) => file.hasEnded && file.isTemplateRotated,
+    kind: "rotated",
+    why: "renamed when the next file was created",
+  },
+};
+
+const NO_RULE: Classification = { kind: "ambiguous", why: "its timestamps do not indicate a rotation" };
+
+/** Classifies the candidates of one log together, because each is evidence for the others. */
+export function classify(candidates: readonly CandidateFacts[], log: LogFacts): readonly Classification[] {
+  const { knownNames, activeCreatedNs } = log;
+  // An archive is created when it is compressed, which may be long after the rotation.
+  const btimes = candidates.filter(({ isCompressed }) => !isCompressed).map(({ stats }) => stats.birthtimeNs);
+  if (activeCreatedNs !== undefined) btimes.push(activeCreatedNs);
+  const rotated = candidates.filter((file) => showsRotation(file) && hasSuccessor(file, btimes));
+  const rotatedTemplates = new Set(rotated.map(({ name }) => name.template));
+  return candidates.map((file) => {
+    const isTemplateKnown = knownNames.some(({ template }) => template === file.name.template);
+    return applyRules({
+      ...file,
+      ...log,
+      isNewer:
+        !file.isCompressed && activeCreatedNs !== undefined && file.stats.birthtimeNs > activeCreatedNs,
+      isTemplateKnown,
+      isTemplateForeign: knownNames.length > 0 && !isTemplateKnown,
+      isTemplateRotated: rotatedTemplates.has(file.name.template),
+      isInSequence: isInSequence(file, candidates, knownNames),
+      hasEnded: showsRotation(file) || hasSuccessor(file, btimes),
+    });
+  });
+}
+
+/** Whether the name alone makes a file a rotated file of the log at `logPath`. */
+export function isCertainlyRotated(path: string, { logPath }: { readonly logPath: string }): boolean {
   return parseRotatedName(path).some(
-    ({ before, mark, isAppended }) =>
-      logPath.endsWith(`/${before}`) && (isDate(mark) || (isAppended && !mayBePort(mark))),
+    ({ original, suffix, isAppended }) =>
+      logPath.endsWith(`/${original}`) && (isDate(suffix) || (isAppended && !mayBePort(suffix))),
   );
 }
 
-/** Could another program's file have this name and place? Then a header that it shares with the log does not make it a copy. */
-export function mayBeStranger(
-  { name, isCompressed }: Pick<Suspect, "name" | "isCompressed">,
+/** Whether another program's file could have this name and directory. If so, a common header does not make it a copy. */
+export function mayBeUnrelated(
+  { name, isCompressed }: Pick<CandidateFacts, "name" | "isCompressed">,
   knownNames: readonly PlacedName[],
 ): boolean {
   if (name.isDeclared === true) return false;
-  if (isInStrangeFolder(name, knownNames)) return true;
-  if (knownNames.some(({ form, mark }) => form === name.form && mayBePort(mark) === mayBePort(name.mark)))
-    return false;
-  if (mayBePort(name.mark) || isNumberAndDate(name.mark)) return true;
-  // `app.1.log` comes from logrotate's `extension`. No tool calls a plain copy `app2.log`.
-  return !(isCompressed || name.isAppended || isDate(name.mark) || name.form.includes(".#."));
+  if (isInUnknownFolder(name, knownNames)) return true;
+  const isSimilar = ({ template, suffix }: PlacedName) =>
+    template === name.template && mayBePort(suffix) === mayBePort(name.suffix);
+  if (knownNames.some(isSimilar)) return false;
+  if (mayBePort(name.suffix) || isNumberAndDate(name.suffix)) return true;
+  // `app.1.log` comes from logrotate's `extension`. No tool names a plain copy `app2.log`.
+  return !(isCompressed || name.isAppended || isDate(name.suffix) || name.template.includes(".#."));
 }
 
-type Signs = Readonly<
-  Record<"isFormKnown" | "isFormRotated" | "isMarkInLine" | "isMisplaced" | "hasEnded", boolean>
->;
-
-function judge(
-  suspect: Suspect,
-  { knownNames, liveBornNs, isLiveKnown, countsOn }: LogFacts,
-  signs: Signs,
-): Verdict {
-  const { name, stats, isCompressed, isMatched } = suspect;
-  if (name.isDeclared === true) return { kind: "generation", why: 'matches the "rotated" glob of its entry' };
-  const isYounger = !isCompressed && liveBornNs !== undefined && stats.birthtimeNs > liveBornNs;
-  const mayBeCopy = name.isAppended
-    ? (isLiveKnown && countsOn !== true) || !isMatched
-    : isLiveKnown && signs.isFormKnown;
-  if (suspect.beginsAlike === true && !isMatched && !isCompressed)
-    return {
-      kind: "unclear",
-      why: "starts with the same bytes as the log, but that may be only a common header",
-    };
-  if (isYounger && !mayBeCopy) return { kind: "other", why: "newer than the active file" };
-  if (suspect.isNoCopyOfLive === true && !isMatched && !wasRenamed(stats))
-    return { kind: "unclear", why: "the active file was not rotated, and this is not a copy of it" };
-  if (isMatched && liveBornNs === undefined && !isCompressed && !wasRenamed(stats) && !signs.isFormKnown)
-    return { kind: "other", why: "written under its current name, never renamed" };
-  if (name.mark === "" && !name.isAppended) {
-    const isPossible = !isMatched && signs.isFormRotated;
-    return { kind: isPossible ? "unclear" : "other", why: "its name has no rotation number or date" };
-  }
-  const hasOtherForm = knownNames.length > 0 && !signs.isFormKnown;
-  if (!signs.isMarkInLine) {
-    return {
-      kind: hasOtherForm ? "other" : "unclear",
-      why: "its number does not follow the sequence of the rotated files",
-    };
-  }
-  if (signs.isMisplaced)
-    return { kind: "unclear", why: "not in a directory where this log is known to be rotated" };
-
-  if (name.isAppended && hasOtherForm && !showsRotation(suspect))
-    return { kind: "unclear", why: "never renamed, and the log's rotated files are named differently" };
-  if (name.isAppended) return { kind: "generation", why: "its name is the log's name plus a suffix" };
-  if (isYounger) {
-    const isLaterCopy = knownNames.some(
-      ({ form, mark }) => form === name.form && compareMarks(mark, name.mark) < 0,
-    );
-    return { kind: isLaterCopy ? "generation" : "unclear", why: "named like a copy of the log" };
-  }
-  if (hasOtherForm)
-    return {
-      kind: signs.isFormRotated ? "unclear" : "other",
-      why: "the log's rotated files are named differently",
-    };
-  if (!isCompressed && liveBornNs !== undefined && stats.mtimeNs > liveBornNs + ROTATION_TAKES_NS)
-    return { kind: "unclear", why: "still written to after the active file was created" };
-  if (signs.hasEnded && signs.isFormKnown)
-    return { kind: "generation", why: "named like the log's rotated files" };
-  if (signs.hasEnded && signs.isFormRotated)
-    return { kind: "generation", why: "renamed when the next file was created" };
-  return { kind: "unclear", why: "its timestamps do not indicate a rotation" };
+function applyRules(file: Evidence): Classification {
+  const { kind, why } = Object.values(RULES).find(({ when }) => when(file)) ?? NO_RULE;
+  return { kind: typeof kind === "string" ? kind : kind(file), why };
 }
 
-/** Is it in a folder below that is no archive, or while files of its kind stay beside the log? A program may move only compressed files. */
-function isMisplaced({ name, isCompressed }: Suspect, { knownNames, besideNames = [] }: LogFacts): boolean {
-  const known = knownNames.filter(({ form }) => form === name.form);
-  if (isInStrangeFolder(name, knownNames)) return true;
-  if (name.below === undefined || known.some(({ below }) => below !== undefined)) return false;
-  if (!isCompressed && known.length > 0) return true;
-  return besideNames.some(
-    (other) => other.form === name.form && (other.mark === name.mark || (isCompressed && other.isCompressed)),
+/** A file that is newer than the active file can only be a copy, as `copytruncate` makes. */
+function mayBeCopy({ name, isActiveKnown, isCyclicWriter, isMatched, isTemplateKnown }: Evidence): boolean {
+  if (!name.isAppended) return isActiveKnown && isTemplateKnown;
+  return (isActiveKnown && isCyclicWriter !== true) || !isMatched;
+}
+
+function followsKnownName({ name, knownNames }: Evidence): boolean {
+  return knownNames.some(
+    ({ template, suffix }) => template === name.template && compareSuffixes(suffix, name.suffix) < 0,
   );
 }
 
-function isInStrangeFolder({ below }: PlacedName, knownNames: readonly PlacedName[]): boolean {
-  if (below === undefined || ARCHIVE.test(below) || isOnlyDate(below)) return false;
-  return !knownNames.some((known) => known.below !== undefined && formOf(known.below) === formOf(below));
+/** Whether it is in an unknown subdirectory, or in any while similar files stay beside the log. Some tools move only archives. */
+function isMisplaced({ name, isCompressed, knownNames, besideNames = [] }: Evidence): boolean {
+  if (isInUnknownFolder(name, knownNames)) return true;
+  const known = knownNames.filter(({ template }) => template === name.template);
+  if (name.subfolder === undefined || known.some(({ subfolder }) => subfolder !== undefined)) return false;
+  if (!isCompressed && known.length > 0) return true;
+  return besideNames.some(
+    (other) =>
+      other.template === name.template &&
+      (other.suffix === name.suffix || (isCompressed && other.isCompressed)),
+  );
 }
 
-function showsRotation({ name, stats, isCompressed }: Suspect): boolean {
+function isInUnknownFolder({ subfolder }: PlacedName, knownNames: readonly PlacedName[]): boolean {
+  if (subfolder === undefined || ARCHIVE_FOLDER.test(subfolder) || isOnlyDate(subfolder)) return false;
+  return !knownNames.some(
+    (known) => known.subfolder !== undefined && templateOf(known.subfolder) === templateOf(subfolder),
+  );
+}
+
+function showsRotation({ name, stats, isCompressed }: CandidateFacts): boolean {
   // An empty file may belong to any program that is just starting.
-  return stats.size > 0n && (isCompressed || wasRenamed(stats) || isDate(name.mark));
+  return stats.size > 0n && (isCompressed || wasRenamed(stats) || isDate(name.suffix));
 }
 
-/** A rename sets the change time, and leaves the time of the last write. */
-export function wasRenamed({ mtimeNs, ctimeNs }: FileStamp): boolean {
-  return ctimeNs > mtimeNs;
-}
-
-/** Did another file begin when this one ended? */
-function hasSuccessor({ stats, isCompressed }: Suspect, births: readonly bigint[]): boolean {
-  if (isCompressed) return births.some((bornNs) => isNear(bornNs, stats.mtimeNs));
-  // Without a rename, a write after the next birth means that both files were in use.
+/** Whether another file was created at about the time that this one ended. */
+function hasSuccessor({ stats, isCompressed }: CandidateFacts, btimes: readonly bigint[]): boolean {
+  if (isCompressed) return btimes.some((btime) => isNear(btime, stats.mtimeNs));
+  // Without a rename, a write after the next file's creation means that both files were in use.
   const earliestNs = wasRenamed(stats) ? stats.birthtimeNs : stats.mtimeNs;
-  const others = births.toSpliced(births.indexOf(stats.birthtimeNs), 1);
-  return others.some((bornNs) => bornNs >= earliestNs && isNear(bornNs, stats.ctimeNs));
+  const others = btimes.toSpliced(btimes.indexOf(stats.birthtimeNs), 1);
+  return others.some((btime) => btime >= earliestNs && isNear(btime, stats.ctimeNs));
 }
 
-/** A large number counts only beside the numbers of other generations. */
-function isMarkInLine(suspect: Suspect, suspects: readonly Suspect[], { knownNames }: LogFacts): boolean {
-  const { mark, form, isAppended } = suspect.name;
-  if (isNumberAndDate(mark) && !isAppended)
-    return knownNames.some((known) => known.form === form && isNumberAndDate(known.mark));
-  if (!mayBePort(mark)) return true;
-  const rotated = suspects
-    .filter((other) => other !== suspect && showsRotation(other))
+/** A number that could be a port or a process id must be close to the number of another rotated file. */
+function isInSequence(
+  file: CandidateFacts,
+  candidates: readonly CandidateFacts[],
+  knownNames: readonly PlacedName[],
+): boolean {
+  const { suffix, template, isAppended } = file.name;
+  if (isNumberAndDate(suffix) && !isAppended)
+    return knownNames.some((known) => known.template === template && isNumberAndDate(known.suffix));
+  if (!mayBePort(suffix)) return true;
+  const rotated = candidates
+    .filter((other) => other !== file && showsRotation(other))
     .map(({ name }) => name);
   const neighbours = knownNames.length > 0 ? knownNames : rotated;
   return neighbours.some(
-    (other) => other.form === form && Math.abs(Number(other.mark) - Number(mark)) <= suspects.length,
+    (other) =>
+      other.template === template && Math.abs(Number(other.suffix) - Number(suffix)) <= candidates.length,
   );
 }
 

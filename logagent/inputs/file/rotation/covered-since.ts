@@ -1,8 +1,7 @@
 import { type Glob, GlobError, matchesAny } from "../../../../base/patterns/glob.ts";
-import type { Entry } from "../../../../conf/collect/entry.ts";
 import { type PathOwners, PatternIndex } from "../discovery/owners.ts";
 import { CHECKPOINT_RETENTION_MS } from "../registry/pruner.ts";
-import type { TailDeps } from "../task/context.ts";
+import type { SourceContext } from "../task/context.ts";
 
 interface Applied {
   readonly globs: readonly Glob[];
@@ -11,37 +10,35 @@ interface Applied {
 
 const NONE: ReadonlyMap<string, number> = new Map();
 
-export interface LookingSinceParts {
-  readonly entry: Pick<Entry, "path" | "from">;
-  readonly deps: Pick<TailDeps, "checkpoints" | "owners" | "clock" | "beginning">;
-}
+/** All tasks of a config share one index. Otherwise each of ten thousand entries would be compared with ten thousand others. */
+const indexes = new WeakMap<ReadonlyMap<string, number>, PatternIndex<Applied>>();
 
 /**
  * Tells since when every file seen at a path has a checkpoint, within the time that records are kept. A file that left the path later
  * without a checkpoint was never seen. The time is when the entry was first applied, or when the agent's previous run applied it.
  * A new entry inherits the time of an earlier entry that covered the path. Times are milliseconds since the Unix epoch.
  */
-export class LookingSince {
-  readonly #parts: LookingSinceParts;
+export class CoveredSince {
+  readonly #context: SourceContext;
   /** A snapshot from when the config arrived. Other entries of that config are applied while this one waits for its first scan. */
   #appliedBefore: ReadonlyMap<string, number>;
   #predecessors: readonly Applied[] | undefined;
   #ownMs: number | undefined;
 
-  constructor(parts: LookingSinceParts) {
-    this.#parts = parts;
-    const { entry, deps } = parts;
+  constructor(context: SourceContext) {
+    this.#context = context;
+    const { entry, deps } = context;
     this.#ownMs = deps.checkpoints.appliedAtMs(entry.path);
     // An entry with `from: end` skips data that is older than the entry.
-    const isHeir = this.#ownMs === undefined && entry.from === "beginning";
-    this.#appliedBefore = isHeir ? deps.checkpoints.appliedEntries() : NONE;
+    const inherits = this.#ownMs === undefined && entry.from === "beginning";
+    this.#appliedBefore = inherits ? deps.checkpoints.appliedEntries() : NONE;
     this.#ownMs ??= deps.beginning?.atMs;
   }
 
   /** Undefined: no entry has covered the path yet. */
   at(path: string): number | undefined {
     const predecessors = this.#overlapping().filter(({ globs }) => matchesAny(globs, path));
-    const { entry, deps } = this.#parts;
+    const { entry, deps } = this.#context;
     // Keep the value from the first scan. A later scan may set it again.
     this.#ownMs ??= deps.checkpoints.appliedAtMs(entry.path);
     const times = predecessors.map(({ atMs }) => atMs);
@@ -52,27 +49,22 @@ export class LookingSince {
 
   /** The earlier entries whose patterns may overlap with this entry's pattern. */
   #overlapping(): readonly Applied[] {
-    this.#predecessors ??= this.#findOverlapping();
+    const { entry, deps } = this.#context;
+    this.#predecessors ??=
+      this.#appliedBefore.size === 0
+        ? []
+        : [...indexOf(this.#appliedBefore, deps.owners).besides(deps.owners.globsOf(entry.path))];
     this.#appliedBefore = NONE;
     return this.#predecessors;
   }
-
-  #findOverlapping(): readonly Applied[] {
-    const { entry, deps } = this.#parts;
-    if (this.#appliedBefore.size === 0) return [];
-    return [...indexOf(this.#appliedBefore, deps.owners).besides(deps.owners.globsOf(entry.path))];
-  }
 }
-
-/** All tasks of a config share one index. Otherwise each of ten thousand entries would be compared with ten thousand others. */
-const indexes = new WeakMap<ReadonlyMap<string, number>, PatternIndex<Applied>>();
 
 function indexOf(applied: ReadonlyMap<string, number>, owners: PathOwners): PatternIndex<Applied> {
   const known = indexes.get(applied);
   if (known !== undefined) return known;
   const index = new PatternIndex<Applied>();
   for (const [path, atMs] of applied) {
-    const globs = globsOfBefore(path, owners);
+    const globs = globsOfEarlierEntry(path, owners);
     index.add(globs, { globs, atMs });
   }
   indexes.set(applied, index);
@@ -80,7 +72,7 @@ function indexOf(applied: ReadonlyMap<string, number>, owners: PathOwners): Patt
 }
 
 /** Returns no globs for a pattern that an older agent accepted and this version refuses. */
-function globsOfBefore(path: string, owners: PathOwners): readonly Glob[] {
+function globsOfEarlierEntry(path: string, owners: PathOwners): readonly Glob[] {
   try {
     return owners.globsOf(path);
   } catch (error) {

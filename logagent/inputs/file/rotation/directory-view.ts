@@ -4,12 +4,13 @@ import { TimeSlice } from "../../../../base/async/slice.ts";
 import { compileGlob, escapeGlob } from "../../../../base/patterns/glob.ts";
 import {
   changingPartOf,
-  type GenerationName,
   isCompressedName,
   isDate,
   keysOfLog,
+  keysOfRotated,
   parseRotatedName,
-  parseUnmarkedName,
+  parseUnsuffixedName,
+  type RotatedName,
 } from "../../../../base/patterns/rotated-names.ts";
 import {
   type Checkpoint,
@@ -18,57 +19,58 @@ import {
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { findFiles } from "../discovery/glob-walk.ts";
-import { type FolderInodes, foldersOf, SUBFOLDERS_MAX } from "../fs/directory-cache.ts";
+import {
+  type DirectoryListing,
+  type Folders,
+  foldersOf,
+  foldersToSearch,
+  type ListedFile,
+  listOnce,
+  toListedFile,
+} from "../fs/directory-cache.ts";
 import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, type NamedFile } from "../fs/times.ts";
 import type { SourceContext } from "../task/context.ts";
-import { isClearlyOf } from "./classify.ts";
+import { isCertainlyRotated } from "./classify.ts";
 import type { PathFacts } from "./findings.ts";
 
 /** A file whose name may be that of a log's stream. */
-export interface Namesake {
-  readonly path: string;
-  readonly identity: FileIdentity;
-  readonly name: GenerationName;
+export interface NameMatch extends ListedFile {
+  readonly name: RotatedName;
 }
 
-interface Names {
+interface NameIndex {
   readonly all: ReadonlySet<string>;
   /** By the name of the log that they may belong to, or by the gap in that name. */
-  readonly byLog: ReadonlyMap<string, readonly Namesake[]>;
-  readonly compressed: readonly Omit<Namesake, "name">[];
+  readonly byLog: ReadonlyMap<string, readonly NameMatch[]>;
+  readonly compressed: readonly ListedFile[];
   /** The keys that `byLog` would have for the names that went during the listing. */
   readonly logsOfVanished: ReadonlySet<string>;
 }
 
 /** All tasks share the listing of a folder, and so this index of it. Entries and files then cost their sum, not their product. */
-const indexes = new WeakMap<FolderInodes, Names>();
+const indexes = new WeakMap<DirectoryListing, NameIndex>();
 /** The same by {@link changingPartOf}. Few folders need it. */
-const formIndexes = new WeakMap<FolderInodes, ReadonlyMap<string, readonly Omit<Namesake, "name">[]>>();
+const templateIndexes = new WeakMap<DirectoryListing, ReadonlyMap<string, readonly ListedFile[]>>();
 
 /** The folders as one search sees them. Each is listed once. */
-export class FolderView {
+export class DirectoryView {
+  readonly list: Folders["list"];
   readonly #context: SourceContext;
-  readonly #listings = new Map<string, FolderInodes>();
-
   /** By absolute pattern: the files that the entry's `rotated` glob matches. */
   readonly #declared = new Map<string, readonly string[]>();
   readonly #options: Abortable;
 
   constructor(context: SourceContext, options: Abortable) {
+    this.list = listOnce(context.deps.scans.folders);
     this.#context = context;
     this.#options = options;
   }
 
   /** Returns the folders that may have rotated files of a path: its folder, the direct subfolders, and the folders of its records. */
-  async foldersFor(path: string, records: readonly Checkpoint[]): Promise<ReadonlySet<string>> {
-    const { folders } = await this.list(dirname(path));
-    return new Set([
-      dirname(path),
-      ...records.flatMap(foldersOf),
-      ...folders.slice(0, SUBFOLDERS_MAX),
-      ...(await this.#declaredFor(path)).map(dirname),
-    ]);
+  async foldersFor(path: string, checkpoints: readonly Checkpoint[]): Promise<ReadonlySet<string>> {
+    const folders = foldersToSearch(dirname(path), await this.list(dirname(path)), checkpoints);
+    return new Set([...folders, ...(await this.#declaredFor(path)).map(dirname)]);
   }
 
   /** Finds a file of a checkpoint under its present name. `moving`: it was there a moment ago. `unknown`: a folder can't be read. */
@@ -103,19 +105,19 @@ export class FolderView {
   }
 
   /** The files that are named like generations of the log at `path`, each once. */
-  async namesakes({ path, records, live }: PathFacts): Promise<readonly Namesake[]> {
+  async namedAfter({ path, checkpoints, active }: PathFacts): Promise<readonly NameMatch[]> {
     const declared = (await this.#declaredFor(path)).flatMap((one) => this.#asDeclared(one, path) ?? []);
-    const found = [...declared, ...(await this.#namedAfter(path, keysOfLog(path), records))];
+    const found = [...declared, ...(await this.#withKeys(path, keysOfLog(path), checkpoints))];
     const target = this.#context.deps.scans.mounts.linkTarget(path);
     if (target !== undefined) {
       // The target may be rotated itself. Or the link is switched from `app.6.log` to `app.7.log`.
       const mayBeSwitched =
-        records.length === 0
+        checkpoints.length === 0
           ? path === this.#context.entry.path
-          : records.some(({ ino }) => ino !== live?.place.stats.ino);
+          : checkpoints.some(({ ino }) => ino !== active?.place.stats.ino);
       const names = mayBeSwitched ? parseRotatedName(target) : [];
-      const switched = (names.find(({ mark }) => isDate(mark)) ?? names[0])?.gap ?? [];
-      found.push(...(await this.#namedAfter(target, [basename(target), switched].flat(), records)));
+      const switched = (names.find(({ suffix }) => isDate(suffix)) ?? names[0])?.wildcard ?? [];
+      found.push(...(await this.#withKeys(target, [basename(target), switched].flat(), checkpoints)));
     }
     return [...Map.groupBy(found, ({ identity }) => fileKeyOf(identity)).values()].flatMap((same) =>
       same.slice(0, 1),
@@ -123,15 +125,15 @@ export class FolderView {
   }
 
   /** Did a name of one of its generations go while its folder was listed? That file may be under a name that the listing lacks. */
-  async mayMissNamesake({ path, records }: PathFacts): Promise<boolean> {
-    for (const folder of await this.foldersFor(path, records)) {
+  async mayMissFile({ path, checkpoints }: PathFacts): Promise<boolean> {
+    for (const folder of await this.foldersFor(path, checkpoints)) {
       const { logsOfVanished } = await this.names(folder);
       if (logsOfVanished.size > 0 && keysOfLog(path).some((key) => logsOfVanished.has(key))) return true;
     }
     return false;
   }
 
-  async names(folder: string): Promise<Names> {
+  async names(folder: string): Promise<NameIndex> {
     const listing = await this.list(folder);
     const names =
       indexes.get(listing) ?? (await indexNames(listing, new TimeSlice(this.#context.deps.clock)));
@@ -139,14 +141,13 @@ export class FolderView {
     return names;
   }
 
-  async withForm(folder: string, form: string): Promise<readonly Omit<Namesake, "name">[]> {
+  async withTemplate(folder: string, template: string): Promise<readonly ListedFile[]> {
     const listing = await this.list(folder);
-    const files = listing.files
-      .entries()
-      .map(([ino, { path, dev, birthtimeNs }]) => ({ path, identity: { dev, ino, birthtimeNs } }));
-    const byForm = formIndexes.get(listing) ?? Map.groupBy(files, ({ path }) => changingPartOf(path).form);
-    formIndexes.set(listing, byForm);
-    return byForm.get(form) ?? [];
+    const files = listing.files.entries().map(toListedFile);
+    const byTemplate =
+      templateIndexes.get(listing) ?? Map.groupBy(files, ({ path }) => changingPartOf(path).template);
+    templateIndexes.set(listing, byTemplate);
+    return byTemplate.get(template) ?? [];
   }
 
   async #declaredFor(logPath: string): Promise<readonly string[]> {
@@ -162,41 +163,41 @@ export class FolderView {
   }
 
   /** If the entry can match several logs in a directory, a file belongs to the one with the longest name that it contains. */
-  #asDeclared(path: string, logPath: string): Namesake | undefined {
+  #asDeclared(path: string, logPath: string): NameMatch | undefined {
     const { entry, deps } = this.#context;
     const isOnlyLog = basename(entry.path) === basename(logPath);
-    const isRival = ({ path: other }: Checkpoint) =>
+    const isBetterMatch = ({ path: other }: Checkpoint) =>
       other !== path &&
       dirname(other) === dirname(logPath) &&
       other.length > logPath.length &&
       hasStem(path, other);
     const isOwn =
-      isOnlyLog || (hasStem(path, logPath) && ![...deps.checkpoints.ofEntry(entry.path)].some(isRival));
+      isOnlyLog || (hasStem(path, logPath) && ![...deps.checkpoints.ofEntry(entry.path)].some(isBetterMatch));
     const stats = isOwn && path !== logPath ? statOf(path) : undefined;
     if (stats?.isFile() !== true) return undefined;
     const name = {
-      before: basename(logPath),
-      mark: "old",
-      gap: "*",
-      form: "*",
+      original: basename(logPath),
+      suffix: "old",
+      wildcard: "*",
+      template: "*",
       isAppended: true,
       isDeclared: true,
     };
     return { path, identity: identityOf(stats), name };
   }
 
-  async #namedAfter(
+  async #withKeys(
     log: string,
     keys: readonly string[],
-    records: readonly Checkpoint[],
-  ): Promise<Namesake[]> {
-    const found: Namesake[][] = [];
-    for (const folder of await this.foldersFor(log, records)) {
+    checkpoints: readonly Checkpoint[],
+  ): Promise<NameMatch[]> {
+    const found: NameMatch[][] = [];
+    for (const folder of await this.foldersFor(log, checkpoints)) {
       const { all, byLog } = await this.names(folder);
       // Another folder may have its own log of this name.
-      const isOfOther = ({ before }: GenerationName) =>
+      const isOfOther = ({ original }: RotatedName) =>
         folder !== dirname(log) &&
-        (all.has(before) || all.has(basename(log)) || this.#context.isForeign(join(folder, before)));
+        (all.has(original) || all.has(basename(log)) || this.#context.isForeign(join(folder, original)));
       found.push(
         keys
           .flatMap((key) => byLog.get(key) ?? [])
@@ -205,56 +206,47 @@ export class FolderView {
     }
     return found.flat();
   }
-
-  async list(folder: string): Promise<FolderInodes> {
-    const listing = this.#listings.get(folder) ?? (await this.#context.deps.scans.folders.list(folder));
-    this.#listings.set(folder, listing);
-    return listing;
-  }
-}
-
-/** `app2-20261121.log` belongs to `app2.log` if that is there, and not to `app.log`. `all` has the names in the file's folder. */
-function isOfSibling(
-  { path, name }: Namesake,
-  { log, all }: { readonly log: string; readonly all: ReadonlySet<string> },
-): boolean {
-  return parseRotatedName(path).some(
-    ({ before }) =>
-      before.length > name.before.length &&
-      before !== basename(log) &&
-      all.has(before) &&
-      !isClearlyOf(before, { logPath: log }),
-  );
-}
-
-async function indexNames({ files, vanished = [] }: FolderInodes, slice: TimeSlice): Promise<Names> {
-  const all = new Set<string>();
-  const byLog = new Map<string, Namesake[]>();
-  const compressed: Omit<Namesake, "name">[] = [];
-  for (const [ino, { path: first, otherPaths = [], dev, birthtimeNs }] of files) {
-    if (slice.isOver) await slice.yieldTurn();
-    const identity = { dev, ino, birthtimeNs };
-    if (isCompressedName(first)) compressed.push({ path: first, identity });
-    for (const path of [first, ...otherPaths]) {
-      all.add(basename(path));
-      for (const name of [...parseRotatedName(path), ...parseUnmarkedName(path)]) {
-        const namesake = { path, identity, name };
-        for (const key of new Set([name.before, name.gap])) {
-          const namesakes = byLog.get(key);
-          if (namesakes === undefined) byLog.set(key, [namesake]);
-          else namesakes.push(namesake);
-        }
-      }
-    }
-  }
-  const logsOfVanished = new Set(
-    vanished.flatMap((path) => parseRotatedName(path)).flatMap(({ before, gap }) => [before, gap]),
-  );
-  return { all, byLog, compressed, logsOfVanished };
 }
 
 /** Is the log's name without its extension a whole word of the file's name? */
 export function hasStem(path: string, logPath: string): boolean {
   const words = (name: string) => ` ${name.replace(/[^\p{L}\p{N}]+/gu, " ")} `;
   return words(basename(path)).includes(words(parse(logPath).name));
+}
+
+/** `app2-20261121.log` belongs to `app2.log` if that is there, and not to `app.log`. `all` has the names in the file's folder. */
+function isOfSibling(
+  { path, name }: NameMatch,
+  { log, all }: { readonly log: string; readonly all: ReadonlySet<string> },
+): boolean {
+  return parseRotatedName(path).some(
+    ({ original }) =>
+      original.length > name.original.length &&
+      original !== basename(log) &&
+      all.has(original) &&
+      !isCertainlyRotated(original, { logPath: log }),
+  );
+}
+
+async function indexNames({ files, vanished = [] }: DirectoryListing, slice: TimeSlice): Promise<NameIndex> {
+  const all = new Set<string>();
+  const byLog = new Map<string, NameMatch[]>();
+  const compressed: ListedFile[] = [];
+  for (const [ino, { path: first, otherPaths = [], dev, birthtimeNs }] of files) {
+    if (slice.isOver) await slice.yieldTurn();
+    const identity = { dev, ino, birthtimeNs };
+    if (isCompressedName(first)) compressed.push({ path: first, identity });
+    for (const path of [first, ...otherPaths]) {
+      all.add(basename(path));
+      for (const name of [...parseRotatedName(path), ...parseUnsuffixedName(path)]) {
+        const match = { path, identity, name };
+        for (const key of new Set([name.original, name.wildcard])) {
+          const matches = byLog.get(key);
+          if (matches === undefined) byLog.set(key, [match]);
+          else matches.push(match);
+        }
+      }
+    }
+  }
+  return { all, byLog, compressed, logsOfVanished: new Set(vanished.flatMap(keysOfRotated)) };
 }

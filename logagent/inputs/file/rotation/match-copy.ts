@@ -1,6 +1,6 @@
 import { fstatSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { isNamedAfter, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
+import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import {
   type Checkpoint,
   hashesOf,
@@ -13,113 +13,17 @@ import { contentOf, hashOf } from "../fs/hash.ts";
 import { type OpenLimits, peek } from "../fs/open.ts";
 import {
   type FileStamp,
-  hasTimeOf,
+  hasMtimeOf,
   KERNEL_TICK_MS,
   msOf,
+  timesFitCheckpoint,
   timesFitFile,
-  timesFitRecord,
 } from "../fs/times.ts";
 import { writtenSize } from "../fs/zero-padding.ts";
 import { ageOf, compareAges, type Place } from "../stream/age.ts";
 import { wasAtPath } from "../stream/blind-window.ts";
 import { acknowledgedPart, compare, continues } from "../stream/compare.ts";
 import { copiedAtMs, mayBeCopyByTime } from "./quick-search.ts";
-
-type Records = readonly Checkpoint[];
-
-/** The records that an unknown file may be a copy of, during one search. It reads no file. */
-export class Candidates {
-  readonly #places: ReadonlyMap<Checkpoint, Whereabouts>;
-  readonly #byPath: ReadonlyMap<string, Records>;
-  readonly #byHash: ReadonlyMap<string, Records>;
-  readonly #headLengths: ReadonlySet<number>;
-  /** The path of each copy that is found. A checkpoint has one copy at most. */
-  readonly copies = new Map<Checkpoint, string>();
-
-  constructor(places: ReadonlyMap<Checkpoint, Whereabouts>) {
-    this.#places = places;
-    const isCandidate = (checkpoint: Checkpoint) =>
-      this.isOrphan(checkpoint) ||
-      (places.get(checkpoint)?.kind !== "live" &&
-        checkpoint.isPacked !== true &&
-        checkpoint.packedAs === undefined);
-    const records = [...places.keys().filter(isCandidate)];
-    this.#byPath = Map.groupBy(records, ({ path }) => path);
-    this.#byHash = Map.groupBy(records, ({ fingerprint }) => fingerprint.hash);
-    this.#headLengths = new Set(records.map(({ fingerprint }) => fingerprint.length));
-  }
-
-  at(path: string): Records {
-    return this.#byPath.get(path) ?? [];
-  }
-
-  /** Has the content lost its file too early? */
-  isOrphan(checkpoint: Checkpoint): boolean {
-    const isExpected =
-      !isDone(checkpoint) || (checkpoint.cutBy !== undefined && checkpoint.packedAs === undefined);
-    return isExpected && this.#places.get(checkpoint)?.kind === "gone";
-  }
-
-  /** The records of the logPath come first. Then open files, which can be compared whole. Then those that know most, and the oldest. */
-  beginningLike(head: Buffer, logPath: string): Records {
-    const lengths = [...this.#headLengths].filter((length) => length > 0 && length <= head.byteLength);
-    const alike = lengths.flatMap((length) => this.#byHash.get(hashOf(head.subarray(0, length)).hash) ?? []);
-    const isOfLane = ({ path }: Checkpoint) =>
-      [logPath, ...unambiguousLivePaths(logPath)].some((log) => path === log || isNamedAfter(path, { log }));
-    const age = (checkpoint: Checkpoint) => ageOf({ checkpoint, place: { kind: "gone" } });
-    // An open file may have grown from nothing, or may have been rewritten, since its last look.
-    const near = [alike, this.at(logPath), this.#byHash.get(NO_BYTES.hash) ?? []].flat();
-    const open = near.filter((one) => this.#places.get(one)?.kind === "open");
-    const tellable = alike.filter(
-      (checkpoint) => isOfLane(checkpoint) || checkpoint.fingerprint.length >= KNOWN_BYTES_MIN,
-    );
-    return [...new Set([...tellable, ...open])].sort(
-      (a, b) =>
-        Number(isOfLane(b)) - Number(isOfLane(a)) ||
-        Number(open.includes(b)) - Number(open.includes(a)) ||
-        b.seen - a.seen ||
-        compareAges(age(a), age(b)),
-    );
-  }
-
-  /** False if the checkpoint has its copy, or if a generation that was born at `bornAfterNs` lies between the checkpoint and the file. */
-  isFreeFor(
-    checkpoint: Checkpoint,
-    { logPath, bornAfterNs = 0n }: { readonly logPath: string; readonly bornAfterNs?: bigint },
-  ): boolean {
-    const isTooOld =
-      checkpoint.path === logPath &&
-      checkpoint.cutBy === undefined &&
-      checkpoint.birthtimeNs < bornAfterNs &&
-      (checkpoint.writtenAtMs ?? checkpoint.seenAtMs) < msOf(bornAfterNs) &&
-      this.isOrphan(checkpoint);
-    return !isTooOld && !this.copies.has(checkpoint);
-  }
-}
-
-/**
- * The order in which records are compared with a copy. A checkpoint with the very time of its last write comes first. The copy of a
- * truncated file may have any size, and a checkpoint of a few bytes fits many files. So such a checkpoint comes after each one of the right size,
- * even one whose copy nobody wants.
- */
-export function rank(
-  records: Records,
-  { stats, digest }: Copy,
-  isWanted: (checkpoint: Checkpoint) => boolean,
-): Records {
-  const isVague = ({ cutBy, seen }: Checkpoint) => cutBy !== undefined || seen < KNOWN_BYTES_MIN;
-  const hasVague = records.some((checkpoint) => isWanted(checkpoint) && isVague(checkpoint));
-  const hasTime = (checkpoint: Checkpoint) => hasTimeOf(stats, checkpoint);
-  const hasSize = (checkpoint: Checkpoint) => hasVague && checkpoint.seen === digest?.size;
-  return records
-    .filter((checkpoint) => hasTime(checkpoint) || hasSize(checkpoint) || isWanted(checkpoint))
-    .sort(
-      (a, b) =>
-        Number(hasTime(b)) - Number(hasTime(a)) ||
-        Number(hasSize(b)) - Number(hasSize(a)) ||
-        Number(isWanted(b)) - Number(isWanted(a)),
-    );
-}
 
 /** Logs of one program begin alike. A checkpoint that knows fewer bytes counts only for files that are named after its path. */
 export const KNOWN_BYTES_MIN = 64;
@@ -131,12 +35,108 @@ export interface Copy {
 }
 
 /** Where the content of a checkpoint is: in an open file, or where the search found it. */
-export type Whereabouts = Place | { readonly kind: "open"; readonly fd: number };
+export type PlaceOrFd = Place | { readonly kind: "open"; readonly fd: number };
+
+/** The records that an unknown file may be a copy of, during one search. It reads no file. */
+export class OriginIndex {
+  readonly #places: ReadonlyMap<Checkpoint, PlaceOrFd>;
+  readonly #byPath: ReadonlyMap<string, readonly Checkpoint[]>;
+  readonly #byHash: ReadonlyMap<string, readonly Checkpoint[]>;
+  readonly #headLengths: ReadonlySet<number>;
+  /** The path of each copy that is found. A checkpoint has one copy at most. */
+  readonly copies = new Map<Checkpoint, string>();
+
+  constructor(places: ReadonlyMap<Checkpoint, PlaceOrFd>) {
+    this.#places = places;
+    const isCandidate = (checkpoint: Checkpoint) =>
+      this.isOrphan(checkpoint) ||
+      (places.get(checkpoint)?.kind !== "live" &&
+        checkpoint.isPacked !== true &&
+        checkpoint.packedAs === undefined);
+    const checkpoints = [...places.keys().filter(isCandidate)];
+    this.#byPath = Map.groupBy(checkpoints, ({ path }) => path);
+    this.#byHash = Map.groupBy(checkpoints, ({ fingerprint }) => fingerprint.hash);
+    this.#headLengths = new Set(checkpoints.map(({ fingerprint }) => fingerprint.length));
+  }
+
+  at(path: string): readonly Checkpoint[] {
+    return this.#byPath.get(path) ?? [];
+  }
+
+  /** Has the content lost its file too early? */
+  isOrphan(checkpoint: Checkpoint): boolean {
+    const isExpected =
+      !isDone(checkpoint) || (checkpoint.cutBy !== undefined && checkpoint.packedAs === undefined);
+    return isExpected && this.#places.get(checkpoint)?.kind === "gone";
+  }
+
+  /** The records of the logPath come first. Then open files, which can be compared whole. Then those that know most, and the oldest. */
+  startingLike(head: Buffer, logPath: string): readonly Checkpoint[] {
+    const lengths = [...this.#headLengths].filter((length) => length > 0 && length <= head.byteLength);
+    const alike = lengths.flatMap((length) => this.#byHash.get(hashOf(head.subarray(0, length)).hash) ?? []);
+    const isOfLog = ({ path }: Checkpoint) =>
+      [logPath, ...unambiguousActivePaths(logPath)].some(
+        (log) => path === log || isNamedAfter(path, { log }),
+      );
+    const age = (checkpoint: Checkpoint) => ageOf({ checkpoint, place: { kind: "gone" } });
+    // An open file may have grown from nothing, or may have been rewritten, since its last look.
+    const near = [alike, this.at(logPath), this.#byHash.get(NO_BYTES.hash) ?? []].flat();
+    const open = near.filter((one) => this.#places.get(one)?.kind === "open");
+    const distinctive = alike.filter(
+      (checkpoint) => isOfLog(checkpoint) || checkpoint.fingerprint.length >= KNOWN_BYTES_MIN,
+    );
+    return [...new Set([...distinctive, ...open])].sort(
+      (a, b) =>
+        Number(isOfLog(b)) - Number(isOfLog(a)) ||
+        Number(open.includes(b)) - Number(open.includes(a)) ||
+        b.seen - a.seen ||
+        compareAges(age(a), age(b)),
+    );
+  }
+
+  /** False if the checkpoint has its copy, or if a generation that was born at `bornAfterNs` lies between the checkpoint and the file. */
+  isFreeFor(
+    checkpoint: Checkpoint,
+    { logPath, createdAfterNs = 0n }: { readonly logPath: string; readonly createdAfterNs?: bigint },
+  ): boolean {
+    const isTooOld =
+      checkpoint.path === logPath &&
+      checkpoint.cutBy === undefined &&
+      checkpoint.birthtimeNs < createdAfterNs &&
+      (checkpoint.writtenAtMs ?? checkpoint.seenAtMs) < msOf(createdAfterNs) &&
+      this.isOrphan(checkpoint);
+    return !isTooOld && !this.copies.has(checkpoint);
+  }
+}
+
+/**
+ * The order in which records are compared with a copy. A checkpoint with the very time of its last write comes first. The copy of a
+ * truncated file may have any size, and a checkpoint of a few bytes fits many files. So such a checkpoint comes after each one of the right size,
+ * even one whose copy nobody wants.
+ */
+export function rank(
+  checkpoints: readonly Checkpoint[],
+  { stats, digest }: Copy,
+  isWanted: (checkpoint: Checkpoint) => boolean,
+): readonly Checkpoint[] {
+  const isVague = ({ cutBy, seen }: Checkpoint) => cutBy !== undefined || seen < KNOWN_BYTES_MIN;
+  const hasVague = checkpoints.some((checkpoint) => isWanted(checkpoint) && isVague(checkpoint));
+  const hasTime = (checkpoint: Checkpoint) => hasMtimeOf(stats, checkpoint);
+  const hasSize = (checkpoint: Checkpoint) => hasVague && checkpoint.seen === digest?.size;
+  return checkpoints
+    .filter((checkpoint) => hasTime(checkpoint) || hasSize(checkpoint) || isWanted(checkpoint))
+    .sort(
+      (a, b) =>
+        Number(hasTime(b)) - Number(hasTime(a)) ||
+        Number(hasSize(b)) - Number(hasSize(a)) ||
+        Number(isWanted(b)) - Number(isWanted(a)),
+    );
+}
 
 /** Compares with the content's file. If that is gone or shredded by now, the checkpoint has to tell. */
-export function matchesContent(
+export function matchesStream(
   copy: Copy,
-  { checkpoint, place }: { readonly checkpoint: Checkpoint; readonly place: Whereabouts },
+  { checkpoint, place }: { readonly checkpoint: Checkpoint; readonly place: PlaceOrFd },
   limits: OpenLimits,
 ): boolean {
   const test = ({ fd }: { readonly fd: number }) => {
@@ -148,13 +148,16 @@ export function matchesContent(
     } catch (error) {
       if (errorCode(error) === undefined) throw error;
       // A compressor deletes its input. So an unreadable file is another one if it has a name, or if its checkpoint differs.
-      if (fstatSync(fd).nlink > 0 || (checkpoint.fingerprint.length > 0 && !matchesRecord(copy, checkpoint)))
+      if (
+        fstatSync(fd).nlink > 0 ||
+        (checkpoint.fingerprint.length > 0 && !matchesCheckpoint(copy, checkpoint))
+      )
         return false;
       throw error;
     }
   };
-  if (place.kind === "open") return test(place) ?? matchesRecord(copy, checkpoint);
-  return ("path" in place ? peek(place, limits, test) : undefined) ?? matchesRecord(copy, checkpoint);
+  if (place.kind === "open") return test(place) ?? matchesCheckpoint(copy, checkpoint);
+  return ("path" in place ? peek(place, limits, test) : undefined) ?? matchesCheckpoint(copy, checkpoint);
 }
 
 /** Was a compressed file made of this open one? A program may have gone on writing after the file was deleted. */
@@ -167,18 +170,18 @@ export function matchesOpenFile({ stats, digest }: Copy, fd: number): boolean {
 }
 
 /** Compares with a content whose file is gone. Only the checkpoint's times and hashes are known, so a file that begins alike may pass. */
-export function matchesRecord({ stats, digest }: Copy, checkpoint: Checkpoint): boolean {
-  const isCut = checkpoint.cutBy !== undefined;
-  const isInTime = isCut
+export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoint): boolean {
+  const isTruncated = checkpoint.cutBy !== undefined;
+  const isInTime = isTruncated
     ? mayBeCopyByTime(stats, checkpoint)
-    : timesFitRecord(stats, checkpoint, {
+    : timesFitCheckpoint(stats, checkpoint, {
         hasMore: (digest?.size ?? 0) > checkpoint.seen,
         mayBeCopy: !wasAtPath(checkpoint),
       });
   // Little can be compared of a short content, or of a shorter copy. Then the copy has to be younger than the checkpoint, or than its last write.
-  const mayBeShorter = isCut && copiedAtMs(stats) >= (checkpoint.foundAtMs ?? 0) - KERNEL_TICK_MS;
+  const mayBeShorter = isTruncated && copiedAtMs(stats) >= (checkpoint.foundAtMs ?? 0) - KERNEL_TICK_MS;
   const isAfterLastWrite = copiedAtMs(stats) > (checkpoint.writtenAtMs ?? Number.POSITIVE_INFINITY);
-  if (isCut && !mayBeShorter && !isAfterLastWrite && checkpoint.fingerprint.length < KNOWN_BYTES_MIN)
+  if (isTruncated && !mayBeShorter && !isAfterLastWrite && checkpoint.fingerprint.length < KNOWN_BYTES_MIN)
     return false;
   if (!isInTime || digest === undefined) return isInTime;
   const comparison = hashesOf(checkpoint).length === 0 ? "different" : compare(checkpoint, digest);
@@ -189,6 +192,6 @@ export function matchesRecord({ stats, digest }: Copy, checkpoint: Checkpoint): 
 /** Would a compressed file add lines to a content on the evidence of a header alone? */
 export function mayShareOnlyHeader({ stats, digest }: Copy, checkpoint: Checkpoint): boolean {
   return (
-    (digest?.size ?? 0) > checkpoint.seen && !hasSeenPastHeader(checkpoint) && !hasTimeOf(stats, checkpoint)
+    (digest?.size ?? 0) > checkpoint.seen && !hasSeenPastHeader(checkpoint) && !hasMtimeOf(stats, checkpoint)
   );
 }

@@ -5,165 +5,190 @@ import {
   changingPartOf,
   isCompressedName,
   isDate,
-  unambiguousLivePaths,
+  unambiguousActivePaths,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { toListedFile } from "../fs/directory-cache.ts";
 import { statOf } from "../fs/stat.ts";
-import { endedNs, fileKeyOf, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../fs/times.ts";
-import { isBornSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
-import type { Relatives } from "./candidates.ts";
-import { ROTATION_TAKES_NS, type Verdict, wasRenamed } from "./classify.ts";
+import {
+  fileKeyOf,
+  KERNEL_TICK_MS,
+  lastWriteNs,
+  msOf,
+  type NamedFile,
+  NS_PER_MS,
+  wasRenamed,
+} from "../fs/times.ts";
+import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
+import type { CandidateSearch } from "./candidates.ts";
+import { type Classification, ROTATION_TAKES_NS } from "./classify.ts";
 import { hasStem } from "./directory-view.ts";
-import type { IsInGap, PathFacts, Relative } from "./findings.ts";
+import type { Candidate, IsInWindow, PathFacts } from "./findings.ts";
+import type { PlaceOrFd } from "./match-copy.ts";
 import { NEW } from "./origins.ts";
+import type { SearchOptions } from "./search.ts";
 
 /** A search evaluates at most this many new files per directory. */
 const NEW_FILES_MAX = 1_000;
-/** A rename and the creation of the next file belong to one rotation if they are this close. */
-const ROTATION_MS = Number(ROTATION_TAKES_NS / NS_PER_MS);
-
+const ROTATION_TAKES_MS = Number(ROTATION_TAKES_NS / NS_PER_MS);
 /** After the clock was set back, files created this recently are candidates. */
 const CLOCK_CHANGE_MS = 3_600_000;
+const FOREVER = Number.POSITIVE_INFINITY;
 
-const MAY_HAVE_BEEN_AT_PATH: Verdict = {
-  kind: "unclear",
+const MAY_HAVE_BEEN_AT_PATH: Classification = {
+  kind: "ambiguous",
   why: "its name is not recognized, but its timestamps fit a rotation that the agent did not see",
 };
 
-/** A file that was at the path. Times are milliseconds since the Unix epoch. */
-interface Tenure {
-  readonly bornMs: number;
+/** The time that one file spent at the log's path, in milliseconds since the Unix epoch. */
+interface Interval {
+  readonly createdMs: number;
   /** It left the path between these two times. */
   readonly leftAfterMs: number;
   readonly leftByMs: number;
-  /** The file may have been created long before `bornMs`. */
+  /** The original may have been created long before `createdMs`. */
   readonly isArchive?: boolean;
 }
 
+/** What is known about the files that have been at one path. */
+interface History extends PathFacts {
+  /** The last stream that was at the path before the active file. */
+  readonly last: Checkpoint;
+  /** Oldest first. */
+  readonly intervals: readonly Interval[];
+  /** The target, if the path is a symlink. */
+  readonly target: string | undefined;
+  readonly isInWindow: IsInWindow;
+  readonly nowMs: number;
+}
+
+type Options = Pick<SearchOptions, "searchedAtMs" | "isFirst">;
+
 /**
  * Finds evidence of rotated files that no name rule has recognized. The known files of a path follow each other closely.
- * Where they do not, another file may have been there, so a possible loss is reported. Without creation times, the evidence
- * is weaker, and only a file that has the log's name in its own counts.
+ * Where they do not, another file may have been there, so a possible loss is reported.
  */
 export class MissedFiles {
-  readonly #relatives: Relatives;
-  readonly #options: { readonly searchedAtMs: number; readonly isFirst: boolean };
-  readonly #found: ReadonlyMap<string, readonly Relative[]>;
+  readonly #search: CandidateSearch;
+  readonly #options: Options;
+  /** By log path. */
+  readonly #candidates: ReadonlyMap<string, readonly Candidate[]>;
+  /** By directory. */
   readonly #newFiles = new Map<string, readonly NamedFile[]>();
 
   /** Create it after all other searches. */
-  constructor(relatives: Relatives, options: { readonly searchedAtMs: number; readonly isFirst: boolean }) {
-    this.#relatives = relatives;
+  constructor(search: CandidateSearch, options: Options) {
+    this.#search = search;
     this.#options = options;
-    this.#found = Map.groupBy(relatives.parts.findings.relatives, ({ logPath }) => logPath);
+    this.#candidates = Map.groupBy(search.findings.candidates, ({ logPath }) => logPath);
   }
 
-  async find(facts: PathFacts, isInGap: IsInGap): Promise<void> {
-    const { findings, view, context } = this.#relatives.parts;
-    const { path, records, live } = facts;
-    // A log that was truncated, and then got its old lines again and more, looks like one with a backup.
-    const mayRepeat = ({ origin, stats }: Relative) =>
-      origin.kind === "being made" &&
-      origin.isOfLive === true &&
-      live !== undefined &&
-      live.place.stats.mtimeNs >= endedNs(stats);
-    const repeated = (this.#found.get(path) ?? []).filter((file) => isInGap(file) && mayRepeat(file));
-    if (repeated.length > 0 && live?.checkpoint !== undefined && !findings.unsurePaths.has(path))
-      findings.missed.set(live.checkpoint, []);
+  async find(facts: PathFacts, isInWindow: IsInWindow): Promise<void> {
+    const { findings, context, origins } = this.#search;
+    const { path, checkpoints, active } = facts;
+    if (findings.racedPaths.has(path)) return;
+    if (active?.checkpoint !== undefined && this.#mayHaveRepeatedLines(path, active.place, isInWindow))
+      findings.missed.set(active.checkpoint, []);
 
-    const last = records
-      .filter((one) => wasAtPath(one) && stableKeyOf(one) !== (live && stableKeyOf(live.place.stats)))
-      .reduce<Checkpoint | undefined>((a, b) => (a && lastAtPathMs(a) > lastAtPathMs(b) ? a : b), undefined);
-    if (last === undefined || findings.unsurePaths.has(path)) return;
-    const hasBirths = last.birthtimeNs !== 0n;
-    const tenures = this.#tenures(facts);
-    const target = context.deps.scans.mounts.linkTarget(path);
-    const nowMs = context.deps.clock.wallMs();
-    const fits = (file: NamedFile) => {
-      // After the clock was set back, times before and after the change can't be compared.
-      if (lastAtPathMs(last) > nowMs)
-        return isBornSince(file, nowMs - CLOCK_CHANGE_MS) && hasStem(file.path, path);
-      if (!isInGap(file)) return false;
-      if (live !== undefined && isCopyOfEmptied(file, live.place)) return true;
-      if (target !== undefined && dirname(file.path) !== dirname(target)) return false;
-      const options = { ...this.#options, isLinked: target !== undefined };
-      return hasBirths
-        ? fitsBetween(file, tenures, options)
-        : isAfter(file, last) && hasStem(file.path, path);
+    const last = lastPredecessor(facts);
+    if (last === undefined) return;
+    const history: History = {
+      ...facts,
+      last,
+      isInWindow,
+      intervals: this.#intervalsOf(facts),
+      target: context.deps.scans.mounts.linkTarget(path),
+      nowMs: context.deps.clock.wallMs(),
     };
-    const files: NamedFile[] = [];
-    for (const folder of new Set([...(await view.foldersFor(path, records)), dirname(target ?? path)]))
-      for (const file of await this.#newFilesIn(folder))
-        if (fits(file) && !this.#isOfOtherLog(file.path, path, target)) files.push(file);
-
-    const unreported = files.filter((file) => !records.some(({ unclear }) => unclear?.includes(file.path)));
+    const files = await this.#filesThatFit(history);
+    const unreported = files.filter(
+      (file) => !checkpoints.some(({ unclear }) => unclear?.includes(file.path)),
+    );
     for (const file of unreported)
-      findings.relatives.push({ ...file, logPath: path, origin: NEW, verdict: MAY_HAVE_BEEN_AT_PATH });
-    // A running agent sees for itself that a path has no file.
-    const isVacant =
-      hasBirths &&
-      this.#options.isFirst &&
-      files.length === 0 &&
-      hasVacancy(tenures, this.#options.searchedAtMs);
+      findings.candidates.push({
+        ...file,
+        logPath: path,
+        origin: NEW,
+        classification: MAY_HAVE_BEEN_AT_PATH,
+      });
+    const mayHaveMissed = files.length > 0 ? unreported.length > 0 : this.#hasUnexplainedVacancy(history);
     // The loss record of a missing file already covers what came after it.
-    const isCovered = !isDone(last) && this.#relatives.origins.orphansAt(path).includes(last);
-    if ((unreported.length > 0 || isVacant) && !isCovered)
-      findings.missed.set(
-        last,
-        unreported.map((file) => file.path),
-      );
+    const isCovered = !isDone(last) && origins.orphansAt(path).includes(last);
+    const paths = unreported.map((file) => file.path);
+    if (mayHaveMissed && !isCovered) findings.missed.set(last, paths);
+  }
+
+  /** A log that was truncated, and then got its old lines again and more, looks like one with a backup. */
+  #mayHaveRepeatedLines(path: string, active: NamedFile, isInWindow: IsInWindow): boolean {
+    const isBackup = ({ origin, stats }: Candidate) =>
+      origin.kind === "duplicate" && origin.isOfActive === true && active.stats.mtimeNs >= lastWriteNs(stats);
+    return (this.#candidates.get(path) ?? []).some((file) => isInWindow(file) && isBackup(file));
+  }
+
+  /** Whether the path had no known file for longer than a rotation takes, while no agent was running to see it. */
+  #hasUnexplainedVacancy({ last, intervals }: History): boolean {
+    if (last.birthtimeNs === 0n || !this.#options.isFirst) return false;
+    let coveredToMs = this.#options.searchedAtMs;
+    for (const { createdMs, leftByMs, isArchive } of intervals) {
+      if (isArchive !== true && createdMs - coveredToMs > ROTATION_TAKES_MS) return true;
+      coveredToMs = Math.max(coveredToMs, leftByMs);
+    }
+    return false;
+  }
+
+  /** The unknown files that may have been at the path, going by their timestamps. */
+  async #filesThatFit(history: History): Promise<readonly NamedFile[]> {
+    const { path, checkpoints, target } = history;
+    const folders = new Set([
+      ...(await this.#search.view.foldersFor(path, checkpoints)),
+      dirname(target ?? path),
+    ]);
+    const files: NamedFile[] = [];
+    for (const folder of folders)
+      for (const file of await this.#newFilesIn(folder))
+        if (fitsHistory(file, history, this.#options) && !this.#isOfOtherLog(file, history)) files.push(file);
+    return files;
   }
 
   /** Whether a file has the name of another log, or is another log's dated file beside the target of a symlink. */
-  #isOfOtherLog(path: string, logPath: string, target: string | undefined): boolean {
-    const namesake = join(dirname(logPath), basename(uncompressedPath(path)));
-    if (namesake !== logPath && this.#relatives.parts.paths.has(namesake)) return true;
-    const { mark, form } = changingPartOf(path);
-    return target !== undefined && isDate(mark) && form !== changingPartOf(target).form;
+  #isOfOtherLog({ path }: NamedFile, { path: logPath, target }: History): boolean {
+    const sibling = join(dirname(logPath), basename(uncompressedPath(path)));
+    if (sibling !== logPath && this.#search.paths.has(sibling)) return true;
+    const { suffix, template } = changingPartOf(path);
+    return target !== undefined && isDate(suffix) && template !== changingPartOf(target).template;
   }
 
-  /** The files that are known to have been at a path, oldest first. */
-  #tenures({ path, records, live }: PathFacts): readonly Tenure[] {
-    const { places } = this.#relatives.parts;
-    const tenures = records.flatMap((checkpoint): Tenure[] => {
-      const place = places.get(checkpoint);
-      if (place?.kind === "live" || !wasAtPath(checkpoint))
-        return place?.kind === "moved" || place?.kind === "compressed" ? [tenureOf(place)] : [];
-      const stats = place?.kind === "open" ? unlessSystemError(() => statOpenFile(place.fd)) : undefined;
-      const file = place?.kind === "moved" ? place : stats && { path, stats };
-      if (file !== undefined) return [tenureOf(file)];
-      const leftAfterMs = Math.max(
-        lastAtPathMs(checkpoint),
-        (checkpoint.writtenAtMs ?? 0) + KERNEL_TICK_MS + 1,
-      );
-      return [{ bornMs: msOf(checkpoint.birthtimeNs), leftAfterMs, leftByMs: Number.POSITIVE_INFINITY }];
-    });
-    for (const file of this.#found.get(path) ?? [])
-      if (file.verdict?.kind === "generation") tenures.push(tenureOf(file));
-    const forever = Number.POSITIVE_INFINITY;
-    if (live !== undefined)
-      tenures.push({ bornMs: msOf(live.place.stats.birthtimeNs), leftAfterMs: forever, leftByMs: forever });
-    return tenures.sort((a, b) => a.bornMs - b.bornMs || a.leftByMs - b.leftByMs);
+  #intervalsOf({ path, checkpoints, active }: PathFacts): readonly Interval[] {
+    const intervals = checkpoints.flatMap((one) => intervalOfStream(one, this.#search.places.get(one)) ?? []);
+    for (const file of this.#candidates.get(path) ?? [])
+      if (file.classification?.kind === "rotated") intervals.push(intervalOfFile(file));
+    if (active !== undefined)
+      intervals.push({
+        createdMs: msOf(active.place.stats.birthtimeNs),
+        leftAfterMs: FOREVER,
+        leftByMs: FOREVER,
+      });
+    return intervals.sort((a, b) => a.createdMs - b.createdMs || a.leftByMs - b.leftByMs);
   }
 
   /** The files created since the last search that belong to no known log. */
   async #newFilesIn(folder: string): Promise<readonly NamedFile[]> {
-    const known = this.#newFiles.get(folder);
-    if (known !== undefined) return known;
-    const relatives = this.#relatives;
-    const { view, context, findings } = relatives.parts;
-    const [{ searchedAtMs }, nowMs] = [this.#options, context.deps.clock.wallMs()];
+    const cached = this.#newFiles.get(folder);
+    if (cached !== undefined) return cached;
+    const { view, context, findings } = this.#search;
+    const { searchedAtMs } = this.#options;
+    const nowMs = context.deps.clock.wallMs();
     const sinceMs = searchedAtMs > nowMs ? nowMs - CLOCK_CHANGE_MS : searchedAtMs;
     const isOfOtherLog = (path: string) =>
-      unambiguousLivePaths(path).some(
-        (log) => statOf(log) !== undefined && !this.#found.get(log)?.some((one) => one.path === path),
+      unambiguousActivePaths(path).some(
+        (log) => statOf(log) !== undefined && !this.#candidates.get(log)?.some((one) => one.path === path),
       );
     const files = (await view.list(folder)).files
       .entries()
       .filter(([, { birthtimeNs }]) => birthtimeNs === 0n || msOf(birthtimeNs) >= sinceMs)
-      .map(([ino, { path, dev, birthtimeNs }]) => ({ path, identity: { dev, ino, birthtimeNs } }))
-      .filter((file) => !relatives.isKnown(file) && !findings.scanResults.has(fileKeyOf(file.identity)))
+      .map(toListedFile)
+      .filter((file) => !this.#search.isKnown(file) && !findings.scanResults.has(fileKeyOf(file.identity)))
       .filter(({ path }) => !context.isForeign(path) && !isOfOtherLog(path))
       .take(NEW_FILES_MAX)
       .flatMap((file) => [view.stat(file) ?? []].flat())
@@ -174,54 +199,77 @@ export class MissedFiles {
   }
 }
 
-/** An archive is created after the rotation, and usually keeps the time of the last write. */
-function tenureOf({ path, stats }: NamedFile): Tenure {
-  const [bornMs, writtenMs, changedMs] = [msOf(stats.birthtimeNs), msOf(stats.mtimeNs), msOf(stats.ctimeNs)];
+function lastPredecessor({ checkpoints, active }: PathFacts): Checkpoint | undefined {
+  const activeKey = active && stableKeyOf(active.place.stats);
+  return checkpoints
+    .filter((one) => wasAtPath(one) && stableKeyOf(one) !== activeKey)
+    .reduce<Checkpoint | undefined>((a, b) => (a && lastAtPathMs(a) > lastAtPathMs(b) ? a : b), undefined);
+}
+
+/** Undefined for the active stream, and if nothing is known. */
+function intervalOfStream(checkpoint: Checkpoint, place: PlaceOrFd | undefined): Interval | undefined {
+  if (place?.kind === "live") return undefined;
+  if (place?.kind === "moved") return intervalOfFile(place);
+  if (!wasAtPath(checkpoint)) return place?.kind === "compressed" ? intervalOfFile(place) : undefined;
+  const stats = place?.kind === "open" ? unlessSystemError(() => statOpenFile(place.fd)) : undefined;
+  if (stats !== undefined) return intervalOfFile({ path: checkpoint.path, stats });
+  const leftAfterMs = Math.max(lastAtPathMs(checkpoint), (checkpoint.writtenAtMs ?? 0) + KERNEL_TICK_MS + 1);
+  return { createdMs: msOf(checkpoint.birthtimeNs), leftAfterMs, leftByMs: FOREVER };
+}
+
+function intervalOfFile({ path, stats }: NamedFile): Interval {
+  const [btime, mtime, ctime] = [msOf(stats.birthtimeNs), msOf(stats.mtimeNs), msOf(stats.ctimeNs)];
+  // An archive is created after the rotation, and usually keeps the mtime of the original.
   if (isCompressedName(path))
-    return { bornMs: Math.min(writtenMs, bornMs), leftAfterMs: writtenMs, leftByMs: bornMs, isArchive: true };
-  // A write after the rename has overwritten the time of the rename.
-  return { bornMs, leftAfterMs: wasRenamed(stats) ? changedMs : bornMs, leftByMs: changedMs };
+    return { createdMs: Math.min(mtime, btime), leftAfterMs: mtime, leftByMs: btime, isArchive: true };
+  // A write after the rename overwrites the time of the rename.
+  return { createdMs: btime, leftAfterMs: wasRenamed(stats) ? ctime : btime, leftByMs: ctime };
+}
+
+/** Where the timestamps are weak evidence, the file's name must also contain the log's name. */
+function fitsHistory(file: NamedFile, history: History, options: Options): boolean {
+  const { path, active, last, target, isInWindow, nowMs } = history;
+  // The clock was set back, so times before and after the change can't be compared.
+  if (lastAtPathMs(last) > nowMs)
+    return isCreatedSince(file, nowMs - CLOCK_CHANGE_MS) && hasStem(file.path, path);
+  if (!isInWindow(file)) return false;
+  if (active !== undefined && isCopyOfEmptied(file, active.place)) return true;
+  if (target !== undefined && dirname(file.path) !== dirname(target)) return false;
+  if (last.birthtimeNs === 0n) return isRotatedAfter(file, last) && hasStem(file.path, path);
+  return fitsBetween(file, history, options);
 }
 
 /** Whether a file was created after one known file had left the path, and was renamed before the next was created. */
 function fitsBetween(
   { path, stats }: NamedFile,
-  tenures: readonly Tenure[],
-  { isFirst, isLinked }: { readonly isFirst: boolean; readonly isLinked: boolean },
+  { intervals, target }: History,
+  { isFirst }: Options,
 ): boolean {
   const isArchive = isCompressedName(path);
   const startMs = msOf(isArchive ? stats.mtimeNs : stats.birthtimeNs);
   const endMs = msOf(isArchive ? stats.mtimeNs : stats.ctimeNs);
   // Within one kernel tick, the order of creation is unknown.
-  const nextAt = tenures.findIndex(({ bornMs }, at) => at > 0 && bornMs >= startMs);
-  const [before, next] = nextAt === -1 ? [tenures.at(-1)] : [tenures[nextAt - 1], tenures[nextAt]];
-  if (before === undefined || before.bornMs > startMs) return false;
+  const nextAt = intervals.findIndex(({ createdMs }, at) => at > 0 && createdMs >= startMs);
+  const [before, next] = nextAt === -1 ? [intervals.at(-1)] : [intervals[nextAt - 1], intervals[nextAt]];
+  if (before === undefined || before.createdMs > startMs) return false;
   // The targets of a symlink keep their names.
-  if (isLinked) return next !== undefined && endMs <= next.bornMs + ROTATION_MS;
+  if (target !== undefined) return next !== undefined && endMs <= next.createdMs + ROTATION_TAKES_MS;
   if (startMs < before.leftAfterMs - KERNEL_TICK_MS) return false;
   const isRotated = isArchive || wasRenamed(stats);
-  if (next === undefined) return isRotated && (isFirst || startMs - before.leftAfterMs <= ROTATION_MS);
-  return endMs <= next.bornMs + KERNEL_TICK_MS && (isRotated || endMs >= next.bornMs - KERNEL_TICK_MS);
+  if (next === undefined) return isRotated && (isFirst || startMs - before.leftAfterMs <= ROTATION_TAKES_MS);
+  return endMs <= next.createdMs + KERNEL_TICK_MS && (isRotated || endMs >= next.createdMs - KERNEL_TICK_MS);
 }
 
 /** Whether the active file is empty, and was truncated right after this file was written. */
-function isCopyOfEmptied({ stats }: NamedFile, { stats: live }: NamedFile): boolean {
-  const sinceNs = live.mtimeNs - stats.mtimeNs;
-  const isEmptied = live.size === 0n && live.birthtimeNs !== 0n && live.mtimeNs > live.birthtimeNs;
-  return isEmptied && stats.birthtimeNs >= live.birthtimeNs && sinceNs >= 0n && sinceNs <= ROTATION_TAKES_NS;
+function isCopyOfEmptied({ stats }: NamedFile, { stats: active }: NamedFile): boolean {
+  const sinceNs = active.mtimeNs - stats.mtimeNs;
+  const isEmptied = active.size === 0n && active.birthtimeNs !== 0n && active.mtimeNs > active.birthtimeNs;
+  return (
+    isEmptied && stats.birthtimeNs >= active.birthtimeNs && sinceNs >= 0n && sinceNs <= ROTATION_TAKES_NS
+  );
 }
 
 /** Whether a file was written after a stream, and has been renamed or compressed. */
-function isAfter({ path, stats }: NamedFile, { writtenAtMs = 0 }: Checkpoint): boolean {
+function isRotatedAfter({ path, stats }: NamedFile, { writtenAtMs = 0 }: Checkpoint): boolean {
   return msOf(stats.mtimeNs) > writtenAtMs && (isCompressedName(path) || wasRenamed(stats));
-}
-
-/** Whether, at some time since `sinceMs`, the path had no known file for longer than a rotation takes. */
-function hasVacancy(tenures: readonly Tenure[], sinceMs: number): boolean {
-  let coveredToMs = sinceMs;
-  for (const { bornMs, leftByMs, isArchive } of tenures) {
-    if (isArchive !== true && bornMs - coveredToMs > ROTATION_MS) return true;
-    coveredToMs = Math.max(coveredToMs, leftByMs);
-  }
-  return false;
 }

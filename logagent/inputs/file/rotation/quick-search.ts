@@ -29,12 +29,13 @@ export function mayHaveCopy(checkpoint: Checkpoint, { entry, deps }: SourceConte
   // `rotatelogs -n` has come round to its first name. The files beside it are separate logs.
   if (hasEndedInPlace(checkpoint) && isKnownLog(`${checkpoint.path}.1`, deps.checkpoints)) return false;
   // Without births a copy may have the number of any file that is gone.
-  const recordsOf = ({ stats }: NamedFile) => (stats.birthtimeNs === 0n ? [] : deps.checkpoints.find(stats));
+  const checkpointsOf = ({ stats }: NamedFile) =>
+    stats.birthtimeNs === 0n ? [] : deps.checkpoints.find(stats);
   const isCandidate = (file: NamedFile) =>
     mayBeCopyByTime(file.stats, checkpoint) &&
     (isCompressedName(file.path) ||
-      recordsOf(file).every((known) => known !== checkpoint && isWrittenAgain(known, file.stats)));
-  return hasNamesake(checkpoint, isCandidate, deps.scans.mounts) !== false;
+      checkpointsOf(file).every((known) => known !== checkpoint && isWrittenAgain(known, file.stats)));
+  return someRotatedFile(checkpoint, isCandidate, deps.scans.mounts) !== false;
 }
 
 /** Was a file with the name of a generation made since this time? A renamed log does not count. Undefined: its folder is too large to tell. */
@@ -47,7 +48,7 @@ export function isCopiedSince(
     Math.ceil(copiedAtMs(stats)) >= sinceMs &&
     stats.ino !== checkpoint.ino &&
     !deps.checkpoints.find(stats).some(wasAtPath);
-  const isFound = hasNamesake(checkpoint, isFresh, deps.scans.mounts);
+  const isFound = someRotatedFile(checkpoint, isFresh, deps.scans.mounts);
   if (isFound === false && entry.rotated !== undefined) return undefined;
   // A copy adds a name to its directory. So does the log's own creation, which does not count.
   const hasNewName = (folder: string) => {
@@ -58,8 +59,23 @@ export function isCopiedSince(
   return isFound ?? (foldersOf(checkpoint).some(hasNewName) ? undefined : false);
 }
 
+/** An older copy belongs to an earlier content, even if it has the same bytes. */
+export function mayBeCopyByTime(stats: FileStamp, checkpoint: Checkpoint): boolean {
+  return copiedAtMs(stats) >= lastAtPathMs(checkpoint) - COPY_TAKES_MS;
+}
+
+/** When a copy was made. It may have been written into an older file. */
+export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number {
+  return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs));
+}
+
+/** Was a file written after it had been shipped to its end? */
+export function isWrittenAgain(checkpoint: Checkpoint, { mtimeNs }: FileStamp): boolean {
+  return isDone(checkpoint) && isWrittenUnseen(checkpoint, msOf(mtimeNs));
+}
+
 /** Tests the files that are named like generations of the checkpoint's path. Undefined: a folder is too large to be read here. */
-function hasNamesake(
+function someRotatedFile(
   checkpoint: Checkpoint,
   test: (file: NamedFile) => boolean,
   mounts: MountTable,
@@ -84,21 +100,6 @@ function hasNamesake(
     return below.some(({ name }) => isIn(join(folder, name), depth - 1));
   };
   return foldersOf(checkpoint).some((folder) => isIn(folder, 1)) || (isComplete ? false : undefined);
-}
-
-/** An older copy belongs to an earlier content, even if it has the same bytes. */
-export function mayBeCopyByTime(stats: FileStamp, checkpoint: Checkpoint): boolean {
-  return copiedAtMs(stats) >= lastAtPathMs(checkpoint) - COPY_TAKES_MS;
-}
-
-/** When a copy was made. It may have been written into an older file. */
-export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number {
-  return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs));
-}
-
-/** Was a file written after it had been shipped to its end? */
-export function isWrittenAgain(checkpoint: Checkpoint, { mtimeNs }: FileStamp): boolean {
-  return isDone(checkpoint) && isWrittenUnseen(checkpoint, msOf(mtimeNs));
 }
 
 function isKnownLog(path: string, checkpoints: CheckpointStore): boolean {

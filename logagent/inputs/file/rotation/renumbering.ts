@@ -13,90 +13,90 @@ import type { OpenFile } from "../registry/open-file.ts";
 import { compare, isSameFile, isWrittenSince } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
-import { FolderView } from "./directory-view.ts";
-import type { Present } from "./findings.ts";
-
-/**
- * Updates the records of an entry with the current identities of their files. overlayfs copies a file at its first write. Some mounts
- * generate inode numbers. Birth times depend on the kernel, and a volume may have been copied. Rejects with the signal's reason.
- */
-export async function renewIdentities(
-  present: ReadonlyMap<string, Present>,
-  streams: Streams,
-  options: Abortable,
-): Promise<void> {
-  const { context } = streams;
-  for (const file of streams.files.values())
-    if (!file.isDecompressed && !present.has(file.key)) renewHeld(file, streams);
-  if (isEmpty(context.deps.checkpoints.ofEntry(context.entry.path))) return;
-  const newPaths = pathsOfNewFiles(present, streams);
-  // A task without open files continues even so, because its files may have left the pattern.
-  if (newPaths.size === 0 && streams.files.size > 0) return;
-  const records = missingRecords(present, streams);
-  const view = new FolderView(context, options);
-  const areAllNew =
-    newPaths.size > 0 &&
-    streams.files.size === 0 &&
-    present.values().every(({ paths }) => newPaths.has(paths[0] ?? ""));
-  const copied = areAllNew ? await renewCopies(records, { view, context, streams }, options) : new Set();
-  const slice = new TimeSlice(context.deps.clock);
-  for (const checkpoint of records.filter((one) => !copied.has(one))) {
-    if (slice.isOver) await slice.yieldTurn(options);
-    const renamed =
-      checkpoint.isResting === true ? [] : await pathsWithItsNumber(checkpoint, { view, context, streams });
-    const paths =
-      checkpoint.leftAtMs === undefined && newPaths.has(checkpoint.path)
-        ? [...renamed, checkpoint.path]
-        : renamed;
-    await renewFrom(paths, checkpoint, { view, context, streams, isCopied: copied.size > 0 });
-    options.signal.throwIfAborted();
-  }
-}
-
-function isEmpty(records: Iterable<Checkpoint>): boolean {
-  return records[Symbol.iterator]().next().done === true;
-}
+import { DirectoryView } from "./directory-view.ts";
+import type { MatchedFile } from "./findings.ts";
 
 interface Parts {
-  readonly view: FolderView;
-  readonly context: SourceContext;
+  readonly view: DirectoryView;
   readonly streams: Streams;
   /** The volume was copied, so a file that has grown since may be a copy too. */
   readonly isCopied?: boolean;
 }
 
+/**
+ * Updates the records of an entry with the current identities of their files. overlayfs copies a file at its first write. Some mounts
+ * generate inode numbers. Birth times depend on the kernel, and a volume may have been copied. Rejects with the signal's reason.
+ */
+export async function updateIdentities(
+  present: ReadonlyMap<string, MatchedFile>,
+  streams: Streams,
+  options: Abortable,
+): Promise<void> {
+  const { context } = streams;
+  for (const file of streams.files.values())
+    if (!file.isDecompressed && !present.has(file.key)) updateOpenFile(file, streams);
+  if (isEmpty(context.deps.checkpoints.ofEntry(context.entry.path))) return;
+  const newPaths = pathsOfNewFiles(present, streams);
+  // A task without open files continues even so, because its files may have left the pattern.
+  if (newPaths.size === 0 && streams.files.size > 0) return;
+  const checkpoints = missingCheckpoints(present, streams);
+  const view = new DirectoryView(context, options);
+  const areAllNew =
+    newPaths.size > 0 &&
+    streams.files.size === 0 &&
+    present.values().every(({ paths }) => newPaths.has(paths[0] ?? ""));
+  const copied = areAllNew ? await updateCopiedVolume(checkpoints, { view, streams }, options) : new Set();
+  const slice = new TimeSlice(context.deps.clock);
+  for (const checkpoint of checkpoints.filter((one) => !copied.has(one))) {
+    if (slice.isOver) await slice.yieldTurn(options);
+    const renamed =
+      checkpoint.isResting === true ? [] : await pathsWithSameInode(checkpoint, { view, streams });
+    const paths =
+      checkpoint.leftAtMs === undefined && newPaths.has(checkpoint.path)
+        ? [...renamed, checkpoint.path]
+        : renamed;
+    await updateFrom(paths, checkpoint, { view, streams, isCopied: copied.size > 0 });
+    options.signal.throwIfAborted();
+  }
+}
+
+function isEmpty(checkpoints: Iterable<Checkpoint>): boolean {
+  return checkpoints[Symbol.iterator]().next().done === true;
+}
+
 /** On a copied volume all files are new, also the rotated ones. They keep their sizes, first bytes and times. Returns the renewed records. */
-async function renewCopies(
-  records: readonly Checkpoint[],
+async function updateCopiedVolume(
+  checkpoints: readonly Checkpoint[],
   parts: Parts,
   options: Abortable,
 ): Promise<ReadonlySet<Checkpoint>> {
-  const { deps, openLimits } = parts.context;
+  const { deps, openLimits } = parts.streams.context;
   const slice = new TimeSlice(deps.clock);
   const bySize = Map.groupBy(
-    records.filter(({ seen }) => seen > 0),
+    checkpoints.filter(({ seen }) => seen > 0),
     ({ seen }) => seen,
   );
-  const byContent = Map.groupBy(records, ({ seen, fingerprint }) => `${seen} ${fingerprint.hash}`);
-  const renewed = new Set<Checkpoint>();
-  for (const folder of new Set(records.flatMap(foldersOf))) {
+  const byContent = Map.groupBy(checkpoints, ({ seen, fingerprint }) => `${seen} ${fingerprint.hash}`);
+  const updated = new Set<Checkpoint>();
+  for (const folder of new Set(checkpoints.flatMap(foldersOf))) {
     for (const [ino, { path, ...file }] of (await parts.view.list(folder)).files) {
       if (slice.isOver) await slice.yieldTurn(options);
       const size = deps.checkpoints.find({ ...file, ino }).length === 0 ? Number(statOf(path)?.size ?? 0) : 0;
       const head = bySize.has(size) ? peek(path, openLimits, ({ fd }) => hashHead(fd).hash) : undefined;
-      const alike = byContent.get(`${size} ${head}`)?.filter((checkpoint) => !renewed.has(checkpoint)) ?? [];
+      const alike = byContent.get(`${size} ${head}`)?.filter((checkpoint) => !updated.has(checkpoint)) ?? [];
       const checkpoint =
         alike.find((one) => one.path === path) ?? alike.find((one) => foldersOf(one).includes(folder));
       if (checkpoint === undefined || (await parts.view.locate(checkpoint)) !== "gone") continue;
-      if (await renewFrom([path], checkpoint, parts)) renewed.add(checkpoint);
+      if (await updateFrom([path], checkpoint, parts)) updated.add(checkpoint);
     }
   }
-  return renewed;
+  return updated;
 }
 
 /** Renews a checkpoint if one of these files matches it, and its old identity leads to no matching file. */
-async function renewFrom(paths: readonly string[], checkpoint: Checkpoint, parts: Parts): Promise<boolean> {
-  const { view, context } = parts;
+async function updateFrom(paths: readonly string[], checkpoint: Checkpoint, parts: Parts): Promise<boolean> {
+  const { view, streams } = parts;
+  const { context } = streams;
   for (const path of paths) {
     const identity = identityIfSame(path, checkpoint, parts);
     if (
@@ -114,7 +114,7 @@ async function renewFrom(paths: readonly string[], checkpoint: Checkpoint, parts
         (there.path !== path && identityIfSame(there.path, checkpoint, parts)))
     )
       return false;
-    parts.streams.dispatch(checkpoint, { kind: "renumbered", identity });
+    streams.dispatch(checkpoint, { kind: "renumbered", identity });
     afterRenumbering(checkpoint, context);
     return true;
   }
@@ -122,7 +122,7 @@ async function renewFrom(paths: readonly string[], checkpoint: Checkpoint, parts
 }
 
 /** The kernel tells the new identity of an open file. */
-function renewHeld(file: OpenFile, streams: Streams): void {
+function updateOpenFile(file: OpenFile, streams: Streams): void {
   const { context } = streams;
   // The file's next poll reports an error.
   const identity = unlessSystemError(() => statOpenFile(file.fd));
@@ -137,8 +137,8 @@ function isAt(checkpoint: Checkpoint, paths: readonly string[] | undefined): boo
   return paths !== undefined && (checkpoint.birthtimeNs !== 0n || paths.includes(checkpoint.path));
 }
 
-function pathsOfNewFiles(present: ReadonlyMap<string, Present>, streams: Streams): ReadonlySet<string> {
-  const isNew = ([key, { paths, stats }]: [string, Present]) =>
+function pathsOfNewFiles(present: ReadonlyMap<string, MatchedFile>, streams: Streams): ReadonlySet<string> {
+  const isNew = ([key, { paths, stats }]: [string, MatchedFile]) =>
     streams.openAs(key) === undefined &&
     !streams.context.deps.checkpoints.find(stats).some((checkpoint) => isAt(checkpoint, paths));
   return new Set(
@@ -150,8 +150,8 @@ function pathsOfNewFiles(present: ReadonlyMap<string, Present>, streams: Streams
 }
 
 /** The records of plain files that are neither open nor matched, the last seen first. */
-function missingRecords(
-  present: ReadonlyMap<string, Present>,
+function missingCheckpoints(
+  present: ReadonlyMap<string, MatchedFile>,
   { files, context }: Streams,
 ): readonly Checkpoint[] {
   const inUse = new Set(files.values().map(({ checkpoint }) => checkpoint));
@@ -166,10 +166,11 @@ function missingRecords(
 }
 
 /** Unknown files with the inode number of a checkpoint, and another birth. */
-async function pathsWithItsNumber(
+async function pathsWithSameInode(
   checkpoint: Checkpoint,
-  { view, context: { deps } }: Parts,
+  { view, streams }: Parts,
 ): Promise<readonly string[]> {
+  const { deps } = streams.context;
   const paths: string[] = [];
   for (const folder of foldersOf(checkpoint)) {
     const file = (await view.list(folder)).files.get(checkpoint.ino);
@@ -183,15 +184,15 @@ async function pathsWithItsNumber(
 function identityIfSame(
   path: string,
   checkpoint: Checkpoint,
-  { context, isCopied = false }: Parts,
+  { streams: { context }, isCopied = false }: Parts,
 ): FileIdentity | undefined {
   return peek(path, context.openLimits, ({ fd, stats, path: realPath }) => {
     const size = Number(stats.size);
-    const hasLostBirth =
+    const hasLostBtime =
       stats.ino === checkpoint.ino && (checkpoint.birthtimeNs === 0n || stats.birthtimeNs === 0n);
     const mount = context.deps.scans.mounts.mountOf(realPath);
     const mayBeRenumbered =
-      isCopied || hasLostBirth || (mount !== undefined && mayRenumber(mount, checkpoint));
+      isCopied || hasLostBtime || (mount !== undefined && mayRenumber(mount, checkpoint));
     // A copy that keeps its times has a last write from before its birth. A new birth may be earlier, if the clock was set back.
     const isWrittenAnew =
       checkpoint.birthtimeNs !== 0n &&

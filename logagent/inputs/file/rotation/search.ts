@@ -1,9 +1,10 @@
+import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import {
   isCompressedName,
   isNamedAfter,
   keysOfLog,
-  parseRotatedName,
+  keysOfRotated,
 } from "../../../../base/patterns/rotated-names.ts";
 import {
   type Checkpoint,
@@ -19,23 +20,23 @@ import type { Place } from "../stream/age.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
-import { Relatives } from "./candidates.ts";
-import { FolderView } from "./directory-view.ts";
+import { CandidateSearch } from "./candidates.ts";
+import { DirectoryView } from "./directory-view.ts";
 import {
+  type BlindWindowRule,
   type Findings,
-  type GapRule,
+  type MatchedFile,
   mayReuseInode,
   type PathFacts,
-  type Present,
   type ScanResult,
 } from "./findings.ts";
-import type { Whereabouts } from "./match-copy.ts";
+import type { PlaceOrFd } from "./match-copy.ts";
 import { MissedFiles } from "./missed-files.ts";
-import { AlikeNames, DatedTargets, findOtherNames } from "./other-names.ts";
+import { DatedTargets, findOtherArchives, LearnedNames } from "./other-names.ts";
 
 export interface SearchOptions {
   readonly signal: AbortSignal;
-  readonly gapOf: GapRule;
+  readonly blindWindowOf: BlindWindowRule;
   /** The time of the last complete search, in milliseconds since the Unix epoch. */
   readonly searchedAtMs: number;
   /** That search was by an earlier task, so nothing has watched the paths since. */
@@ -50,75 +51,57 @@ export interface SearchOptions {
  */
 export async function search(findings: Findings, streams: Streams, options: SearchOptions): Promise<void> {
   const { context } = streams;
-  const view = new FolderView(context, options);
-  const places = await locateRecords(findings, streams, view, options);
+  const view = new DirectoryView(context, options);
+  const places = await locateCheckpoints(findings, streams, view, options);
   const paths = pathsOf(findings, places.keys());
-  const relatives = new Relatives({ findings, view, places, paths, context }, options);
+  const candidates = new CandidateSearch({ findings, view, places, paths, context }, options);
   const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
   const slice = new TimeSlice(context.deps.clock);
-  const wanted: { readonly facts: PathFacts; readonly isInGap: ReturnType<GapRule> }[] = [];
+  const wanted: { readonly facts: PathFacts; readonly isInWindow: ReturnType<BlindWindowRule> }[] = [];
   for (const facts of paths.values()) {
     if (slice.isOver) await slice.yieldTurn(options);
     if (context.isForeign(facts.path)) continue;
-    const isInGap = options.gapOf(facts);
-    const missesFile = facts.records.some(
+    const isInWindow = options.blindWindowOf(facts);
+    const missesFile = facts.checkpoints.some(
       (checkpoint) => places.get(checkpoint)?.kind === "gone" || isUnreadCompressed(checkpoint),
     );
-    const hasNewRelative =
-      facts.records.length > 0 && newNames.size > 0 && keysOfLog(facts.path).some((key) => newNames.has(key));
-    if (isInGap !== undefined || missesFile || hasNewRelative) wanted.push({ facts, isInGap });
+    const hasNewCandidate =
+      facts.checkpoints.length > 0 &&
+      newNames.size > 0 &&
+      keysOfLog(facts.path).some((key) => newNames.has(key));
+    if (isInWindow !== undefined || missesFile || hasNewCandidate) wanted.push({ facts, isInWindow });
   }
   // The shorter name has the first pick. `app.0.log` may be a log by itself, but `app.1.log` is rather a generation of `app.log`.
   wanted.sort((a, b) => a.facts.path.length - b.facts.path.length);
-  for (const { facts, isInGap = () => false } of wanted) {
+  for (const { facts, isInWindow = () => false } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);
-    await relatives.findNamedAfter(facts, isInGap);
+    await candidates.findNamedAfter(facts, isInWindow);
   }
   const searched = wanted.map(({ facts }) => facts.path);
-  await findOtherNames(relatives, searched, options);
-  const alikeNames = new AlikeNames(relatives, options.searchedAtMs);
-  const datedTargets = new DatedTargets(relatives, options);
-  for (const { facts, isInGap } of wanted) {
+  await findOtherArchives(candidates, searched, options);
+  const learnedNames = new LearnedNames(candidates, options.searchedAtMs);
+  const datedTargets = new DatedTargets(candidates, options);
+  for (const { facts, isInWindow } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);
-    if (isInGap === undefined) continue;
-    await alikeNames.find(facts, isInGap);
-    await datedTargets.find(facts, isInGap);
+    if (isInWindow === undefined) continue;
+    await learnedNames.find(facts, isInWindow);
+    await datedTargets.find(facts, isInWindow);
   }
-  const missedFiles = new MissedFiles(relatives, options);
-  for (const { facts, isInGap } of wanted) {
+  const missedFiles = new MissedFiles(candidates, options);
+  for (const { facts, isInWindow } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);
-    if (isInGap !== undefined) await missedFiles.find(facts, isInGap);
+    if (isInWindow !== undefined) await missedFiles.find(facts, isInWindow);
   }
-}
-
-function pathsOf({ scanResults }: Findings, records: Iterable<Checkpoint>): ReadonlyMap<string, PathFacts> {
-  const paths = new Map<string, PathFacts>();
-  for (const [path, ofPath] of Map.groupBy(records, (checkpoint) => checkpoint.path))
-    paths.set(path, { path, records: ofPath, live: undefined });
-  for (const scanResult of scanResults.values()) {
-    const { logPath: path, place } = scanResult;
-    if (place.kind !== "live" || (isCompressedName(path) && !paths.has(path))) continue;
-    paths.set(path, { path, records: paths.get(path)?.records ?? [], live: { ...scanResult, place } });
-  }
-  return paths;
-}
-
-/** The names of the logs that a new file of the pattern may be a generation of. */
-function logsOfNewFiles(paths: ReadonlyMap<string, PathFacts>): ReadonlySet<string> {
-  const news = paths.values().filter(({ live }) => live !== undefined && live.checkpoint === undefined);
-  return new Set(
-    news.flatMap(({ path }) => parseRotatedName(path).flatMap(({ before, gap }) => [before, gap])),
-  );
 }
 
 /** The scan result of a file that the pattern matches. Its logPath follows from its history, and not from the name that matched. */
-export function sightMatch(key: string, { paths, stats }: Present, streams: Streams): ScanResult {
+export function scanResultOf(key: string, { paths, stats }: MatchedFile, streams: Streams): ScanResult {
   const { context } = streams;
   const [first = ""] = paths;
   const open = streams.openAs(key);
-  const checkpoint = open?.checkpoint ?? recordOfFile(stats, context);
+  const checkpoint = open?.checkpoint ?? checkpointOfFile(stats, context);
   const stream = open ?? streams.find(key, checkpoint);
-  const logPath = open?.logPath ?? laneOfClosed({ paths, checkpoint, stream }, context);
+  const logPath = open?.logPath ?? logPathOfClosed({ paths, checkpoint, stream }, context);
   const place: Place = paths.includes(logPath)
     ? { kind: "live", path: logPath, stats }
     : { kind: "moved", path: first, stats };
@@ -136,17 +119,44 @@ export function sightMatch(key: string, { paths, stats }: Present, streams: Stre
   };
 }
 
+function pathsOf(
+  { scanResults }: Findings,
+  checkpoints: Iterable<Checkpoint>,
+): ReadonlyMap<string, PathFacts> {
+  const paths = new Map<string, PathFacts>();
+  for (const [path, ofPath] of Map.groupBy(checkpoints, (checkpoint) => checkpoint.path))
+    paths.set(path, { path, checkpoints: ofPath, active: undefined });
+  for (const scanResult of scanResults.values()) {
+    const { logPath: path, place } = scanResult;
+    if (place.kind !== "live" || (isCompressedName(path) && !paths.has(path))) continue;
+    paths.set(path, {
+      path,
+      checkpoints: paths.get(path)?.checkpoints ?? [],
+      active: { ...scanResult, place },
+    });
+  }
+  return paths;
+}
+
+/** The names of the logs that a new file of the pattern may be a generation of. */
+function logsOfNewFiles(paths: ReadonlyMap<string, PathFacts>): ReadonlySet<string> {
+  const newFiles = paths
+    .values()
+    .filter(({ active }) => active !== undefined && active.checkpoint === undefined);
+  return new Set(newFiles.flatMap(({ path }) => keysOfRotated(path)));
+}
+
 /** Finds where the content of each checkpoint is, and adds a scan result for those that are neither open nor matched. */
-async function locateRecords(
+async function locateCheckpoints(
   findings: Findings,
   streams: Streams,
-  view: FolderView,
-  options: { readonly signal: AbortSignal },
-): Promise<ReadonlyMap<Checkpoint, Whereabouts>> {
+  view: DirectoryView,
+  options: Abortable,
+): Promise<ReadonlyMap<Checkpoint, PlaceOrFd>> {
   const { context } = streams;
   const { checkpoints, registry, clock } = context.deps;
   const slice = new TimeSlice(clock);
-  const places = new Map<Checkpoint, Whereabouts>();
+  const places = new Map<Checkpoint, PlaceOrFd>();
   const matched = new Map<string, Place>();
   for (const { place } of findings.scanResults.values())
     if ("stats" in place) matched.set(stableKeyOf(place.stats), place);
@@ -176,26 +186,30 @@ async function locateRecords(
   return places;
 }
 
-async function placeOf(checkpoint: Checkpoint, view: FolderView, { unsurePaths }: Findings): Promise<Place> {
+async function placeOf(
+  checkpoint: Checkpoint,
+  view: DirectoryView,
+  { racedPaths }: Findings,
+): Promise<Place> {
   const there = isDetached(checkpoint) ? "gone" : await view.locate(checkpoint);
   const isReused =
     typeof there !== "string" && checkpoint.isPacked !== true && mayReuseInode(there.path, checkpoint);
   const own = isReused ? "gone" : there;
   const [ino, birthtimeNs] = checkpoint.packedAs?.split(":").map(BigInt) ?? [];
-  const isInCopy = own === "gone" && ino !== undefined && birthtimeNs !== undefined;
-  const found = isInCopy ? await view.locate(checkpoint, { ino, birthtimeNs }) : own;
-  if (found === "moving") unsurePaths.add(checkpoint.path);
+  const isArchived = own === "gone" && ino !== undefined && birthtimeNs !== undefined;
+  const found = isArchived ? await view.locate(checkpoint, { ino, birthtimeNs }) : own;
+  if (found === "moving") racedPaths.add(checkpoint.path);
   if (typeof found === "string") return { kind: found === "gone" ? "gone" : "unknown" };
-  return { kind: isInCopy || checkpoint.isPacked === true ? "compressed" : "moved", ...found };
+  return { kind: isArchived || checkpoint.isPacked === true ? "compressed" : "moved", ...found };
 }
 
 /** A file may have had several contents. The last one may still be in it. */
-function recordOfFile(file: FileIdentity, { deps }: SourceContext): Checkpoint | undefined {
-  const records = deps.checkpoints.find(file).filter(({ isPacked }) => isPacked !== true);
-  return records.findLast(({ dev }) => dev === file.dev) ?? records.at(-1);
+function checkpointOfFile(file: FileIdentity, { deps }: SourceContext): Checkpoint | undefined {
+  const checkpoints = deps.checkpoints.find(file).filter(({ isPacked }) => isPacked !== true);
+  return checkpoints.findLast(({ dev }) => dev === file.dev) ?? checkpoints.at(-1);
 }
 
-function laneOfClosed(
+function logPathOfClosed(
   file: {
     readonly paths: readonly string[];
     readonly checkpoint: Checkpoint | undefined;

@@ -3,43 +3,43 @@ import { isCompressedName, uncompressedPath } from "../../../../base/patterns/ro
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { statOf } from "../fs/stat.ts";
-import type { Findings, Relative } from "../rotation/findings.ts";
+import type { Candidate, Findings } from "../rotation/findings.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
 
 /** A checkpoint remembers at most this many unclear files. */
-const UNCLEAR_PER_RECORD_MAX = 20;
+const AMBIGUOUS_PER_CHECKPOINT_MAX = 20;
 
 /** A file that may be a rotated file of the log at `logPath`, or another program's log. Only a person knows its topic. */
-export type UnclearFile = Pick<Relative, "path" | "logPath">;
+export type AmbiguousFile = Pick<Candidate, "path" | "logPath">;
 
 /** Shows a note for each unclear file after a search. The live file's checkpoint keeps their paths after the gap has ended. */
-export function reportUnclear(findings: Findings, streams: Streams): void {
+export function reportAmbiguous(findings: Findings, streams: Streams): void {
   const { context } = streams;
-  const files = unclearFiles(findings, context);
-  for (const [logPath, ofLane] of Map.groupBy(files, (file) => file.logPath)) {
+  const files = ambiguousFiles(findings, context);
+  for (const [logPath, ofPath] of Map.groupBy(files, (file) => file.logPath)) {
     const checkpoint = streams.path(logPath)?.streams.at(-1)?.checkpoint;
     if (checkpoint !== undefined)
       addAmbiguous(
         checkpoint,
-        ofLane.map(({ path }) => path),
+        ofPath.map(({ path }) => path),
         streams,
       );
   }
-  context.problems.replace("unclear ", new Map(files.map((file) => [file.path, unclearProblem(file)])));
+  context.problems.replace("unclear ", new Map(files.map((file) => [file.path, ambiguousProblem(file)])));
 }
 
 /** Returns the unclear files of this search and of earlier ones, until they are shipped, renamed or deleted. */
-export function unclearFiles(
-  { relatives, unsurePaths }: Findings,
+export function ambiguousFiles(
+  { candidates, racedPaths }: Findings,
   { entry, deps }: SourceContext,
-): readonly UnclearFile[] {
-  const lanes = new Map<string, string>();
+): readonly AmbiguousFile[] {
+  const logPaths = new Map<string, string>();
   for (const checkpoint of deps.checkpoints.ofEntry(entry.path))
-    for (const path of checkpoint.unclear ?? []) lanes.set(path, checkpoint.path);
-  for (const { verdict, path, logPath } of relatives)
-    if (verdict?.kind === "unclear" && !unsurePaths.has(logPath)) lanes.set(path, logPath);
-  return [...lanes].flatMap(([path, logPath]) => {
+    for (const path of checkpoint.unclear ?? []) logPaths.set(path, checkpoint.path);
+  for (const { classification, path, logPath } of candidates)
+    if (classification?.kind === "ambiguous" && !racedPaths.has(logPath)) logPaths.set(path, logPath);
+  return [...logPaths].flatMap(([path, logPath]) => {
     const isSettled = !isCompressedName(path) && deps.owners.ownerOf(path) !== undefined;
     const stats = isSettled ? undefined : statOf(path);
     return stats === undefined || stats.size === 0n || deps.checkpoints.find(stats).length > 0
@@ -48,7 +48,7 @@ export function unclearFiles(
   });
 }
 
-export function unclearProblem({ path, logPath }: UnclearFile): Problem {
+export function ambiguousProblem({ path, logPath }: AmbiguousFile): Problem {
   return problem("possibly-rotated-file", { path, log: logPath, reason: howToShip(path) });
 }
 
@@ -60,7 +60,7 @@ export function howToShip(path: string): string {
 
 export function addAmbiguous(checkpoint: Checkpoint, found: readonly string[], streams: Streams): void {
   const { unclear = [] } = checkpoint;
-  const paths = [...new Set([...found, ...unclear])].slice(0, UNCLEAR_PER_RECORD_MAX);
+  const paths = [...new Set([...found, ...unclear])].slice(0, AMBIGUOUS_PER_CHECKPOINT_MAX);
   if (paths.some((path) => !unclear.includes(path)))
     streams.dispatch(checkpoint, { kind: "ambiguousFiles", paths });
 }

@@ -11,12 +11,12 @@ import {
   isWrittenUnseen,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
-import { presentPath } from "../fs/open.ts";
+import { currentPath } from "../fs/open.ts";
 import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, msOf, type NamedFile } from "../fs/times.ts";
 import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
 import type { OpenFile } from "../registry/open-file.ts";
-import type { Findings, Relative, ScanResult } from "../rotation/findings.ts";
+import type { Candidate, Findings, ScanResult } from "../rotation/findings.ts";
 import type { Origin } from "../rotation/origins.ts";
 import { ageOf, type Place, UNKNOWN_AGE } from "../stream/age.ts";
 import type { Stream } from "../stream/stream.ts";
@@ -31,17 +31,17 @@ export const FINISHED_KEPT_MAX = 1_000;
 
 /** Applies the search's verdicts on files without a checkpoint. Each stream among them gets a scan result. */
 export function applyCandidates(findings: Findings, streams: Streams): void {
-  for (const relative of findings.relatives) {
-    const { origin, verdict, path, stats } = relative;
-    if (origin.kind === "copy") applyCopy(relative, origin, findings, streams);
-    else if (origin.kind === "being made") {
+  for (const candidate of findings.candidates) {
+    const { origin, classification, path, stats } = candidate;
+    if (origin.kind === "copy") applyCopy(candidate, origin, findings, streams);
+    else if (origin.kind === "duplicate") {
       const match = isCompressedName(path) ? undefined : findings.scanResults.get(fileKeyOf(stats));
       if (match !== undefined)
         findings.scanResults.set(match.key, { ...match, place: { kind: "copying", path, stats } });
     } else if (origin.kind === "unreadable" && origin.mayBeCopy === true)
-      findings.unsurePaths.add(relative.logPath);
-    else if (origin.kind !== "changing" && verdict?.kind === "generation")
-      applyUnseen(relative, findings, streams);
+      findings.racedPaths.add(candidate.logPath);
+    else if (origin.kind !== "changing" && classification?.kind === "rotated")
+      applyUnseen(candidate, findings, streams);
   }
   for (const [checkpoint, paths] of findings.missed) {
     streams.dispatch(checkpoint, { kind: "streamsMissed", reason: "another file may have been at the path" });
@@ -52,7 +52,7 @@ export function applyCandidates(findings: Findings, streams: Streams): void {
 }
 
 function applyCopy(
-  copy: Relative,
+  copy: Candidate,
   { checkpoint, digest, isOriginalGone }: Extract<Origin, { kind: "copy" }>,
   findings: Findings,
   streams: Streams,
@@ -109,16 +109,16 @@ function applyCopy(
 }
 
 /** A rotated file that no poll has seen. */
-function applyUnseen(relative: Relative, findings: Findings, streams: Streams): void {
+function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams): void {
   const { context } = streams;
-  const { path, stats, origin, logPath } = relative;
+  const { path, stats, origin, logPath } = candidate;
   if (!isCompressedName(path)) {
-    addFileResult(relative, undefined, findings);
+    addFileResult(candidate, undefined, findings);
     return;
   }
   const checkpoint =
     context.deps.checkpoints.find(stats)[0] ??
-    createUnseen(relative, { isPacked: true, fingerprint: NO_BYTES, seen: 0 }, context);
+    createUnseen(candidate, { isPacked: true, fingerprint: NO_BYTES, seen: 0 }, context);
   if (origin.kind === "new") {
     streams.dispatch(checkpoint, { kind: "observed", size: origin.head.length, fingerprint: origin.head });
     // After an overrun, the empty file's loss record stands for the streams that may be gone.
@@ -135,10 +135,10 @@ function applyUnseen(relative: Relative, findings: Findings, streams: Streams): 
 }
 
 /** `copytruncate` leaves no trace in a closed file that was empty, so nothing else reports that its copies may be gone. */
-function reportOverruns({ scanResults, overrunPaths, unsurePaths }: Findings, streams: Streams): void {
+function reportOverruns({ scanResults, overrunPaths, racedPaths }: Findings, streams: Streams): void {
   for (const { key, logPath, checkpoint, place } of scanResults.values()) {
     const wasEmpty = place.kind === "live" && checkpoint?.seen === 0 && streams.openAs(key) === undefined;
-    if (wasEmpty && overrunPaths.has(logPath) && !unsurePaths.has(logPath))
+    if (wasEmpty && overrunPaths.has(logPath) && !racedPaths.has(logPath))
       streams.dispatch(checkpoint, {
         kind: "streamsMissed",
         reason: "replaced while the agent was down",
@@ -146,15 +146,15 @@ function reportOverruns({ scanResults, overrunPaths, unsurePaths }: Findings, st
   }
 }
 
-function reportUnreadable({ relatives, scanResults }: Findings, { problems }: SourceContext): void {
+function reportUnreadable({ candidates, scanResults }: Findings, { problems }: SourceContext): void {
   const unreadable = new Map<string, Problem>();
   const logPaths = new Set<string>();
-  for (const { origin, verdict, path, logPath } of relatives) {
-    if (origin.kind !== "unreadable" || verdict?.kind === "other") continue;
+  for (const { origin, classification, path, logPath } of candidates) {
+    if (origin.kind !== "unreadable" || classification?.kind === "other") continue;
     unreadable.set(path, origin.problem);
     logPaths.add(logPath);
   }
-  problems.replace("relative ", unreadable);
+  problems.replace("candidate ", unreadable);
   // A missing stream may be in the unreadable file.
   for (const result of scanResults.values()) {
     if (result.place.kind === "gone" && logPaths.has(result.logPath))
@@ -163,7 +163,7 @@ function reportUnreadable({ relatives, scanResults }: Findings, { problems }: So
 }
 
 function addFileResult(
-  { path, stats, logPath }: Relative,
+  { path, stats, logPath }: Candidate,
   checkpoint: Checkpoint | undefined,
   { scanResults }: Findings,
 ): void {
@@ -250,7 +250,7 @@ function updateKnown(
   const file = streams.files.get(stream);
   stream.isLeaving = streams.context.isForeign(stream.logPath);
   if (file !== undefined && stream.isActive && result?.place.kind !== "live")
-    streams.noteDirectory(file.checkpoint, presentPath(file.fd));
+    streams.noteDirectory(file.checkpoint, currentPath(file.fd));
   const { state, startsAtEnd, lastClose, isInFlight } = stream;
   // It may have got its place from a scan that a rotation overtook, so it is added again.
   if (coverage.hasSearched && state === "pending" && !(startsAtEnd || lastClose || isInFlight))
@@ -269,7 +269,7 @@ function updateKnown(
       ...stream.age,
       writtenMs: file.mtimeMs,
       foundMs: foundAtMs,
-      bornMs: stream.age.bornMs && (startedAtMs ?? stream.age.bornMs),
+      createdMs: stream.age.createdMs && (startedAtMs ?? stream.age.createdMs),
     };
   } else if (coverage.hasSearched) stream.age = UNKNOWN_AGE;
 }
@@ -327,10 +327,10 @@ function drop(stream: Stream, streams: Streams): void {
 }
 
 /** Closes the blind window of each path that the search was sure of. `atMs` is when the scan started. */
-export function applySearched({ scanResults, unsurePaths }: Findings, atMs: number, streams: Streams): void {
+export function applySearched({ scanResults, racedPaths }: Findings, atMs: number, streams: Streams): void {
   for (const stream of streams.all) {
     const { key, logPath, checkpoint, isOpen } = stream;
-    if (checkpoint === undefined || unsurePaths.has(logPath) || !endPendingSearch(stream, streams)) continue;
+    if (checkpoint === undefined || racedPaths.has(logPath) || !endPendingSearch(stream, streams)) continue;
     const { place, isMatched = false, checkpoint: scanned } = scanResults.get(key) ?? {};
     // The file was truncated during the scan, which opens another blind window.
     if (scanned !== undefined && scanned !== checkpoint) continue;
@@ -379,7 +379,7 @@ function isAtRest(checkpoint: Checkpoint, { path, stats }: NamedFile, nowMs: num
 export function forgetFinished(findings: Findings, steps: readonly Step[], streams: Streams): void {
   const finished = steps.flatMap(({ scanResult: { place, checkpoint, logPath } }) => {
     const isDeleted = place.kind === "gone" || (place.kind === "compressed" && checkpoint?.isPacked !== true);
-    if (checkpoint === undefined || !isDeleted || !isDone(checkpoint) || findings.unsurePaths.has(logPath))
+    if (checkpoint === undefined || !isDeleted || !isDone(checkpoint) || findings.racedPaths.has(logPath))
       return [];
     return streams.context.owns(checkpoint) && !streams.isInFlight(checkpoint) ? checkpoint : [];
   });

@@ -1,4 +1,5 @@
 import { basename, dirname, join } from "node:path";
+import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
@@ -6,17 +7,20 @@ import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts"
 import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { Problems } from "../../shared/problems.ts";
 import { type FoundFiles, fileAt, findFiles, literalNameProblem } from "../discovery/glob-walk.ts";
-import { LEFT_OUT } from "../discovery/owners.ts";
+import { EXCLUDED } from "../discovery/owners.ts";
 import { ownFileProblem } from "../fs/open.ts";
 import { realPathOf, statOf } from "../fs/stat.ts";
 import { fileKeyOf } from "../fs/times.ts";
-import type { Present } from "../rotation/findings.ts";
+import type { MatchedFile } from "../rotation/findings.ts";
 import type { SourceContext } from "../task/context.ts";
 
+/** One scan checks this many paths. Beyond that, the report only says that there may be more. */
+export const OVERLAPS_CHECKED_MAX = 1_000;
+
 /** The current matches of an entry's pattern. */
-export interface FoundByPattern {
+export interface GlobMatches {
   /** By {@link fileKeyOf}. */
-  readonly present: ReadonlyMap<string, Present>;
+  readonly present: ReadonlyMap<string, MatchedFile>;
   /** The folders that would show a new file. */
   readonly folders: readonly string[];
   /** The folders in which a wildcard of the pattern could match further names. Only a search needs them. */
@@ -28,7 +32,7 @@ export interface FoundByPattern {
 }
 
 /** Finds the files of an entry by their names, and reports the obstacles. */
-export class PatternFiles {
+export class GlobMatcher {
   readonly #context: SourceContext;
   readonly #own: OwnMatches;
   readonly #globs: readonly Glob[];
@@ -53,11 +57,11 @@ export class PatternFiles {
   }
 
   /** Rejects with the signal's reason. */
-  async match(options: { readonly signal: AbortSignal }): Promise<FoundByPattern> {
+  async match(options: Abortable): Promise<GlobMatches> {
     const { entry, deps } = this.#context;
     const { mounts } = deps.scans;
     const found = await findFiles(this.#globs, { ...options, mounts, excluded: this.#excluded });
-    const present = await this.#lookAt(found.paths, options);
+    const present = await this.#statAll(found.paths, options);
     await this.#own.removeFrom(present, { ...options, isListed: found.isListed });
     const misspelled = found.paths.length === 0 ? literalNameProblem(entry.path, mounts) : undefined;
     const problems = [...found.problems, ...found.refusals];
@@ -80,24 +84,21 @@ export class PatternFiles {
   }
 
   /** Returns the files at these paths, except those that other entries ship. */
-  async #lookAt(
-    paths: readonly string[],
-    options: { readonly signal: AbortSignal },
-  ): Promise<Map<string, Present>> {
+  async #statAll(paths: readonly string[], options: Abortable): Promise<Map<string, MatchedFile>> {
     const { deps, entry, problems } = this.#context;
-    const present = new Map<string, Present>();
-    const strange = new Map<string, Problem>();
+    const present = new Map<string, MatchedFile>();
+    const refused = new Map<string, Problem>();
     const overlaps = new Overlaps();
     const slice = new TimeSlice(deps.clock);
     for (const path of paths) {
       if (slice.isOver) await slice.yieldTurn(options);
       const owner = deps.owners.ownerOf(path);
       if (owner !== undefined && owner !== entry.path) {
-        if (owner !== LEFT_OUT) overlaps.add(path, owner);
+        if (owner !== EXCLUDED) overlaps.add(path, owner);
         continue;
       }
       const there = fileAt(path, this.#globs);
-      if (there.kind === "strange") strange.set(path, there.problem);
+      if (there.kind === "refused") refused.set(path, there.problem);
       if (there.kind !== "file") continue;
       const key = fileKeyOf(there.stats);
       const known = present.get(key);
@@ -105,7 +106,7 @@ export class PatternFiles {
       else known.paths.push(path);
     }
     overlaps.report(problems);
-    problems.replace("stat of ", strange);
+    problems.replace("stat of ", refused);
     return present;
   }
 }
@@ -163,23 +164,20 @@ function byRealFolders(): typeof realPathOf {
   };
 }
 
-/** One scan checks this many paths. Beyond that, the report only says that there may be more. */
-export const OVERLAPS_LOOKED_AT_MAX = 1_000;
-
 /** The files of one scan that earlier entries in the config ship. */
 class Overlaps {
   #first: { readonly path: string; readonly owner: string } | undefined;
   /** Counts of further files: those with the same owner as the first, and those of other entries. */
   #more = 0;
   #others = 0;
-  #lookedAt = 0;
+  #checked = 0;
   #isComplete = true;
 
   /** Adds a matching path that belongs to another entry. This method checks whether a file is there. */
   add(path: string, owner: string): void {
-    if (this.#lookedAt === OVERLAPS_LOOKED_AT_MAX) this.#isComplete = false;
+    if (this.#checked === OVERLAPS_CHECKED_MAX) this.#isComplete = false;
     if (!this.#isComplete) return;
-    this.#lookedAt += 1;
+    this.#checked += 1;
     if (!statOf(path)?.isFile()) return;
     if (this.#first === undefined) this.#first = { path, owner };
     else if (this.#first.owner === owner) this.#more += 1;
@@ -195,7 +193,7 @@ class Overlaps {
     const { path, owner } = this.#first;
     const what = `the entry ${owner} comes first and ships ${this.#more === 0 ? "it" : "them"}`;
     const others = this.#others === 0 ? "" : `; other earlier entries ship ${this.#others} more`;
-    const rest = this.#isComplete ? "" : ` (only the first ${OVERLAPS_LOOKED_AT_MAX} paths were checked)`;
+    const rest = this.#isComplete ? "" : ` (only the first ${OVERLAPS_CHECKED_MAX} paths were checked)`;
     problems.set(
       "overlap",
       problem("entries-overlap", { path, more: this.#more, reason: `${what}${others}${rest}` }),

@@ -2,7 +2,7 @@ import { type BigIntStats, closeSync, fstatSync } from "node:fs";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
-import { isCompressedName, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
+import { isCompressedName, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import {
   type Checkpoint,
@@ -12,19 +12,19 @@ import {
   isDone,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
-import { isCompressed, unpack, whyUnreadable } from "../fs/decompress.ts";
+import { decompress, isCompressed, whyUnreadable } from "../fs/decompress.ts";
 import { digestOfFile } from "../fs/digest.ts";
 import { isText } from "../fs/formats.ts";
 import { contentOf } from "../fs/hash.ts";
 import { type OpenedFile, openAgain } from "../fs/open.ts";
 import { isNoise, Probe } from "../fs/probe.ts";
 import { fileErrorProblem } from "../fs/problems.ts";
-import { makesUpNumbers } from "../fs/renumbering.ts";
-import { endedNs, fileKeyOf, mayBeGrowing, msOf, type NamedFile, sameStamp } from "../fs/times.ts";
+import { hasUnstableInodes } from "../fs/renumbering.ts";
+import { fileKeyOf, lastWriteNs, mayBeGrowing, msOf, type NamedFile, sameStamp } from "../fs/times.ts";
 import { writtenSize } from "../fs/zero-padding.ts";
 import { observeEnd, sampleHead, truncate } from "../reader/check-content.ts";
 import type { Orphan } from "../registry/registry.ts";
-import { isClearlyOf } from "../rotation/classify.ts";
+import { isCertainlyRotated } from "../rotation/classify.ts";
 import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
 import { ageOf } from "../stream/age.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
@@ -113,7 +113,7 @@ export async function openArchive(
   let fd: number | undefined;
   try {
     const name = `unpacked-${checkpoint.id}`;
-    fd = await unpack(opened.fd, { folder, name, endedAtNs: endedNs(opened.stats), signal });
+    fd = await decompress(opened.fd, { folder, name, endedAtNs: lastWriteNs(opened.stats), signal });
     context.problems.clear(aboutOf(stream, file));
     if (!context.owns(checkpoint)) return { stream, state: "pending" };
     if (fd === undefined || !continues(acknowledgedPart(checkpoint), contentOf(fd))) {
@@ -313,7 +313,7 @@ function pathOfNewStream(
 ): string | undefined {
   const { logPath, isActive, isMatched } = stream;
   if (isActive || last === undefined) return logPath;
-  const isRotatedName = isClearlyOf(path, { logPath });
+  const isRotatedName = isCertainlyRotated(path, { logPath });
   // A finished copy is overwritten by the next copy, or by a job that redacts it.
   if (isRotatedName)
     return isDone(last) && last.leftAtMs !== undefined && last.seen > 0 ? undefined : logPath;
@@ -402,7 +402,7 @@ function byContent(
 ): Checkpoint | undefined {
   const { probe, stats, logPath } = file;
   const plain = known.filter(({ isPacked }) => isPacked !== true);
-  const isRotated = () => file.path !== logPath || unambiguousLivePaths(file.path).length > 0;
+  const isRotated = () => file.path !== logPath || unambiguousActivePaths(file.path).length > 0;
   const mayBeLines = isText(probe) || !(isCompressed(probe) || (isRotated() && isNoise(probe)));
   const fits = (one: Checkpoint) =>
     (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&
@@ -444,5 +444,5 @@ function isOfOtherFile(other: Checkpoint, { path, stats }: ProbedFile, { deps }:
   if (other.dev !== stats.dev) return true;
   if (stats.birthtimeNs !== 0n || other.path === path) return false;
   const mount = deps.scans.mounts.mountOf(path);
-  return mount !== undefined && makesUpNumbers(mount);
+  return mount !== undefined && hasUnstableInodes(mount);
 }

@@ -5,6 +5,9 @@ import { msOf, type NamedFile, sameStamp } from "../fs/times.ts";
 import type { ScanResult } from "../rotation/findings.ts";
 import type { Stream } from "../stream/stream.ts";
 
+/** A program opens its next log within this time of the rename. */
+const REOPEN_TAKES_MS = 2_000;
+
 export type Action =
   /** Open it when its path's order and the limit on open files allow. */
   | "open"
@@ -32,8 +35,6 @@ export interface Circumstances {
   readonly wallMs: number;
 }
 
-/** A program opens its next log within this time of the rename. */
-const REOPEN_TAKES_MS = 2_000;
 const SHIPPED: Decision = { action: "rest", why: "nothing left to ship" };
 const UNSHIPPED: Decision = { action: "open", why: "has unshipped bytes" };
 

@@ -8,7 +8,7 @@ import { ABOUT_READ, aboutRead } from "../reader/tailer.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
-import { reportUnclear } from "./ambiguous-files.ts";
+import { reportAmbiguous } from "./ambiguous-files.ts";
 import { applySearched, forgetFinished } from "./apply.ts";
 import { ABOUT_ROTATED, adoptOrphan, type Opening, openArchive, openPlain, type StepResult } from "./open.ts";
 import type { Step } from "./plan.ts";
@@ -88,24 +88,24 @@ export class Scanner {
     }
     streams.series.link();
 
-    const { unsurePaths } = findings;
+    const { racedPaths } = findings;
     // The next run starts the blind window of each unknown path at this time, so only a sure scan may advance it.
-    if (!this.#isMarked && (unsurePaths.size === 0 || !deps.checkpoints.wasApplied(entry.path))) {
+    if (!this.#isMarked && (racedPaths.size === 0 || !deps.checkpoints.wasApplied(entry.path))) {
       deps.checkpoints.markApplied(entry.path, atMs);
       this.#isMarked = true;
     }
     this.#unsureScans = new Map(
-      unsurePaths.values().map((path) => [path, (this.#unsureScans.get(path) ?? 0) + 1]),
+      racedPaths.values().map((path) => [path, (this.#unsureScans.get(path) ?? 0) + 1]),
     );
     for (const [path, scans] of this.#unsureScans) if (scans > UNSURE_SCANS_MAX) this.#stopWaiting(path);
-    if (unsurePaths.size > 0) timing.nextSearchMs = 0;
+    if (racedPaths.size > 0) timing.nextSearchMs = 0;
     if (!scanPlan.hasSearched) return;
-    reportUnclear(findings, streams);
+    reportAmbiguous(findings, streams);
     applySearched(findings, atMs, streams);
     forgetFinished(findings, steps, streams);
   }
 
-  async #act({ steps, findings: { unsurePaths } }: ScanPlan, options: Abortable): Promise<void> {
+  async #act({ steps, findings: { racedPaths } }: ScanPlan, options: Abortable): Promise<void> {
     const { deps, timing, logger } = this.#context;
     const { clock, registry } = deps;
     const slice = new TimeSlice(clock);
@@ -113,7 +113,7 @@ export class Scanner {
     for (const step of steps) {
       if (slice.isOver) await slice.yieldTurn(options);
       const { logPath, checkpoint } = step.stream;
-      const isUnsure = unsurePaths.has(logPath);
+      const isUnsure = racedPaths.has(logPath);
       const isPostponed = isUnsure && (this.#unsureScans.get(logPath) ?? 0) < UNSURE_SCANS_MAX;
       // A new file may belong to another path, so it gets no checkpoint yet.
       if (isPostponed && checkpoint === undefined) continue;
@@ -122,7 +122,7 @@ export class Scanner {
       const { stream, state } = result;
       if (state === "reading" || (checkpoint === undefined && state === "queued"))
         timing.leaveOut(clock.monotonicMs() - startedAtMs);
-      if (state === "changed") unsurePaths.add(logPath);
+      if (state === "changed") racedPaths.add(logPath);
       this.#enter(result);
       if (state === "queued" && !isUnsure && this.#streams.isWide && stream.path.streams.length === 1)
         this.#deferred.add({ ...step, stream });

@@ -3,17 +3,17 @@ import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { foldersStamp } from "../fs/stat.ts";
 import { KERNEL_TICK_MS, msOf } from "../fs/times.ts";
-import { LookingSince } from "../rotation/covered-since.ts";
-import type { Findings, GapRule, PathFacts, Present, ScanResult } from "../rotation/findings.ts";
-import { renewIdentities } from "../rotation/renumbering.ts";
-import { type SearchOptions, search, sightMatch } from "../rotation/search.ts";
-import { gapSinceMs, isBornSince } from "../stream/blind-window.ts";
+import { CoveredSince } from "../rotation/covered-since.ts";
+import type { BlindWindowRule, Findings, MatchedFile, PathFacts, ScanResult } from "../rotation/findings.ts";
+import { updateIdentities } from "../rotation/renumbering.ts";
+import { type SearchOptions, scanResultOf, search } from "../rotation/search.ts";
+import { blindSinceMs, isCreatedSince } from "../stream/blind-window.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
 import { applyCandidates, applyLocations } from "./apply.ts";
-import { type FoundByPattern, PatternFiles } from "./matches.ts";
+import { GlobMatcher, type GlobMatches } from "./matches.ts";
 import { type Circumstances, plan, type Step } from "./plan.ts";
 
 /** The findings of a scan, and the steps that follow from them. */
@@ -29,7 +29,7 @@ export interface ScanPlan {
 
 /** The first half of a scan: it finds the files, records the findings, and plans. It opens no stream. */
 export class Survey {
-  readonly pattern: PatternFiles;
+  readonly pattern: GlobMatcher;
   /** The folders that would show a new file, as of the last scan. */
   folders: readonly string[] = [];
   /** Is the task wide, and do these folders show every change of its files? */
@@ -37,7 +37,7 @@ export class Survey {
   readonly #sameNames: SameNames;
   readonly #context: SourceContext;
   readonly #streams: Streams;
-  readonly #lookingSince: LookingSince;
+  readonly #lookingSince: CoveredSince;
   /** The version of the owners at the last search. */
   #claimsVersion = -1;
   #searchedAtMs: number | undefined;
@@ -47,20 +47,23 @@ export class Survey {
     this.#context = streams.context;
     this.#streams = streams;
     this.#sameNames = new SameNames(streams);
-    this.pattern = new PatternFiles(streams.context);
-    this.#lookingSince = new LookingSince(streams.context);
+    this.pattern = new GlobMatcher(streams.context);
+    this.#lookingSince = new CoveredSince(streams.context);
   }
 
   /** `gapOf` replaces the agent's rule for gaps. Rejects with the signal's reason. */
-  async take(options: { readonly signal: AbortSignal; readonly gapOf?: GapRule }): Promise<ScanPlan> {
+  async take(options: {
+    readonly signal: AbortSignal;
+    readonly blindWindowOf?: BlindWindowRule;
+  }): Promise<ScanPlan> {
     const streams = this.#streams;
     const { clock } = this.#context.deps;
     const atMs = clock.wallMs();
     const findings: Findings = {
       scanResults: new Map(),
-      relatives: [],
+      candidates: [],
       missed: new Map(),
-      unsurePaths: new Set(),
+      racedPaths: new Set(),
       overrunPaths: new Set(),
       archivedPaths: new Set(),
     };
@@ -74,10 +77,10 @@ export class Survey {
       this.#sameNames.remember(stamp);
       return nothingNew;
     }
-    await renewIdentities(present, streams, options);
+    await updateIdentities(present, streams, options);
     const slice = new TimeSlice(clock);
     for (const [key, file] of present) {
-      findings.scanResults.set(key, sightMatch(key, file, streams));
+      findings.scanResults.set(key, scanResultOf(key, file, streams));
       if (slice.isOver) await slice.yieldTurn(options);
     }
     const hasSearched = this.#isSearchDue || this.#hasChanged(findings);
@@ -85,7 +88,7 @@ export class Survey {
       await this.#search(findings, {
         atMs,
         patternFolders: patternFolders(),
-        gapOf: (facts) => this.#gapOf(facts),
+        blindWindowOf: (facts) => this.#blindWindowOf(facts),
         ...options,
       });
     const closed = await applyLocations(findings, streams, { ...options, hasSearched, isComplete });
@@ -104,7 +107,7 @@ export class Survey {
     };
   }
 
-  async #matchPattern(options: { readonly signal: AbortSignal }): Promise<FoundByPattern> {
+  async #matchPattern(options: { readonly signal: AbortSignal }): Promise<GlobMatches> {
     const { mounts } = this.#context.deps.scans;
     const found = await this.pattern.match(options);
     const { present, folders, hasNoLinks } = found;
@@ -135,7 +138,7 @@ export class Survey {
   }
 
   /** The usual case: the pattern matches just the open live files, and no other file is open or waits. Then there is nothing to plan. */
-  #isSteady(present: ReadonlyMap<string, Present>): boolean {
+  #isSteady(present: ReadonlyMap<string, MatchedFile>): boolean {
     const { files, all } = this.#streams;
     if (present.size !== files.size) return false;
     for (const [{ key, logPath, isActive }, { failedReads }] of files) {
@@ -173,28 +176,28 @@ export class Survey {
     });
     options.signal.throwIfAborted();
     applyCandidates(findings, this.#streams);
-    if (findings.unsurePaths.size === 0) {
+    if (findings.racedPaths.size === 0) {
       this.#searchedAtMs = options.atMs;
       this.#isFirstSearch = false;
     }
     this.#claimsVersion = version;
   }
 
-  #gapOf({ path, records, live }: PathFacts): ReturnType<GapRule> {
-    const stream = live && this.#streams.find(live.key, live.checkpoint);
+  #blindWindowOf({ path, checkpoints, active }: PathFacts): ReturnType<BlindWindowRule> {
+    const stream = active && this.#streams.find(active.key, active.checkpoint);
     const isWrittenUnwatched =
       stream?.pendingSearch !== undefined ||
-      live?.isRewritten === true ||
-      (live?.checkpoint !== undefined &&
+      active?.isRewritten === true ||
+      (active?.checkpoint !== undefined &&
         stream?.isOpen !== true &&
-        isWrittenUnseen(live.checkpoint, msOf(live.place.stats.mtimeNs)));
-    const sinceMs = gapSinceMs({
-      records,
-      live: live?.checkpoint,
+        isWrittenUnseen(active.checkpoint, msOf(active.place.stats.mtimeNs)));
+    const sinceMs = blindSinceMs({
+      checkpoints,
+      active: active?.checkpoint,
       isWrittenUnwatched,
       coveredSinceMs: () => this.#lookingSince.at(path),
     });
-    return sinceMs === undefined ? undefined : (file) => isBornSince(file, sinceMs);
+    return sinceMs === undefined ? undefined : (file) => isCreatedSince(file, sinceMs);
   }
 }
 

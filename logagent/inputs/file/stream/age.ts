@@ -1,12 +1,12 @@
 import {
-  compareMarks,
+  compareSuffixes,
   isCompressedName,
   isDate,
   mayBePort,
   parseRotatedName,
 } from "../../../../base/patterns/rotated-names.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { endedNs, keepsMtime, msOf, type NamedFile } from "../fs/times.ts";
+import { keepsMtime, lastWriteNs, msOf, type NamedFile } from "../fs/times.ts";
 import { wasAtPath } from "./blind-window.ts";
 
 /** Times that went through a floating-point number differ by this much at most. */
@@ -14,132 +14,6 @@ const ROUNDING_MS = 0.001;
 
 /** Breaks a tie: rotation compresses the oldest files first, and a file that the agent saw came before those it missed. */
 const RANK = { seen: 0, "unseen, compressed": 1, unseen: 2 } as const;
-
-/** The facts that put the files of one log in order. Times are milliseconds since the Unix epoch. */
-export interface Age {
-  /** 0: the file system keeps no births, or the file was compressed before the agent saw it. */
-  readonly bornMs: number;
-  /** The last write. */
-  readonly writtenMs: number;
-  readonly rank: number;
-  /** When the agent found it. It is set only for an open file that the pattern no longer finds. */
-  readonly foundMs?: number | undefined;
-  /** It is compressed, and `writtenMs` is a time from its life. */
-  readonly isTimeKept?: boolean;
-  /** Where the file is, for the mark that rotation put into its name. */
-  readonly path: string;
-  /** That mark, once it was needed. A sort asks for it many times. */
-  mark?: string;
-}
-
-export const UNKNOWN_AGE: Age = { bornMs: 0, writtenMs: 0, rank: RANK.seen, path: "" };
-
-/** Orders two generations by birth, then by the date in the name, then by the last write. Negative: `a` is older. 0: nothing tells. */
-export function compareAges(a: Age, b: Age): number {
-  if (a.bornMs !== 0 && b.bornMs !== 0 && a.bornMs !== b.bornMs) return a.bornMs - b.bornMs;
-  const marks = [markOfAge(a), markOfAge(b)] as const;
-  // The kubelet compresses a file one rotation later, and does not keep its time. The date in its name is still right.
-  const byDate = marks.every(isDate) ? compareMarks(withoutCounter(marks[0]), withoutCounter(marks[1])) : 0;
-  if (byDate !== 0) return byDate;
-  if (isWrittenAfter(a, b) || isWrittenAfter(b, a)) return isWrittenAfter(a, b) ? 1 : -1;
-  if (Math.abs(a.writtenMs - b.writtenMs) > ROUNDING_MS) return a.writtenMs - b.writtenMs;
-  // Both ended in one tick of the clock. Numbers may count either way, so they come first only if a birth agrees.
-  const byMark = compareMarks(...marks);
-  return byMark !== 0 && isBornEarlier(byMark < 0 ? a : b) ? byMark : a.rank - b.rank || byMark;
-}
-
-/** logrotate hands on the time from before the rotation. A late write to the file before it may be younger than that. */
-function isWrittenAfter(packed: Age, { foundMs }: Age): boolean {
-  return packed.isTimeKept === true && foundMs !== undefined && packed.writtenMs > foundMs;
-}
-
-/** A file of a log whose live name changes. `date` is the date in that name. */
-interface SeriesAge {
-  readonly date: string | undefined;
-  readonly age: Age;
-}
-
-/** Orders the files of a series. The writer chose the date in the name, so that date counts before the file times. */
-export function compareInSeries(a: SeriesAge, b: SeriesAge): number {
-  return (a.date === b.date ? 0 : compareMarks(a.date ?? "", b.date ?? "")) || compareAges(a.age, b.age);
-}
-
-/** Orders the files of a ring. They are reused, so only the last write tells which content is older. */
-export function compareLastWrites(a: { readonly mtimeMs: number }, b: { readonly mtimeMs: number }): number {
-  return a.mtimeMs - b.mtimeMs;
-}
-
-function isBornEarlier({ bornMs, writtenMs }: Age): boolean {
-  return bornMs !== 0 && writtenMs - bornMs > ROUNDING_MS;
-}
-
-export function ageOf({
-  place,
-  checkpoint,
-}: {
-  readonly place: Place;
-  readonly checkpoint: Checkpoint | undefined;
-}): Age {
-  // All contents of a truncated file share its birth.
-  const bornMs =
-    checkpoint === undefined || checkpoint.isPacked === true || checkpoint.cutBy !== undefined
-      ? 0
-      : msOf(checkpoint.birthtimeNs);
-  if (!("stats" in place)) return { ...UNKNOWN_AGE, bornMs };
-  const { kind, path, stats } = place;
-  const isSeen = kind === "live" || (checkpoint !== undefined && wasAtPath(checkpoint));
-  if (kind === "compressed") {
-    const rank = isSeen ? RANK.seen : RANK["unseen, compressed"];
-    return { bornMs, writtenMs: msOf(endedNs(stats)), rank, path, isTimeKept: keepsMtime(stats) };
-  }
-  const rank = isSeen ? RANK.seen : RANK.unseen;
-  // After `copytruncate`, the new stream is younger than the copy, although its file is older.
-  const isSuccessor = kind !== "live" && stats.birthtimeNs !== 0n && checkpoint?.startedAtMs !== undefined;
-  return {
-    bornMs: Math.max(msOf(stats.birthtimeNs), isSuccessor ? (checkpoint.startedAtMs ?? 0) : 0),
-    writtenMs: msOf(stats.mtimeNs),
-    rank,
-    path,
-  };
-}
-
-/** A counter behind a date is used again as soon as its file is deleted. */
-function withoutCounter(mark: string): string {
-  const date = mark.replace(/[._-]\d{1,3}$/, "");
-  return date.replaceAll(/\D/g, "").length >= "YYYYMMDD".length ? date : mark;
-}
-
-function markOfAge(age: Age): string {
-  age.mark ??= markOf(age.path);
-  return age.mark;
-}
-
-function markOf(path: string): string {
-  return parseRotatedName(path).at(-1)?.mark ?? "";
-}
-
-/** For sorting rotated files that have no checkpoint. */
-export function byAge(a: NamedFile, b: NamedFile): number {
-  const age = (file: NamedFile) =>
-    ageOf({
-      place: { ...file, kind: isCompressedName(file.path) ? "compressed" : "moved" },
-      checkpoint: undefined,
-    });
-  return compareAges(age(a), age(b));
-}
-
-/** Do the names, the last writes and the last renames all say that a plain file is older than another file? */
-export function wasRotatedBefore(plain: NamedFile, { path, stats }: NamedFile): boolean {
-  return (
-    !isCompressedName(plain.path) &&
-    plain.stats.size > 0n &&
-    !mayBePort(markOf(plain.path)) &&
-    parseRotatedName(plain.path).at(-1)?.form === parseRotatedName(path).at(-1)?.form &&
-    compareMarks(markOf(plain.path), markOf(path)) < 0 &&
-    plain.stats.mtimeNs <= stats.mtimeNs &&
-    plain.stats.ctimeNs <= stats.ctimeNs
-  );
-}
 
 /** Where a generation is. */
 export type Place =
@@ -157,3 +31,133 @@ export type Place =
   | { readonly kind: "taken" }
   /** A folder or a compressed file can't be read. */
   | { readonly kind: "unknown" };
+
+/** The facts that put the files of one log in order. Times are milliseconds since the Unix epoch. */
+export interface Age {
+  /** 0: the file system keeps no births, or the file was compressed before the agent saw it. */
+  readonly createdMs: number;
+  /** The last write. */
+  readonly writtenMs: number;
+  readonly rank: number;
+  /** When the agent found it. It is set only for an open file that the pattern no longer finds. */
+  readonly foundMs?: number | undefined;
+  /** It is compressed, and `writtenMs` is a time from its life. */
+  readonly isTimeKept?: boolean;
+  /** Where the file is, for the mark that rotation put into its name. */
+  readonly path: string;
+  /** That mark, once it was needed. A sort asks for it many times. */
+  suffix?: string;
+}
+
+export const UNKNOWN_AGE: Age = { createdMs: 0, writtenMs: 0, rank: RANK.seen, path: "" };
+
+/** A file of a log whose live name changes. `date` is the date in that name. */
+interface SeriesAge {
+  readonly date: string | undefined;
+  readonly age: Age;
+}
+
+export function ageOf({
+  place,
+  checkpoint,
+}: {
+  readonly place: Place;
+  readonly checkpoint: Checkpoint | undefined;
+}): Age {
+  // All contents of a truncated file share its birth.
+  const createdMs =
+    checkpoint === undefined || checkpoint.isPacked === true || checkpoint.cutBy !== undefined
+      ? 0
+      : msOf(checkpoint.birthtimeNs);
+  if (!("stats" in place)) return { ...UNKNOWN_AGE, createdMs };
+  const { kind, path, stats } = place;
+  const isSeen = kind === "live" || (checkpoint !== undefined && wasAtPath(checkpoint));
+  if (kind === "compressed") {
+    const rank = isSeen ? RANK.seen : RANK["unseen, compressed"];
+    return { createdMs, writtenMs: msOf(lastWriteNs(stats)), rank, path, isTimeKept: keepsMtime(stats) };
+  }
+  const rank = isSeen ? RANK.seen : RANK.unseen;
+  // After `copytruncate`, the new stream is younger than the copy, although its file is older.
+  const isSuccessor = kind !== "live" && stats.birthtimeNs !== 0n && checkpoint?.startedAtMs !== undefined;
+  return {
+    createdMs: Math.max(msOf(stats.birthtimeNs), isSuccessor ? (checkpoint.startedAtMs ?? 0) : 0),
+    writtenMs: msOf(stats.mtimeNs),
+    rank,
+    path,
+  };
+}
+
+/** Orders two generations by birth, then by the date in the name, then by the last write. Negative: `a` is older. 0: nothing tells. */
+export function compareAges(a: Age, b: Age): number {
+  if (a.createdMs !== 0 && b.createdMs !== 0 && a.createdMs !== b.createdMs) return a.createdMs - b.createdMs;
+  const suffixes = [suffixOfAge(a), suffixOfAge(b)] as const;
+  // The kubelet compresses a file one rotation later, and does not keep its time. The date in its name is still right.
+  const byDate = suffixes.every(isDate)
+    ? compareSuffixes(withoutCounter(suffixes[0]), withoutCounter(suffixes[1]))
+    : 0;
+  if (byDate !== 0) return byDate;
+  if (isWrittenAfter(a, b) || isWrittenAfter(b, a)) return isWrittenAfter(a, b) ? 1 : -1;
+  if (Math.abs(a.writtenMs - b.writtenMs) > ROUNDING_MS) return a.writtenMs - b.writtenMs;
+  // Both ended in one tick of the clock. Numbers may count either way, so they come first only if a birth agrees.
+  const bySuffix = compareSuffixes(...suffixes);
+  return bySuffix !== 0 && wasCreatedBeforeLastWrite(bySuffix < 0 ? a : b)
+    ? bySuffix
+    : a.rank - b.rank || bySuffix;
+}
+
+/** Orders the files of a series. The writer chose the date in the name, so that date counts before the file times. */
+export function compareInSeries(a: SeriesAge, b: SeriesAge): number {
+  return (a.date === b.date ? 0 : compareSuffixes(a.date ?? "", b.date ?? "")) || compareAges(a.age, b.age);
+}
+
+/** Orders the files of a ring. They are reused, so only the last write tells which content is older. */
+export function compareLastWrites(a: { readonly mtimeMs: number }, b: { readonly mtimeMs: number }): number {
+  return a.mtimeMs - b.mtimeMs;
+}
+
+/** For sorting rotated files that have no checkpoint. */
+export function byAge(a: NamedFile, b: NamedFile): number {
+  const age = (file: NamedFile) =>
+    ageOf({
+      place: { ...file, kind: isCompressedName(file.path) ? "compressed" : "moved" },
+      checkpoint: undefined,
+    });
+  return compareAges(age(a), age(b));
+}
+
+/** Do the names, the last writes and the last renames all say that a plain file is older than another file? */
+export function wasRotatedBefore(plain: NamedFile, { path, stats }: NamedFile): boolean {
+  return (
+    !isCompressedName(plain.path) &&
+    plain.stats.size > 0n &&
+    !mayBePort(suffixOf(plain.path)) &&
+    parseRotatedName(plain.path).at(-1)?.template === parseRotatedName(path).at(-1)?.template &&
+    compareSuffixes(suffixOf(plain.path), suffixOf(path)) < 0 &&
+    plain.stats.mtimeNs <= stats.mtimeNs &&
+    plain.stats.ctimeNs <= stats.ctimeNs
+  );
+}
+
+/** logrotate hands on the time from before the rotation. A late write to the file before it may be younger than that. */
+function isWrittenAfter(archive: Age, { foundMs }: Age): boolean {
+  return archive.isTimeKept === true && foundMs !== undefined && archive.writtenMs > foundMs;
+}
+
+function wasCreatedBeforeLastWrite({ createdMs, writtenMs }: Age): boolean {
+  return createdMs !== 0 && writtenMs - createdMs > ROUNDING_MS;
+}
+
+/** A counter behind a date is used again as soon as its file is deleted. */
+function withoutCounter(suffix: string): string {
+  const date = suffix.replace(/[._-]\d{1,3}$/, "");
+  return date.replaceAll(/\D/g, "").length >= "YYYYMMDD".length ? date : suffix;
+}
+
+function suffixOfAge(age: Age): string {
+  age.suffix ??= suffixOf(age.path);
+  return age.suffix;
+}
+
+function suffixOf(path: string): string {
+  return parseRotatedName(path).at(-1)?.suffix ?? "";
+}

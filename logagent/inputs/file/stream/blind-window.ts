@@ -1,5 +1,5 @@
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
-import { bornNs, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../fs/times.ts";
+import { createdNs, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../fs/times.ts";
 
 /**
  * Since when a path may have had files or contents that no look has seen, in milliseconds since the Unix epoch. Only a file that was
@@ -8,28 +8,30 @@ import { bornNs, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../fs/t
  * A gap begins with the last look that saw a known file at the path. It ends when a search has found all that was born since. It follows
  * from the records alone, so it outlasts a crash.
  */
-export function gapSinceMs(path: {
+export function blindSinceMs(path: {
   /** The records of the files that were first found at the path. */
-  readonly records: readonly Checkpoint[];
+  readonly checkpoints: readonly Checkpoint[];
   /** The checkpoint of the file that is there now, if it has one. */
-  readonly live: Checkpoint | undefined;
+  readonly active: Checkpoint | undefined;
   /** That file was written while it was closed, or while it had no more than a header. */
   readonly isWrittenUnwatched: boolean;
   /** Since when an entry has covered the path. */
   readonly coveredSinceMs: () => number | undefined;
 }): number | undefined {
-  const { records, live, isWrittenUnwatched } = path;
-  const seen = records.filter(wasAtPath);
+  const { checkpoints, active, isWrittenUnwatched } = path;
+  const seen = checkpoints.filter(wasAtPath);
   // A truncation leaves no trace in a file that was empty, or had only the header that each content begins with.
-  const mayBeTruncated = live?.seen === 0 || isWrittenUnwatched;
-  if (live !== undefined && seen.includes(live) && live.leftAtMs === undefined && !mayBeTruncated)
+  const mayBeTruncated = active?.seen === 0 || isWrittenUnwatched;
+  if (active !== undefined && seen.includes(active) && active.leftAtMs === undefined && !mayBeTruncated)
     return undefined;
   if (seen.length > 0)
     return seen.reduce((latestMs, checkpoint) => Math.max(latestMs, lastAtPathMs(checkpoint)), 0);
   const coveredMs = path.coveredSinceMs();
   if (coveredMs !== undefined) return Math.floor(coveredMs) - KERNEL_TICK_MS;
   // Exactly once: a lost data folder may leave only the position of a rotated file, and no mark of the entry.
-  const rotated = records.filter(({ committed, isPacked }) => committed !== undefined && isPacked !== true);
+  const rotated = checkpoints.filter(
+    ({ committed, isPacked }) => committed !== undefined && isPacked !== true,
+  );
   return rotated.length === 0 ? undefined : Math.max(...rotated.map(neverAtPathMs));
 }
 
@@ -51,6 +53,6 @@ export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: Checkpoint): n
 }
 
 /** Was a file born at or after this time? An old log may be compressed or unpacked late, so its last write has to be as recent. */
-export function isBornSince({ stats }: NamedFile, sinceMs: number): boolean {
-  return msOf(bornNs(stats)) >= sinceMs && msOf(stats.mtimeNs) >= sinceMs;
+export function isCreatedSince({ stats }: NamedFile, sinceMs: number): boolean {
+  return msOf(createdNs(stats)) >= sinceMs && msOf(stats.mtimeNs) >= sinceMs;
 }

@@ -172,7 +172,7 @@ export class LogPath {
     const compareTo = (other: Stream) => (other.hasTrueAge ? compareAges(stream.age, other.age) : 0);
     // Without creation times the last writes are compared, and a late write makes an old file look new.
     const lastOlder =
-      stream.age.bornMs === 0
+      stream.age.createdMs === 0
         ? this.#streams.findLastIndex((other) => !other.isActive && compareTo(other) > 0)
         : -1;
     const isNewer = (other: Stream, at: number) => other.isActive || (at > lastOlder && compareTo(other) < 0);

@@ -13,9 +13,49 @@ import { Problems } from "../../shared/problems.ts";
 import { RefusedLines } from "../../shared/refused-lines.ts";
 import { newTotals, type TailTotals } from "../../shared/totals.ts";
 import type { PathOwners } from "../discovery/owners.ts";
-import { type ScanQueue, ScanTiming } from "../discovery/scan-schedule.ts";
+import { type ScanQueue, ScanSchedule } from "../discovery/scan-schedule.ts";
 import type { AllowList, OpenLimits, OwnFiles } from "../fs/open.ts";
 import type { FileRegistry } from "../registry/registry.ts";
+
+/** The dependencies of tail tasks. All tasks of an agent share one object. The supervisor owns its parts and closes them. */
+export interface TailDeps {
+  /** The address that identifies this agent. */
+  readonly ip: string;
+  /** Absent: the name that the kernel has. In a container that is not the server's. */
+  readonly machineName?: string | undefined;
+  /** See `ShippedFile`. */
+  readonly partitionBy?: string;
+  readonly sink: Pick<Sink, "deliver" | "topic" | "canAccept" | "abandon">;
+  /** The supervisor closes the store after the last task has stopped. */
+  readonly checkpoints: CheckpointStore;
+  /** Decides which entry ships a file. Call `followPaths` with the whole config before its tasks start or stop. */
+  readonly owners: PathOwners;
+  readonly registry: FileRegistry;
+  /** Limits the memory of read buffers. */
+  readonly chunks: ChunkPool;
+  /** Runs rules that are too expensive for the event loop. Undefined: all rules run on this thread. */
+  readonly workers?: RuleWorkers | undefined;
+  /** Limits the number of concurrent scans. */
+  readonly scans: ScanQueue;
+  /** The compiled `allow` option. */
+  readonly allow: AllowList;
+  /** Undefined: this process writes no files. */
+  readonly own?: OwnFiles;
+  /** Default: WIDE_FILES_MIN. The model test lowers it, so that its few files take the short cuts too. */
+  readonly wideFilesMin?: number;
+  /** Of this task alone. Undefined: a new entry begins with the task's first scan. */
+  readonly beginning?: InitialSnapshot | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The moment at which a new entry was applied, if its task starts later. */
+export interface InitialSnapshot {
+  /** Milliseconds since the Unix epoch. */
+  readonly atMs: number;
+  /** The files that matched then, by `fileKeyOf`. `from: end` skips nothing of others. */
+  readonly keys: ReadonlySet<string>;
+}
 
 /** The shared state of one task. It also identifies the task in the registry. */
 export class SourceContext {
@@ -25,7 +65,7 @@ export class SourceContext {
   readonly totals: TailTotals = newTotals();
   readonly problems: Problems;
   readonly refusedLines: RefusedLines;
-  readonly timing = new ScanTiming();
+  readonly timing = new ScanSchedule();
   /** The matching paths that the agent writes itself, as of the last scan. */
   ownPaths: ReadonlySet<string> = new Set();
 
@@ -70,44 +110,4 @@ export class SourceContext {
   ownerFor({ path }: Checkpoint): Pick<Checkpoint, "entry" | "topic"> {
     return { entry: this.entry.path, topic: topicOfFile(this.entry, path) };
   }
-}
-
-/** The moment at which a new entry was applied, if its task starts later. */
-export interface EntryBeginning {
-  /** Milliseconds since the Unix epoch. */
-  readonly atMs: number;
-  /** The files that matched then, by `fileKeyOf`. `from: end` skips nothing of others. */
-  readonly keys: ReadonlySet<string>;
-}
-
-/** The dependencies of tail tasks. All tasks of an agent share one object. The supervisor owns its parts and closes them. */
-export interface TailDeps {
-  /** The address that identifies this agent. */
-  readonly ip: string;
-  /** Absent: the name that the kernel has. In a container that is not the server's. */
-  readonly machineName?: string | undefined;
-  /** See `ShippedFile`. */
-  readonly partitionBy?: string;
-  readonly sink: Pick<Sink, "deliver" | "topic" | "canAccept" | "abandon">;
-  /** The supervisor closes the store after the last task has stopped. */
-  readonly checkpoints: CheckpointStore;
-  /** Decides which entry ships a file. Call `followPaths` with the whole config before its tasks start or stop. */
-  readonly owners: PathOwners;
-  readonly registry: FileRegistry;
-  /** Limits the memory of read buffers. */
-  readonly chunks: ChunkPool;
-  /** Runs rules that are too expensive for the event loop. Undefined: all rules run on this thread. */
-  readonly workers?: RuleWorkers | undefined;
-  /** Limits the number of concurrent scans. */
-  readonly scans: ScanQueue;
-  /** The compiled `allow` option. */
-  readonly allow: AllowList;
-  /** Undefined: this process writes no files. */
-  readonly own?: OwnFiles;
-  /** Default: WIDE_FILES_MIN. The model test lowers it, so that its few files take the short cuts too. */
-  readonly wideFilesMin?: number;
-  /** Of this task alone. Undefined: a new entry begins with the task's first scan. */
-  readonly beginning?: EntryBeginning | undefined;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }

@@ -60,7 +60,7 @@ export function createCheckpoint(
   return deps.checkpoints.create({
     ...sample,
     // A new config may have given the path to another entry.
-    entry: deps.owners.heirOf({ path, entry: entry.path }) ?? entry.path,
+    entry: deps.owners.newOwnerOf({ path, entry: entry.path }) ?? entry.path,
     topic: topicOfFile(entry, path),
   });
 }

@@ -3,6 +3,9 @@ import type { FileProgress, RotatedFile } from "../../../../conf/fleet/tasks-que
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Streams } from "./streams.ts";
 
+/** A shorter wait for another file is part of every rotation. */
+export const WAIT_SHOWN_MS = 30_000;
+
 /** How far a task is behind its files. */
 export interface Backlog {
   /** On disk, or read, and not acknowledged. */
@@ -42,21 +45,18 @@ export function progressOf({ files, all }: Streams): FileProgress[] {
 
 /** The rotated files that have nothing left to ship, the newest first. The checkpoints know them, also those of earlier runs. */
 export function rotatedOf({ all, context }: Streams): RotatedFile[] {
-  const live = new Set(
+  const active = new Set(
     all.flatMap(({ isActive, checkpoint }) => (isActive && checkpoint ? [checkpoint] : [])),
   );
-  const livePaths = new Set([...live].map(({ path }) => path));
+  const activePaths = new Set([...active].map(({ path }) => path));
   // A file that was only deleted has no successor.
   const hasLeft = ({ path, leftAtMs, isGone }: Checkpoint) =>
-    livePaths.has(path) || (leftAtMs !== undefined && isGone !== true);
+    activePaths.has(path) || (leftAtMs !== undefined && isGone !== true);
   return [...context.deps.checkpoints.ofEntry(context.entry.path)]
-    .filter((one) => !live.has(one) && hasLeft(one) && one.offset >= one.seen && one.account.acked > 0)
+    .filter((one) => !active.has(one) && hasLeft(one) && one.offset >= one.seen && one.account.acked > 0)
     .sort((a, b) => (b.writtenAtMs ?? b.seenAtMs) - (a.writtenAtMs ?? a.seenAtMs))
     .map(({ path, account, writtenAtMs }) => ({ path, bytesShipped: account.acked, writtenAtMs }));
 }
-
-/** A shorter wait for another file is part of every rotation. */
-export const WAIT_SHOWN_MS = 30_000;
 
 /** Names the first file that has long had lines to ship, and waits for an older one. */
 export function waitProblems({ files, series, context }: Streams): readonly Problem[] {

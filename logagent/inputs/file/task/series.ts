@@ -7,6 +7,34 @@ import { type Age, compareInSeries, compareLastWrites } from "../stream/age.ts";
 /** A file that is still written this long after the next one began to wait belongs to another writer. */
 const SERIES_OVERLAP_MS = 10_000;
 
+const KUBELET_LOG = /\/var\/log\/pods\/[^/]+\/[^/]+\/\d+\.log$/;
+
+/** A date, with the time or the counter behind it. */
+const DATE = /(?:19|20)\d\d[._:-]?[01]\d[._:-]?[0-3]\d(?:[\d._:T-]*\d)?/;
+
+/** A date with the year at its end. The name does not say whether the day or the month comes first. */
+const YEAR_LAST = /(?<!\d)[0-3]?\d[._-][0-3]?\d[._-](?:19|20)\d\d(?!\d)/;
+
+/** As `%a` or `%A` of strftime gives it, at the end of the name: `ceph-mon.1.log` has none. */
+const WEEKDAY = /(?<![a-z])(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?(?=(?:\.[a-z]+)?$)/i;
+
+/** The last number of a name, with what separates it. */
+const COUNTER = /[._-]?(\d+)(?=\D*$)/;
+
+/** A counter behind the extension. */
+const APPENDED_NUMBER = /\.\d+$/;
+
+/** What the path of a live file says of its place in a series. */
+interface SeriesName {
+  /** The path without the part that changes from file to file. */
+  readonly series: string;
+  /** The part of its dates that can be sorted, which may be none. Undefined: its path has no date. */
+  readonly date: string | undefined;
+  /** The last number in its name, or 0 if there is none. */
+  readonly number: number;
+  readonly hasWeekday: boolean;
+}
+
 interface Member extends Omit<SeriesName, "series"> {
   readonly file: OpenFile;
   /** The same for all files of a series. `link` lets them share one string. */
@@ -30,7 +58,7 @@ export class Series {
   readonly #opened = new Set<Member>();
 
   add(file: OpenFile, topic: string): void {
-    const { series, ...name } = readSeriesName(file.stream.logPath);
+    const { series, ...name } = parseSeriesName(file.stream.logPath);
     const key = `${topic} ${series}`;
     const member = { file, key, ...name, before: undefined, next: undefined, isWaiting: true };
     this.#members.set(file, member);
@@ -43,7 +71,7 @@ export class Series {
     const keys = new Set(this.#opened.values().map(({ key }) => key));
     const concerned = this.#members
       .values()
-      .filter(({ key, file }) => keys.has(key) && this.#isLastInLane(file));
+      .filter(({ key, file }) => keys.has(key) && this.#isNewestAtPath(file));
     for (const [key, members] of Map.groupBy(concerned, ({ key }) => key)) {
       members.sort((a, b) =>
         compareInSeries({ date: a.date, age: a.file.stream.age }, { date: b.date, age: b.file.stream.age }),
@@ -52,12 +80,12 @@ export class Series {
         member.key = key;
         const before = members.at(at - 1);
         const isNext =
-          at === 0 ? member.date === undefined : before !== undefined && areNeighbours(before, member);
+          at === 0 ? member.date === undefined : before !== undefined && areConsecutive(before, member);
         member.before = isNext && before !== member ? before : undefined;
         member.next = members[(at + 1) % members.length];
         if (member.isWaiting) wait(member, { isFirst: at === 0 });
       }
-      if (members[0] !== undefined) breakRing(members[0]);
+      if (members[0] !== undefined) breakCycle(members[0]);
     }
     this.#opened.clear();
   }
@@ -65,10 +93,10 @@ export class Series {
   /** A file has got a new content. */
   startedOver(file: OpenFile): void {
     const member = this.#members.get(file);
-    if (member === undefined || !comesRound(member)) return;
+    if (member === undefined || !isReused(member)) return;
     member.waitingSinceMs = undefined;
     wait(member, { isFirst: false });
-    breakRing(member);
+    breakCycle(member);
   }
 
   before(file: OpenFile): OpenFile | undefined {
@@ -90,7 +118,7 @@ export class Series {
       before.grownAtMs - member.waitingSinceMs < SERIES_OVERLAP_MS;
     // A number may also tell apart the logs of workers, which are written at the same time.
     member.isWaiting =
-      mayEnd && this.#isLastInLane(file) && (member.date !== undefined || hasEndedBefore(before, member));
+      mayEnd && this.#isNewestAtPath(file) && (member.date !== undefined || hasEndedBefore(before, member));
     return !member.isWaiting;
   }
 
@@ -110,9 +138,9 @@ export class Series {
     if (file.size === 0 && !isRestartOf(file, next.file)) return undefined;
     if (beganAtMs(next.before) > beganAtMs(next) || !hasEndedBefore(file, next)) return undefined;
     // `app.log.1` may also be a copy. Then it was not written after `app.log`.
-    const countsOn = APPENDED_NUMBER.test(next.file.stream.logPath) && next.file.mtimeMs > file.mtimeMs;
+    const isCyclicWriter = APPENDED_NUMBER.test(next.file.stream.logPath) && next.file.mtimeMs > file.mtimeMs;
     // `worker-1.log` may only be quiet for a moment, so its truncation is still reported.
-    return { isCyclic: comesRound(next) || file.usage === "idle" || countsOn };
+    return { isCyclic: isReused(next) || file.usage === "idle" || isCyclicWriter };
   }
 
   remove(file: OpenFile): void {
@@ -136,39 +164,53 @@ export class Series {
   }
 
   /** No file of its logPath waits for such a file. So two files never wait for each other. */
-  #isLastInLane({ stream }: OpenFile): boolean {
+  #isNewestAtPath({ stream }: OpenFile): boolean {
     return stream.path.streams.at(-1) === stream;
   }
 }
 
-const KUBELET_LOG = /\/var\/log\/pods\/[^/]+\/[^/]+\/\d+\.log$/;
+/** For `explain`: the file of the same dated series that each file would wait for, by path. */
+export function predecessorsInSeries(
+  files: readonly { readonly path: string; readonly age: Age }[],
+): ReadonlyMap<string, string> {
+  const dated = files
+    .map((file) => ({ ...file, ...parseSeriesName(file.path) }))
+    .filter(({ date }) => date !== undefined);
+  const pairs = [...Map.groupBy(dated, ({ series }) => series).values()].flatMap((members) =>
+    members
+      .sort(compareInSeries)
+      .slice(1)
+      .map(({ path }, at) => [path, members[at]?.path ?? ""] as const),
+  );
+  return new Map(pairs);
+}
 
 /** The kubelet names a container's log by its restart count, and starts the next instance only after the previous one has exited. */
 function isRestartOf({ stream: { logPath } }: OpenFile, next: OpenFile): boolean {
   return KUBELET_LOG.test(logPath) && dirname(logPath) === dirname(next.stream.logPath);
 }
 
-function areNeighbours(before: Member, { date, hasWeekday, number }: Member): boolean {
+function areConsecutive(before: Member, { date, hasWeekday, number }: Member): boolean {
   return date !== undefined || hasWeekday || Math.abs(number - before.number) === 1;
 }
 
-function comesRound({ hasWeekday, file }: Member): boolean {
+function isReused({ hasWeekday, file }: Member): boolean {
   return hasWeekday || file.checkpoint.cameRoundAtMs !== undefined;
 }
 
 function wait(member: Member, { isFirst }: { readonly isFirst: boolean }): void {
   const before = member.before?.file;
-  member.isWaiting = before !== undefined && (!isFirst || comesRound(member));
+  member.isWaiting = before !== undefined && (!isFirst || isReused(member));
   if (member.isWaiting && before?.failedReads === 0) before.pollAt(0);
 }
 
 /** If all files of a series wait for each other, the one with the oldest content goes first. */
-function breakRing(start: Member): void {
-  const ring = new Set<Member>();
+function breakCycle(start: Member): void {
+  const cycle = new Set<Member>();
   let member: Member | undefined = start;
-  for (; member?.isWaiting === true && !ring.has(member); member = member.before) ring.add(member);
+  for (; member?.isWaiting === true && !cycle.has(member); member = member.before) cycle.add(member);
   if (member?.isWaiting === true)
-    [...ring].reduce((a, b) => (compareLastWrites(b.file, a.file) < 0 ? b : a)).isWaiting = false;
+    [...cycle].reduce((a, b) => (compareLastWrites(b.file, a.file) < 0 ? b : a)).isWaiting = false;
 }
 
 /** Has the program gone on from one file to the other? */
@@ -178,32 +220,10 @@ function hasEndedBefore({ mtimeMs }: OpenFile, next: Member): boolean {
 
 /** The content began at this time, or before. Two weekdays are never written at the same time, so there the last write will do. */
 function beganAtMs({ hasWeekday, file: { checkpoint, stream, mtimeMs } }: Member): number {
-  return hasWeekday ? mtimeMs : (checkpoint.cameRoundAtMs ?? (stream.age.bornMs || stream.age.writtenMs));
+  return hasWeekday ? mtimeMs : (checkpoint.cameRoundAtMs ?? (stream.age.createdMs || stream.age.writtenMs));
 }
 
-/** A date, with the time or the counter behind it. */
-const DATE = /(?:19|20)\d\d[._:-]?[01]\d[._:-]?[0-3]\d(?:[\d._:T-]*\d)?/;
-/** A date with the year at its end. The name does not say whether the day or the month comes first. */
-const YEAR_LAST = /(?<!\d)[0-3]?\d[._-][0-3]?\d[._-](?:19|20)\d\d(?!\d)/;
-/** As `%a` or `%A` of strftime gives it, at the end of the name: `ceph-mon.1.log` has none. */
-const WEEKDAY = /(?<![a-z])(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?(?=(?:\.[a-z]+)?$)/i;
-/** The last number of a name, with what separates it. */
-const COUNTER = /[._-]?(\d+)(?=\D*$)/;
-/** A counter behind the extension. */
-const APPENDED_NUMBER = /\.\d+$/;
-
-/** What the path of a live file says of its place in a series. */
-interface SeriesName {
-  /** The path without the part that changes from file to file. */
-  readonly series: string;
-  /** The part of its dates that can be sorted, which may be none. Undefined: its path has no date. */
-  readonly date: string | undefined;
-  /** The last number in its name, or 0 if there is none. */
-  readonly number: number;
-  readonly hasWeekday: boolean;
-}
-
-function readSeriesName(path: string): SeriesName {
+function parseSeriesName(path: string): SeriesName {
   const [folder, name] = [dirname(path), basename(path)];
   const sortable = DATE.exec(name)?.[0];
   const inName = sortable ?? YEAR_LAST.exec(name)?.[0];
@@ -218,20 +238,4 @@ function readSeriesName(path: string): SeriesName {
     number: Number(COUNTER.exec(name)?.[1] ?? 0),
     hasWeekday,
   };
-}
-
-/** For `explain`: the file of the same dated series that each file would wait for, by path. */
-export function predecessorsInSeries(
-  files: readonly { readonly path: string; readonly age: Age }[],
-): ReadonlyMap<string, string> {
-  const dated = files
-    .map((file) => ({ ...file, ...readSeriesName(file.path) }))
-    .filter(({ date }) => date !== undefined);
-  const pairs = [...Map.groupBy(dated, ({ series }) => series).values()].flatMap((members) =>
-    members
-      .sort(compareInSeries)
-      .slice(1)
-      .map(({ path }, at) => [path, members[at]?.path ?? ""] as const),
-  );
-  return new Map(pairs);
 }

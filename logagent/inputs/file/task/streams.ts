@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
-import { presentPath } from "../fs/open.ts";
+import { currentPath } from "../fs/open.ts";
 import { fileKeyOf } from "../fs/times.ts";
 import { commit, reportLoss } from "../registry/commit.ts";
 import { type NewlyOpen, OpenFile } from "../registry/open-file.ts";
@@ -202,7 +202,7 @@ export class Streams {
 
   /** Stops reading a file that has no shipment. The caller releases the descriptor, or leaves it in the registry. */
   close(file: OpenFile): void {
-    this.noteDirectory(file.checkpoint, presentPath(file.fd));
+    this.noteDirectory(file.checkpoint, currentPath(file.fd));
     this.#decompressed -= Number(file.isDecompressed);
     this.#changes += 1;
     this.quiet.delete(file);

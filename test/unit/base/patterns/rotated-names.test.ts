@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { compareMarks, gapsOfLiveName, parseRotatedName } from "../../../../base/patterns/rotated-names.ts";
+import {
+  compareSuffixes,
+  parseRotatedName,
+  wildcardsOfActiveName,
+} from "../../../../base/patterns/rotated-names.ts";
 
 suite("parseRotatedName()", () => {
   const cases: readonly (readonly [string, readonly string[]])[] = [
@@ -26,7 +30,7 @@ suite("parseRotatedName()", () => {
   for (const [name, expected] of cases) {
     test(`${name}: ${expected.join(", ") || "none"}`, () => {
       assert.deepEqual(
-        parseRotatedName(`/var/log/${name}`).map(({ before }) => before),
+        parseRotatedName(`/var/log/${name}`).map(({ original }) => original),
         expected,
       );
     });
@@ -52,7 +56,7 @@ suite("parseRotatedName() derives the live file name from the rotation scheme of
     ["svlogd", "current", "@400000006a44c8fa1d2b3c4d.s"],
   ] as const) {
     test(`${program}: ${generation}`, () => {
-      assert.ok(parseRotatedName(generation).some(({ before }) => before === live));
+      assert.ok(parseRotatedName(generation).some(({ original }) => original === live));
     });
   }
 
@@ -62,8 +66,8 @@ suite("parseRotatedName() derives the live file name from the rotation scheme of
     ["flexi_logger", "svc_rCURRENT.log", "svc_r00001.log"],
   ] as const) {
     test(`${program}, whose live file name also has a marker: ${generation}`, () => {
-      const gaps = gapsOfLiveName(live);
-      assert.ok(parseRotatedName(generation).some(({ gap }) => gaps.includes(gap)));
+      const wildcards = wildcardsOfActiveName(live);
+      assert.ok(parseRotatedName(generation).some(({ wildcard }) => wildcards.includes(wildcard)));
     });
   }
 });
@@ -79,9 +83,9 @@ suite("compareMarks()", () => {
     ["2026-11-21", "2026-11-21.1"],
   ] as const) {
     test(`${older} is older than ${younger}`, () => {
-      assert.ok(compareMarks(older, younger) < 0);
-      assert.ok(compareMarks(younger, older) > 0);
-      assert.equal(compareMarks(older, older), 0);
+      assert.ok(compareSuffixes(older, younger) < 0);
+      assert.ok(compareSuffixes(younger, older) > 0);
+      assert.equal(compareSuffixes(older, older), 0);
     });
   }
 });

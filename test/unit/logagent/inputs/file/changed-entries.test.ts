@@ -175,10 +175,10 @@ suite("A config that changes entries", () => {
     const [from, to] = [{ path: fixture.path("in-*.log") }, { path: fixture.path("out-*.log") }];
     await follow(fixture, [to]);
     fixture.owners.setOrder([from.path, to.path]);
-    assert.equal(fixture.owners.heirOf({ path: fixture.path("in-1.log"), entry: to.path }), undefined);
-    assert.equal(fixture.owners.heirOf({ path: fixture.path("in-1.log"), entry: "/removed" }), from.path);
-    assert.equal(fixture.owners.heirOf({ path: fixture.path("in-1.log"), entry: from.path }), undefined);
-    assert.equal(fixture.owners.heirOf({ path: "/nobody's", entry: "/removed" }), undefined);
+    assert.equal(fixture.owners.newOwnerOf({ path: fixture.path("in-1.log"), entry: to.path }), undefined);
+    assert.equal(fixture.owners.newOwnerOf({ path: fixture.path("in-1.log"), entry: "/removed" }), from.path);
+    assert.equal(fixture.owners.newOwnerOf({ path: fixture.path("in-1.log"), entry: from.path }), undefined);
+    assert.equal(fixture.owners.newOwnerOf({ path: "/nobody's", entry: "/removed" }), undefined);
   });
 
   test("a topic that changes: a deleted file that is held is shipped to its end, to the new one", async () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { linkSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { OVERLAPS_LOOKED_AT_MAX } from "../../../../../logagent/inputs/file/scan/matches.ts";
+import { OVERLAPS_CHECKED_MAX } from "../../../../../logagent/inputs/file/scan/matches.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 suite("TailSource and PathOwners", () => {
@@ -53,7 +53,7 @@ suite("TailSource and PathOwners", () => {
 
   test("looks at a thousand files that entries before it ship, and says that there are others", async () => {
     await using fixture = await SourceFixture.open();
-    const names = Array.from({ length: OVERLAPS_LOOKED_AT_MAX + 1 }, (_, n) => `n${10_000 + n}.log`);
+    const names = Array.from({ length: OVERLAPS_CHECKED_MAX + 1 }, (_, n) => `n${10_000 + n}.log`);
     for (const name of names) writeFileSync(fixture.path(name), "");
     fixture.owners.setOrder([fixture.path("n*.log"), fixture.path("*.log")]);
     const all = fixture.start({ path: fixture.path("*.log") });

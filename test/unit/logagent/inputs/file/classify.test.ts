@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { GenerationName } from "../../../../../base/patterns/rotated-names.ts";
-import { parseRotatedName, parseUnmarkedName } from "../../../../../base/patterns/rotated-names.ts";
-import type { Verdict } from "../../../../../logagent/inputs/file/rotation/classify.ts";
-import { judgeSuspects } from "../../../../../logagent/inputs/file/rotation/classify.ts";
+import type { RotatedName } from "../../../../../base/patterns/rotated-names.ts";
+import { parseRotatedName, parseUnsuffixedName } from "../../../../../base/patterns/rotated-names.ts";
+import type { Classification } from "../../../../../logagent/inputs/file/rotation/classify.ts";
+import { classify } from "../../../../../logagent/inputs/file/rotation/classify.ts";
 
 const SECOND = 1_000_000_000n;
 
@@ -19,8 +19,8 @@ interface Case {
   readonly size?: bigint;
 }
 
-const CASES: readonly (readonly [what: string, given: Case, expected: Verdict["kind"]])[] = [
-  ["a counter behind the whole name", { files: [["app.log.1", 1, 60, 60]] }, "generation"],
+const CASES: readonly (readonly [what: string, given: Case, expected: Classification["kind"]])[] = [
+  ["a counter behind the whole name", { files: [["app.log.1", 1, 60, 60]] }, "rotated"],
   [
     "a date behind the whole name",
     {
@@ -29,23 +29,23 @@ const CASES: readonly (readonly [what: string, given: Case, expected: Verdict["k
         ["app.log2026-12-18", 1, 60, 60],
       ],
     },
-    "generation",
+    "rotated",
   ],
-  ["`old` behind the whole name", { files: [["app.log.old", 1, 60, 60]] }, "generation"],
-  ["a padded counter", { files: [["app.log00523", 1, 60, 60]] }, "generation"],
-  ["a process id behind the whole name", { files: [["app.log.31337", 1, 60, 60]], live: 61 }, "unclear"],
+  ["`old` behind the whole name", { files: [["app.log.old", 1, 60, 60]] }, "rotated"],
+  ["a padded counter", { files: [["app.log00523", 1, 60, 60]] }, "rotated"],
+  ["a process id behind the whole name", { files: [["app.log.31337", 1, 60, 60]], live: 61 }, "ambiguous"],
   [
     "a large counter next to a known one",
     { files: [["app.log.524", 1, 60, 60]], known: ["app.log.523"] },
-    "generation",
+    "rotated",
   ],
   [
     "a file that was renamed when the live one began",
     { files: [["app-1.log", 1, 60, 61]], live: 61 },
-    "generation",
+    "rotated",
   ],
-  ["a file that was renamed long before that", { files: [["app-1.log", 1, 60, 61]], live: 180 }, "unclear"],
-  ["a renamed file without a successor", { files: [["app-1.log", 1, 60, 61]] }, "unclear"],
+  ["a file that was renamed long before that", { files: [["app-1.log", 1, 60, 61]], live: 180 }, "ambiguous"],
+  ["a renamed file without a successor", { files: [["app-1.log", 1, 60, 61]] }, "ambiguous"],
   [
     "a row of files of which one shows its rename",
     {
@@ -55,38 +55,38 @@ const CASES: readonly (readonly [what: string, given: Case, expected: Verdict["k
       ],
       live: 121,
     },
-    "generation",
+    "rotated",
   ],
   [
     "a compressed file that ended when the live one began",
     { files: [["app-1.log.gz", 500, 60, 500]], live: 60 },
-    "generation",
+    "rotated",
   ],
   [
     "a compressed file that ended long before",
     { files: [["app-1.log.gz", 500, 60, 500]], live: 180 },
-    "unclear",
+    "ambiguous",
   ],
   [
     "a name like the known ones",
     { files: [["app.1.log", 1, 60, 60]], known: ["app.2.log"], live: 60 },
-    "generation",
+    "rotated",
   ],
   [
     "a name unlike the known ones",
     { files: [["app-1.log", 1, 60, 60]], known: ["app.2.log"], live: 60 },
     "other",
   ],
-  ["a second instance that was never renamed", { files: [["app-2.log", 1, 60, 60]], live: 60 }, "unclear"],
+  ["a second instance that was never renamed", { files: [["app-2.log", 1, 60, 60]], live: 60 }, "ambiguous"],
   [
     "a port in the place of a known counter",
     { files: [["app-6380.log", 1, 60, 61]], known: ["app-1.log"], live: 61 },
-    "unclear",
+    "ambiguous",
   ],
   [
     "a port, in a file that got its owner at the rotation",
     { files: [["app-6380.log", 1, 60, 61]], live: 61 },
-    "unclear",
+    "ambiguous",
   ],
   [
     "a file that is younger than the live one",
@@ -96,15 +96,15 @@ const CASES: readonly (readonly [what: string, given: Case, expected: Verdict["k
   [
     "a file that grows beside the live one",
     { files: [["app-2.log", 1, 62, 62]], known: ["app-1.log"], live: 61 },
-    "unclear",
+    "ambiguous",
   ],
   [
     "the same, though its mode was changed",
     { files: [["app-2.log", 1, 300, 301]], known: ["app-1.log"], live: 61 },
-    "unclear",
+    "ambiguous",
   ],
-  ["an empty file that got its owner", { files: [["app-2.log", 1, 1, 2]], live: 2, size: 0n }, "unclear"],
-  ["a word in the place of a mark", { files: [["app.log.Mon", 1, 60, 61]], live: 61 }, "unclear"],
+  ["an empty file that got its owner", { files: [["app-2.log", 1, 1, 2]], live: 2, size: 0n }, "ambiguous"],
+  ["a word in the place of a mark", { files: [["app.log.Mon", 1, 60, 61]], live: 61 }, "ambiguous"],
   ["a lock file", { files: [["app.log.lck", 1, 1, 1]], live: 2 }, "other"],
   [
     "the next file of a writer that counts up",
@@ -113,9 +113,9 @@ const CASES: readonly (readonly [what: string, given: Case, expected: Verdict["k
   ],
 ];
 
-function nameOf(path: string): GenerationName {
-  const name = [...parseRotatedName(path), ...parseUnmarkedName(path)].find(
-    ({ before }) => before === "app.log",
+function nameOf(path: string): RotatedName {
+  const name = [...parseRotatedName(path), ...parseUnsuffixedName(path)].find(
+    ({ original }) => original === "app.log",
   );
   assert.ok(name !== undefined, `${path} is named after app.log`);
   return name;
@@ -124,17 +124,17 @@ function nameOf(path: string): GenerationName {
 test("judgeSuspects() doubts a file in a folder below, where the rotated files lie beside the log", () => {
   const stats = { size: 1n, birthtimeNs: 1n, mtimeNs: 2n, ctimeNs: 3n };
   const suspect = {
-    name: { ...nameOf("app.log.1"), below: "old" },
+    name: { ...nameOf("app.log.1"), subfolder: "old" },
     stats,
     isCompressed: false,
     isMatched: false,
   };
-  const [verdict] = judgeSuspects([suspect], {
+  const [classification] = classify([suspect], {
     knownNames: [nameOf("app.log.1")],
-    liveBornNs: 3n,
-    isLiveKnown: false,
+    activeCreatedNs: 3n,
+    isActiveKnown: false,
   });
-  assert.equal(verdict?.kind, "unclear");
+  assert.equal(classification?.kind, "ambiguous");
 });
 
 suite("judgeSuspects()", () => {
@@ -149,11 +149,11 @@ suite("judgeSuspects()", () => {
       }));
       const facts = {
         knownNames: known.map(nameOf),
-        liveBornNs: live === undefined ? undefined : ns(live),
-        isLiveKnown: false,
+        activeCreatedNs: live === undefined ? undefined : ns(live),
+        isActiveKnown: false,
       };
       assert.deepEqual(
-        judgeSuspects(suspects, facts).map(({ kind }) => kind),
+        classify(suspects, facts).map(({ kind }) => kind),
         files.map(() => expected),
       );
     });

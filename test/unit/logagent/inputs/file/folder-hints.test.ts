@@ -6,20 +6,20 @@ import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { pino } from "pino";
 import { systemClock as clock } from "../../../../../base/async/clock.ts";
-import { FolderHints, type Hint } from "../../../../../logagent/inputs/file/discovery/watcher.ts";
+import { DirectoryWatcher, type Hint } from "../../../../../logagent/inputs/file/discovery/watcher.ts";
 
 const WAIT_MS = 10_000;
 const logger = pino({ level: "silent" });
 
 /** A folder with one file in it, watched; what was told so far. */
 async function watched(
-  run: (fixture: { folder: string; hints: FolderHints; told: Hint[] }) => Promise<void>,
+  run: (fixture: { folder: string; hints: DirectoryWatcher; told: Hint[] }) => Promise<void>,
 ) {
   const folder = mkdtempSync(join(tmpdir(), "logagent-hints-"));
   writeFileSync(join(folder, "app.log"), "");
   // Long ago, so that the kernel's step of time is no reason to tell.
   utimesSync(folder, 1_000_000_000, 1_000_000_000);
-  const hints = new FolderHints({ clock, logger });
+  const hints = new DirectoryWatcher({ clock, logger });
   const told: Hint[] = [];
   const target = { hint: (hint: Hint) => void told.push(hint) };
   hints.watch(target, [folder]);

@@ -18,7 +18,7 @@ import { findFiles, type WalkOptions } from "../../../../../logagent/inputs/file
 import {
   SCAN_MIN_MS,
   SCAN_MS,
-  ScanTiming,
+  ScanSchedule,
 } from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import { listInodes } from "../../../../../logagent/inputs/file/fs/directory-cache.ts";
 import { MountTable } from "../../../../../logagent/inputs/file/fs/mounts.ts";
@@ -225,7 +225,7 @@ suite("a folder with very many names", () => {
   });
 
   test("ScanTiming rests after a scan that took long, also when there is news", () => {
-    const timing = new ScanTiming();
+    const timing = new ScanSchedule();
     assert.equal(timing.nextMs, 0);
     timing.scanned({ beganAtMs: 1_000, endedAtMs: 1_010, isStale: false });
     assert.equal(timing.nextMs, 1_000 + SCAN_MS);

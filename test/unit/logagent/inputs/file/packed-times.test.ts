@@ -1,20 +1,24 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { PackedTimes } from "../../../../../logagent/inputs/file/fs/times.ts";
-import { endedNs, timesFitFile, timesFitRecord } from "../../../../../logagent/inputs/file/fs/times.ts";
+import type { FileTimes } from "../../../../../logagent/inputs/file/fs/times.ts";
+import {
+  lastWriteNs,
+  timesFitCheckpoint,
+  timesFitFile,
+} from "../../../../../logagent/inputs/file/fs/times.ts";
 
 const SECOND_NS = 1_000_000_000n;
 const HOUR_NS = 3600n * SECOND_NS;
 /** The log is written last at one o'clock, rotated at two, and compressed at three. */
 const [ONE, TWO, THREE] = [1n, 2n, 3n].map((hours) => hours * HOUR_NS) as [bigint, bigint, bigint];
-const BY_GZIP: PackedTimes = { birthtimeNs: THREE, mtimeNs: ONE };
-const BY_LIBRARY: PackedTimes = { birthtimeNs: THREE, mtimeNs: THREE + SECOND_NS };
+const BY_GZIP: FileTimes = { birthtimeNs: THREE, mtimeNs: ONE };
+const BY_LIBRARY: FileTimes = { birthtimeNs: THREE, mtimeNs: THREE + SECOND_NS };
 
 suite("the times of a compressed file", () => {
   test("endedNs() is when its content was written last, as far as they tell", () => {
-    assert.equal(endedNs(BY_GZIP), ONE);
-    assert.equal(endedNs(BY_LIBRARY), THREE);
-    assert.equal(endedNs({ birthtimeNs: 0n, mtimeNs: ONE }), ONE);
+    assert.equal(lastWriteNs(BY_GZIP), ONE);
+    assert.equal(lastWriteNs(BY_LIBRARY), THREE);
+    assert.equal(lastWriteNs({ birthtimeNs: 0n, mtimeNs: ONE }), ONE);
   });
 
   for (const [what, packed, file, isMade] of [
@@ -43,17 +47,17 @@ suite("the times of a compressed file", () => {
   ] as const) {
     test(`timesFitRecord() a file ${what}: ${isMade}`, () => {
       const record = { birthtimeNs: 0n, seenAtMs: Number(seenNs / 1_000_000n) };
-      assert.equal(timesFitRecord(packed, record, { hasMore }), isMade);
+      assert.equal(timesFitCheckpoint(packed, record, { hasMore }), isMade);
     });
   }
 
   test("timesFitRecord() a copy that was made long after the last write to its log", () => {
     const record = { birthtimeNs: TWO, seenAtMs: Number(TWO / 1_000_000n) };
-    assert.equal(timesFitRecord(BY_GZIP, record, { hasMore: false, mayBeCopy: true }), true);
+    assert.equal(timesFitCheckpoint(BY_GZIP, record, { hasMore: false, mayBeCopy: true }), true);
   });
 
   test("timesFitRecord() never a log that was born later", () => {
     const record = { birthtimeNs: TWO, seenAtMs: Number(THREE / 1_000_000n) };
-    assert.equal(timesFitRecord(BY_GZIP, record, { hasMore: true }), false);
+    assert.equal(timesFitCheckpoint(BY_GZIP, record, { hasMore: true }), false);
   });
 });

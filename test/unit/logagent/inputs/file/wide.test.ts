@@ -29,7 +29,7 @@ import {
   POLL_MS,
 } from "../../../../../logagent/inputs/file/registry/poll-schedule.ts";
 import { KNOWN_BYTES_MIN } from "../../../../../logagent/inputs/file/rotation/match-copy.ts";
-import { PatternFiles } from "../../../../../logagent/inputs/file/scan/matches.ts";
+import { GlobMatcher } from "../../../../../logagent/inputs/file/scan/matches.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
 import { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
 import {
@@ -195,7 +195,7 @@ suite("a wide task", () => {
   }) => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture, DEAF);
-    const scans = mock.method(PatternFiles.prototype, "match").mock;
+    const scans = mock.method(GlobMatcher.prototype, "match").mock;
     const looks = mock.method(OpenFile.prototype, "poll").mock;
     const stats = mock.method(OpenFile.prototype, "hasChanged").mock;
     await fixture.run(running, 2 * SEARCH_MS);

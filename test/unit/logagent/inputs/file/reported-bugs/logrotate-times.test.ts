@@ -3,7 +3,7 @@ import { appendFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "n
 import { suite, test } from "node:test";
 import {
   REST_MAX_MS,
-  ScanTiming,
+  ScanSchedule,
   SEARCH_MS,
 } from "../../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
@@ -143,7 +143,7 @@ suite("a log with only a header that is written, copied and truncated between tw
 });
 
 test("ScanTiming.scanned() limits the pause after a scan in which the agent was stopped for an hour", () => {
-  const timing = new ScanTiming();
+  const timing = new ScanSchedule();
   timing.scanned({ beganAtMs: 0, endedAtMs: HOUR_MS, isStale: false });
   assert.equal(timing.nextMs, HOUR_MS + REST_MAX_MS);
 });

@@ -12,7 +12,7 @@ import {
 import { test } from "node:test";
 import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { SEARCH_MS } from "../../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
-import { Relatives } from "../../../../../../logagent/inputs/file/rotation/candidates.ts";
+import { CandidateSearch } from "../../../../../../logagent/inputs/file/rotation/candidates.ts";
 import { Origins } from "../../../../../../logagent/inputs/file/rotation/origins.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import {
@@ -147,15 +147,15 @@ for (const [moment, call, next] of [
     copyTruncate(fixture.path("app.log"), fixture.path("app.log-20260101"));
     await fixture.run(running, SETTLED_MS);
     running = await whileDown(fixture, running, () => write(fixture, "two, a long line"));
-    const { findNamedAfter } = Relatives.prototype;
+    const { findNamedAfter } = CandidateSearch.prototype;
     const rotate = async (now: number) => {
       if (now !== call) return;
       await kernelTick();
       copyTruncate(fixture.path("app.log"), fixture.path("app.log-20260102"));
       await write(fixture, next);
     };
-    mock.method(Relatives.prototype, "findNamedAfter").mock.mockImplementationOnce(async function (
-      this: Relatives,
+    mock.method(CandidateSearch.prototype, "findNamedAfter").mock.mockImplementationOnce(async function (
+      this: CandidateSearch,
       ...args
     ) {
       await rotate(0);
