@@ -1,13 +1,14 @@
-// Recognizes the names that log rotation gives to files. A "mark" is the counter or date that rotation adds.
+// Recognizes the names that log rotation gives to files. The "suffix" is the counter or date that rotation adds, even if it
+// comes before the extension.
 /** The file extensions of compressors and archivers. */
 const COMPRESSED = /(?:\.tar)?\.(?:gz|zst|xz|bz2|lz4|lzma|zip|br|Z|tar|tgz)$/;
 const MONTHS = /(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)(?![a-z])/g;
-/** A rotation mark: numbers, dates and times in a row, or `old`. Caddy appends the reason (`-size`, `-time`). */
+/** A rotation suffix: a run of numbers, dates and times, or `old`. Caddy appends the reason (`-size`, `-time`). */
 const SUFFIXES = new RegExp(
   `\\d(?:(?:[\\d._:T,+-]|${MONTHS.source})*(?:\\d|${MONTHS.source}))?(?:(?<=\\.\\d{3})-(?:size|time))?|(?<=[._-])old(?=\\.|$)`,
   "g",
 );
-/** What may follow the mark: `.log`, `.log.json`. */
+/** What may follow the suffix: `.log`, `.log.json`. */
 const EXTENSIONS = /^(?:\.[A-Za-z][A-Za-z\d]*)*$/;
 const SEPARATORS = "._-";
 /** A name up to the last extension that has a suffix: `a.log` in `a.log.Mon`. */
@@ -15,7 +16,7 @@ const WHOLE_NAME = /^.+\.[A-Za-z]+(?=[._-].)/;
 /** `2026-11-21`, `20261121`. Inside a name, a shorter number may identify another program's file instead. */
 const DATE = /^(?:19|20)\d\d[._:-]?[01]\d/;
 const DATE_IN_NAME = /(?<!\d)(?:19|20)\d\d[._:-]?[01]\d(?:[\d._:T-]*\d)?/;
-/** A date in folder names: `2026-12-19`, `2026/12/9`, `2026-12`. */
+/** A date in directory names: `2026-12-19`, `2026/12/9`, `2026-12`. */
 export const FOLDER_DATE = /(?<![a-z\d])(?:19|20)\d\d(?:[/._-]?\d\d?){1,3}(?=\/|$)/i;
 const ONE_NUMBER = /^\d+$/;
 const LAST_NUMBER = /\d+(?=\D*$)/;
@@ -23,18 +24,18 @@ const LAST_NUMBER = /\d+(?=\D*$)/;
 const NUMBER_AND_DATE = /^(?!1[6-9]\d{8}$)\d{1,5}?(?=[._-]?20\d\d[._-]?[01]\d[._-]?[0-3]\d(?!\d))/;
 /** svlogd and multilog write to `current`, and name rotated files by a TAI64N timestamp. */
 const TAI_NAME = /^@([\da-f]{24})(?:\.[a-z])?$/;
-/** What a live file may have in place of a mark: `app.0.log`, `svc_rCURRENT.log`. */
+/** What an active file may have in place of a suffix: `app.0.log`, `svc_rCURRENT.log`. */
 const ACTIVE_SUFFIXES = /CURRENT|(?<!\d)0+(?!\d)/g;
 /** Smaller numbers are rotation counters (lowest is newest). Larger ones are dates. */
 const DATES_FROM = 10_000;
 
-/** A number up to this counts generations. A larger one may be a port or a process id. */
+/** A number up to this is a rotation counter. A larger one may be a port or a process id. */
 const SMALL_NUMBER_MAX = 99;
 
 /** A plain number. Times have more digits, and only counters are padded with zeros. */
 const NUMBER = /^[1-9]\d{0,6}$/;
 
-/** A cheap pre-filter for MARKS. */
+/** A cheap pre-filter for SUFFIXES. */
 const MAY_HAVE_SUFFIX = /\d|old/;
 
 /** One interpretation of a name as that of a rotated file. The examples are for `app-2.log`. */
@@ -43,11 +44,11 @@ export interface RotatedName {
   readonly original: string;
   /** What rotation added: `2`. */
   readonly suffix: string;
-  /** The name with `*` in place of the mark and its separator: `app*.log`. */
+  /** The name with `*` in place of the suffix and its separator: `app*.log`. */
   readonly wildcard: string;
-  /** The name with placeholders for the mark's numbers, which all generations of a log share: `app-#.log`. */
+  /** The name with placeholders for the suffix's numbers. All rotated files of a log share it: `app-#.log`. */
   readonly template: string;
-  /** The mark follows a complete name (`app.log.2`), so this is unlikely to be another program's file. */
+  /** The suffix follows a complete name (`app.log.2`), so this is unlikely to be another program's file. */
   readonly isAppended: boolean;
   /** The `rotated` glob of the entry matches the file, so its name needs no interpretation. */
   readonly isDeclared?: boolean;
@@ -87,7 +88,7 @@ export function parseRotatedName(path: string): readonly RotatedName[] {
   });
 }
 
-/** Candidates for a name without a mark: `a.log` for `a.log.gz`, and possibly for `a.log.Mon` or `a.log-f3a9`. */
+/** Interpretations of a name without a rotation suffix: `a.log` for `a.log.gz`, and possibly for `a.log.Mon` or `a.log-f3a9`. */
 export function parseUnsuffixedName(path: string): readonly RotatedName[] {
   const name = uncompressedPath(nameOf(path));
   const unsuffixed = (original: string, isAppended: boolean) => ({
@@ -104,7 +105,7 @@ export function parseUnsuffixedName(path: string): readonly RotatedName[] {
   ];
 }
 
-/** The `gap` forms of a live file's name that has a mark of its own: `app*.log` for `app.0.log`. */
+/** The wildcards of an active file's name that has a suffix of its own: `app*.log` for `app.0.log`. */
 export function wildcardsOfActiveName(name: string): readonly string[] {
   return [...name.matchAll(ACTIVE_SUFFIXES)].map(({ 0: suffix, index }) => {
     const from = SEPARATORS.includes(name[index - 1] ?? "none") ? index - 1 : index;
@@ -124,13 +125,13 @@ export function unambiguousActiveNames(name: string): readonly string[] {
   return isCompressedName(name) ? [uncompressedPath(name), ...original] : original;
 }
 
-/** Like {@link unambiguousActiveNames}, as paths in the folder of `path`. */
+/** Like {@link unambiguousActiveNames}, as paths in the directory of `path`. */
 export function unambiguousActivePaths(path: string): readonly string[] {
   const nameAt = path.lastIndexOf("/") + 1;
   return unambiguousActiveNames(path.slice(nameAt)).map((name) => path.slice(0, nameAt) + name);
 }
 
-/** The lookup keys for the generations of the log at `path`. They match a generation's `before` or `gap`. */
+/** The lookup keys for the rotated files of the log at `path`. They match a name's `original` or `wildcard`. */
 export function keysOfLog(path: string): readonly string[] {
   const name = nameOf(path);
   return [name, ...wildcardsOfActiveName(name)];
@@ -141,14 +142,14 @@ export function keysOfRotated(path: string): readonly string[] {
   return parseRotatedName(path).flatMap(({ original, wildcard }) => [original, wildcard]);
 }
 
-/** Whether `path` is named like a rotated generation of `log`. */
+/** Whether `path` is named like a rotated file of `log`. */
 export function isNamedAfter(path: string, { log }: { readonly log: string }): boolean {
   const keys = keysOfLog(log);
   if (uncompressedPath(path) === log) return path !== log;
   return keysOfRotated(path).some((key) => keys.includes(key));
 }
 
-/** Whether a mark begins with a year and a month. */
+/** Whether a suffix begins with a year and a month. */
 export function isDate(suffix: string): boolean {
   return DATE.test(suffix);
 }
@@ -158,7 +159,7 @@ export function isOnlyDate(name: string): boolean {
   return DATE_IN_NAME.exec(name)?.[0] === name;
 }
 
-/** Whether a mark has a number before its date. That number may be part of another log's name. */
+/** Whether a suffix has a number before its date. That number may be part of another log's name. */
 export function isNumberAndDate(suffix: string): boolean {
   return !isDate(suffix) && NUMBER_AND_DATE.test(suffix);
 }
@@ -180,12 +181,12 @@ export function templateOf(suffix: string): string {
 export function changingPartOf(path: string): Pick<RotatedName, "suffix" | "template"> {
   const name = uncompressedPath(nameOf(path));
   const { 0: suffix = "", index = 0 } = DATE_IN_NAME.exec(name) ?? LAST_NUMBER.exec(name) ?? {};
-  // A long number after a date may be a port, so it gets a different form from a short one.
+  // A long number after a date may be a port, so it gets a different template from a short one.
   const template = templateOf(suffix) + (isDate(suffix) && /\D\d{4,}$/.test(suffix) ? "#" : "");
   return { suffix, template: name.slice(0, index) + template + name.slice(index + suffix.length) };
 }
 
-/** Orders the marks of one log's generations, oldest first. */
+/** Orders the suffixes of one log's rotated files, oldest first. */
 export function compareSuffixes(a: string, b: string): number {
   const [numbersA, numbersB] = [numbersIn(a), numbersIn(b)];
   const length = Math.max(numbersA.length, numbersB.length);
@@ -198,7 +199,7 @@ export function compareSuffixes(a: string, b: string): number {
   return 0;
 }
 
-/** The possible starts of the mark, separator included, last first. Earlier numbers may belong to the name. */
+/** The possible starts of the suffix, separator included, last first. Earlier numbers may belong to the name. */
 function startsOfSuffix(name: string, from: number, end: number): readonly number[] {
   const starts: number[] = [];
   for (let at = end - 1; at > from; at -= 1) if (SEPARATORS.includes(name[at] ?? "")) starts.push(at);
@@ -232,6 +233,6 @@ function nameOf(path: string): string {
 }
 
 function numbersIn(suffix: string): readonly number[] {
-  // Fast path: sorting calls this often, and most marks are a single number.
+  // Fast path: sorting calls this often, and most suffixes are a single number.
   return ONE_NUMBER.test(suffix) ? [Number(suffix)] : (suffix.match(/\d+/g) ?? []).map(Number);
 }

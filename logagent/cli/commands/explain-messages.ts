@@ -32,7 +32,7 @@ export async function messageBlocks(typed: string, agent: AgentOnDisk): Promise<
   return [`${typed} is not shipped: the collect config has no such entry.${others}`];
 }
 
-/** Describes the message entries that read this file or folder. */
+/** Describes the message entries that read this file or directory. */
 export async function readerBlocks(path: string, agent: AgentOnDisk): Promise<readonly string[]> {
   const readers: MessageEntry[] = [];
   for (const entry of messageEntries(agent))

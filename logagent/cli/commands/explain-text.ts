@@ -50,7 +50,7 @@ const ACTION_LABELS: Readonly<Record<Action, string>> = {
   "write off": "record loss",
 };
 
-/** The generations of each logPath, oldest first, followed by the files that only resemble generations. */
+/** The streams of each path, oldest first, followed by the files that only look like rotated files. */
 export function rowsOf(
   { steps, candidates, unclear, missed }: Inspection,
   deps: TailDeps,
@@ -140,7 +140,7 @@ function withWait(row: ExplainedFile, older: string | undefined): ExplainedFile 
     : { ...row, why: `${row.why}; waits for ${printable(relative(dirname(row.logPath), older))}` };
 }
 
-/** Sorts fully shipped files first, by age, because a logPath doesn't keep them in order. */
+/** Sorts fully shipped files first, by age, because a path does not keep them in order. */
 function shippedByAge(a: Step, b: Step): number {
   const isShipped = ({ action, stream }: Step) => action === "rest" && !stream.isActive;
   if (isShipped(a) && isShipped(b)) return compareAges(a.stream.age, b.stream.age);

@@ -7,9 +7,9 @@ import type { StreamEvent } from "./stream/transitions.ts";
 import type { TailDeps } from "./task/context.ts";
 
 /**
- * Sets the entry order of a new config synchronously. Then each file passes to the entry that now owns its first path. The rotated
- * files of that path go with it, so the entry's task finds them in order. A file without an owner keeps its entry, unless that entry
- * now excludes it. No scan begins until this is done.
+ * Sets the entry order of a new config synchronously, then reassigns each checkpoint to the entry that now owns its path. A
+ * path's rotated files move with it, so the new task reads them in order. A file that no entry matches keeps its entry. No
+ * scan starts until this is done.
  */
 export async function followPaths(
   entries: readonly (Pick<FileEntry, "path" | "topic"> & Partial<FileEntry>)[],
@@ -17,7 +17,7 @@ export async function followPaths(
 ): Promise<void> {
   const widened = entries.filter((entry) => owners.excludesLess(entry) && checkpoints.wasApplied(entry.path));
   owners.setOrder(entries);
-  // Files that were rotated while excluded are not searched for. The same holds for files rotated before the entry existed.
+  // Files that were rotated while excluded are not searched for, just like those rotated before the entry existed.
   for (const { path } of widened) checkpoints.markApplied(path);
   const byPath = new Map(entries.map((entry) => [entry.path, { fields: {}, ...entry }]));
   await scans.runFirst(async () => {

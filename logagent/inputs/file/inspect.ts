@@ -15,16 +15,18 @@ import { Streams } from "./task/streams.ts";
 /** The plan that an agent would make for the files of one entry if it started now. */
 export interface Inspection {
   readonly steps: readonly Step[];
-  /** Files without a checkpoint that are named like generations. */
+  /** Files without a checkpoint that are named like rotated files. */
   readonly candidates: readonly Candidate[];
   readonly unclear: readonly AmbiguousFile[];
-  /** Generations that no agent has shipped, and that none will look for any more. */
+  /** Rotated files that were never shipped, and that no agent will search for any more. */
   readonly missed: readonly Candidate[];
-  /** Sentences about the obstacles that the scan met. */
   readonly problems: readonly Problem[];
 }
 
-/** Takes the survey that a task takes, and does not act on it. It changes records, so `deps.checkpoints` must not be written to disk. */
+/**
+ * Scans and plans as a task would, without acting. It changes checkpoints, so `deps.checkpoints` must be a copy that is not
+ * saved.
+ */
 export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspection> {
   const context = new SourceContext(entry, deps);
   const { signal } = new AbortController();
@@ -35,7 +37,7 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
     signal,
     blindWindowOf: (facts) => allBlindWindows(facts, archivesSinceMs),
   });
-  // Somebody may have compressed a shipped generation anew.
+  // A shipped archive may have been recompressed.
   const vanished = new Set(
     steps.flatMap(({ scanResult: { place, checkpoint, logPath } }) =>
       place.kind === "gone" && (checkpoint?.isPacked === true || checkpoint?.packedAs !== undefined)
@@ -72,9 +74,12 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
   };
 }
 
-/** The agent searches the present gap of a logPath. This rule also covers the earlier ones, between the files that it saw. */
+/**
+ * The agent searches only a path's current blind window. This rule also covers the earlier ones, between the files that it
+ * saw.
+ */
 function allBlindWindows({ checkpoints }: PathFacts, archivesSinceMs: number): ReturnType<BlindWindowRule> {
-  // Older agents kept no records of copies and compressed files, so their time is left out.
+  // Older agents kept no checkpoints for copies and archives, so their time is skipped.
   const seen = checkpoints.filter(
     (checkpoint) => wasAtPath(checkpoint) && checkpoint.foundAtMs !== undefined,
   );
@@ -96,7 +101,7 @@ function allBlindWindows({ checkpoints }: PathFacts, archivesSinceMs: number): R
   };
 }
 
-/** A compressed file from before this time may be made of a file whose checkpoint is forgotten. */
+/** An archive from before this time may be a copy of a file whose checkpoint has been pruned. */
 function retainedSinceMs(steps: readonly Step[], nowMs: number): number {
   const deleted = steps.filter(
     ({ scanResult: { place } }) => place.kind === "gone" || place.kind === "compressed",

@@ -76,7 +76,7 @@ function runningState(isWaiting: boolean, context: SourceContext, source: TailSo
 }
 
 function descriptorProblem(waiting: number, { deps }: SourceContext): readonly Problem[] {
-  // Files also wait for acks and for older generations, which has nothing to do with the limit.
+  // Files also wait for acknowledgments and for older streams, which has nothing to do with the limit.
   if (waiting === 0 || deps.registry.descriptors.hasRoomFor(waiting)) return [];
   const { limit, limitMax } = deps.registry.descriptors;
   return [problem("open-files-limit", { waiting, limit, isSystemLimit: limit < limitMax })];

@@ -15,7 +15,7 @@ import type { Target } from "../../../diagnostics/checks/target.ts";
 /** Per entry and kind of problem. */
 const PROBLEMS_SHOWN_MAX = 3;
 
-/** Paths that are unreadable for the same reason: a folder, or files in one folder. */
+/** Paths that are unreadable for the same reason: a directory, or files in one directory. */
 export interface Denial {
   readonly obstacle: Obstacle;
   /** `files` match the pattern. `unshipped` and `unknown` are rotated files that have, or may have, unshipped lines. */
@@ -26,7 +26,7 @@ export interface Denial {
 /** What the agent would find for a file entry. */
 export interface FileFacts {
   readonly pattern: string;
-  /** The literal prefix of the pattern: a folder, or the file itself. */
+  /** The literal prefix of the pattern: a directory, or the file itself. */
   readonly root: string;
   /** The pattern's last component, if `find -name` interprets it as the agent does. */
   readonly namePattern: string | undefined;
@@ -36,7 +36,7 @@ export interface FileFacts {
   readonly denials: readonly Denial[];
   /** Problems other than the denials. */
   readonly problems: readonly Problem[];
-  /** The folders that the agent would watch. */
+  /** The directories that the agent would watch. */
   readonly folders: readonly string[];
   readonly topics: readonly string[];
 }

@@ -106,7 +106,7 @@ function tryFile(
   }
 }
 
-/** Groups the paths by folder and owning group, since those share a fix. */
+/** Groups the paths by directory and owning group, since those share a fix. */
 async function denialsOf(
   paths: readonly string[],
   kind: Denial["kind"],

@@ -54,7 +54,7 @@ async function* candidates(checkpoints: readonly Checkpoint[], folders: Folders)
         const name = [...keysOfRotated(path), basename(uncompressedPath(path))].find((one) =>
           foundAtMsByName.has(one),
         );
-        // A subfolder may have its own log of this name.
+        // A subdirectory may have its own log of this name.
         if (name === undefined || (folder !== parent && statOf(join(folder, name)) !== undefined)) continue;
         yield { path, key: stableKeyOf({ ino, birthtimeNs }), sinceMs: foundAtMsByName.get(name) ?? 0 };
       }

@@ -18,9 +18,7 @@ import type { MountRefusal, MountTable } from "../fs/mounts.ts";
 import { fileErrorProblem, folderErrorProblem, refusalProblem, wrongTypeProblem } from "../fs/problems.ts";
 import { type FileStats, statOf } from "../fs/stat.ts";
 
-/** Paths that one entry may match. */
 const FILES_PER_ENTRY_MAX = 100_000;
-/** Folders that one scan of an entry reads. */
 const FOLDERS_PER_SCAN_MAX = 20_000;
 const DEPTH_MAX = 64;
 /** The walk yields to the event loop after this many names. */
@@ -34,20 +32,20 @@ const inSlices = runInSlices({ clock: systemClock, later: systemLater });
 export interface FoundFiles {
   /** Sorted by pattern, then by name. The paths are not checked yet: they may be of any type, or gone. */
   readonly paths: readonly string[];
-  /** Folders that could not be read and limits that were reached: there may be more paths than these. */
+  /** Directories that could not be read and limits that were reached: there may be more paths than these. */
   readonly problems: readonly Problem[];
   /** Paths that the patterns reach, but that are skipped on purpose. */
   readonly refusals: readonly Problem[];
-  /** The folders that were read, and would show a new file. */
+  /** The directories that were read, in which a new file would appear. */
   readonly folders: readonly string[];
-  /** The listings of these folders alone gave the paths. No symbolic link and no literal name had a part. */
+  /** All paths came from listing these directories, and none from a symlink or a literal name. */
   readonly isListed: boolean;
 }
 
 export interface WalkOptions {
   readonly signal: AbortSignal;
   readonly mounts: MountTable;
-  /** These paths are not returned and not counted. A fully excluded folder is not read. */
+  /** These paths are not returned and not counted. A fully excluded directory is not read. */
   readonly excluded?: ExcludedPaths | undefined;
   /** Default: FILES_PER_ENTRY_MAX. */
   readonly filesMax?: number;
@@ -56,8 +54,8 @@ export interface WalkOptions {
 }
 
 /**
- * Returns the paths that match the patterns now. A missing folder counts as empty. Symbolic links to folders are followed where the
- * pattern names one level. `**` does not follow them, to avoid loops. Rejects with the signal's reason.
+ * Returns the paths that match the patterns now. A missing directory counts as empty. Symbolic links to directories are
+ * followed where the pattern names one level. `**` does not follow them, to avoid loops. Rejects with the signal's reason.
  */
 export async function findFiles(globs: readonly Glob[], options: WalkOptions): Promise<FoundFiles> {
   const walk = new Walk(options);
@@ -91,7 +89,7 @@ export function fileAt(path: string, globs: readonly Glob[]): FileAt {
         stats: { dev, ino, birthtimeNs, size, mtimeNs, ctimeNs, hasOneName: nlink === 1n },
       };
     }
-    // A pattern that also matches folders is no mistake.
+    // It is not a mistake if a glob also matches directories.
     const isNamed = globs.some((glob) => glob.isLiteral && glob.literalPrefix === path);
     if (stats === undefined || (stats.isDirectory() && !isNamed)) return { kind: "none" };
     return { kind: "refused", problem: wrongTypeProblem(path, stats) };
@@ -128,9 +126,9 @@ class Walk {
   readonly #excluded: ExcludedPaths | undefined;
   readonly #filesMax: number;
   readonly #foldersMax: number;
-  /** A folder counts once against the limit, although `**` and the segment after it both list it. */
+  /** A directory counts once against the limit, although `**` and the segment after it both list it. */
   readonly #foldersRead = new Set<string>();
-  /** Several `**` in one pattern reach a folder in many ways. Each `**` enters it once. */
+  /** Several `**` in one pattern reach a directory in many ways. Each `**` enters it once. */
   readonly #entered = new Set<string>();
   #isFull = false;
 
@@ -192,7 +190,7 @@ class Walk {
   }
 
   #add(path: string, entry: Dirent | undefined): void {
-    // Entries from a folder listing were already checked for exclusion.
+    // Entries from a directory listing were already checked for exclusion.
     if (entry === undefined && this.#excluded?.has(path) === true) return;
     // A literal name may be a link too.
     const isPlain = entry !== undefined && !entry.isSymbolicLink();
@@ -240,7 +238,7 @@ class Walk {
       return false;
     }
     const refusal = this.#mounts.refusalBehind(folder);
-    // A pattern that also leads into /proc is no mistake; one that begins there is.
+    // A glob that happens to reach /proc is not a mistake, but one that starts there is.
     if (refusal !== undefined && (refusal.kind !== "kernel" || folder === glob.literalPrefix)) {
       this.#refuse(folder, refusal);
     }
@@ -250,7 +248,7 @@ class Walk {
     return false;
   }
 
-  /** Lists the entries of a folder that may lead to a match, sorted by name. Stops at the limits. */
+  /** Lists the entries of a directory that may lead to a match, sorted by name. Stops at the limits. */
   async #read(
     folder: string,
     { segment, isLast }: { readonly segment: Segment; readonly isLast: boolean },
@@ -280,7 +278,7 @@ class Walk {
     return await inSlices(sortInSteps(found, (a, b) => (a.name < b.name ? -1 : 1)));
   }
 
-  /** A folder, or a link to one, is excluded only if everything in it is. The check costs nothing if no paths are excluded. */
+  /** A directory, or a link to one, is excluded only if everything in it is. The check costs nothing if no paths are excluded. */
   #isExcluded(folder: string, entry: Dirent, isLast: boolean): boolean {
     if (this.#excluded === undefined) return false;
     const path = child(folder, entry.name);
@@ -292,7 +290,7 @@ class Walk {
     this.isListed = false;
     // `descend` reports the refusal.
     if (this.#mounts.refusalBehind(path) !== undefined) return true;
-    // A loop of links, or a folder that may not be entered, leads nowhere.
+    // A symlink loop or an inaccessible directory matches nothing.
     return unlessSystemError(() => statSync(path, { throwIfNoEntry: false }))?.isDirectory() ?? false;
   }
 }
@@ -309,7 +307,7 @@ function mayMatch(entry: Dirent, segment: Segment, isLast: boolean): boolean {
 /** Node decodes invalid UTF-8 in a name as U+FFFD, and no file has the decoded name. But a valid name may contain U+FFFD too. */
 function isInvalidUtf8(entry: Dirent, path: string): boolean {
   if (!entry.name.includes("\ufffd")) return false;
-  // A folder may allow listing but not entering. That error is reported when the file is opened.
+  // A directory may allow listing but not entering. That error is reported when the file is opened.
   return unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false }) === undefined) ?? false;
 }
 

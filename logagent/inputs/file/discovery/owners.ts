@@ -8,7 +8,7 @@ import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 
 interface Owner {
   readonly path: string;
-  /** Its place in the config. */
+  /** Its index in the config. */
   readonly place: number;
   readonly globs: readonly Glob[];
   readonly excludePaths: readonly string[];
@@ -16,7 +16,7 @@ interface Owner {
   readonly excluded: ExcludedPaths | undefined;
 }
 
-/** The fields that decide which files an entry owners. */
+/** The fields that decide which files an entry owns. */
 type OwnerConfig = Pick<FileEntry, "path"> & Partial<Pick<FileEntry, "excludePaths">>;
 
 /** The owner of a file that every matching entry excludes. No real entry has this path. */
@@ -44,13 +44,13 @@ export class PathOwners {
     this.#setOrder(entries.map((entry, place) => this.#toOwner(entry, place)));
   }
 
-  /** Would this entry claim files that it excludes now? Call this before `setOrder`. */
+  /** Whether the entry would own files that it now excludes. Call this before `setOrder`. */
   excludesLess({ path, excludePaths = [] }: OwnerConfig): boolean {
     const now = this.#order.get(path)?.excludePaths ?? [];
     return now.some((pattern) => !excludePaths.includes(pattern));
   }
 
-  /** Goes up each time the order is set. */
+  /** Increases each time the order is set. */
   get version(): number {
     return this.#version;
   }
@@ -86,7 +86,7 @@ export class PathOwners {
     return globs;
   }
 
-  /** The `path` of the entry that a file at `path` belongs to, or LEFT_OUT. */
+  /** The `path` of the entry that owns a file at `path`, or EXCLUDED. */
   ownerOf(path: string): string | undefined {
     if (this.#owners.has(path)) return this.#owners.get(path);
     const owner = this.#find(path);
@@ -119,8 +119,8 @@ export class PathOwners {
   }
 
   /**
-   * The entry that takes over a file from its current entry, or LEFT_OUT. Undefined: the file keeps its entry. If the entry found the
-   * file under a later name, it keeps the file for as long as it is in the config.
+   * The entry that takes over a file, or EXCLUDED. Undefined if the file keeps its entry. An entry that found the file under a
+   * later name keeps it for as long as the entry is in the config.
    */
   newOwnerOf({ path, entry }: Pick<Checkpoint, "path" | "entry">): string | undefined {
     const candidate = this.#order.get(entry);
@@ -131,11 +131,11 @@ export class PathOwners {
 }
 
 /**
- * Indexes values by the folders of their patterns. A lookup returns the candidates for a path, instead of all ten thousand values.
- * The caller must still check whether a pattern matches.
+ * Indexes values by the literal prefixes of their globs, so that a lookup returns a few candidates instead of ten thousand.
+ * The caller must still check whether a glob matches.
  */
 export class PatternIndex<Value> {
-  /** By the folder below which a pattern matches, or the path that it names. */
+  /** By literal prefix. */
   readonly #byPrefix = new Map<string, Value[]>();
   /** The sorted keys. Undefined: they are not sorted yet. */
   #prefixes: readonly string[] | undefined;
@@ -149,7 +149,7 @@ export class PatternIndex<Value> {
     this.#prefixes = undefined;
   }
 
-  /** The values of the folders that lead to a path. */
+  /** The values whose prefix is the path or one of its ancestors. */
   leadingTo(path: string): ReadonlySet<Value> {
     const found = new Set<Value>();
     for (let end = path.length; end > 0; end = path.lastIndexOf("/", end - 1))

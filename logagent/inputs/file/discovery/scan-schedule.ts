@@ -9,10 +9,10 @@ export const SCAN_MS = 1_000;
 export const SCAN_MIN_MS = 100;
 /** The pause after a scan is at least this many times its duration. */
 const PAUSE_FACTOR = 4;
-/** The limit of that pause. A scan also takes long if the agent was stopped in the middle of it. */
+/** Caps that pause, because a scan also seems slow if the process was suspended during it. */
 export const REST_MAX_MS = 30_000;
 
-/** Files that have left the pattern are searched for this often, unless something has changed. */
+/** The interval between searches for rotated files while nothing changes. */
 export const SEARCH_MS = 10_000;
 
 /** The limit on concurrent scans for all tasks of an agent. One turn of the event loop starts at most this many. */
@@ -22,7 +22,7 @@ export const SCANS_AT_ONCE_MAX = 4;
 export class ScanSchedule {
   nextMs = 0;
   nextSearchMs = 0;
-  /** How many have begun. */
+  /** The number of scans that have started. */
   scans = 0;
   #endedAtMs = 0;
   #pauseMs = 0;
@@ -46,7 +46,7 @@ export class ScanSchedule {
     this.#endedAtMs = endedAtMs;
     this.#pauseMs = Math.min((endedAtMs - beganAtMs - this.#excludedMs) * PAUSE_FACTOR, REST_MAX_MS);
     this.#excludedMs = 0;
-    // Scans lie on the grid of the looks, so an idle agent wakes once for both.
+    // Scans are aligned with polls, so that an idle agent wakes once for both.
     const gridMs = SCAN_MS - (endedAtMs % SCAN_MS);
     this.nextMs = endedAtMs + Math.max(SCAN_MIN_MS, isStale ? 0 : gridMs, this.#pauseMs);
   }
@@ -67,7 +67,7 @@ export class ScanSchedule {
  * The queue holds at most one scan per task, because each task waits for its scan.
  */
 export class ScanQueue {
-  /** The folder listings that all scans share. */
+  /** The directory listings that all scans share. */
   readonly folders: DirectoryCache;
   /** Tells which mounts scans must not touch. */
   readonly mounts: MountTable;
@@ -80,7 +80,6 @@ export class ScanQueue {
     this.folders = new DirectoryCache(mounts);
   }
 
-  /** Scans that wait for their turn. */
   get waiting(): number {
     return this.#queue.size;
   }

@@ -7,19 +7,19 @@ import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { statOf } from "../fs/stat.ts";
 import { KERNEL_TICK_MS } from "../fs/times.ts";
 
-/** One task watches at most this many folders. Changes in the others are noticed one tick later. */
+/** One task watches at most this many directories. Changes in the others are noticed one tick later. */
 export const WATCHED_FOLDERS_MAX = 64;
 
-/** Something that happened in a folder. */
+/** A change in a directory. */
 export type Hint =
-  /** Something was written into the file that has this name. */
+  /** The file with this name was written. */
   | { readonly kind: "content"; readonly path: string }
   /** This name was added or removed. */
   | { readonly kind: "name"; readonly path: string }
   /** Unknown names were added or removed. */
   | { readonly kind: "names" };
 
-/** Receives every hint for its folders, including hints about unrelated files. */
+/** Receives every hint for its directories, including hints about unrelated files. */
 export interface HintTarget {
   hint(hint: Hint): void;
 }
@@ -29,24 +29,24 @@ interface Folder {
   watcher: FSWatcher | undefined;
   /** The kernel's time of the last added or removed name. Undefined: the time is not reliable. */
   changedAtNs: bigint | undefined;
-  /** Which folder the watch is on, and since when in monotonic milliseconds. */
+  /** The identity of the watched directory, and when the watch started in monotonic milliseconds. */
   watched?: { readonly key: string; readonly sinceMs: number };
 }
 
 /**
- * Watches folders for all tasks of an agent. The kernel's events are only hints: no line depends on them. A watch ends at its first
- * event, and `watchAgain` restarts it. So a busy file costs one event per beat, not one per write. The folder's modification time
- * covers the pause between two watches, so added or removed names are never missed.
+ * Watches directories with inotify for all tasks of an agent. Events are only hints: no line depends on them. A watch ends at
+ * its first event and `watchAgain` restarts it, so a busy file costs one event per tick, not one per write. The directory's
+ * mtime reveals names that were added or removed between two watches.
  */
 export class DirectoryWatcher {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #folders = new Map<string, Folder>();
   readonly #wanted = new Map<HintTarget, readonly string[]>();
-  /** Folders whose watch has ended with an event. */
+  /** Directories whose watch has ended with an event. */
   readonly #ended = new Set<string>();
   #isWarned = false;
-  /** All watches share one queue in the kernel. So events of any folder may have crowded out those of another. */
+  /** All watches share one kernel queue, so one directory's events may have overflowed it for another. */
   #lastEventAtMs = 0;
 
   constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
@@ -54,7 +54,7 @@ export class DirectoryWatcher {
     this.#logger = options.logger;
   }
 
-  /** Sets the folders that `target` gets hints for. Retries those that could not be watched before. */
+  /** Sets the directories that `target` gets hints for. Retries those that could not be watched before. */
   watch(target: HintTarget, folders: readonly string[]): void {
     const wanted = folders.length > WATCHED_FOLDERS_MAX ? folders.slice(0, WATCHED_FOLDERS_MAX) : folders;
     const before = this.#wanted.get(target) ?? [];
@@ -87,12 +87,15 @@ export class DirectoryWatcher {
     this.#ended.clear();
   }
 
-  /** Since when all these folders are watched and no folder had an event, in monotonic milliseconds. Undefined: they are not. */
+  /**
+   * Since when all these directories have been watched without any event, in monotonic milliseconds. Undefined if one is not
+   * watched.
+   */
   silentSinceMs(paths: readonly string[]): number | undefined {
     let sinceMs: number | undefined;
     for (const path of paths) {
       const { watcher, watched } = this.#folders.get(path) ?? {};
-      // A link or a mount may have put another folder at the path.
+      // A link or a mount may have put another directory at the path.
       const stats = watcher === undefined ? undefined : statOf(path);
       if (stats === undefined || keyOf(stats) !== watched?.key) return undefined;
       sinceMs = Math.max(sinceMs ?? this.#lastEventAtMs, watched.sinceMs);
@@ -122,7 +125,7 @@ export class DirectoryWatcher {
       folder.watcher = watcher;
       this.#checkForNewNames(path, folder);
     } catch (error) {
-      // The folder is missing, access is denied, or no inotify watches are left. Polling finds the changes instead.
+      // The directory is missing, access is denied, or no inotify watches are left. Polling finds the changes instead.
       if (this.#isWarned) return;
       this.#isWarned = true;
       this.#logger.debug(

@@ -15,9 +15,9 @@ import type { FileBytes } from "./probe.ts";
 
 const NS_PER_SECOND = 1_000_000_000;
 
-/** A decompressor. It may stop before the end of its input. */
+/** It may stop before the end of its input. */
 interface Decompressor extends Transform {
-  /** Compressed bytes that it has used. */
+  /** The compressed bytes that it has consumed. */
   readonly bytesWritten: number;
 }
 
@@ -31,12 +31,12 @@ const DECOMPRESSORS: { readonly [format in CompressionFormat]?: () => Decompress
 /** The file is not a complete, valid compressed file. */
 class DamagedFile extends Error {}
 
-/** Is the content of an open file compressed, or will it be? Then its bytes are no lines. */
+/** Whether an open file is compressed, or is an archive that is about to be written. */
 export function isCompressed(file: FileBytes): boolean {
   return compressionOf(file) !== undefined || mayBeUnfinishedArchive(file);
 }
 
-/** Why the content of a compressed file could not be unpacked. */
+/** Why an archive could not be decompressed. */
 export function whyUnreadable(fd: number): LossReason {
   const format = compressionOf(fd);
   return format === undefined || DECOMPRESSORS[format] !== undefined
@@ -45,13 +45,13 @@ export function whyUnreadable(fd: number): LossReason {
 }
 
 /**
- * Unpacks a file into an unlinked file with the modification time `endedAtNs`. Returns its descriptor, which the caller closes.
- * Undefined: the compressed file is incomplete or damaged. Throws disk errors.
+ * Decompresses a file into an unlinked temporary file with the mtime `endedAtNs`. Returns its descriptor, which the caller
+ * closes, or undefined if the archive is incomplete or damaged. Throws disk errors.
  */
 export async function decompress(
   fd: number,
   options: Abortable & {
-    /** The folder that stores the content while it is open, and its temporary name. */
+    /** The directory and name of the temporary file. */
     readonly folder: string;
     readonly name: string;
     readonly endedAtNs: bigint;
@@ -132,7 +132,7 @@ async function* decompressedChunks(fd: number, format: CompressionFormat): Async
   }
 }
 
-/** Yields the output of one engine. */
+/** Yields the content of one member. */
 async function* contentOf(decompressor: Decompressor, input: Input): AsyncGenerator<Buffer, void> {
   const feeding = feed(decompressor, input);
   try {
@@ -143,7 +143,7 @@ async function* contentOf(decompressor: Decompressor, input: Input): AsyncGenera
   await feeding;
 }
 
-/** Gives an engine one chunk after another, and takes back what it did not use. */
+/** Feeds chunks to a decompressor, and returns the bytes that it did not consume to the input. */
 async function feed(decompressor: Decompressor, input: Input): Promise<void> {
   let given = 0;
   try {
@@ -161,7 +161,7 @@ async function feed(decompressor: Decompressor, input: Input): Promise<void> {
   }
 }
 
-/** False: the engine has no reader any more, or it has failed. The reader gets that error. */
+/** False if the decompressor has failed or its reader has stopped. The reader gets the error. */
 function isWritten(decompressor: Decompressor, chunk: Buffer): Promise<boolean> {
   return new Promise((resolve) => decompressor.write(chunk, (error) => resolve(error == null)));
 }

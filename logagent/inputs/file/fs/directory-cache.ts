@@ -8,9 +8,9 @@ import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkp
 import type { MountTable } from "./mounts.ts";
 import { statOf } from "./stat.ts";
 
-/** The search for rotated files covers this many direct subfolders of a log's folder. */
+/** The search for rotated files covers this many direct subdirectories of a log's directory. */
 export const SUBFOLDERS_MAX = 100;
-/** The cache holds this many folders. The oldest are dropped first. */
+/** The cache holds this many directories. The oldest are dropped first. */
 const FOLDERS_MAX = 1_000;
 
 /** Names processed between yields to the event loop. */
@@ -19,23 +19,23 @@ const NAMES_PER_TURN = 1_000;
 /** Bounds memory, because the path of every regular file is kept. */
 const NAMES_PER_FOLDER_MAX = 100_000;
 
-/** A folder that changes during the listing is read up to this many times. The last result is used as it is. */
+/** A directory that changes during the listing is read up to this many times. The last result is used as it is. */
 const TRIES_MAX = 3;
 
 interface FoundInode {
   readonly path: string;
   readonly dev: bigint;
   readonly birthtimeNs: bigint;
-  /** Hard links and symlinks to it in the same folder. */
+  /** Hard links and symlinks to it in the same directory. */
   readonly otherPaths?: readonly string[];
 }
 
 export interface DirectoryListing {
   /** Regular files, by inode. */
   readonly files: ReadonlyMap<bigint, FoundInode>;
-  /** Paths of the subfolders. */
+  /** Paths of the subdirectories. */
   readonly folders: readonly string[];
-  /** False if the folder or one of its names was unreadable, or there were too many names. `files` may then lack some. */
+  /** False if the directory or one of its names was unreadable, or there were too many names. `files` may then lack some. */
   readonly isComplete: boolean;
   /** Paths that were listed, but gone by the time of the stat. */
   readonly vanished?: readonly string[];
@@ -46,7 +46,7 @@ export interface ListedFile {
   readonly identity: FileIdentity;
 }
 
-/** Lists folders. The agent's implementation, FolderIndex, checks the mount table first. */
+/** Lists directories. The agent's implementation, DirectoryCache, checks the mount table first. */
 export interface Folders {
   list(folder: string): Promise<DirectoryListing>;
 }
@@ -54,12 +54,12 @@ export interface Folders {
 interface CachedListing {
   /** When a name was last added or removed. */
   readonly mtimeNs: bigint | undefined;
-  /** The folder did not change between two looks. So no change is hidden in the clock tick of the first look. */
+  /** Two listings saw the same mtime, so no change is hidden in the clock tick of the first. */
   readonly isSettled: boolean;
   readonly listing: DirectoryListing;
 }
 
-/** Caches folder listings for all tasks of an agent. A folder is read again only when names were added or removed. */
+/** Caches directory listings for all tasks of an agent. A directory is read again only when names were added or removed. */
 export class DirectoryCache {
   readonly #cache = new Map<string, CachedListing>();
   readonly #mounts: MountTable;
@@ -104,8 +104,8 @@ export interface ListOptions {
 }
 
 /**
- * Lists a folder's files by inode. A missing folder is empty. The listing is repeated if the folder changes meanwhile,
- * because a concurrent rename can hide a file from it.
+ * Lists a directory's files by inode. A missing directory is empty. The listing is repeated if the directory changes
+ * meanwhile, because a concurrent rename can hide a file from it.
  */
 export async function listInodes(folder: string, options: ListOptions = {}): Promise<DirectoryListing> {
   for (let tries = 1; ; tries += 1) {
@@ -142,7 +142,7 @@ export function foldersOf({ path, folder }: Pick<Checkpoint, "path" | "folder">)
   return folder === undefined ? [dirname(path)] : [dirname(path), folder];
 }
 
-/** The folder's mtime, which changes when a name is added or removed. Undefined if the stat fails. */
+/** The directory's mtime, which changes when a name is added or removed. Undefined if the stat fails. */
 export function folderMtimeNs(folder: string): bigint | undefined {
   return statOf(folder)?.mtimeNs;
 }
@@ -162,7 +162,7 @@ async function readOnce(
     if (index % NAMES_PER_TURN === NAMES_PER_TURN - 1) await nextTurn();
     const path = join(folder, entry.name);
     if (entry.isSymbolicLink() && mayFollow?.(path) === false) continue;
-    // Do not stat a subfolder: it may be the mount point of a filesystem that hangs.
+    // Do not stat a subdirectory: it may be the mount point of a filesystem that hangs.
     if (entry.isDirectory()) {
       folders.push(path);
       continue;
@@ -173,7 +173,7 @@ async function readOnce(
       else if (stats?.isDirectory()) folders.push(path);
       else if (stats === undefined && !entry.isSymbolicLink()) vanished.push(path);
     } catch (error) {
-      // A symlink loop, or a link into a folder without permission. Continue with the other names.
+      // A symlink loop, or a link into a directory without permission. Continue with the other names.
       if (errorCode(error) === undefined) throw error;
       isComplete = false;
     }
@@ -191,7 +191,7 @@ function withPath(
   return { ...known, otherPaths: [...(known.otherPaths ?? []), path] };
 }
 
-/** Undefined if the folder is unreadable. */
+/** Undefined if the directory is unreadable. */
 async function namesIn(folder: string, namesMax: number): Promise<readonly Dirent[] | undefined> {
   const names: Dirent[] = [];
   try {

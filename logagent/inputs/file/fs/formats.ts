@@ -29,7 +29,7 @@ const SKIPPABLE_HEADER_BYTES = 8;
 /** Programs write one of them, or one for each thread. */
 const SKIPPABLE_MAX = 64;
 
-/** A tar file has this text in its first header. In a compressed one, only the name shows it without unpacking. */
+/** A tar file has this text in its first header. A compressed one is recognized by name, to avoid decompressing it. */
 const TAR = { magic: "ustar", at: 257, name: /\.(?:tar\.\w+|tgz)$/ } as const;
 
 /** This many bytes are enough to recognize text. */
@@ -57,7 +57,7 @@ export function compressionOf(file: FileBytes): CompressionFormat | undefined {
   return hasName(file, /\.br$/) && bytesAt(file, 0, 1).byteLength > 0 ? "brotli" : undefined;
 }
 
-/** Does a content begin like an archive or a compressed file? */
+/** Whether these bytes start like a tar file or a compressed file. */
 export function startsCompressed(bytes: Buffer): boolean {
   const hex = bytes.toString("hex", 0, MAGIC_BYTES);
   const isTar =
@@ -66,14 +66,14 @@ export function startsCompressed(bytes: Buffer): boolean {
 }
 
 /**
- * Will an open file become a compressed file? A compressor creates its output before it writes to it. So a file with a compressed
- * name counts as compressed while it contains no text.
+ * A compressor creates its output before it writes to it. So a file with a compressed name counts as compressed unless it
+ * contains text.
  */
 export function mayBeUnfinishedArchive(file: FileBytes): boolean {
   return isCompressedName(pathOf(file)) && !isText(file);
 }
 
-/** Does a file begin with plain text? Then it is neither compressed nor noise. */
+/** Whether a file starts with plain text. */
 export function isText(file: FileBytes): boolean {
   const head = bytesAt(file, 0, TEXT_BYTES);
   return head.byteLength > 0 && !NOT_TEXT.test(head.toString("latin1"));

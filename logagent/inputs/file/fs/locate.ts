@@ -2,10 +2,10 @@ import { dirname } from "node:path";
 import { type Checkpoint, isDetached, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { type Folders, foldersOf, foldersToSearch, listOnce } from "./directory-cache.ts";
 
-/** `archive`: only a compressed file has the content. `key` is the {@link stableKeyOf} of the file at `path`. */
+/** `archive`: the stream exists only in a compressed file. `key` is the {@link stableKeyOf} of the file at `path`. */
 export type StreamLocation =
   | { readonly kind: "file" | "archive"; readonly path: string; readonly key: string }
-  /** `unknown`: one of the checkpoint's folders is unreadable. */
+  /** `unknown`: one of the checkpoint's directories is unreadable. */
   | { readonly kind: "gone" | "unknown" };
 
 type Locatable = Pick<
@@ -13,7 +13,7 @@ type Locatable = Pick<
   "path" | "folder" | "ino" | "birthtimeNs" | "cutBy" | "isGone" | "isPacked" | "packedAs"
 >;
 
-/** Returns a function that finds a checkpoint's file, or else its archive, where a scan would. It lists each folder once. */
+/** Returns a function that finds a checkpoint's file, or else its archive, where a scan would. It lists each directory once. */
 export function streamLocator(folders: Folders): (checkpoint: Locatable) => Promise<StreamLocation> {
   const list = listOnce(folders);
   return async (checkpoint) => {
@@ -31,7 +31,7 @@ export function streamLocator(folders: Folders): (checkpoint: Locatable) => Prom
         // A btime of 0 matches any: its availability depends on the kernel and on a container's seccomp profile.
         if (file !== undefined && (file.birthtimeNs === btime || file.birthtimeNs === 0n || btime === 0n))
           return { kind, path: file.path, key: stableKeyOf({ ...file, ino }) };
-        // A subfolder, such as `lost+found`, may never be readable.
+        // A subdirectory, such as `lost+found`, may never be readable.
         isComplete &&= listing.isComplete || !own.includes(folder);
       }
     }

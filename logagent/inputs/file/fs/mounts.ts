@@ -3,12 +3,12 @@ import { dirname, join } from "node:path";
 import { type Clock, systemClock } from "../../../../base/async/clock.ts";
 import { realPathOf } from "./stat.ts";
 
-/** How old the list of mounts may be. */
+/** The mount table is reread after this long. */
 export const MOUNTS_AGE_MAX_MS = 1_000;
 /** A path may go through this many links. The kernel has the same limit. */
 const LINKS_MAX = 40;
 
-/** These types depend on a machine or a program that may not answer. With `autofs`, an access may mount any type. */
+/** These types depend on a server or daemon that may hang. With `autofs`, an access may mount any type. */
 const NETWORK_TYPES =
   /^(nfs|nfs4|cifs|smb3|smbfs|afs|autofs|beegfs|ceph|coda|davfs|gpfs|glusterfs|lustre|ncpfs|orangefs|panfs|fuse|fuse\..+)$/;
 /** Local programs that serve this machine's disks, or pass their data through. */
@@ -17,14 +17,14 @@ const LOCAL_FUSE_TYPES = /^fuse\.(bindfs|encfs|gocryptfs|lxcfs|mergerfs|ntfs-3g|
 const KERNEL_TYPES =
   /^(binfmt_misc|bpf|cgroup2?|configfs|debugfs|devpts|efivarfs|fusectl|mqueue|nsfs|proc|pstore|rpc_pipefs|securityfs|selinuxfs|sysfs|tracefs)$/;
 
-/** Only this kernel changes such a file system, and no layer lies between it and the programs. */
+/** Local file systems that only this kernel changes, with no layer in between. */
 const DIRECT_TYPES = /^(ext[234]|xfs|btrfs|f2fs|zfs|tmpfs)$/;
 
 /** One mounted file system. */
 export interface Mount {
   readonly at: string;
   readonly type: string;
-  /** The folder of the file system that is mounted. It is "/" except for a bind mount or a subvolume. */
+  /** The directory of the file system that is mounted. It is "/" except for a bind mount or a subvolume. */
   readonly root: string;
   /** The file system's options, as the kernel shows them: `rw,lowerdir=…`. */
   readonly options: string;
@@ -48,9 +48,9 @@ export class MountTable {
   #text = "";
   #mounts: ReadonlyMap<string, Mount> = new Map();
   #hasNetwork = false;
-  /** The folders that have a mount point in them. */
+  /** The directories that have a mount point in them. */
   #parents: ReadonlySet<string> = new Set();
-  /** Thousands of files in a row may be in one folder. */
+  /** Caches the last lookup, because consecutive files are usually in one directory. */
   #last: { readonly folder: string; readonly mount: Mount | undefined } | undefined;
   #version = 0;
   #readAtMs = Number.NEGATIVE_INFINITY;
@@ -89,7 +89,10 @@ export class MountTable {
     }
   }
 
-  /** Checks whether the path itself is a refused mount point. The path must not be a link, and its folder must have passed the check. */
+  /**
+   * Checks whether the path itself is a refused mount point. The path must not be a link, and its directory must have passed
+   * the check.
+   */
   refusalAt(path: string): MountRefusal | undefined {
     this.#refresh();
     const mount = this.#mounts.get(path);
@@ -116,13 +119,13 @@ export class MountTable {
     return undefined;
   }
 
-  /** Goes up with each mount and unmount. */
+  /** Increases with each mount and unmount. */
   get version(): number {
     this.#refresh();
     return this.#version;
   }
 
-  /** Do the times and the events of a folder show what happens to its files? The folder must have passed the check. */
+  /** Whether a directory's mtime and inotify events reflect all changes to its files. The directory must not be refused. */
   showsChangesIn(folder: string): boolean {
     const real = realPathOf(folder);
     return (
@@ -130,7 +133,7 @@ export class MountTable {
     );
   }
 
-  /** Where a symbolic link leads in the end. Undefined: the path is no link, leads nowhere, or must not be touched. */
+  /** The real path of a symlink. Undefined if the path is not a symlink, is dangling, or is refused. */
   linkTarget(path: string): string | undefined {
     if (this.refusalBehind(path) !== undefined || targetOf(path) === undefined) return undefined;
     return realPathOf(path);

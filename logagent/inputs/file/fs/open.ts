@@ -13,28 +13,27 @@ const DELETED = / \(deleted\)$/;
 export interface OpenedFile {
   readonly fd: number;
   readonly stats: BigIntStats;
-  /** As the kernel gives it, links resolved. */
+  /** The real path, from /proc. */
   readonly path: string;
 }
 
 export type OpenResult =
   | ({ readonly kind: "open" } & OpenedFile)
-  /** It went away between the look and the opening. */
+  /** It disappeared between the scan and the open. */
   | { readonly kind: "gone" }
   | { readonly kind: "refused"; readonly problem: Problem };
 
-/** The limits on the files that may be read. */
 export interface OpenLimits {
   readonly allow: AllowList;
   readonly mounts: MountTable;
   readonly own?: OwnFiles | undefined;
 }
 
-/** Tells the files that the agent writes itself. */
+/** Recognizes the files that the agent itself writes. */
 export interface OwnFiles {
-  /** Goes up when more files may have become its own. */
+  /** Increases when the set of files may have grown. */
   readonly version: number;
-  /** Words that follow "it is". Undefined: the file may be read. `path` has its links resolved. */
+  /** Describes the file, to complete "it is …". Undefined if it is not the agent's. `path` is a real path. */
   whatIs(path: string, file: FileIdentity): string | undefined;
 }
 
@@ -44,7 +43,7 @@ export interface AllowList {
   allows(path: string): boolean;
 }
 
-/** A file that a look has found under this name. */
+/** A file as a scan found it. */
 interface FoundFile {
   readonly path: string;
   readonly stats: FileIdentity;
@@ -67,7 +66,7 @@ export function openLogFile(path: string, limits: OpenLimits): OpenResult {
   return result;
 }
 
-/** As {@link openLogFile}, for a file that a look has found. It counts as gone if another file has its name by now. */
+/** Like {@link openLogFile}, but the file counts as gone if another file has taken its name since the scan. */
 export function openAgain(found: FoundFile, limits: OpenLimits): OpenResult {
   const opened = openLogFile(found.path, limits);
   if (opened.kind !== "open" || stableKeyOf(opened.stats) === stableKeyOf(found.stats)) return opened;
@@ -75,10 +74,7 @@ export function openAgain(found: FoundFile, limits: OpenLimits): OpenResult {
   return { kind: "gone" };
 }
 
-/**
- * Calls `read` on the file at a path, and returns its result. Undefined: the file can't be opened or read, or another one has the name
- * of a found file by now.
- */
+/** Opens a file, calls `read`, and closes it. Undefined if it can't be opened or read, or another file has taken its name. */
 export function peek<T>(
   file: string | FoundFile,
   limits: OpenLimits,
@@ -103,13 +99,13 @@ export function openProblem(path: string, limits: OpenLimits): Problem | undefin
   return opened.kind === "refused" ? opened.problem : undefined;
 }
 
-/** Where an open file is now; undefined when that name is gone. */
+/** The current path of an open file, or undefined if it was deleted. */
 export function currentPath(fd: number): string | undefined {
   const path = pathOf(fd);
   return DELETED.test(path) ? undefined : path;
 }
 
-/** The problem of an entry that matches a file of the agent. `real` is the path with its links resolved. Undefined: it is no such file. */
+/** The problem to report if an entry matches one of the agent's own files. `real` is the real path. */
 export function ownFileProblem(
   { path, stats, real }: { readonly path: string; readonly stats: FileIdentity; readonly real: string },
   own: OwnFiles | undefined,

@@ -4,10 +4,10 @@ import { statFile } from "../../../../base/fs/file-stats.ts";
 import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { FileStamp } from "./times.ts";
 
-/** Some file systems keep times in steps of two seconds. A younger time may hide the next change. */
+/** Some file systems have a timestamp resolution of two seconds. A more recent timestamp may hide the next change. */
 export const FOLDER_SETTLED_MS = 2_500;
 
-/** What a scan keeps of each file. A whole stat has many more fields. */
+/** The part of a stat that a scan keeps for each file. */
 export interface FileStats extends FileIdentity, Omit<FileStamp, "birthtimeNs"> {
   readonly hasOneName: boolean;
 }
@@ -17,7 +17,7 @@ export function statOf(path: string): BigIntStats | undefined {
   return unlessSystemError(() => statFile(path));
 }
 
-/** Does the path still lead to this file? The device does not count, because it may change at a reboot. */
+/** Whether the path still leads to this file. The device is ignored, because it may change at a reboot. */
 export function isAtItsPath(file: FileIdentity & { readonly path: string }): boolean {
   const stats = statOf(file.path);
   return stats?.ino === file.ino && stats.birthtimeNs === file.birthtimeNs;
@@ -28,7 +28,10 @@ export function realPathOf(path: string): string | undefined {
   return unlessSystemError(() => realpathSync.native(path));
 }
 
-/** A text that changes when a name comes or goes in one of the folders. Undefined: there is no such text now. */
+/**
+ * A string that changes when a name is added to or removed from a directory. Undefined if one is missing or changed too
+ * recently.
+ */
 export function foldersStamp(folders: readonly string[], wallMs: number): string | undefined {
   let stamp = "";
   for (const folder of folders) {

@@ -6,7 +6,6 @@ import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkp
  */
 export const KERNEL_TICK_MS = 20;
 
-/** The kernel gives times in nanoseconds. */
 export const NS_PER_MS = 1_000_000n;
 const NS_PER_SECOND = 1_000_000_000n;
 
@@ -14,15 +13,15 @@ const NS_PER_SECOND = 1_000_000_000n;
 const MTIME_ROUNDING_NS = 2_000_000_000n;
 
 /**
- * A file may have grown and been read for this long after the `seenAtMs` of its checkpoint. SEEN_LATE_MS in same-file.ts covers the same
- * delay. This margin is wider: it also covers rounded times, and a copy that misses it is shipped again as a whole.
+ * A file may have grown and been read for this long after its checkpoint's `seenAtMs`. This margin is wider than SEEN_LATE_MS
+ * in compare.ts, because it also covers rounded times, and an archive that misses it is shipped again in full.
  */
 const SEEN_LATER_NS = 30_000_000_000n;
 
 /** A compressed file that was written this recently may not be complete yet. */
 const WRITING_MS = 10_000;
 
-/** A closed file needs no second look while these values stay the same. */
+/** A closed file need not be reopened while these values stay the same. */
 export type FileStamp = Readonly<Record<"size" | "mtimeNs" | "ctimeNs" | "birthtimeNs", bigint>>;
 
 export type FileTimes = Pick<FileStamp, "birthtimeNs" | "mtimeNs">;
@@ -33,19 +32,19 @@ export interface NamedFile {
   readonly stats: FileIdentity & FileStamp;
 }
 
-/** Tells a file from all others, and from an earlier one with the same inode number. */
+/** Distinguishes a file from all others, including an earlier one with the same inode number. */
 export function fileKeyOf({ dev, ino, birthtimeNs }: FileIdentity): string {
-  // A template would keep each of its parts alive, for each file.
+  // `join` makes a flat string. A template literal would retain its parts, for every file.
   return [dev, ino, birthtimeNs].join(":");
 }
 
-/** A time of the kernel in milliseconds, rounded as in a stat without `bigint`. Another rounding would look like a change of the file. */
+/** Converts a file time to milliseconds, rounded as in a stat without `bigint`. Other rounding would look like a change. */
 export function msOf(ns: bigint): number {
   return Number(ns / NS_PER_SECOND) * 1000 + Number(ns % NS_PER_SECOND) / Number(NS_PER_MS);
 }
 
 export function sameStamp(a: FileStamp, b: FileStamp): boolean {
-  // One of the stamps may have no birth time.
+  // One of the stamps may have no creation time.
   const isSameBtime = a.birthtimeNs === b.birthtimeNs || a.birthtimeNs === 0n || b.birthtimeNs === 0n;
   return a.size === b.size && a.mtimeNs === b.mtimeNs && a.ctimeNs === b.ctimeNs && isSameBtime;
 }
@@ -55,29 +54,29 @@ export function wasRenamed({ mtimeNs, ctimeNs }: FileStamp): boolean {
   return ctimeNs > mtimeNs;
 }
 
-/** The birth time of a file. Falls back to the modification time if the file system keeps no birth times. */
+/** The creation time, or the mtime if the file system has no creation times. */
 export function createdNs({ birthtimeNs, mtimeNs }: FileTimes): bigint {
   return birthtimeNs === 0n ? mtimeNs : birthtimeNs;
 }
 
-/** The time of the last write to the content, or a later time. Most compressors preserve the modification time. */
+/** The last write to an archive's original, or a later time. Most compressors preserve the mtime. */
 export function lastWriteNs(archive: FileTimes): bigint {
   return keepsMtime(archive) ? archive.mtimeNs : createdNs(archive);
 }
 
-/** May a program still be writing it? */
+/** Whether a compressor may still be writing the archive. */
 export function mayBeGrowing(archive: FileTimes, wallMs: number): boolean {
   return !keepsMtime(archive) && wallMs - msOf(archive.mtimeNs) < WRITING_MS;
 }
 
-/** Did the compressor preserve the modification time of the original? If not, it is the time of the compression. */
+/** Whether the compressor preserved the original's mtime. If not, the mtime is the time of compression. */
 export function keepsMtime({ birthtimeNs, mtimeNs }: FileTimes): boolean {
   return mtimeNs < birthtimeNs;
 }
 
 /**
- * Can the compressed file be a copy of `file`, which is still open or has a name? A program may write the same log each night,
- * so only the times tell its logs apart. `hasGrown`: the file was written to after the compression.
+ * Whether the times allow the archive to be a copy of `file`. A job may write the same log every night, so only the times tell
+ * its logs apart. `hasGrown`: the file was written after it was compressed.
  */
 export function timesFitFile(
   archive: FileTimes,
@@ -88,7 +87,7 @@ export function timesFitFile(
     const sinceNs = file.mtimeNs - archive.mtimeNs;
     if (sinceNs < -MTIME_ROUNDING_NS) return false;
     if (hasGrown || sinceNs <= MTIME_ROUNDING_NS) return true;
-    // logrotate hands on the time that the log had before the rotation. A copy of it is younger, and so is a line at the reopening.
+    // logrotate uses the log's mtime from before the rotation. A copy, or a line written on reopening, has a later one.
     if (archive.birthtimeNs < file.mtimeNs) return false;
   }
   // A compressor deletes the original only after it has compressed it.
@@ -96,8 +95,8 @@ export function timesFitFile(
 }
 
 /**
- * Can it be a copy of a checkpoint's file, which is gone? `hasMore`: it has more bytes than were seen of that file. `mayBeCopy`: no look saw
- * that file at the log's path.
+ * Whether the times allow the archive to be a copy of a checkpoint's missing file. `hasMore`: it has more bytes than the
+ * checkpoint saw. `mayBeCopy`: that file was never seen at the log's path.
  */
 export function timesFitCheckpoint(
   archive: FileTimes,
@@ -110,13 +109,13 @@ export function timesFitCheckpoint(
   // logrotate gives a compressed copy the time of the log, which may have been idle long before it was copied.
   if (writtenNs + MTIME_ROUNDING_NS < birthtimeNs) return mayBeCopy && archive.birthtimeNs >= birthtimeNs;
   if (hasMore || !keepsMtime(archive)) return true;
-  // The whole content was seen, so its last write cannot be later than that look. Of a file at rest, that write is known.
+  // Every byte was seen, so the last write is no later than the last poll. For a resting file, its exact time is known.
   if (isResting === true && writtenAtMs !== undefined)
     return writtenNs <= BigInt(writtenAtMs) * NS_PER_MS + MTIME_ROUNDING_NS;
   return writtenNs <= BigInt(Math.floor(seenAtMs)) * NS_PER_MS + SEEN_LATER_NS;
 }
 
-/** Has the compressor kept the time of the last write that was seen? This holds also if the clock was set since. */
+/** Whether the archive has exactly the mtime that the checkpoint last saw. This works even if the clock has changed since. */
 export function hasMtimeOf(
   { mtimeNs }: FileTimes,
   { writtenAtMs }: Pick<Checkpoint, "writtenAtMs">,

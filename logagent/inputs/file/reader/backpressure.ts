@@ -5,7 +5,10 @@ import { keyOfAll, type RecordKeys, recordKeys } from "../../../pipeline/rules/r
 import type { SourceContext } from "../task/context.ts";
 import type { Shipment } from "./read-chunk.ts";
 
-/** A delivery that waits this long releases its chunk if others need one. It does so at once if the sink knows why it waits. */
+/**
+ * A delivery that waits this long releases its chunk if others need one. It does so at once if the sink reports the topic as
+ * waiting.
+ */
 const STUCK_AFTER_MS = 2_000;
 /** One entry may ship to this many topics. Each topic needs separate buffers and metrics. */
 export const TOPICS_PER_ENTRY_MAX = 256;
@@ -44,7 +47,7 @@ export class TopicBackpressure {
     return entry.pathPattern === undefined ? [entry.topic] : [...this.#topics.keys()];
   }
 
-  /** Has the file's topic accepted nothing for a while? Then the caller should read little. */
+  /** Whether the file's topic has accepted nothing for a while. If so, the caller should read only a small chunk. */
   isStuckFor(shipment: Shipment): boolean {
     return this.#topicOf(shipment)?.isStuck === true && !this.#canAccept(shipment);
   }
@@ -53,7 +56,7 @@ export class TopicBackpressure {
     return this.#shipping > 0;
   }
 
-  /** May another file begin to ship? If files can have different topics, `hasTurn` decides for each file. */
+  /** Whether another file may start shipping. If files can have different topics, `hasTurn` decides for each file. */
   mayShip(shipment: Reading): boolean {
     const { entry } = this.#context;
     if (entry.pathPattern !== undefined) return true;
@@ -93,7 +96,7 @@ export class TopicBackpressure {
   /** Call this when the file's topic has accepted a delivery. */
   took(shipment: Shipment): void {
     const topic = this.#topicOf(shipment);
-    // A file in a healthy partition says nothing of the stuck ones.
+    // Progress in a healthy partition says nothing about the stuck ones.
     if (topic?.isStuck === true && !this.#canAccept(shipment)) topic.isStuck = false;
   }
 
@@ -120,7 +123,7 @@ export class TopicBackpressure {
     }
   }
 
-  /** Is its topic stuck only in other partitions? Lines with a key each go to all of them. */
+  /** Whether the topic is stuck only in partitions that this file does not use. Per-line keys use all partitions. */
   #canAccept({ checkpoint: { path }, cursor }: Reading): boolean {
     const { entry, deps } = this.#context;
     const found = textsOfFile(entry, path);

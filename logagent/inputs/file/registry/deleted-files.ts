@@ -3,7 +3,7 @@ import type { Logger } from "../../../../base/log/logger.ts";
 /** A WARN is logged when deleted files use this much disk space, and again each time the amount doubles. */
 export const HELD_WARN_BYTES = 1024 ** 3;
 
-/** The fields of a held file that this module needs. */
+/** The fields of an open file that this module needs. */
 export interface DiskHolder {
   /** The disk space of the file if it is deleted and has unacknowledged bytes. Otherwise 0. */
   readonly heldDeletedBytes: number;
@@ -31,7 +31,7 @@ export class DeletedFiles {
     return this.#heldBytes;
   }
 
-  /** Call this after each look at a file, whether it is deleted or not. */
+  /** Call this after each poll of a file, whether it is deleted or not. */
   note(file: DiskHolder): void {
     const bytes = file.heldDeletedBytes;
     const before = this.#files.get(file) ?? 0;
@@ -42,7 +42,7 @@ export class DeletedFiles {
     this.#warn();
   }
 
-  /** Call this when the file is no longer held. */
+  /** Call this when the file is closed. */
   forget(file: DiskHolder): void {
     this.#heldBytes -= this.#files.get(file) ?? 0;
     this.#files.delete(file);
@@ -55,7 +55,7 @@ export class DeletedFiles {
     let excessBytes = this.#heldBytes - this.#bytesMax;
     for (const [file, bytes] of this.#files) {
       if (excessBytes <= 0) break;
-      // It may have been acknowledged since the last look.
+      // It may have been acknowledged since the last poll.
       if (file.heldDeletedBytes > 0) going.push(file);
       excessBytes -= bytes;
     }

@@ -1,19 +1,19 @@
 /** A file that is still busy after this time gives its descriptor to the file that has waited longest. */
 export const TURN_MS = 2_000;
-/** With thousands of open files a turn is this long for each of them. Else they would be closed before their first read. */
+/** With thousands of open files, a turn lasts this long per file. Otherwise files would be closed before their first read. */
 export const TURN_PER_FILE_MS = 2;
-/** Files that are told to give way at one time, not counting idle ones: those lose nothing. */
+/** At most this many files are asked to close at once. Idle files do not count, because closing them costs nothing. */
 export const LEAVING_AT_ONCE_MAX = 256;
-/** The minimum time between two searches for held files that can be closed. */
+/** The minimum time between two searches for open files that can be closed. */
 export const ROOM_INTERVAL_MS = 250;
 /** A waiting file asks again at each scan. If it has not asked for this long, it is skipped but keeps its place. */
 export const ASKED_AGAIN_MS = 30_000;
 /** The limit stays lower for this long after the kernel has run out of descriptors. */
 export const EXHAUSTED_MS = 10_000;
-/** This share of the held descriptors is then freed for sockets, checkpoints and folders. */
+/** This fraction of the open files is then closed, to leave descriptors for sockets, checkpoints and directories. */
 const SPARE_FRACTION = 0.1;
 
-/** The cost of closing a held file. Times are monotonic milliseconds. */
+/** The cost of closing an open file. Times are monotonic milliseconds. */
 export type CloseCost =
   /** It loses nothing: it is at its path, fully read and acknowledged. `sinceMs`: when it last grew. */
   | { readonly kind: "idle"; readonly sinceMs: number }
@@ -31,7 +31,7 @@ export interface DescriptorHolder {
   /** Unique among all files. */
   readonly key: string;
   readonly closeCost: CloseCost;
-  /** Set when the file must be closed as soon as possible. The source that holds it closes it. */
+  /** Set when the file must be closed as soon as possible. Its task closes it. */
   givesWaySinceMs: number | undefined;
 }
 
@@ -42,8 +42,8 @@ interface Waiter {
 }
 
 /**
- * Decides which files of an agent are open when not all can be. Closed files with data to ship wait in one queue for all tasks.
- * Held files make room for them. This class only decides: the task that holds a file closes it.
+ * Decides which files of an agent are open when not all can be. Closed files with data to ship wait in one queue for all
+ * tasks, and open files are closed to make room for them. This class only decides: each task closes its own files.
  */
 export class DescriptorLimit {
   /** The configured limit. */
@@ -55,7 +55,7 @@ export class DescriptorLimit {
   #loweredAtMs: number | undefined;
   #roomAtMs = Number.NEGATIVE_INFINITY;
   #granted = 0;
-  /** Each file that asks has its descriptor reserved. So a request need not go through the queue. */
+  /** Every waiter has a reserved descriptor, so a new request can skip the queue. */
   #areAllServed = true;
   #hasWarned = false;
 
@@ -73,7 +73,7 @@ export class DescriptorLimit {
     return this.#open.size;
   }
 
-  /** Descriptors that are neither held nor reserved. */
+  /** Descriptors that are neither in use nor reserved. */
   get free(): number {
     return this.#limit - this.#open.size - this.#granted;
   }
@@ -82,7 +82,7 @@ export class DescriptorLimit {
     return this.#queue.size;
   }
 
-  /** Can any task open this many files now? */
+  /** Whether this many files can be opened without waiting. */
   hasRoomFor(files: number): boolean {
     return this.#open.size + files <= this.#limit && this.#queue.size === 0;
   }
@@ -94,7 +94,7 @@ export class DescriptorLimit {
     return true;
   }
 
-  /** May the file be opened now? If not, it stays in the queue from its first request until it is held or withdrawn. */
+  /** Whether the file may be opened now. It keeps its place in the queue until it is opened or withdrawn. */
   mayOpen(key: string, nowMs: number): boolean {
     const waiter = this.#queue.get(key) ?? { askedAtMs: nowMs, grantedAtMs: undefined };
     waiter.askedAtMs = nowMs;
@@ -121,14 +121,14 @@ export class DescriptorLimit {
     this.#open.delete(file);
   }
 
-  /** Call this when the kernel has no descriptor left. It lowers the limit below the number of held files. */
+  /** Call this on EMFILE or ENFILE. It lowers the limit below the number of open files. */
   exhausted(nowMs: number): void {
     if (this.#loweredAtMs !== undefined && nowMs - this.#loweredAtMs < ROOM_INTERVAL_MS) return;
     this.#loweredAtMs = nowMs;
     this.#limit = Math.max(1, Math.floor(this.#open.size * (1 - SPARE_FRACTION)));
   }
 
-  /** Tells files to give way to those that wait. Call it often. */
+  /** Asks open files to close for those that wait. Call it often. */
   makeRoom(nowMs: number): void {
     if (nowMs - this.#roomAtMs < ROOM_INTERVAL_MS) return;
     this.#roomAtMs = nowMs;
@@ -156,7 +156,7 @@ export class DescriptorLimit {
 
   #grant(waiters: Iterable<Waiter>, nowMs: number): void {
     this.#areAllServed = false;
-    // Even the first step through the queue passes all the places that files have left.
+    // Check before iterating: even the first step of a Map iterator skips over all deleted entries.
     if (this.free <= 0) return;
     for (const waiter of waiters) {
       if (this.free <= 0) return;

@@ -14,9 +14,11 @@ const NONE: ReadonlyMap<string, number> = new Map();
 const indexes = new WeakMap<ReadonlyMap<string, number>, PatternIndex<Applied>>();
 
 /**
- * Tells since when every file seen at a path has a checkpoint, within the time that records are kept. A file that left the path later
- * without a checkpoint was never seen. The time is when the entry was first applied, or when the agent's previous run applied it.
- * A new entry inherits the time of an earlier entry that covered the path. Times are milliseconds since the Unix epoch.
+ * Tells since when an entry has covered a path, so that every file seen there has a checkpoint. A later file without a
+ * checkpoint was never seen.
+ *
+ * That is when the entry was first applied, but no earlier than checkpoints are retained. A new entry inherits the time of an
+ * earlier entry that matched the path. Times are milliseconds since the Unix epoch.
  */
 export class CoveredSince {
   readonly #context: SourceContext;
@@ -47,7 +49,7 @@ export class CoveredSince {
     return Math.max(Math.min(...times), deps.clock.wallMs() - CHECKPOINT_RETENTION_MS);
   }
 
-  /** The earlier entries whose patterns may overlap with this entry's pattern. */
+  /** The earlier entries whose globs may overlap with this entry's. */
   #overlapping(): readonly Applied[] {
     const { entry, deps } = this.#context;
     this.#predecessors ??=

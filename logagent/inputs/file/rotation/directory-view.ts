@@ -34,26 +34,26 @@ import type { SourceContext } from "../task/context.ts";
 import { isCertainlyRotated } from "./classify.ts";
 import type { PathFacts } from "./findings.ts";
 
-/** A file whose name may be that of a log's stream. */
+/** A file that is named like a rotated file of a log. */
 export interface NameMatch extends ListedFile {
   readonly name: RotatedName;
 }
 
 interface NameIndex {
   readonly all: ReadonlySet<string>;
-  /** By the name of the log that they may belong to, or by the gap in that name. */
+  /** By {@link keysOfLog}. */
   readonly byLog: ReadonlyMap<string, readonly NameMatch[]>;
   readonly compressed: readonly ListedFile[];
-  /** The keys that `byLog` would have for the names that went during the listing. */
+  /** The `byLog` keys of the names that disappeared during the listing. */
   readonly logsOfVanished: ReadonlySet<string>;
 }
 
-/** All tasks share the listing of a folder, and so this index of it. Entries and files then cost their sum, not their product. */
+/** Tasks share a directory's listing, and so its index. The cost is then entries + files, not entries × files. */
 const indexes = new WeakMap<DirectoryListing, NameIndex>();
-/** The same by {@link changingPartOf}. Few folders need it. */
+/** The files of a listing by name template. Few directories need this index. */
 const templateIndexes = new WeakMap<DirectoryListing, ReadonlyMap<string, readonly ListedFile[]>>();
 
-/** The folders as one search sees them. Each is listed once. */
+/** The directories as one search sees them. Each is listed once. */
 export class DirectoryView {
   readonly list: Folders["list"];
   readonly #context: SourceContext;
@@ -67,13 +67,13 @@ export class DirectoryView {
     this.#options = options;
   }
 
-  /** Returns the folders that may have rotated files of a path: its folder, the direct subfolders, and the folders of its records. */
+  /** The directories that may have rotated files of a path. */
   async foldersFor(path: string, checkpoints: readonly Checkpoint[]): Promise<ReadonlySet<string>> {
     const folders = foldersToSearch(dirname(path), await this.list(dirname(path)), checkpoints);
     return new Set([...folders, ...(await this.#declaredFor(path)).map(dirname)]);
   }
 
-  /** Finds a file of a checkpoint under its present name. `moving`: it was there a moment ago. `unknown`: a folder can't be read. */
+  /** Finds a checkpoint's file by its inode. `moving`: it was renamed after the listing. `unknown`: a directory is unreadable. */
   async locate(
     checkpoint: Checkpoint,
     identity: Omit<FileIdentity, "dev"> = checkpoint,
@@ -84,13 +84,13 @@ export class DirectoryView {
       const file = listing.files.get(identity.ino);
       if (file?.birthtimeNs === identity.birthtimeNs)
         return this.stat({ path: file.path, identity }) ?? "moving";
-      // A folder below, such as `lost+found`, may never be readable.
+      // A subdirectory, such as `lost+found`, may never be readable.
       isComplete &&= listing.isComplete || !foldersOf(checkpoint).includes(folder);
     }
     return isComplete ? "gone" : "unknown";
   }
 
-  /** Undefined: the file has lost this name since its folder was listed. */
+  /** Undefined if the file was renamed or deleted after the listing. */
   stat({
     path,
     identity,
@@ -104,13 +104,13 @@ export class DirectoryView {
     return undefined;
   }
 
-  /** The files that are named like generations of the log at `path`, each once. */
+  /** The files that are named like rotated files of the log at `path`, each once. */
   async namedAfter({ path, checkpoints, active }: PathFacts): Promise<readonly NameMatch[]> {
     const declared = (await this.#declaredFor(path)).flatMap((one) => this.#asDeclared(one, path) ?? []);
     const found = [...declared, ...(await this.#withKeys(path, keysOfLog(path), checkpoints))];
     const target = this.#context.deps.scans.mounts.linkTarget(path);
     if (target !== undefined) {
-      // The target may be rotated itself. Or the link is switched from `app.6.log` to `app.7.log`.
+      // The target itself may be rotated, or the link may be switched from `app.6.log` to `app.7.log`.
       const mayBeSwitched =
         checkpoints.length === 0
           ? path === this.#context.entry.path
@@ -124,7 +124,7 @@ export class DirectoryView {
     );
   }
 
-  /** Did a name of one of its generations go while its folder was listed? That file may be under a name that the listing lacks. */
+  /** Whether a rotated file's name disappeared during the listing. The listing may then lack its new name too. */
   async mayMissFile({ path, checkpoints }: PathFacts): Promise<boolean> {
     for (const folder of await this.foldersFor(path, checkpoints)) {
       const { logsOfVanished } = await this.names(folder);
@@ -194,7 +194,7 @@ export class DirectoryView {
     const found: NameMatch[][] = [];
     for (const folder of await this.foldersFor(log, checkpoints)) {
       const { all, byLog } = await this.names(folder);
-      // Another folder may have its own log of this name.
+      // Another directory may have its own log of this name.
       const isOfOther = ({ original }: RotatedName) =>
         folder !== dirname(log) &&
         (all.has(original) || all.has(basename(log)) || this.#context.isForeign(join(folder, original)));
@@ -208,13 +208,13 @@ export class DirectoryView {
   }
 }
 
-/** Is the log's name without its extension a whole word of the file's name? */
+/** Whether a file's name contains the log's name, without its extension, as whole words. */
 export function hasStem(path: string, logPath: string): boolean {
   const words = (name: string) => ` ${name.replace(/[^\p{L}\p{N}]+/gu, " ")} `;
   return words(basename(path)).includes(words(parse(logPath).name));
 }
 
-/** `app2-20261121.log` belongs to `app2.log` if that is there, and not to `app.log`. `all` has the names in the file's folder. */
+/** `app2-20261121.log` belongs to `app2.log` if that exists, not to `app.log`. `all` has the names in the file's directory. */
 function isOfSibling(
   { path, name }: NameMatch,
   { log, all }: { readonly log: string; readonly all: ReadonlySet<string> },

@@ -6,35 +6,34 @@ import type { Place } from "../stream/age.ts";
 import type { Classification } from "./classify.ts";
 import type { Origin } from "./origins.ts";
 
-/** The result of one pass over the disk. Collecting it changes no checkpoint and no logPath. */
+/** What one scan found on disk. Collecting it changes no checkpoint or stream. */
 export interface Findings {
-  /** By key. */
   readonly scanResults: Map<string, ScanResult>;
   readonly candidates: Candidate[];
   /** Streams that may have been followed at their path by files that are not shipped, with the paths of any candidates. */
   readonly missed: Map<Checkpoint, readonly string[]>;
-  /** Files of these lanes changed their names during the scan. It may have missed one. */
+  /** Paths whose files changed during the scan, so that it may have missed one. They are postponed to the next scan. */
   readonly racedPaths: Set<string>;
-  /** Rotation has deleted every generation of these lanes that was known, and has left only new ones. It may have deleted new ones too. */
+  /** Paths whose known rotated files were all deleted and replaced by new ones. Some new ones may have been deleted too. */
   readonly overrunPaths: Set<string>;
-  /** The searched lanes that have compressed files. */
+  /** The searched paths that have compressed files. */
   readonly archivedPaths: Set<string>;
 }
 
-/** The facts that one scan found about one stream. */
+/** What one scan found out about one stream. */
 export interface ScanResult {
-  /** {@link fileKeyOf} its file. A content without a plain file goes by the id of its checkpoint. */
+  /** {@link fileKeyOf} its file, or its checkpoint's id if it has no plain file. */
   readonly key: string;
   /** The path at which it was written. */
   readonly logPath: string;
   readonly place: Place;
-  /** Undefined: the file has to be opened to know whose content it has. */
+  /** Undefined if the file must be opened to tell which stream it holds. */
   readonly checkpoint: Checkpoint | undefined;
-  /** The head of its checkpoint before the writes that no search has covered. */
+  /** Its fingerprint before the writes that no search has covered. */
   readonly formerHead?: BytesHash | undefined;
   /** The file was written without growing. A copy of the same size then shows that it was truncated and got the same bytes again. */
   readonly isRewritten?: boolean | undefined;
-  /** The entry's pattern found it, and not a search. */
+  /** The entry's glob matched it, as opposed to a search finding it. */
   readonly isMatched: boolean;
 }
 
@@ -42,28 +41,28 @@ export interface ScanResult {
 export interface Candidate extends NamedFile {
   readonly logPath: string;
   readonly origin: Origin;
-  /** Undefined: its origin settles what it is, or it was not born in a gap of the logPath. */
+  /** Undefined if its origin already tells what it is, or it was not created in a blind window of the path. */
   readonly classification: Classification | undefined;
 }
 
-/** A file that matches, with every path that leads to it. */
+/** A file that the glob matches, with every path that leads to it. */
 export interface MatchedFile {
   readonly paths: string[];
   readonly stats: FileStats;
 }
 
-/** The records and the live file of one path. */
+/** The checkpoints and the active file of one path. */
 export interface PathFacts {
   readonly path: string;
   readonly checkpoints: readonly Checkpoint[];
   readonly active: (ScanResult & { readonly place: NamedFile }) | undefined;
 }
 
-/** Says which files were born late enough to be generations that no look has seen. Undefined: the path has no gap. */
+/** Returns a test for whether a file was created in the path's blind window. Undefined if the path has none. */
 export type BlindWindowRule = (path: PathFacts) => IsInWindow | undefined;
 export type IsInWindow = (file: NamedFile) => boolean;
 
-/** Without birth times, a compressed file may have the inode number of a deleted log. */
+/** Without creation times, an archive can't be told from a deleted log whose inode it reuses. */
 export function mayReuseInode(path: string, { birthtimeNs }: FileIdentity): boolean {
   return birthtimeNs === 0n && isCompressedName(path);
 }

@@ -25,25 +25,25 @@ import { wasAtPath } from "../stream/blind-window.ts";
 import { acknowledgedPart, compare, continues } from "../stream/compare.ts";
 import { copiedAtMs, mayBeCopyByTime } from "./quick-search.ts";
 
-/** Logs of one program begin alike. A checkpoint that knows fewer bytes counts only for files that are named after its path. */
+/** Logs of one program start alike. A shorter fingerprint counts only for files that are named after the checkpoint's path. */
 export const KNOWN_BYTES_MIN = 64;
 
-/** A compressed file, or a plain copy. `digest` is undefined if it can not be unpacked. */
+/** An archive or a plain copy. `digest` is undefined if it can't be decompressed. */
 export interface Copy {
   readonly stats: FileStamp;
   readonly digest: Digest | undefined;
 }
 
-/** Where the content of a checkpoint is: in an open file, or where the search found it. */
+/** Where a stream is: in an open file, or where the search found it. */
 export type PlaceOrFd = Place | { readonly kind: "open"; readonly fd: number };
 
-/** The records that an unknown file may be a copy of, during one search. It reads no file. */
+/** The checkpoints whose streams an unknown file may be a copy of, during one search. It reads no file. */
 export class OriginIndex {
   readonly #places: ReadonlyMap<Checkpoint, PlaceOrFd>;
   readonly #byPath: ReadonlyMap<string, readonly Checkpoint[]>;
   readonly #byHash: ReadonlyMap<string, readonly Checkpoint[]>;
   readonly #headLengths: ReadonlySet<number>;
-  /** The path of each copy that is found. A checkpoint has one copy at most. */
+  /** The path of each copy found so far. A stream has at most one. */
   readonly copies = new Map<Checkpoint, string>();
 
   constructor(places: ReadonlyMap<Checkpoint, PlaceOrFd>) {
@@ -63,14 +63,17 @@ export class OriginIndex {
     return this.#byPath.get(path) ?? [];
   }
 
-  /** Has the content lost its file too early? */
+  /** An orphan is a stream whose file is gone, although it has unshipped bytes or was truncated, so that a copy is expected. */
   isOrphan(checkpoint: Checkpoint): boolean {
     const isExpected =
       !isDone(checkpoint) || (checkpoint.cutBy !== undefined && checkpoint.packedAs === undefined);
     return isExpected && this.#places.get(checkpoint)?.kind === "gone";
   }
 
-  /** The records of the logPath come first. Then open files, which can be compared whole. Then those that know most, and the oldest. */
+  /**
+   * The streams that may start with `head`. The log's own come first, then open files, which can be compared in full, then the
+   * largest, then the oldest.
+   */
   startingLike(head: Buffer, logPath: string): readonly Checkpoint[] {
     const lengths = [...this.#headLengths].filter((length) => length > 0 && length <= head.byteLength);
     const alike = lengths.flatMap((length) => this.#byHash.get(hashOf(head.subarray(0, length)).hash) ?? []);
@@ -79,7 +82,7 @@ export class OriginIndex {
         (log) => path === log || isNamedAfter(path, { log }),
       );
     const age = (checkpoint: Checkpoint) => ageOf({ checkpoint, place: { kind: "gone" } });
-    // An open file may have grown from nothing, or may have been rewritten, since its last look.
+    // Since its last poll, an open file may have got its first bytes or been rewritten.
     const near = [alike, this.at(logPath), this.#byHash.get(NO_BYTES.hash) ?? []].flat();
     const open = near.filter((one) => this.#places.get(one)?.kind === "open");
     const distinctive = alike.filter(
@@ -94,7 +97,10 @@ export class OriginIndex {
     );
   }
 
-  /** False if the checkpoint has its copy, or if a generation that was born at `bornAfterNs` lies between the checkpoint and the file. */
+  /**
+   * False if the stream already has a copy, or a rotated file created at `createdAfterNs` lies between the stream and the
+   * file.
+   */
   isFreeFor(
     checkpoint: Checkpoint,
     { logPath, createdAfterNs = 0n }: { readonly logPath: string; readonly createdAfterNs?: bigint },
@@ -110,9 +116,9 @@ export class OriginIndex {
 }
 
 /**
- * The order in which records are compared with a copy. A checkpoint with the very time of its last write comes first. The copy of a
- * truncated file may have any size, and a checkpoint of a few bytes fits many files. So such a checkpoint comes after each one of the right size,
- * even one whose copy nobody wants.
+ * Orders the checkpoints to compare with a copy. Those with exactly its mtime come first, then those with its size. A
+ * truncated or very short stream fits many files, so it must not take the copy of a stream of the right size, even an unwanted
+ * one.
  */
 export function rank(
   checkpoints: readonly Checkpoint[],
@@ -133,7 +139,7 @@ export function rank(
     );
 }
 
-/** Compares with the content's file. If that is gone or shredded by now, the checkpoint has to tell. */
+/** Compares a copy with the stream's file, or with its checkpoint if the file is gone or overwritten. */
 export function matchesStream(
   copy: Copy,
   { checkpoint, place }: { readonly checkpoint: Checkpoint; readonly place: PlaceOrFd },
@@ -147,7 +153,8 @@ export function matchesStream(
       );
     } catch (error) {
       if (errorCode(error) === undefined) throw error;
-      // A compressor deletes its input. So an unreadable file is another one if it has a name, or if its checkpoint differs.
+      // A compressor deletes its input. So an unreadable file is not the original if it is still linked, or its checkpoint
+      // differs.
       if (
         fstatSync(fd).nlink > 0 ||
         (checkpoint.fingerprint.length > 0 && !matchesCheckpoint(copy, checkpoint))
@@ -160,7 +167,7 @@ export function matchesStream(
   return ("path" in place ? peek(place, limits, test) : undefined) ?? matchesCheckpoint(copy, checkpoint);
 }
 
-/** Was a compressed file made of this open one? A program may have gone on writing after the file was deleted. */
+/** Whether an archive was made from this open file. The application may have kept writing after the file was deleted. */
 export function matchesOpenFile({ stats, digest }: Copy, fd: number): boolean {
   const original = fstatSync(fd, { bigint: true });
   if (digest === undefined) return timesFitFile(stats, original, { hasGrown: false });
@@ -169,7 +176,7 @@ export function matchesOpenFile({ stats, digest }: Copy, fd: number): boolean {
   return timesFitFile(stats, original, { hasGrown }) && beginsWith(fd, digest);
 }
 
-/** Compares with a content whose file is gone. Only the checkpoint's times and hashes are known, so a file that begins alike may pass. */
+/** Compares a copy with a checkpoint. That has only times and hashes, so a file that merely starts alike may pass. */
 export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoint): boolean {
   const isTruncated = checkpoint.cutBy !== undefined;
   const isInTime = isTruncated
@@ -178,7 +185,8 @@ export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoin
         hasMore: (digest?.size ?? 0) > checkpoint.seen,
         mayBeCopy: !wasAtPath(checkpoint),
       });
-  // Little can be compared of a short content, or of a shorter copy. Then the copy has to be younger than the checkpoint, or than its last write.
+  // A short stream or a shorter copy leaves little to compare, so the copy must be newer than the checkpoint or its last
+  // write.
   const mayBeShorter = isTruncated && copiedAtMs(stats) >= (checkpoint.foundAtMs ?? 0) - KERNEL_TICK_MS;
   const isAfterLastWrite = copiedAtMs(stats) > (checkpoint.writtenAtMs ?? Number.POSITIVE_INFINITY);
   if (isTruncated && !mayBeShorter && !isAfterLastWrite && checkpoint.fingerprint.length < KNOWN_BYTES_MIN)
@@ -189,7 +197,7 @@ export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoin
   return comparison !== "different" && (comparison !== "prefix" || mayBeShorter);
 }
 
-/** Would a compressed file add lines to a content on the evidence of a header alone? */
+/** Whether an archive would add lines to a stream with only a matching header as evidence. */
 export function mayShareOnlyHeader({ stats, digest }: Copy, checkpoint: Checkpoint): boolean {
   return (
     (digest?.size ?? 0) > checkpoint.seen && !hasSeenPastHeader(checkpoint) && !hasMtimeOf(stats, checkpoint)

@@ -36,29 +36,29 @@ import {
   rank,
 } from "./match-copy.ts";
 
-/** A matched file that repeats the live file is left alone for this long. By then the truncation has followed, or never will. */
+/** A matched copy of the active file is ignored for this long. By then the truncation has followed, or never will. */
 export const COPY_WAIT_MS = 60_000;
 
-/** The origin of an unknown file. */
+/** What an unknown file holds. */
 export type Origin =
-  /** `digest` is undefined if the file can't be unpacked, and only its name and times tell. */
+  /** A known stream. `digest` is undefined if the file can't be decompressed, and only its name and times were compared. */
   | {
       readonly kind: "copy";
       readonly checkpoint: Checkpoint;
       readonly digest: Digest | undefined;
       readonly isOriginalGone: boolean;
     }
-  /** No known content. `blank` is a checkpoint that knew no byte of a file that is gone; this may be that file. */
+  /** No known stream, except perhaps `blank`: a missing file that was empty when last seen. */
   | {
       readonly kind: "new";
       readonly head: BytesHash;
       readonly blank?: Checkpoint | undefined;
-      /** It has all known bytes of a content, but they are too few for its doubtful name. */
+      /** It matches a stream's hashes, but they cover too little to outweigh its doubtful name. */
       readonly startsAlike?: boolean;
     }
-  /** It is a backup or an unfinished copy of a file that is still there, and that file is read. */
+  /** A backup or an unfinished copy of a file that still exists. The original is shipped instead. */
   | { readonly kind: "duplicate"; readonly isOfActive?: boolean }
-  /** It was renamed or is still written: the next search knows more. */
+  /** It was renamed or is still being written. The next search tries again. */
   | { readonly kind: "changing" }
   | { readonly kind: "unreadable"; readonly problem: Problem; readonly mayBeCopy?: boolean };
 
@@ -67,12 +67,12 @@ const UNFINISHED_COPY: Origin = { kind: "duplicate" };
 export const BACKUP: Origin = { kind: "duplicate", isOfActive: true };
 export const CHANGING: Origin = { kind: "changing" };
 
-/** The file to explain, and the log that it is named after. */
+/** An unknown file, and the log that it is named after. */
 interface Query extends NamedFile {
   readonly logPath: string;
-  /** False: the file is too old for a new generation, so only records that miss their file matter. */
+  /** False if the file is too old to hold a new stream, so that only orphans matter. */
   readonly mayBeNew: boolean;
-  /** A younger compressed file may be new. So this one takes its checkpoint even if that is shipped, or the younger one might pass for its copy. */
+  /** Another archive may be new. This one must then be matched even to a shipped stream, or the other could pass for its copy. */
   readonly hasNewArchive?: boolean;
   /** The file at `logPath` has a checkpoint, so this may be a backup of it. */
   readonly isActiveKnown?: boolean;
@@ -80,25 +80,25 @@ interface Query extends NamedFile {
   readonly isActiveRewritten?: boolean | undefined;
   /** Another program's file could have its name. */
   readonly mayBeUnrelated: boolean;
-  /** A generation with this birth came before the file. So the file is no copy of a still older one. */
+  /** A rotated file with this creation time precedes the file, so the file is not a copy of an even older stream. */
   readonly createdAfterNs?: bigint;
 }
 
-/** A compressed file to explain, after its first bytes were unpacked. */
+/** An unknown archive, after its first bytes were decompressed. */
 interface ArchiveQuery extends Query {
   readonly fd: number;
   readonly head: Buffer;
   readonly isIntact: boolean;
   readonly isGrowing: boolean;
-  /** The file with its name less the ending began with `head`. */
+  /** The file with the same name, without the compression extension, started with `head`. */
   readonly isBesideSource: boolean;
   readonly startsAlike: (fd: number) => boolean;
 }
 
 /**
- * Finds the checkpoint whose content a compressed file or a copy has. Equal bytes are no proof, because a job may print the same each night:
- * each checkpoint has one copy at most, and the times have to agree. In doubt a file is new, and its lines may come twice.
- * docs/concepts/delivery.md lists the histories that look alike all the same.
+ * Finds the stream that an archive or a copy holds. Equal bytes are no proof, because a job may print the same text every
+ * night. So each stream has at most one copy, and the times must agree. If in doubt the file is new, and its lines may be
+ * shipped twice. docs/concepts/delivery.md lists the cases that still can't be told apart.
  */
 export class Origins {
   readonly #context: SourceContext;
@@ -113,7 +113,7 @@ export class Origins {
     this.#index = new OriginIndex(places);
   }
 
-  /** The contents of a path that have lost their file too early, and whose copy is not found yet. */
+  /** The orphans of a path whose copies have not been found yet. See {@link OriginIndex.isOrphan}. */
   orphansAt(path: string): readonly Checkpoint[] {
     const index = this.#index;
     return index.at(path).filter((checkpoint) => index.isOrphan(checkpoint) && !index.copies.has(checkpoint));
@@ -128,7 +128,7 @@ export class Origins {
     );
   }
 
-  /** Ask for the oldest file first. Rejects with the signal's reason. */
+  /** Call this for the oldest file first. Rejects with the signal's reason. */
   async of(question: Query): Promise<Origin> {
     const opened = openAgain(question, this.#context.openLimits);
     if (opened.kind === "gone") return CHANGING;
@@ -207,7 +207,7 @@ export class Origins {
     return isBackup ? BACKUP : this.#asNew(archive);
   }
 
-  /** A large file is not unpacked while it grows, unless the file beside it got its name later. */
+  /** A large archive is not decompressed while it grows, unless the plain file beside it got its name later. */
   #isTooEarlyToDecompress(archive: ArchiveQuery): boolean {
     const { stats, head, logPath, isIntact, isGrowing, isBesideSource } = archive;
     const isLarge = !isIntact || head.byteLength >= FINGERPRINT_BYTES;
@@ -221,7 +221,7 @@ export class Origins {
     );
   }
 
-  /** Undefined: no compressor is at work on the file. */
+  /** Undefined unless a compressor is still writing the archive. */
   #asUnfinished(archive: ArchiveQuery, digest: Digest | undefined): Origin | undefined {
     const { fd, stats, isGrowing, isBesideSource, startsAlike } = archive;
     if (digest === undefined && isGrowing && whyUnreadable(fd) === "compressed, and damaged") return CHANGING;
@@ -232,7 +232,7 @@ export class Origins {
     return this.#testSource(archive, startsAlike) ? undefined : CHANGING;
   }
 
-  /** Takes the first checkpoint that matches. */
+  /** The first checkpoint that matches wins. */
   #asCopy(copy: ArchiveQuery & Copy, checkpoints: readonly Checkpoint[]): Origin | undefined {
     const { openLimits } = this.#context;
     for (const checkpoint of checkpoints) {
@@ -243,7 +243,7 @@ export class Origins {
       if (!isCopy && place.kind === "moved" && !isStillThere(place)) return CHANGING;
       if (!isCopy) continue;
       if (copy.mayBeUnrelated && place.kind === "gone" && mayShareOnlyHeader(copy, checkpoint)) continue;
-      // The open file was rewritten before it was compressed. Its next look gives that content a checkpoint.
+      // The open file was rewritten before it was compressed. Its next poll creates a checkpoint for the new stream.
       if (
         place.kind === "open" &&
         !continues(checkpoint, contentOf(place.fd)) &&
@@ -265,12 +265,12 @@ export class Origins {
     };
   }
 
-  /** Tests the file that has the name of a compressed one without its ending. */
+  /** Tests the file that has the archive's name without the compression extension. */
   #testSource({ path }: Query, test: (fd: number) => boolean): boolean {
     return peek(uncompressedPath(path), this.#context.openLimits, ({ fd }) => test(fd)) === true;
   }
 
-  /** Tests the live file, if the compressed one may be a backup of its present content. */
+  /** Tests the active file, if the archive may be a backup of its current stream. */
   #testActive({ logPath, stats, isActiveKnown }: Query, test: (fd: number) => boolean): boolean {
     if (isActiveKnown !== true || this.#index.at(logPath).some(({ cutBy }) => cutBy !== undefined))
       return false;
@@ -284,7 +284,7 @@ export class Origins {
   }
 }
 
-/** Is a file a copy of the live file's beginning? It may be a backup, or `copytruncate` is between its two steps. */
+/** Whether a file is a copy of the start of the active file: a backup, or `copytruncate` between its two steps. */
 export function isCopyOfActive(
   file: NamedFile,
   active: NamedFile & Pick<ScanResult, "isRewritten">,
@@ -301,7 +301,7 @@ function isStillThere({ path, stats }: NamedFile): boolean {
   return now !== undefined && fileKeyOf(now) === fileKeyOf(stats);
 }
 
-/** `app.log.1.gz` is not made of a file that is still there as `app.log.2`. */
+/** `app.log.1.gz` was not made from a file that still exists as `app.log.2`. */
 function isOtherRotation(place: PlaceOrFd, archivePath: string): boolean {
   const path =
     place.kind === "open" ? currentPath(place.fd) : place.kind === "moved" ? place.path : undefined;

@@ -37,17 +37,17 @@ const NOT_MOVED: Classification = { kind: "ambiguous", why: "created in its dire
 
 type Options = Pick<SearchOptions, "signal" | "searchedAtMs">;
 
-/** Unknown files of one form that were born since the last search, the oldest first. */
+/** The unknown files with one name template that were created since the last search, oldest first. */
 interface NewFiles {
   readonly all: readonly NamedFile[];
   readonly bySuffix: ReadonlyMap<string, readonly NamedFile[]>;
-  /** The forms of the paths for which they were tried as files of other logs. */
+  /** The templates of the log paths for which `#findOfOtherPaths` has tried these files. */
   readonly triedFor: Set<string>;
 }
 
 /**
- * Searches the compressed files beside these paths that are not named after them. One may have the rest of a known content. Or it was
- * written under a name of the pattern and compressed since the last search, as logs with a date in their name are.
+ * Searches the archives near these paths that are not named after them. One may hold the rest of a known stream. Or the glob
+ * matched its original, which was created and compressed since the last search, as happens with dated logs.
  */
 export async function findOtherArchives(
   search: CandidateSearch,
@@ -56,7 +56,7 @@ export async function findOtherArchives(
 ): Promise<void> {
   const { view, context, findings } = search;
   const folders = new Map<string, string[]>();
-  // A whole folder may have come since, with compressed files alone.
+  // A directory may have appeared since the last search, with nothing but archives.
   for (const folder of patternFolders)
     if (msOf(folderMtimeNs(folder) ?? 0n) >= searchedAtMs) folders.set(folder, []);
   for (const path of searched) {
@@ -79,7 +79,7 @@ export async function findOtherArchives(
   }
 }
 
-/** False: one of them was renamed meanwhile, or is still being written. */
+/** Returns false if an archive was renamed meanwhile, or is still being written. */
 async function findCompressedIn(
   folder: string,
   search: CandidateSearch,
@@ -109,7 +109,7 @@ async function findCompressedIn(
   return isConsistent;
 }
 
-/** Is the path named after a file that is there, and that misses no generation? */
+/** Whether the path is named after an existing log that has no orphans. */
 function isOfOtherLog(path: string, { origins }: CandidateSearch): boolean {
   return unambiguousActivePaths(path).some(
     (log) => origins.orphansAt(log).length === 0 && statOf(log) !== undefined,
@@ -123,18 +123,19 @@ function mayHaveBeenActive(foundPath: string, search: CandidateSearch): boolean 
 }
 
 /**
- * Learns names from known generations. A log may be rotated to a name that no rule foresees: `latest.log` to `2026-11-21-1.log.gz`, or
- * `app.log` to `2026-11-21/app.log`. A new file whose name differs from that one only in its date or number is a suspect too.
+ * Learns name templates from known rotated files. A log may be rotated to a name that no rule covers: `latest.log` to
+ * `2026-11-21-1.log.gz`, or `app.log` to `2026-11-21/app.log`. A new file whose name differs from that one only in its date or
+ * number is a candidate too.
  */
 export class LearnedNames {
   readonly #search: CandidateSearch;
   readonly #searchedAtMs: number;
-  /** By logPath: the copies that this search has found. */
+  /** The copies that this search has found, by log path. */
   readonly #copies: ReadonlyMap<string, readonly { readonly path: string }[]>;
-  /** By folder and form. Thousands of logs may ask for the same. */
+  /** By directory and template. Thousands of logs may need the same files. */
   readonly #newFiles = new Map<string, NewFiles>();
 
-  /** Make it after the search for copies. */
+  /** Create it after the search for copies. */
   constructor(search: CandidateSearch, searchedAtMs: number) {
     this.#search = search;
     this.#searchedAtMs = searchedAtMs;
@@ -160,7 +161,10 @@ export class LearnedNames {
     }
   }
 
-  /** `gc.log.1.current` went to `gc.log.1`. So `gc.log.2` was `gc.log.2.current`, if the entry matches that path and no file is there. */
+  /**
+   * If `gc.log.1.current` became `gc.log.1`, then `gc.log.2` was `gc.log.2.current`, provided that the entry matches that path
+   * and no file is there.
+   */
   async #findOfOtherPaths({ all, triedFor }: NewFiles, exampleLog: string): Promise<void> {
     if (triedFor.has(templateOfPath(exampleLog))) return;
     triedFor.add(templateOfPath(exampleLog));
@@ -183,7 +187,7 @@ export class LearnedNames {
     }
   }
 
-  /** Does a plain file begin like a content that the logPath has had? */
+  /** Whether a plain file starts like one of the path's streams. */
   #isCopy(file: NamedFile, logPath: string): boolean {
     const { context, paths } = this.#search;
     return (paths.get(logPath)?.checkpoints ?? []).some(
@@ -196,7 +200,7 @@ export class LearnedNames {
     return !this.#search.isKnown({ path, identity: stats });
   }
 
-  /** The paths of known generations that are not named after the log. */
+  /** The paths of the known rotated files that are not named after the log. */
   #examplesOf({ path: logPath, checkpoints }: PathFacts): readonly string[] {
     const { places, context } = this.#search;
     const paths = checkpoints.flatMap((checkpoint) => {
@@ -210,11 +214,11 @@ export class LearnedNames {
         !isNamedAfter(path, { log: logPath }) &&
         [dirname(path), dirname(dirname(path))].includes(dirname(logPath)),
     );
-    // The target of a link has had its name from the start.
+    // A symlink's target was created under its name, so it says nothing about rotation.
     return examples.length > 0 && context.deps.scans.mounts.linkTarget(logPath) !== undefined ? [] : examples;
   }
 
-  /** One dated folder stands for all of them. */
+  /** If the example is in a dated directory, all dated directories are searched. */
   async #newFilesLike(example: string, logPath: string): Promise<NewFiles> {
     const known = this.#newFiles.get(templateOfPath(example));
     if (known !== undefined) return known;
@@ -240,7 +244,7 @@ function templateOfPath(path: string): string {
   return join(dirname(path), changingPartOf(path).template);
 }
 
-/** The mark of a generation's name, if that is the date or number of the log's own name. Another mark then means another log. */
+/** The example's suffix, if the log's own name has the same date or number. A different suffix then means a different log. */
 function keptSuffix(example: string, logPath: string): string | undefined {
   const { suffix } = changingPartOf(example);
   const isKept =
@@ -256,7 +260,10 @@ function withSuffix(path: string, suffix: string): string {
   return path.slice(0, at) + suffix + path.slice(at + old.length);
 }
 
-/** A number counts as a mark only behind the log's own name. `2.bak` may be any program's file, and gets a note. */
+/**
+ * A number is a rotation suffix only after the log's own name. `2.bak` may be any program's file, and is reported as
+ * ambiguous.
+ */
 function named(path: string, logPath: string): Named {
   const { suffix: inName, template } = changingPartOf(path);
   const inFolder = dirname(path) === dirname(logPath) ? "" : basename(dirname(path));
@@ -265,13 +272,13 @@ function named(path: string, logPath: string): Named {
 }
 
 /**
- * Finds the days that a link has led to since the agent last looked: `latest` to `2026-11-21`, or `access.log` to
- * `2026/11/21/access.log`. Their paths differ from the present target only in the date.
+ * Finds the dated directories that a symlink pointed to since the last search: `latest` to `2026-11-21`, or `access.log` to
+ * `2026/11/21/access.log`. Their paths differ from the current target only in the date.
  */
 export class DatedTargets {
   readonly #search: CandidateSearch;
   readonly #options: Options;
-  /** By the folder of a target: the folders of the other days that have changed since the last search. */
+  /** By a target's directory: the directories of other dates that have changed since the last search. */
   readonly #otherDays = new Map<string, readonly string[]>();
 
   constructor(search: CandidateSearch, options: Options) {
@@ -301,7 +308,7 @@ export class DatedTargets {
   async #listOtherDays(folder: string): Promise<readonly string[]> {
     const { mounts } = this.#search.context.deps.scans;
     const pattern = escapeGlob(folder).replace(FOLDER_DATE, (date) => date.replace(/\d+/g, "*"));
-    // The walk returns a literal last name without a look at it, so this gives each folder once.
+    // The walk does not stat a literal last component, so this returns each directory once.
     const { paths } = await findFiles(compileGlob(`${pattern}/any`), { ...this.#options, mounts });
     return paths
       .map(dirname)
@@ -318,7 +325,7 @@ export class DatedTargets {
   }
 }
 
-/** Where a path leads now, if that is a dated folder and it has led to another one before. */
+/** The path's real path, if that is in a dated directory and used to be in another one. */
 function switchedTarget({ path, checkpoints, active }: PathFacts): string | undefined {
   const earlier = checkpoints
     .flatMap(({ folder }) => folder ?? [])
@@ -326,7 +333,7 @@ function switchedTarget({ path, checkpoints, active }: PathFacts): string | unde
   const target = earlier.length === 0 || active === undefined ? undefined : realPathOf(path);
   const folder = dirname(target ?? "");
   const date = FOLDER_DATE.exec(folder)?.[0];
-  // If the entry names this day itself, no link has led to the others.
+  // If the date is in the path itself, no symlink is being switched.
   return date === undefined || path.includes(date) || earlier.every((one) => one === folder)
     ? undefined
     : target;

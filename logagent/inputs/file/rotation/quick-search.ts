@@ -20,15 +20,15 @@ import type { SourceContext } from "../task/context.ts";
 /** A copy is made right before its file is truncated. A large one takes this long at most. */
 const COPY_TAKES_MS = 600_000;
 
-/** A larger folder is not read here, because thousands of its files may be truncated at once. The next search reads it once for all. */
+/** A larger directory is not read here, because thousands of its files may be truncated at once. The next search reads it once. */
 const FOLDER_BYTES_MAX = 8n * 1024n;
 
-/** May this content have a copy? The check uses only names and times. */
+/** Whether a truncated stream may have a copy, going only by names and times. */
 export function mayHaveCopy(checkpoint: Checkpoint, { entry, deps }: SourceContext): boolean {
   if (entry.rotated !== undefined) return true;
-  // `rotatelogs -n` has come round to its first name. The files beside it are separate logs.
+  // `rotatelogs -n` has cycled back to its first name. The files beside it are separate logs.
   if (hasEndedInPlace(checkpoint) && isKnownLog(`${checkpoint.path}.1`, deps.checkpoints)) return false;
-  // Without births a copy may have the number of any file that is gone.
+  // Without creation times, a copy may reuse the inode of any deleted file.
   const checkpointsOf = ({ stats }: NamedFile) =>
     stats.birthtimeNs === 0n ? [] : deps.checkpoints.find(stats);
   const isCandidate = (file: NamedFile) =>
@@ -38,7 +38,10 @@ export function mayHaveCopy(checkpoint: Checkpoint, { entry, deps }: SourceConte
   return someRotatedFile(checkpoint, isCandidate, deps.scans.mounts) !== false;
 }
 
-/** Was a file with the name of a generation made since this time? A renamed log does not count. Undefined: its folder is too large to tell. */
+/**
+ * Whether a copy with a rotated name was made since `sinceMs`. A renamed log does not count. Undefined if only a full search
+ * can tell.
+ */
 export function isCopiedSince(
   checkpoint: Checkpoint,
   sinceMs: number,
@@ -59,7 +62,7 @@ export function isCopiedSince(
   return isFound ?? (foldersOf(checkpoint).some(hasNewName) ? undefined : false);
 }
 
-/** An older copy belongs to an earlier content, even if it has the same bytes. */
+/** An older copy belongs to an earlier stream, even if it has the same bytes. */
 export function mayBeCopyByTime(stats: FileStamp, checkpoint: Checkpoint): boolean {
   return copiedAtMs(stats) >= lastAtPathMs(checkpoint) - COPY_TAKES_MS;
 }
@@ -69,12 +72,15 @@ export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number
   return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs));
 }
 
-/** Was a file written after it had been shipped to its end? */
+/** Whether a file was written after it had been fully shipped. */
 export function isWrittenAgain(checkpoint: Checkpoint, { mtimeNs }: FileStamp): boolean {
   return isDone(checkpoint) && isWrittenUnseen(checkpoint, msOf(mtimeNs));
 }
 
-/** Tests the files that are named like generations of the checkpoint's path. Undefined: a folder is too large to be read here. */
+/**
+ * Whether a file that is named after the checkpoint's path passes the test. Undefined if a directory is too large to read
+ * here.
+ */
 function someRotatedFile(
   checkpoint: Checkpoint,
   test: (file: NamedFile) => boolean,
@@ -85,7 +91,7 @@ function someRotatedFile(
   const passes = (path: string) => {
     if (!logs.some((log) => isNamedAfter(path, { log }))) return false;
     const found = unlessSystemError(() => ({ stats: statFile(path) }));
-    // A name that has just gone is rotated or compressed right now.
+    // If the name has just disappeared, the file is being rotated or compressed right now.
     return found !== undefined && (found.stats === undefined || test({ path, stats: found.stats }));
   };
   const isIn = (folder: string, depth: number): boolean => {

@@ -24,8 +24,9 @@ interface Parts {
 }
 
 /**
- * Updates the records of an entry with the current identities of their files. overlayfs copies a file at its first write. Some mounts
- * generate inode numbers. Birth times depend on the kernel, and a volume may have been copied. Rejects with the signal's reason.
+ * Updates an entry's checkpoints whose files have a new device, inode number or creation time. overlayfs copies a file up at
+ * its first write, some mounts generate inode numbers, creation times depend on the kernel, and a volume may have been copied.
+ * Rejects with the signal's reason.
  */
 export async function updateIdentities(
   present: ReadonlyMap<string, MatchedFile>,
@@ -37,7 +38,7 @@ export async function updateIdentities(
     if (!file.isDecompressed && !present.has(file.key)) updateOpenFile(file, streams);
   if (isEmpty(context.deps.checkpoints.ofEntry(context.entry.path))) return;
   const newPaths = pathsOfNewFiles(present, streams);
-  // A task without open files continues even so, because its files may have left the pattern.
+  // A task without open files continues, because the glob may no longer match its files.
   if (newPaths.size === 0 && streams.files.size > 0) return;
   const checkpoints = missingCheckpoints(present, streams);
   const view = new DirectoryView(context, options);
@@ -64,7 +65,10 @@ function isEmpty(checkpoints: Iterable<Checkpoint>): boolean {
   return checkpoints[Symbol.iterator]().next().done === true;
 }
 
-/** On a copied volume all files are new, also the rotated ones. They keep their sizes, first bytes and times. Returns the renewed records. */
+/**
+ * On a copied volume every file has a new identity, but keeps its size, first bytes and mtime. Returns the updated
+ * checkpoints.
+ */
 async function updateCopiedVolume(
   checkpoints: readonly Checkpoint[],
   parts: Parts,
@@ -93,7 +97,7 @@ async function updateCopiedVolume(
   return updated;
 }
 
-/** Renews a checkpoint if one of these files matches it, and its old identity leads to no matching file. */
+/** Updates a checkpoint if one of these files matches it, and no matching file has its old identity. */
 async function updateFrom(paths: readonly string[], checkpoint: Checkpoint, parts: Parts): Promise<boolean> {
   const { view, streams } = parts;
   const { context } = streams;
@@ -107,7 +111,7 @@ async function updateFrom(paths: readonly string[], checkpoint: Checkpoint, part
     const there = await view.locate(checkpoint);
     // A listing from before a copy-up still has the old identity, so `moving` counts as gone.
     if (there === "unknown") return false;
-    // Without births another file may have its old number.
+    // Without creation times, another file may have reused the old inode number.
     if (
       typeof there !== "string" &&
       (checkpoint.birthtimeNs !== 0n ||
@@ -121,7 +125,7 @@ async function updateFrom(paths: readonly string[], checkpoint: Checkpoint, part
   return false;
 }
 
-/** The kernel tells the new identity of an open file. */
+/** `fstat` returns the new identity of an open file. */
 function updateOpenFile(file: OpenFile, streams: Streams): void {
   const { context } = streams;
   // The file's next poll reports an error.
@@ -132,7 +136,7 @@ function updateOpenFile(file: OpenFile, streams: Streams): void {
   afterRenumbering(file.checkpoint, context);
 }
 
-/** Without births a checkpoint counts only at its own path, because another file may have had the number before. */
+/** Without creation times a checkpoint counts only at its own path, because the inode may have been reused. */
 function isAt(checkpoint: Checkpoint, paths: readonly string[] | undefined): boolean {
   return paths !== undefined && (checkpoint.birthtimeNs !== 0n || paths.includes(checkpoint.path));
 }
@@ -149,7 +153,7 @@ function pathsOfNewFiles(present: ReadonlyMap<string, MatchedFile>, streams: Str
   );
 }
 
-/** The records of plain files that are neither open nor matched, the last seen first. */
+/** The checkpoints of plain files that are neither open nor matched, most recently seen first. */
 function missingCheckpoints(
   present: ReadonlyMap<string, MatchedFile>,
   { files, context }: Streams,
@@ -165,7 +169,7 @@ function missingCheckpoints(
     .sort((a, b) => b.seenAtMs - a.seenAtMs);
 }
 
-/** Unknown files with the inode number of a checkpoint, and another birth. */
+/** Unknown files with a checkpoint's inode number and a different creation time. */
 async function pathsWithSameInode(
   checkpoint: Checkpoint,
   { view, streams }: Parts,
@@ -193,7 +197,7 @@ function identityIfSame(
     const mount = context.deps.scans.mounts.mountOf(realPath);
     const mayBeRenumbered =
       isCopied || hasLostBtime || (mount !== undefined && mayRenumber(mount, checkpoint));
-    // A copy that keeps its times has a last write from before its birth. A new birth may be earlier, if the clock was set back.
+    // A copy that preserves times has an mtime before its btime. A new file's btime may be earlier if the clock was set back.
     const isWrittenAnew =
       checkpoint.birthtimeNs !== 0n &&
       stats.birthtimeNs !== 0n &&
@@ -214,6 +218,6 @@ function afterRenumbering(checkpoint: Checkpoint, { deps, logger }: SourceContex
     { path: checkpoint.path, file: checkpoint.id },
     "file has a new device or inode number, resuming at its checkpoint",
   );
-  // A copy-up changes no name, so the cached listing would stay.
+  // A copy-up does not change the directory's mtime, so the cached listing would stay stale.
   for (const folder of foldersOf(checkpoint)) deps.scans.folders.forget(folder);
 }

@@ -41,13 +41,13 @@ export interface SearchOptions {
   readonly searchedAtMs: number;
   /** That search was by an earlier task, so nothing has watched the paths since. */
   readonly isFirst: boolean;
-  /** The folders in which the pattern could match further names. */
+  /** The directories in which the glob could match more names. */
   readonly patternFolders: Iterable<string>;
 }
 
 /**
- * Adds the files that the pattern does not find: moved files, their copies, and unseen generations. It only reads. Rejects with the
- * signal's reason.
+ * Adds to the findings what the glob does not match: renamed files, copies, and rotated files that the agent never saw. It
+ * changes no state. Rejects with the signal's reason.
  */
 export async function search(findings: Findings, streams: Streams, options: SearchOptions): Promise<void> {
   const { context } = streams;
@@ -71,7 +71,7 @@ export async function search(findings: Findings, streams: Streams, options: Sear
       keysOfLog(facts.path).some((key) => newNames.has(key));
     if (isInWindow !== undefined || missesFile || hasNewCandidate) wanted.push({ facts, isInWindow });
   }
-  // The shorter name has the first pick. `app.0.log` may be a log by itself, but `app.1.log` is rather a generation of `app.log`.
+  // Shorter paths choose first. `app.0.log` may be a log of its own, but `app.1.log` is more likely a rotated `app.log`.
   wanted.sort((a, b) => a.facts.path.length - b.facts.path.length);
   for (const { facts, isInWindow = () => false } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);
@@ -94,7 +94,7 @@ export async function search(findings: Findings, streams: Streams, options: Sear
   }
 }
 
-/** The scan result of a file that the pattern matches. Its logPath follows from its history, and not from the name that matched. */
+/** The scan result of a file that the glob matches. Its log path comes from its history, not from the name that matched. */
 export function scanResultOf(key: string, { paths, stats }: MatchedFile, streams: Streams): ScanResult {
   const { context } = streams;
   const [first = ""] = paths;
@@ -138,7 +138,7 @@ function pathsOf(
   return paths;
 }
 
-/** The names of the logs that a new file of the pattern may be a generation of. */
+/** The lookup keys of the logs that a newly matched file may be a rotated file of. */
 function logsOfNewFiles(paths: ReadonlyMap<string, PathFacts>): ReadonlySet<string> {
   const newFiles = paths
     .values()
@@ -146,7 +146,7 @@ function logsOfNewFiles(paths: ReadonlyMap<string, PathFacts>): ReadonlySet<stri
   return new Set(newFiles.flatMap(({ path }) => keysOfRotated(path)));
 }
 
-/** Finds where the content of each checkpoint is, and adds a scan result for those that are neither open nor matched. */
+/** Locates the stream of each checkpoint, and adds a scan result for those that are neither open nor matched. */
 async function locateCheckpoints(
   findings: Findings,
   streams: Streams,
@@ -174,7 +174,7 @@ async function locateCheckpoints(
     places.set(checkpoint, place);
     if (match !== undefined) continue;
     const key = place.kind === "moved" ? fileKeyOf(place.stats) : checkpoint.id;
-    // After a crash a file may have several records. Only opening it tells which one goes on.
+    // After a crash a file may have several checkpoints. Only opening it tells which one continues.
     findings.scanResults.set(key, {
       key,
       logPath: checkpoint.path,
@@ -203,7 +203,7 @@ async function placeOf(
   return { kind: isArchived || checkpoint.isPacked === true ? "compressed" : "moved", ...found };
 }
 
-/** A file may have had several contents. The last one may still be in it. */
+/** A file may have held several streams. Only the last can still be in it. */
 function checkpointOfFile(file: FileIdentity, { deps }: SourceContext): Checkpoint | undefined {
   const checkpoints = deps.checkpoints.find(file).filter(({ isPacked }) => isPacked !== true);
   return checkpoints.findLast(({ dev }) => dev === file.dev) ?? checkpoints.at(-1);
@@ -222,6 +222,6 @@ function logPathOfClosed(
   if (checkpoint === undefined) return first;
   const known = stream?.logPath ?? checkpoint.path;
   if (deps.owners.ownerOf(known) !== entry.path) return first;
-  // A file that was renamed to the name of another log is that log's live file, once it is done in its old logPath.
+  // A fully shipped file that was renamed to another log's path becomes that log's active file.
   return isDone(checkpoint) && !paths.includes(known) && !isNamedAfter(first, { log: known }) ? first : known;
 }

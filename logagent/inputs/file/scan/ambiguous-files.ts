@@ -7,13 +7,12 @@ import type { Candidate, Findings } from "../rotation/findings.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
 
-/** A checkpoint remembers at most this many unclear files. */
 const AMBIGUOUS_PER_CHECKPOINT_MAX = 20;
 
-/** A file that may be a rotated file of the log at `logPath`, or another program's log. Only a person knows its topic. */
+/** A file that may be a rotated file of the log at `logPath`, or another program's log. Only a person can tell. */
 export type AmbiguousFile = Pick<Candidate, "path" | "logPath">;
 
-/** Shows a note for each unclear file after a search. The live file's checkpoint keeps their paths after the gap has ended. */
+/** Reports a problem for each ambiguous file. The newest checkpoint of the path remembers them after the blind window closes. */
 export function reportAmbiguous(findings: Findings, streams: Streams): void {
   const { context } = streams;
   const files = ambiguousFiles(findings, context);
@@ -29,7 +28,7 @@ export function reportAmbiguous(findings: Findings, streams: Streams): void {
   context.problems.replace("unclear ", new Map(files.map((file) => [file.path, ambiguousProblem(file)])));
 }
 
-/** Returns the unclear files of this search and of earlier ones, until they are shipped, renamed or deleted. */
+/** The ambiguous files of this search and of earlier ones, until they are shipped, renamed or deleted. */
 export function ambiguousFiles(
   { candidates, racedPaths }: Findings,
   { entry, deps }: SourceContext,
@@ -52,7 +51,7 @@ export function ambiguousProblem({ path, logPath }: AmbiguousFile): Problem {
   return problem("possibly-rotated-file", { path, log: logPath, reason: howToShip(path) });
 }
 
-/** The second half of a message on a file that is not shipped. */
+/** The advice that ends a message about a file that is not shipped. */
 export function howToShip(path: string): string {
   const entry = JSON.stringify({ path: escapeGlob(uncompressedPath(path)), topic: "…" });
   return `to ship it, ${isCompressedName(path) ? "decompress it and " : ""}add the entry ${entry}`;

@@ -17,27 +17,27 @@ import type { SourceContext } from "../task/context.ts";
 /** One scan checks this many paths. Beyond that, the report only says that there may be more. */
 export const OVERLAPS_CHECKED_MAX = 1_000;
 
-/** The current matches of an entry's pattern. */
+/** The current matches of an entry's glob. */
 export interface GlobMatches {
   /** By {@link fileKeyOf}. */
   readonly present: ReadonlyMap<string, MatchedFile>;
-  /** The folders that would show a new file. */
+  /** The directories in which a new file would appear. */
   readonly folders: readonly string[];
-  /** The folders in which a wildcard of the pattern could match further names. Only a search needs them. */
+  /** The directories in which a wildcard of the pattern could match further names. Only a search needs them. */
   readonly patternFolders: () => Iterable<string>;
-  /** False: a folder could not be read, or a limit was reached. */
+  /** False: a directory could not be read, or a limit was reached. */
   readonly isComplete: boolean;
   /** The files have names only in `folders`, and no link leads to them. */
   readonly hasNoLinks: boolean;
 }
 
-/** Finds the files of an entry by their names, and reports the obstacles. */
+/** Matches an entry's glob, and reports the problems that it meets. */
 export class GlobMatcher {
   readonly #context: SourceContext;
   readonly #own: OwnMatches;
   readonly #globs: readonly Glob[];
   readonly #excluded: ExcludedPaths | undefined;
-  /** A folder that comes or goes may bring files. */
+  /** The glob has a wildcard in a directory, so a new directory may bring matches. */
   readonly #hasWildFolders: boolean;
 
   constructor(context: SourceContext) {
@@ -50,7 +50,7 @@ export class GlobMatcher {
     );
   }
 
-  /** May a name that came or went make a difference to what matches? */
+  /** Whether adding or removing this name may change the matches. */
   mayMatch(path: string): boolean {
     if (this.#excluded?.has(path) === true) return false;
     return this.#hasWildFolders || matchesAny(this.#globs, path);
@@ -79,7 +79,7 @@ export class GlobMatcher {
 
   #patternFolders({ folders, paths }: FoundFiles): Iterable<string> {
     if (this.#globs.every(({ isLiteral }) => isLiteral)) return [];
-    // The walk lists no folder in which the pattern names one file.
+    // The walk does not list a directory if the file name is literal.
     return new Set([...folders, ...(this.#hasWildFolders ? paths.map(dirname) : [])]);
   }
 
@@ -153,7 +153,7 @@ export class OwnMatches {
   }
 }
 
-/** Resolves paths that are no links themselves. It asks the kernel once for each folder, and not for each part of each path. */
+/** Resolves paths that are not symlinks themselves, with one `realpath` per directory. */
 function byRealFolders(): typeof realPathOf {
   const folders = new Map<string, string>();
   return (path) => {
@@ -167,13 +167,13 @@ function byRealFolders(): typeof realPathOf {
 /** The files of one scan that earlier entries in the config ship. */
 class Overlaps {
   #first: { readonly path: string; readonly owner: string } | undefined;
-  /** Counts of further files: those with the same owner as the first, and those of other entries. */
+  /** How many more files have the same owner as the first, and how many have other owners. */
   #more = 0;
   #others = 0;
   #checked = 0;
   #isComplete = true;
 
-  /** Adds a matching path that belongs to another entry. This method checks whether a file is there. */
+  /** Adds a matching path that belongs to another entry, if a file is there. */
   add(path: string, owner: string): void {
     if (this.#checked === OVERLAPS_CHECKED_MAX) this.#isComplete = false;
     if (!this.#isComplete) return;

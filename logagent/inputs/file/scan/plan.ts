@@ -15,7 +15,7 @@ export type Action =
   | "rest"
   /** Do nothing for now. */
   | "leave"
-  /** Write a loss record for its rest. */
+  /** Write a loss record for its unshipped bytes. */
   | "write off";
 
 export interface Decision {
@@ -100,7 +100,7 @@ function decideOnFile(
       return { action: "open", why: "just rotated, so the application may still be writing to it" };
     return isMatched ? { action: "open", why: "fully shipped, watching for new lines" } : SHIPPED;
   }
-  // It needs its checkpoint now, or the next lines would be skipped too.
+  // It needs a checkpoint now, or later lines would be skipped too.
   if (startsAtEnd)
     return {
       action: "open",

@@ -12,46 +12,45 @@ import { wasAtPath } from "./blind-window.ts";
 /** Times that went through a floating-point number differ by this much at most. */
 const ROUNDING_MS = 0.001;
 
-/** Breaks a tie: rotation compresses the oldest files first, and a file that the agent saw came before those it missed. */
+/** Breaks ties: a file that the agent saw precedes those it missed, and rotation compresses the oldest files first. */
 const RANK = { seen: 0, "unseen, compressed": 1, unseen: 2 } as const;
 
-/** Where a generation is. */
+/** Where a scan found a stream. */
 export type Place =
-  /** At the path of its logPath. */
+  /** At the path of its log. */
   | ({ readonly kind: "live" } & NamedFile)
   /** Under another name. */
   | ({ readonly kind: "moved" } & NamedFile)
   /** Inside this compressed file. */
   | ({ readonly kind: "compressed" } & NamedFile)
-  /** The file repeats the live file: `copytruncate` is between its two steps. */
+  /** In a copy of the active file: `copytruncate` is between its two steps. */
   | ({ readonly kind: "copying" } & NamedFile)
-  /** In none of the folders that are searched. */
+  /** In none of the directories that are searched. */
   | { readonly kind: "gone" }
-  /** The task of another entry still holds it. */
+  /** Another entry's task still has it open. */
   | { readonly kind: "taken" }
-  /** A folder or a compressed file can't be read. */
+  /** A directory or a compressed file can't be read. */
   | { readonly kind: "unknown" };
 
-/** The facts that put the files of one log in order. Times are milliseconds since the Unix epoch. */
+/** What orders the files of one log. Times are milliseconds since the Unix epoch. */
 export interface Age {
-  /** 0: the file system keeps no births, or the file was compressed before the agent saw it. */
+  /** 0 if the file system has no creation times, or the file's creation time is not the stream's. */
   readonly createdMs: number;
-  /** The last write. */
   readonly writtenMs: number;
   readonly rank: number;
-  /** When the agent found it. It is set only for an open file that the pattern no longer finds. */
+  /** When the agent found it. Set only for an open file that the glob no longer matches. */
   readonly foundMs?: number | undefined;
-  /** It is compressed, and `writtenMs` is a time from its life. */
+  /** It is an archive that kept the mtime of its original. */
   readonly isTimeKept?: boolean;
-  /** Where the file is, for the mark that rotation put into its name. */
+  /** Its current path, which has the rotation suffix. */
   readonly path: string;
-  /** That mark, once it was needed. A sort asks for it many times. */
+  /** Caches the suffix, because a sort needs it many times. */
   suffix?: string;
 }
 
 export const UNKNOWN_AGE: Age = { createdMs: 0, writtenMs: 0, rank: RANK.seen, path: "" };
 
-/** A file of a log whose live name changes. `date` is the date in that name. */
+/** A file of a log whose active name changes. `date` is the date in that name. */
 interface SeriesAge {
   readonly date: string | undefined;
   readonly age: Age;
@@ -64,7 +63,7 @@ export function ageOf({
   readonly place: Place;
   readonly checkpoint: Checkpoint | undefined;
 }): Age {
-  // All contents of a truncated file share its birth.
+  // All streams of a truncated file share its creation time.
   const createdMs =
     checkpoint === undefined || checkpoint.isPacked === true || checkpoint.cutBy !== undefined
       ? 0
@@ -87,18 +86,18 @@ export function ageOf({
   };
 }
 
-/** Orders two generations by birth, then by the date in the name, then by the last write. Negative: `a` is older. 0: nothing tells. */
+/** Orders two streams by creation time, then by the date in the name, then by mtime. Negative if `a` is older, 0 if unknown. */
 export function compareAges(a: Age, b: Age): number {
   if (a.createdMs !== 0 && b.createdMs !== 0 && a.createdMs !== b.createdMs) return a.createdMs - b.createdMs;
   const suffixes = [suffixOfAge(a), suffixOfAge(b)] as const;
-  // The kubelet compresses a file one rotation later, and does not keep its time. The date in its name is still right.
+  // The kubelet compresses a file one rotation later and does not keep its mtime, but the date in its name is still right.
   const byDate = suffixes.every(isDate)
     ? compareSuffixes(withoutCounter(suffixes[0]), withoutCounter(suffixes[1]))
     : 0;
   if (byDate !== 0) return byDate;
   if (isWrittenAfter(a, b) || isWrittenAfter(b, a)) return isWrittenAfter(a, b) ? 1 : -1;
   if (Math.abs(a.writtenMs - b.writtenMs) > ROUNDING_MS) return a.writtenMs - b.writtenMs;
-  // Both ended in one tick of the clock. Numbers may count either way, so they come first only if a birth agrees.
+  // Both ended in the same clock tick. Counters may run either way, so they outrank `rank` only if a creation time agrees.
   const bySuffix = compareSuffixes(...suffixes);
   return bySuffix !== 0 && wasCreatedBeforeLastWrite(bySuffix < 0 ? a : b)
     ? bySuffix
@@ -110,7 +109,7 @@ export function compareInSeries(a: SeriesAge, b: SeriesAge): number {
   return (a.date === b.date ? 0 : compareSuffixes(a.date ?? "", b.date ?? "")) || compareAges(a.age, b.age);
 }
 
-/** Orders the files of a ring. They are reused, so only the last write tells which content is older. */
+/** Orders files whose names are reused in a cycle. Only the mtime tells which stream is older. */
 export function compareLastWrites(a: { readonly mtimeMs: number }, b: { readonly mtimeMs: number }): number {
   return a.mtimeMs - b.mtimeMs;
 }
@@ -125,7 +124,7 @@ export function byAge(a: NamedFile, b: NamedFile): number {
   return compareAges(age(a), age(b));
 }
 
-/** Do the names, the last writes and the last renames all say that a plain file is older than another file? */
+/** Whether the suffixes, mtimes and ctimes all show that a plain file is older than another file. */
 export function wasRotatedBefore(plain: NamedFile, { path, stats }: NamedFile): boolean {
   return (
     !isCompressedName(plain.path) &&
@@ -138,7 +137,7 @@ export function wasRotatedBefore(plain: NamedFile, { path, stats }: NamedFile): 
   );
 }
 
-/** logrotate hands on the time from before the rotation. A late write to the file before it may be younger than that. */
+/** logrotate gives an archive the mtime from before the rotation. A late write to the previous file may be newer than that. */
 function isWrittenAfter(archive: Age, { foundMs }: Age): boolean {
   return archive.isTimeKept === true && foundMs !== undefined && archive.writtenMs > foundMs;
 }
@@ -147,7 +146,7 @@ function wasCreatedBeforeLastWrite({ createdMs, writtenMs }: Age): boolean {
   return createdMs !== 0 && writtenMs - createdMs > ROUNDING_MS;
 }
 
-/** A counter behind a date is used again as soon as its file is deleted. */
+/** Strips a counter after a date, because it is reused as soon as its file is deleted. */
 function withoutCounter(suffix: string): string {
   const date = suffix.replace(/[._-]\d{1,3}$/, "");
   return date.replaceAll(/\D/g, "").length >= "YYYYMMDD".length ? date : suffix;

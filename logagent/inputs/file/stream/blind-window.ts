@@ -2,14 +2,15 @@ import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkp
 import { createdNs, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../fs/times.ts";
 
 /**
- * Since when a path may have had files or contents that no look has seen, in milliseconds since the Unix epoch. Only a file that was
- * born in this gap can be a generation that the agent has missed. Undefined: there is no gap.
+ * The start of a path's blind window, in milliseconds since the Unix epoch, or undefined if it has none. In a blind window,
+ * streams may have come and gone at the path unobserved. Only a file created in it can be a rotated file that the agent
+ * missed.
  *
- * A gap begins with the last look that saw a known file at the path. It ends when a search has found all that was born since. It follows
- * from the records alone, so it outlasts a crash.
+ * The window opens when a known file was last seen at the path, and closes when a search has found everything created since.
+ * It is derived from the checkpoints, so it survives a crash.
  */
 export function blindSinceMs(path: {
-  /** The records of the files that were first found at the path. */
+  /** The checkpoints of the files that were first found at the path. */
   readonly checkpoints: readonly Checkpoint[];
   /** The checkpoint of the file that is there now, if it has one. */
   readonly active: Checkpoint | undefined;
@@ -20,7 +21,7 @@ export function blindSinceMs(path: {
 }): number | undefined {
   const { checkpoints, active, isWrittenUnwatched } = path;
   const seen = checkpoints.filter(wasAtPath);
-  // A truncation leaves no trace in a file that was empty, or had only the header that each content begins with.
+  // A truncation leaves no trace in a file that was empty, or had only the header that every stream starts with.
   const mayBeTruncated = active?.seen === 0 || isWrittenUnwatched;
   if (active !== undefined && seen.includes(active) && active.leftAtMs === undefined && !mayBeTruncated)
     return undefined;
@@ -28,31 +29,34 @@ export function blindSinceMs(path: {
     return seen.reduce((latestMs, checkpoint) => Math.max(latestMs, lastAtPathMs(checkpoint)), 0);
   const coveredMs = path.coveredSinceMs();
   if (coveredMs !== undefined) return Math.floor(coveredMs) - KERNEL_TICK_MS;
-  // Exactly once: a lost data folder may leave only the position of a rotated file, and no mark of the entry.
+  // With exactly-once delivery, a lost data directory may leave only a rotated file's position, and no time for the entry.
   const rotated = checkpoints.filter(
     ({ committed, isPacked }) => committed !== undefined && isPacked !== true,
   );
   return rotated.length === 0 ? undefined : Math.max(...rotated.map(neverAtPathMs));
 }
 
-/** Did a look see the file at its path, and not only where it went? */
+/** Whether the agent saw the file at its log's path, and not only after rotation. */
 export function wasAtPath(checkpoint: Checkpoint): boolean {
   return (
     checkpoint.isPacked !== true && (checkpoint.leftAtMs ?? checkpoint.seenAtMs) > neverAtPathMs(checkpoint)
   );
 }
 
-/** The `leftAtMs` of a file that no look saw at its path: a time before its birth. */
+/** The `leftAtMs` of a file that was never seen at its path: a time before its creation. */
 export function neverAtPathMs({ birthtimeNs }: FileIdentity): number {
   return Number(birthtimeNs / NS_PER_MS) - 1;
 }
 
-/** The file has not left its path before this time, by the kernel's clock. */
+/** The latest time at which the file was certainly still at its path, by the kernel's coarse clock. */
 export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: Checkpoint): number {
   return Math.max(Math.floor(leftAtMs ?? seenAtMs) - KERNEL_TICK_MS, msOf(birthtimeNs));
 }
 
-/** Was a file born at or after this time? An old log may be compressed or unpacked late, so its last write has to be as recent. */
+/**
+ * Whether a file was created at or after this time. An old log may be compressed or decompressed late, so its mtime must be
+ * too.
+ */
 export function isCreatedSince({ stats }: NamedFile, sinceMs: number): boolean {
   return msOf(createdNs(stats)) >= sinceMs && msOf(stats.mtimeNs) >= sinceMs;
 }

@@ -21,7 +21,7 @@ import type { FileRegistry } from "../registry/registry.ts";
 export interface TailDeps {
   /** The address that identifies this agent. */
   readonly ip: string;
-  /** Absent: the name that the kernel has. In a container that is not the server's. */
+  /** Defaults to the kernel's host name, which in a container is not the server's. */
   readonly machineName?: string | undefined;
   /** See `ShippedFile`. */
   readonly partitionBy?: string;
@@ -41,19 +41,19 @@ export interface TailDeps {
   readonly allow: AllowList;
   /** Undefined: this process writes no files. */
   readonly own?: OwnFiles;
-  /** Default: WIDE_FILES_MIN. The model test lowers it, so that its few files take the short cuts too. */
+  /** Default: WIDE_FILES_MIN. The simulation lowers it, so that its few files exercise the fast paths. */
   readonly wideFilesMin?: number;
-  /** Of this task alone. Undefined: a new entry begins with the task's first scan. */
+  /** Unlike the other fields, this is per task. By default a new entry begins with the task's first scan. */
   readonly beginning?: InitialSnapshot | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** The moment at which a new entry was applied, if its task starts later. */
+/** The state when a new entry was applied, if its task starts later. */
 export interface InitialSnapshot {
   /** Milliseconds since the Unix epoch. */
   readonly atMs: number;
-  /** The files that matched then, by `fileKeyOf`. `from: end` skips nothing of others. */
+  /** The files that matched then, by `fileKeyOf`. `from: end` applies only to these. */
   readonly keys: ReadonlySet<string>;
 }
 
@@ -78,23 +78,22 @@ export class SourceContext {
     this.refusedLines = new RefusedLines({ entry, clock: deps.clock, logger, problems });
   }
 
-  /** The limits on the files that the task may open. */
   get openLimits(): OpenLimits {
     const { allow, own, scans } = this.deps;
     return { allow, own, mounts: scans.mounts };
   }
 
-  /** Does the config give this path to this entry? */
+  /** Whether the config assigns this path to this entry. */
   matches(path: string): boolean {
     return this.deps.owners.ownerOf(path) === this.entry.path;
   }
 
-  /** Does the config give this path to another entry, or leave it out? The agent's own files are left out too. */
+  /** Whether the path belongs to another entry, is excluded, or is one of the agent's own files. */
   isForeign(path: string): boolean {
     return this.ownPaths.has(path) || (this.deps.owners.ownerOf(path) ?? this.entry.path) !== this.entry.path;
   }
 
-  /** Does this task own the content? A new config may give it to another task at any time. */
+  /** Whether this task owns the stream. A new config may reassign it at any time. */
   owns(checkpoint: Checkpoint): boolean {
     return checkpoint.entry === this.entry.path && !this.deps.registry.isBusyElsewhere(checkpoint, this);
   }

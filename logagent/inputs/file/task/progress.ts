@@ -8,7 +8,7 @@ export const WAIT_SHOWN_MS = 30_000;
 
 /** How far a task is behind its files. */
 export interface Backlog {
-  /** On disk, or read, and not acknowledged. */
+  /** The bytes that are not acknowledged, whether or not they have been read. */
   readonly bytesBehind: number;
   readonly heldDeletedBytes: number;
   readonly oldestUnackedAgeMs: number;
@@ -31,7 +31,7 @@ export function backlogOf({ files, draining, all, context }: Streams): Backlog {
   return { bytesBehind, heldDeletedBytes, oldestUnackedAgeMs: Math.round(nowMs - oldestReadAtMs) };
 }
 
-/** Of the files at their paths, and of rotated ones that have bytes left to ship. */
+/** The progress of the active files, and of rotated files that have bytes left to ship. */
 export function progressOf({ files, all }: Streams): FileProgress[] {
   return [...all].flatMap((stream) => {
     const file = files.get(stream);
@@ -43,7 +43,7 @@ export function progressOf({ files, all }: Streams): FileProgress[] {
   });
 }
 
-/** The rotated files that have nothing left to ship, the newest first. The checkpoints know them, also those of earlier runs. */
+/** The fully shipped rotated files, newest first, including those of earlier runs. */
 export function rotatedOf({ all, context }: Streams): RotatedFile[] {
   const active = new Set(
     all.flatMap(({ isActive, checkpoint }) => (isActive && checkpoint ? [checkpoint] : [])),
@@ -58,7 +58,7 @@ export function rotatedOf({ all, context }: Streams): RotatedFile[] {
     .map(({ path, account, writtenAtMs }) => ({ path, bytesShipped: account.acked, writtenAtMs }));
 }
 
-/** Names the first file that has long had lines to ship, and waits for an older one. */
+/** Reports the first file that has waited too long for an older one. */
 export function waitProblems({ files, series, context }: Streams): readonly Problem[] {
   const nowMs = context.deps.clock.monotonicMs();
   for (const [stream, file] of files) {

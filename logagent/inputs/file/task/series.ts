@@ -9,7 +9,7 @@ const SERIES_OVERLAP_MS = 10_000;
 
 const KUBELET_LOG = /\/var\/log\/pods\/[^/]+\/[^/]+\/\d+\.log$/;
 
-/** A date, with the time or the counter behind it. */
+/** A date, with any time or counter that follows it. */
 const DATE = /(?:19|20)\d\d[._:-]?[01]\d[._:-]?[0-3]\d(?:[\d._:T-]*\d)?/;
 
 /** A date with the year at its end. The name does not say whether the day or the month comes first. */
@@ -18,17 +18,17 @@ const YEAR_LAST = /(?<!\d)[0-3]?\d[._-][0-3]?\d[._-](?:19|20)\d\d(?!\d)/;
 /** As `%a` or `%A` of strftime gives it, at the end of the name: `ceph-mon.1.log` has none. */
 const WEEKDAY = /(?<![a-z])(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]{0,3}day)?(?=(?:\.[a-z]+)?$)/i;
 
-/** The last number of a name, with what separates it. */
+/** The last number in a name, with its separator. */
 const COUNTER = /[._-]?(\d+)(?=\D*$)/;
 
-/** A counter behind the extension. */
+/** A counter after the extension. */
 const APPENDED_NUMBER = /\.\d+$/;
 
-/** What the path of a live file says of its place in a series. */
+/** What an active file's path says about its position in a series. */
 interface SeriesName {
   /** The path without the part that changes from file to file. */
   readonly series: string;
-  /** The part of its dates that can be sorted, which may be none. Undefined: its path has no date. */
+  /** The sortable part of its dates, which may be blank. Undefined if the path has no date. */
   readonly date: string | undefined;
   /** The last number in its name, or 0 if there is none. */
   readonly number: number;
@@ -39,7 +39,7 @@ interface Member extends Omit<SeriesName, "series"> {
   readonly file: OpenFile;
   /** The same for all files of a series. `link` lets them share one string. */
   key: string;
-  /** The files that the writer used before and after this one. The last file comes before the first, for names that come round. */
+  /** The files that the writer used before and after this one. The list is circular, because names may be reused. */
   before: Member | undefined;
   next: Member | undefined;
   /** It is not read until the file before it has reached its end. */
@@ -49,9 +49,9 @@ interface Member extends Omit<SeriesName, "series"> {
 }
 
 /**
- * Keeps the order of a log whose live file changes its name: `app-2026-12-19.log`, then `-20`; or `app.1.log`, then `app.2.log`. Each of
- * these files has its own logPath. A file that was just opened, or whose name has come round again, waits until the one before it has
- * been read to its end. After that both grow side by side, if they do.
+ * Orders a log whose active file changes its name: `app-2026-12-19.log`, then `-20`; or `app.1.log`, then `app.2.log`. Each
+ * file is a separate log path. A file that was just opened, or whose name was reused, waits until its predecessor has been
+ * read to the end. After that, both are read concurrently.
  */
 export class Series {
   readonly #members = new Map<OpenFile, Member>();
@@ -65,7 +65,7 @@ export class Series {
     this.#opened.add(member);
   }
 
-  /** After a scan: puts the files that it has opened behind their predecessors. */
+  /** Links the files that a scan has opened to their predecessors. */
   link(): void {
     if (this.#opened.size === 0) return;
     const keys = new Set(this.#opened.values().map(({ key }) => key));
@@ -90,7 +90,7 @@ export class Series {
     this.#opened.clear();
   }
 
-  /** A file has got a new content. */
+  /** Call this when a file starts a new stream. */
   startedOver(file: OpenFile): void {
     const member = this.#members.get(file);
     if (member === undefined || !isReused(member)) return;
@@ -122,7 +122,7 @@ export class Series {
     return !member.isWaiting;
   }
 
-  /** A file has nothing unread. Returns the file that has waited for that. */
+  /** Call this when a file is read to its end. Returns the file that was waiting for it. */
   reachedEnd(file: OpenFile, nowMs: number): OpenFile | undefined {
     const next = this.#nextOf(file);
     if (next?.isWaiting !== true || !this.mayRead(file, nowMs)) return undefined;
@@ -130,7 +130,7 @@ export class Series {
     return next.file;
   }
 
-  /** A file has ended if the next one began after its last write. Undefined: it has not. */
+  /** A file has ended if the next one began after its last write. Returns undefined if it has not. */
   endOf(file: OpenFile): { readonly isCyclic: boolean } | undefined {
     const next = this.#nextOf(file);
     if (next?.before === undefined || file.checkpoint.birthtimeNs === 0n) return undefined;
@@ -163,7 +163,7 @@ export class Series {
     return next?.before?.file === file ? next : undefined;
   }
 
-  /** No file of its logPath waits for such a file. So two files never wait for each other. */
+  /** No stream of its own path waits for such a file, so a series can't deadlock with a path. */
   #isNewestAtPath({ stream }: OpenFile): boolean {
     return stream.path.streams.at(-1) === stream;
   }
@@ -204,7 +204,7 @@ function wait(member: Member, { isFirst }: { readonly isFirst: boolean }): void 
   if (member.isWaiting && before?.failedReads === 0) before.pollAt(0);
 }
 
-/** If all files of a series wait for each other, the one with the oldest content goes first. */
+/** If all files of a series wait for each other, the one with the oldest mtime goes first. */
 function breakCycle(start: Member): void {
   const cycle = new Set<Member>();
   let member: Member | undefined = start;
@@ -213,12 +213,12 @@ function breakCycle(start: Member): void {
     [...cycle].reduce((a, b) => (compareLastWrites(b.file, a.file) < 0 ? b : a)).isWaiting = false;
 }
 
-/** Has the program gone on from one file to the other? */
+/** Whether the writer has moved on from a file to the next. */
 function hasEndedBefore({ mtimeMs }: OpenFile, next: Member): boolean {
   return mtimeMs <= beganAtMs(next) + KERNEL_TICK_MS;
 }
 
-/** The content began at this time, or before. Two weekdays are never written at the same time, so there the last write will do. */
+/** The stream began no later than this. Two weekdays are never written at the same time, so for them the mtime will do. */
 function beganAtMs({ hasWeekday, file: { checkpoint, stream, mtimeMs } }: Member): number {
   return hasWeekday ? mtimeMs : (checkpoint.cameRoundAtMs ?? (stream.age.createdMs || stream.age.writtenMs));
 }
@@ -230,7 +230,7 @@ function parseSeriesName(path: string): SeriesName {
   const hasWeekday = WEEKDAY.test(name);
   const undated = name.replace(hasWeekday ? WEEKDAY : COUNTER, hasWeekday ? "*" : "");
   const stem = inName === undefined ? undated : name.replace(inName, "*").replace(APPENDED_NUMBER, "");
-  // Numbered files are a series within their folder, because the next folder may begin with the same numbers.
+  // Numbered files are a series within their directory, because the next directory may begin with the same numbers.
   const inFolder = inName !== undefined || stem === name ? FOLDER_DATE.exec(folder)?.[0] : undefined;
   return {
     series: `${inFolder === undefined ? folder : folder.replace(FOLDER_DATE, "*")}/${stem}`,
