@@ -142,7 +142,7 @@ export class OpenFile implements DescriptorHolder {
 
   /** Whether it is an active file that needs no work until its size or times change. */
   get isQuiet(): boolean {
-    return this.showsChanges && this.stream.isOpen && this.closeCost.kind === "idle";
+    return this.showsChanges && this.closeCost.kind === "idle";
   }
 
   /** Which parts of its unfinished end were shipped since it last grew. */
@@ -157,8 +157,9 @@ export class OpenFile implements DescriptorHolder {
   }
 
   get closeCost(): CloseCost {
-    const { state, sinceMs, isActive, isLeaving, shipment } = this.stream;
-    if (isLeaving) return { kind: "bound" };
+    const { state, sinceMs, isActive, isOpen, isLeaving, shipment } = this.stream;
+    // An orphan has no task that could close it.
+    if (isLeaving || !isOpen) return { kind: "bound" };
     // An unreadable file may have another stream, whatever its size.
     const isAtEnd = shipment === undefined && this.isShipped && this.failedReads === 0;
     if (state === "lingering" && isAtEnd) return { kind: "lingering", sinceMs };

@@ -405,7 +405,7 @@ function byContent(
   const isRotated = () => file.path !== logPath || unambiguousLivePaths(file.path).length > 0;
   const mayBeLines = isText(probe) || !(isCompressed(probe) || (isRotated() && isNoise(probe)));
   const fits = (one: Checkpoint) =>
-    (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&
+    (mayBeLines ? isDistinct(one) || isUntouched(one, file) : one.fingerprint.length > 0) &&
     continues(knownAtOpen(one), contentOf(probe, probe.size)) &&
     !isRecreated(one, stats);
   // A checkpoint that knows little fits many streams.
@@ -419,17 +419,31 @@ function byContent(
 }
 
 function byIdentity(
-  { probe, stats, logPath, path, startsAtEnd }: ProbedFile,
+  file: ProbedFile,
   [only, ...others]: readonly Checkpoint[],
   context: SourceContext,
 ): Checkpoint | undefined {
+  const { probe, stats, logPath, path, startsAtEnd } = file;
   if (others.length > 0) return undefined;
+  if (only !== undefined && only.isPacked !== true && isUntouched(only, file)) return only;
   // Without creation times, another file may have reused the inode.
   if (only !== undefined && isDistinct(only))
     return stats.birthtimeNs === 0n || only.isPacked === true ? undefined : only;
   if (logPath === undefined || startsAtEnd || isCompressedName(path)) return undefined;
   const options = { offset: 0, isReadable: false, nowMs: context.deps.clock.wallMs() };
   return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, options), context);
+}
+
+/** Whether a file has the path, size and mtime of a checkpoint that could never hash it. */
+function isUntouched(checkpoint: Checkpoint, { path, probe }: ProbedFile): boolean {
+  const { fingerprint, seen, doubted = seen, writtenAtMs } = checkpoint;
+  const isSameSize = probe.size > 0 && probe.size === doubted;
+  return (
+    fingerprint.length === 0 &&
+    path === checkpoint.path &&
+    isSameSize &&
+    Math.ceil(probe.mtimeMs) === writtenAtMs
+  );
 }
 
 /** Without creation times, a new file may reuse the last one's inode, and a job may print the same text every night. */

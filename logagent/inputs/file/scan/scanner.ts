@@ -112,6 +112,8 @@ export class Scanner {
     this.#visitsLeft = VISITS_MAX;
     for (const step of steps) {
       if (slice.isOver) await slice.yieldTurn(options);
+      // An earlier step may have found this stream in another file.
+      if (!this.#streams.has(step.stream)) continue;
       const { logPath, checkpoint } = step.stream;
       const isUnsure = unsurePaths.has(logPath);
       const isPostponed = isUnsure && (this.#unsureScans.get(logPath) ?? 0) < UNSURE_SCANS_MAX;
@@ -178,7 +180,7 @@ export class Scanner {
   /** Returns false if the file is no longer as planned. */
   #openUnchanged({ stream, scanResult: { place } }: Step): boolean {
     if (place.kind !== "live" || this.#context.isForeign(stream.logPath)) return false;
-    if (!stream.path.streams.includes(stream)) return false;
+    if (!this.#streams.has(stream)) return false;
     const opening = { stream, file: place, hasTurn: true, isUnsure: false, onlyIfUnchanged: true };
     const result = openPlain({ ...opening, trustsStamp: this.#trustsStamp }, this.#streams);
     if (result.state !== "changed") this.#enter(result);

@@ -78,6 +78,10 @@ export class Streams {
     return files >= (this.context.deps.wideFilesMin ?? WIDE_FILES_MIN);
   }
 
+  has(stream: Stream): boolean {
+    return this.#all.has(stream);
+  }
+
   of(checkpoint: Checkpoint): Stream | undefined {
     return this.#byCheckpoint.get(checkpoint);
   }
