@@ -13,7 +13,7 @@ import type { Action, Decision, Step } from "../../inputs/file/scan/plan.ts";
 import type { Place } from "../../inputs/file/stream/age.ts";
 import { compareAges } from "../../inputs/file/stream/age.ts";
 import { continues, knownAtOpen } from "../../inputs/file/stream/compare.ts";
-import { type Stream } from "../../inputs/file/stream/stream.ts";
+import type { Stream } from "../../inputs/file/stream/stream.ts";
 import type { TailDeps } from "../../inputs/file/task/context.ts";
 import { predecessorsInSeries } from "../../inputs/file/task/series.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";

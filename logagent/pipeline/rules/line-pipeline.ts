@@ -63,6 +63,11 @@ export class LinePipeline {
     this.chunkBytesMin = Math.max(ownBytesMin, this.#containers?.chunkBytesMin ?? 0);
   }
 
+  /** The size of a code unit. Lines start at file offsets that are multiples of it. */
+  get unitBytes(): number {
+    return this.#framing.coding.unitBytes;
+  }
+
   run(input: PipelineInput): PipelineOutput {
     const bomBytes = this.#bomBytes(input);
     const format = this.#containers?.formatOf(input.origin.path) ?? "none";

@@ -9,6 +9,13 @@ export interface BytesHash {
 }
 
 export const NO_BYTES: BytesHash = { length: 0, hash: "" };
+/** The fingerprint and the tail of a run of NUL bytes. They say nothing about which stream a file has. */
+export const HOLE_HEAD: BytesHash = { length: 1024, hash: "5f70bf18a0860070" };
+export const HOLE_TAIL: BytesHash = { length: 4096, hash: "ad7facb2586fc6e9" };
+
+export function isHole({ hash }: BytesHash): boolean {
+  return hash === HOLE_HEAD.hash || hash === HOLE_TAIL.hash;
+}
 
 /** The kernel's values that identify a file. */
 export interface FileIdentity {

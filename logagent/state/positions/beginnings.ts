@@ -271,6 +271,7 @@ const snapshotSchema = z
     fingerprint: bytesHash,
     offset: count,
     tail: bytesHash,
+    furthest: z.object({ to: count, tail: bytesHash }).exactOptional(),
     seen: count,
     seenAtMs: z.number(),
     writtenAtMs: z.number(),

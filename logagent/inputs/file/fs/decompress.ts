@@ -6,6 +6,7 @@ import { createBrotliDecompress, createGunzip, createZstdDecompress } from "node
 import type { Abortable } from "../../../../base/async/abort.ts";
 import type { LossReason } from "../../../state/checkpoints/checkpoint.ts";
 import { beginsPacked, mayBecomePacked, type Packing, packingOf } from "./formats.ts";
+import { isZeros } from "./holes.ts";
 import type { FileBytes } from "./probe.ts";
 
 const NS_PER_SECOND = 1_000_000_000;
@@ -42,7 +43,14 @@ export async function unpack(
     // A separate handle is used, because closing it waits for pending writes.
     const file = await open(`/proc/self/fd/${content}`, "r+");
     try {
-      if (!(await eachChunk(fd, options, (chunk) => writeAll(file, chunk)))) return undefined;
+      let size = 0;
+      const append = (chunk: Buffer) => {
+        size += chunk.byteLength;
+        // Holes take no disk space.
+        return isZeros(chunk) || writeAll(file, chunk, size - chunk.byteLength);
+      };
+      if (!(await eachChunk(fd, options, append))) return undefined;
+      await file.truncate(size);
       const endedAtSeconds = Number(options.endedAtNs) / NS_PER_SECOND;
       await file.utimes(endedAtSeconds, endedAtSeconds);
     } finally {
@@ -63,8 +71,9 @@ function openNameless(path: string): number {
   return fd;
 }
 
-async function writeAll(file: FileHandle, chunk: Buffer): Promise<true> {
-  await file.writeFile(chunk);
+async function writeAll(file: FileHandle, chunk: Buffer, position: number): Promise<true> {
+  for (let at = 0; at < chunk.byteLength; )
+    at += (await file.write(chunk, at, chunk.byteLength - at, position + at)).bytesWritten;
   return true;
 }
 

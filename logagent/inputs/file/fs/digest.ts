@@ -10,9 +10,10 @@ import {
   isSameBytes,
   TAIL_BYTES,
 } from "./hash.ts";
+import { isZeros } from "./holes.ts";
 import { endOfUnits, withoutZeros, writtenSize } from "./zero-padding.ts";
 
-/** The facts that show whether a content is a copy of another one. Zeros at its end were never written, and do not count. */
+/** What is needed to tell whether a file is a copy of a stream. Trailing zeros are padding, and don't count. */
 export interface Digest extends Content {
   /** The hash of its last bytes. */
   readonly tail: BytesHash;
@@ -28,32 +29,36 @@ export function digestOfFile(fd: number, fileSize: number): Digest {
   };
 }
 
-/** The first bytes in a compressed file, as many as a fingerprint has. `isIntact`: the file has no damage up to there. */
+/** Decompresses the bytes that a fingerprint covers. `isIntact`: the file is not damaged up to there. */
 export async function packedHead(
   fd: number,
   options: Abortable,
 ): Promise<{ head: Buffer; isIntact: boolean }> {
   let head = Buffer.alloc(0);
+  let hasMoreText = false;
   const isIntact = await eachChunk(fd, options, (chunk) => {
-    head = Buffer.concat([head, chunk.subarray(0, FINGERPRINT_BYTES - head.byteLength)]);
-    return head.byteLength < FINGERPRINT_BYTES;
+    const missing = FINGERPRINT_BYTES - head.byteLength;
+    head = Buffer.concat([head, chunk.subarray(0, missing)]);
+    hasMoreText = !isZeros(chunk.subarray(missing));
+    // Zeros are a hole if text follows them, and padding otherwise.
+    return head.byteLength < FINGERPRINT_BYTES || (head.at(-1) === 0 && !hasMoreText);
   });
-  return { head: withoutZeros(head), isIntact };
+  return { head: hasMoreText ? head : withoutZeros(head), isIntact };
 }
 
-/** Reads a compressed file through, and keeps only the bytes that these records have hashes of. Undefined: the file is not whole. */
+/** Decompresses a file, keeping only the bytes that the checkpoints have hashes of. Undefined: it is incomplete or damaged. */
 export async function digestOfPacked(
   fd: number,
-  records: readonly Checkpoint[],
+  checkpoints: readonly Checkpoint[],
   options: Abortable,
 ): Promise<Digest | undefined> {
-  const ends = records.flatMap((checkpoint) => hashesOf(checkpoint).map(({ to }) => to));
+  const ends = checkpoints.flatMap((checkpoint) => hashesOf(checkpoint).map(({ to }) => to));
   const kept = new Map<number, Buffer>();
   let window = Buffer.alloc(0);
   let size = 0;
   /** Up to the last byte that is not zero. */
   let text: { readonly to: number; readonly last: Buffer } = { to: 0, last: window };
-  const isWhole = await eachChunk(fd, options, (chunk) => {
+  const isComplete = await eachChunk(fd, options, (chunk) => {
     window = Buffer.concat([window.subarray(-TAIL_BYTES), chunk]);
     const from = size;
     size += chunk.byteLength;
@@ -64,7 +69,7 @@ export async function digestOfPacked(
       text = { to: size - zeros, last: window.subarray(0, window.byteLength - zeros) };
     return true;
   });
-  if (!isWhole) return undefined;
+  if (!isComplete) return undefined;
   const textTo = Math.min(endOfUnits(text.last, text.to) ?? text.to, size);
   const last = Buffer.concat([text.last, Buffer.alloc(textTo - text.to)]);
   const matches = (expected: BytesHash, to: number) =>
@@ -75,7 +80,7 @@ export async function digestOfPacked(
   return { size: textTo, tail: hashOf(last.subarray(-TAIL_BYTES)), matches };
 }
 
-/** Does an open file begin with this content? Throws what `read` throws. */
+/** Whether an open file starts with this content. Throws what `read` throws. */
 export function beginsWith(fd: number, { size, tail }: Digest): boolean {
   return holdsBefore(fd, tail, size);
 }

@@ -1,27 +1,26 @@
 import { hash } from "node:crypto";
 import { fstatSync } from "node:fs";
-import { type BytesHash, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
+import { type BytesHash, type Checkpoint, isHole, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import { descriptorOf, type FileBytes, readBytes } from "./probe.ts";
-import { withoutZeros } from "./zero-padding.ts";
+import { writtenSize } from "./zero-padding.ts";
 
 /** This many bytes at the start of a file identify it. */
 export const FINGERPRINT_BYTES = 1024;
 /** This many bytes before the offset must match to resume there. A probe keeps as many. */
 export const TAIL_BYTES = 4096;
-/** A read of a file that changes meanwhile begins anew this often. */
+/** How often a read is restarted if the file changes during it. */
 const RESTARTS_MAX = 2;
-/** Takes the first 64 bits of a hash. */
+/** Holds the first 64 bits of a hash. */
 const hashBytes = Buffer.alloc(8);
 
 const scratch = Buffer.allocUnsafeSlow(TAIL_BYTES);
 
-/** The hash of some bytes. */
 export function hashOf(bytes: Buffer): BytesHash {
   if (bytes.byteLength === 0) return NO_BYTES;
   return bytes.byteLength <= FINGERPRINT_BYTES ? hashOfHead(bytes) : hashOfTail(bytes);
 }
 
-/** Are these the bytes that were hashed? */
+/** Whether these are the bytes that were hashed. */
 export function isSameBytes(expected: BytesHash, bytes: Buffer): boolean {
   if (expected.length === 0) return true;
   return bytes.byteLength === expected.length && hashOf(bytes).hash === expected.hash;
@@ -34,11 +33,28 @@ export function hashBefore(file: FileBytes, offset: number): BytesHash {
 }
 
 /**
- * Hashes the first FINGERPRINT_BYTES, or all of a shorter file. Trailing zeros are left out, because text may still replace them.
- * Throws what `read` throws.
+ * Hashes the first FINGERPRINT_BYTES, or all of a shorter file. Zeros that no text follows are left out, because text
+ * may still replace them. Throws what `read` throws.
  */
 export function hashHead(file: FileBytes): BytesHash {
-  return hashOf(withoutZeros(readScratch(file, 0, FINGERPRINT_BYTES)));
+  const head = readScratch(file, 0, FINGERPRINT_BYTES);
+  if (head.at(-1) !== 0) return hashOf(head);
+  return hashOf(head.subarray(0, writtenSize(file, fstatSync(descriptorOf(file)).size)));
+}
+
+/**
+ * A fingerprint of zeros fits every stream that starts with a hole, so such a stream is identified by its last text.
+ * `size` is the written size. Throws what `read` throws.
+ */
+export function hashAfterHole(
+  file: FileBytes,
+  fingerprint: BytesHash,
+  size: number,
+): Pick<Checkpoint, "furthest"> {
+  if (!isHole(fingerprint)) return {};
+  const tail = hashBefore(file, size);
+  // Otherwise the file has been truncated since its stat.
+  return tail.length === Math.min(size, TAIL_BYTES) && !isHole(tail) ? { furthest: { to: size, tail } } : {};
 }
 
 /**
@@ -55,12 +71,12 @@ export function contentOf(file: FileBytes, size = Number.POSITIVE_INFINITY): Con
   return { size, matches: (expected, end) => holdsBefore(file, expected, end) };
 }
 
-/** Does an open file have the hashed bytes right before the offset `to`? Throws what `read` throws. */
+/** Whether an open file has the hashed bytes right before `to`. Throws what `read` throws. */
 export function holdsBefore(file: FileBytes, expected: BytesHash, to: number): boolean {
   return holds(file, expected, to - expected.length);
 }
 
-/** Does an open file still have the first bytes of `read` at `position`? Throws what `read` throws. */
+/** Whether an open file still has the first bytes of `read` at `position`. Throws what `read` throws. */
 export function holdsRead(file: FileBytes, read: Buffer, position: number): boolean {
   const beginning = read.subarray(0, TAIL_BYTES);
   return beginning.equals(readScratch(file, position, beginning.byteLength));
@@ -78,14 +94,14 @@ function holds(file: FileBytes, expected: BytesHash, position: number): boolean 
 function readScratch(file: FileBytes, position: number, length: number): Buffer {
   for (let end = 0, restarts = 0; ; ) {
     const got = readBytes(file, scratch, { offset: end, length: length - end, position: position + end });
-    // The file has grown behind its end, or has another content by now. The two parts may not belong together.
+    // The file has grown or was rewritten, so the two parts may belong to different streams.
     if (end > 0 && got > 0 && restarts < RESTARTS_MAX) [end, restarts] = [0, restarts + 1];
     else end += got;
     if (got === 0 || end === length) return scratch.subarray(0, end);
   }
 }
 
-/** A look, a read and a delivery hash the same bytes one after another. To compare them is cheaper than to hash them. */
+/** Caches the last hash: a poll, a read and a delivery hash the same bytes, and comparing is cheaper than hashing. */
 function hasher(bytesMax: number): (bytes: Buffer) => BytesHash {
   const lastBytes = Buffer.allocUnsafeSlow(bytesMax);
   let last = NO_BYTES;
@@ -93,7 +109,7 @@ function hasher(bytesMax: number): (bytes: Buffer) => BytesHash {
     const length = bytes.byteLength;
     if (length === last.length && bytes.compare(lastBytes, 0, Math.min(length, bytesMax)) === 0) return last;
     bytes.copy(lastBytes);
-    // A slice of the hash in hex would keep the whole text alive, for each file.
+    // A slice of the hex digest would retain the whole string, once per file.
     hashBytes.write(hash("sha256", bytes, "binary"), "binary");
     last = { length, hash: hashBytes.toString("hex") };
     return last;
@@ -104,8 +120,8 @@ const hashOfHead = hasher(FINGERPRINT_BYTES);
 const hashOfTail = hasher(TAIL_BYTES);
 
 /**
- * The size of a content whose `head` was just read for the first time. `size` was measured before that. The file may have been truncated
- * in between, so that the two are of different contents. Only a size that it still has counts. Throws what `fstat` throws.
+ * The size of a stream whose `head` was just read for the first time. `size` comes from an earlier stat, and belongs to
+ * another stream if the file was truncated in between, so it is capped at the current size. Throws what `fstat` throws.
  */
 export function firstSize(file: FileBytes, head: BytesHash, size: number): number {
   const sizeNow = size === 0 ? 0 : fstatSync(descriptorOf(file)).size;

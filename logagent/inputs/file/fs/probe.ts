@@ -5,7 +5,7 @@ import { msOf } from "./times.ts";
 /** A probe keeps this much of the start of a file, and this much of its end. */
 export const PROBE_BYTES = 4096;
 
-/** What the checks of a content read from: a descriptor, or a probe at its file. */
+/** A file to read from: a descriptor, or a probe that caches its ends. */
 export type FileBytes = number | Probe;
 
 /** Reads like `pread`, and returns the number of bytes. Throws what `read` throws. */
@@ -32,7 +32,7 @@ interface ReadRange {
   readonly position: number;
 }
 
-/** Bytes that all glances take turns to use. */
+/** A buffer that all probes share. It holds the bytes of the last probe that used it. */
 class Window {
   readonly bytes = Buffer.allocUnsafeSlow(PROBE_BYTES);
   owner: Probe | undefined;
@@ -43,8 +43,8 @@ class Window {
 const [head, end] = [new Window(), new Window()];
 
 /**
- * An open file at one moment. To recognize a file takes ten checks of its first and last bytes, and a probe reads each end once
- * for all of them. So a probe must not be kept over an `await`, or used to see a change.
+ * A snapshot of an open file. Recognizing a file takes about ten checks of its first and last bytes, and a probe reads
+ * each end only once. Don't keep a probe across an `await`, or use it to detect a change.
  */
 export class Probe {
   readonly fd: number;
@@ -54,7 +54,7 @@ export class Probe {
   readonly mtimeMs: number;
   readonly ctimeMs: number;
 
-  /** `stats` must be of just now. Throws what `fstat` throws. */
+  /** `stats` must be current. Throws what `fstat` throws. */
   constructor(fd: number, stats: BigIntStats = fstatSync(fd, { bigint: true })) {
     this.fd = fd;
     this.size = Number(stats.size);
@@ -63,7 +63,7 @@ export class Probe {
     this.ctimeMs = msOf(stats.ctimeNs);
   }
 
-  /** A range that lies in neither end is read from the file. So is one in an end that has a bad page, or another length by now. */
+  /** Falls back to the file if the range is in neither end, if that end is unreadable, or if the size has changed. */
   read(into: Buffer, { offset, length, position }: ReadRange): number {
     const to = Math.min(position + length, this.size);
     const window = to <= PROBE_BYTES ? head : end;
@@ -93,7 +93,7 @@ const CONTROL_SHARE_MAX = 0.04;
 /** There are 27 kinds. A log that separates its fields with control characters uses only a few. */
 const CONTROL_KINDS_MIN = 10;
 
-/** Does a file begin with random bytes, as `shred` writes them? Throws what `read` throws. */
+/** Whether a file starts with random bytes, as after `shred`. Throws what `read` throws. */
 export function isNoise(file: FileBytes): boolean {
   const head = bytesAt(file, 0, HEAD_BYTES);
   const controls = head.filter(isControl);

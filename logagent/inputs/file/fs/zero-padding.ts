@@ -1,21 +1,21 @@
 import { isCompressed } from "./decompress.ts";
+import { HOLE_BYTES_MIN, isZeros } from "./holes.ts";
 import { type FileBytes, readBytes } from "./probe.ts";
 
-/** One look searches this many zeros for text that follows them. */
-export const ZEROS_PER_LOOK_BYTES = 1024 * 1024;
+/** One poll searches this many trailing zeros for text. */
+export const ZEROS_PER_POLL_BYTES = 1024 * 1024;
 /** The reader waits this long at a gap of zeros in new text. Threads that share a memory mapping write in any order. */
 export const GAP_WAIT_MS = 1_000;
 
 const BLOCK_BYTES = 4096;
-/** Bytes of text that tell whether it is in UTF-16. */
+/** The sample size for detecting UTF-16. */
 const UNITS_BYTES = 256;
 
 const scratch = Buffer.allocUnsafeSlow(64 * 1024);
-const ZEROS = Buffer.alloc(scratch.byteLength);
 
 /**
  * Finds where the text of an open file ends. A program that uses mmap or preallocates pads its file with zeros, and truncates it to
- * the text when it is done. So trailing zeros count as not written yet. The cost of a look does not depend on the number
+ * the text when it is done. So trailing zeros count as not written yet. The cost of a poll does not depend on the number
  * of zeros.
  */
 export class WrittenEnd {
@@ -25,12 +25,12 @@ export class WrittenEnd {
   #nextZero = 0;
   /** The number of zeros that were not searched since the file changed. */
   #zerosLeft = 0;
-  /** The result of the last look. */
+  /** The result of the last poll. */
   #to: number | undefined;
   #gap: { readonly at: number; readonly sinceMs: number } | undefined;
 
   /**
-   * Returns how many bytes of a file of this size are written. `touched`: a stat shows a possible change since the last look.
+   * Returns how many bytes of a file of this size are written. `touched`: a stat shows a possible change since the last poll.
    * Unreadable bytes count as written, so the error shows when they are shipped.
    */
   look(
@@ -56,7 +56,7 @@ export class WrittenEnd {
       return size;
     }
     const before = this.#textTo;
-    // The content may have been replaced.
+    // The file may have been truncated and rewritten.
     const isSame = before === 0 || (before <= size && textEndIn(file, before - 1, before) === before);
     if ((before === 0 || !isSame) && isCompressed(file)) {
       // A compressed file may end in zeros, and does not grow.
@@ -64,21 +64,25 @@ export class WrittenEnd {
       return size;
     }
     if (!isSame) this.#textTo = 0;
+    // Text may end in a few zeros, and follow a hole that is too long to search.
+    const lastBlock = Math.max(this.#textTo, size - BLOCK_BYTES);
+    const last = textEndIn(file, lastBlock, size);
+    if (last > lastBlock) this.#textTo = last;
     if (touched || !isSame) this.#zerosLeft = size - this.#textTo;
     const next = textEndIn(file, this.#textTo, Math.min(this.#textTo + BLOCK_BYTES, size));
     if (next > this.#textTo) this.#textTo = endOfText(file, next, size);
-    this.#lookThroughZeros(file, size);
+    this.#searchZeros(file, size);
     return this.#withoutGap(file, size, nowMs);
   }
 
-  /** A crashed program leaves its zeros in the file, and the next one writes after them. Each look searches a part of the zeros. */
-  #lookThroughZeros(file: FileBytes, size: number): void {
-    for (let left = ZEROS_PER_LOOK_BYTES; left > 0; ) {
-      // Bytes that have turned out to be text are no zeros to search. A single zero would be read once for each of them.
+  /** A crashed program leaves its zeros in the file, and the next one writes after them. Each poll searches some of them. */
+  #searchZeros(file: FileBytes, size: number): void {
+    for (let left = ZEROS_PER_POLL_BYTES; left > 0; ) {
+      // Don't count bytes that turned out to be text, or the remaining zeros would be searched over and over.
       this.#zerosLeft = Math.min(this.#zerosLeft, size - this.#textTo);
       if (this.#zerosLeft <= 0) return;
-      const isBehind = this.#nextZero > this.#textTo && this.#nextZero < size;
-      const from = isBehind ? this.#nextZero : this.#textTo;
+      const canResume = this.#nextZero > this.#textTo && this.#nextZero < size;
+      const from = canResume ? this.#nextZero : this.#textTo;
       const to = Math.min(from + scratch.byteLength, size);
       const text = textEndIn(file, from, to);
       if (text > from) this.#textTo = endOfText(file, text, size);
@@ -92,31 +96,35 @@ export class WrittenEnd {
     const to = this.#textTo;
     const unitsTo = endOfUnits(bytesBetween(file, Math.max(0, to - UNITS_BYTES), to), to);
     if (unitsTo !== undefined) return Math.min(unitsTo, size);
-    const from = Math.max(Math.min(this.#to ?? to, to), to - scratch.byteLength);
+    const before = Math.min(this.#to ?? to, to);
+    const from = Math.max(before, to - scratch.byteLength);
     const zero = bytesBetween(file, from, to).indexOf(0);
     if (zero === -1) {
       this.#gap = undefined;
       return to;
     }
-    const at = from + zero;
+    // The gap may start before `from`, and the written size must not end inside it.
+    const at = zero === 0 ? before : from + zero;
     if (this.#gap?.at !== at) this.#gap = { at, sinceMs: nowMs };
     return nowMs - this.#gap.sinceMs < GAP_WAIT_MS ? at : to;
   }
 }
 
-/** How many bytes of a file of this size are written, as far as one look tells. Never throws. */
+/** How many bytes of a file of this size are written, as far as one poll can tell. Never throws. */
 export function writtenSize(file: FileBytes, size: number): number {
   return new WrittenEnd().look(file, size, { touched: true, nowMs: 0 });
 }
 
-/** UTF-16 text may end with the zero byte of a code unit. `text` ends with the last other byte, at `to`. Undefined: it is no UTF-16. */
+/** UTF-16 text may end with the zero byte of a code unit. `text` ends with its last non-zero byte, at `to`. Undefined: not UTF-16. */
 export function endOfUnits(text: Buffer, to: number): number | undefined {
-  return isUtf16(text.subarray(-UNITS_BYTES)) ? to + (to % 2) : undefined;
+  const sample = text.subarray(-UNITS_BYTES);
+  const hole = sample.lastIndexOf(Buffer.alloc(HOLE_BYTES_MIN));
+  return isUtf16(hole === -1 ? sample : sample.subarray(hole + HOLE_BYTES_MIN)) ? to + (to % 2) : undefined;
 }
 
 /** Strips trailing zeros. */
 export function withoutZeros(bytes: Buffer): Buffer {
-  let end = bytes.byteLength;
+  let end = isZeros(bytes) ? 0 : bytes.byteLength;
   while (end > 0 && bytes[end - 1] === 0) end -= 1;
   return bytes.subarray(0, end);
 }
@@ -136,8 +144,7 @@ function endOfText(file: FileBytes, from: number, size: number): number {
 /** The offset after the last non-zero byte in this range, or `from` if there is none. */
 function textEndIn(file: FileBytes, from: number, to: number): number {
   const bytes = bytesBetween(file, from, to);
-  if (bytes.at(-1) !== 0) return to;
-  return bytes.equals(ZEROS.subarray(0, bytes.byteLength)) ? from : from + withoutZeros(bytes).byteLength;
+  return from + withoutZeros(bytes).byteLength;
 }
 
 /** The result is valid until the next call. Throws if the range cannot be read in full. */

@@ -2,10 +2,10 @@ import { fstatSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { isNamedAfter, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
 import {
-  type BytesHash,
   type Checkpoint,
   hasEndedInPlace,
   hasSeenPastHeader,
+  isHole,
   isWrittenUnseen,
   type LossReason,
   NO_BYTES,
@@ -14,6 +14,7 @@ import {
   contentOf,
   FINGERPRINT_BYTES,
   firstSize,
+  hashAfterHole,
   hashBefore,
   holdsBefore,
   longerHead,
@@ -172,15 +173,16 @@ export function sampleHead(
   file: FileBytes,
   size: number,
   { fingerprint: known }: Checkpoint,
-): { readonly size: number; readonly fingerprint: BytesHash } | undefined {
+): ({ readonly size: number } & Pick<Checkpoint, "fingerprint" | "furthest">) | undefined {
   const length = Math.min(size, FINGERPRINT_BYTES);
   const fingerprint = length > known.length ? longerHead(file, known, length) : known;
   if (fingerprint === undefined) return undefined;
-  if (known.length > 0) return { size, fingerprint };
+  const hashes = { fingerprint, ...hashAfterHole(file, fingerprint, size) };
+  if (known.length > 0) return { size, ...hashes };
   // The file may have been truncated since its stat.
   return {
     size: firstSize(file, fingerprint, fingerprint.length < length ? fingerprint.length : size),
-    fingerprint,
+    ...hashes,
   };
 }
 
@@ -192,6 +194,7 @@ export function observeEnd(file: FileBytes, size: number, checkpoint: Checkpoint
   // After a truncation these bytes belong to the next stream, and no copy of this one would match their hash.
   if (
     tail.length === Math.min(size, TAIL_BYTES) &&
+    !isHole(tail) &&
     holdsBefore(descriptorOf(file), fingerprint, fingerprint.length)
   )
     streams.dispatch(checkpoint, { kind: "observed", size: 0, furthest: { to: size, tail } });

@@ -13,7 +13,7 @@ import type { Problems } from "../../shared/problems.ts";
 import { readOnce, type Shipment } from "./read-chunk.ts";
 
 /** A wrong encoding is reported for at most this many paths at a time. The latest ones are kept. */
-const TOLD_MAX = 10;
+const REPORTED_MAX = 10;
 /** The prefix of the subject of an encoding problem. The path follows it. */
 export const ABOUT_ENCODING = "encoding of ";
 
@@ -25,7 +25,7 @@ export class FileEncodings {
   readonly #own: LinePipeline;
   /** By encoding. */
   readonly #others = new Map<string, LinePipeline>();
-  readonly #told = new Set<string>();
+  readonly #reported = new Set<string>();
 
   /** Throws PatternError. */
   constructor(entry: FileEntry, problems: Problems, budget: WorkBudget) {
@@ -53,7 +53,7 @@ export class FileEncodings {
     }
   }
 
-  /** `head` has the known bytes from the start of the content. It is undefined if they can give no more information. */
+  /** `head` has the known bytes from the start of the stream. It is undefined if they can give no more information. */
   pipelineFor(shipment: Shipment, head: Buffer | undefined): LinePipeline {
     const headBytes = Math.min(head?.length ?? 0, HEAD_BYTES);
     if (head === undefined || shipment.cursor.encoding?.headBytes === headBytes) {
@@ -79,22 +79,22 @@ export class FileEncodings {
     const about = (of: string) => `${ABOUT_ENCODING}${of}`;
     const seen = otherEncoding(encoding, head);
     if (seen === undefined) {
-      if (this.#told.delete(path)) this.#problems.clear(about(path));
+      if (this.#reported.delete(path)) this.#problems.clear(about(path));
       return;
     }
     const advice =
       seen === UTF_32
         ? "which is not supported: configure the application to write UTF-8"
         : `so set "encoding": "${seen}"`;
-    this.#told.delete(path);
-    this.#told.add(path);
+    this.#reported.delete(path);
+    this.#reported.add(path);
     this.#problems.set(
       about(path),
       problem("wrong-encoding", { path, encoding, found: seen, reason: advice }),
     );
-    const [oldest] = this.#told;
-    if (this.#told.size <= TOLD_MAX || oldest === undefined) return;
-    this.#told.delete(oldest);
+    const [oldest] = this.#reported;
+    if (this.#reported.size <= REPORTED_MAX || oldest === undefined) return;
+    this.#reported.delete(oldest);
     this.#problems.clear(about(oldest));
   }
 }

@@ -2,7 +2,16 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import { LargeReads, readInPool, readNow } from "../../../pipeline/encode/read-bytes.ts";
 import type { Flush } from "../../../pipeline/framing/types.ts";
 import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
-import { type Content, FINGERPRINT_BYTES, hashOf, holdsRead, isSameBytes, TAIL_BYTES } from "../fs/hash.ts";
+import {
+  type Content,
+  contentOf,
+  FINGERPRINT_BYTES,
+  hashOf,
+  holdsRead,
+  isSameBytes,
+  TAIL_BYTES,
+} from "../fs/hash.ts";
+import { findHole } from "../fs/holes.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import { continues } from "../stream/compare.ts";
 import type { ShipmentState } from "../stream/stream.ts";
@@ -29,6 +38,7 @@ export interface ChunkRead extends ReadBytes {
   readonly readAtMs: number;
   /** No byte of the chunk was written later. */
   readonly modifiedAtMs: number;
+  readonly hasHole: boolean;
 }
 
 /**
@@ -36,10 +46,11 @@ export interface ChunkRead extends ReadBytes {
  * unchanged. So it notices a file that was truncated and has grown again.
  */
 export async function readChunk(
-  { file, stream, checkpoint, cursor }: Shipment,
+  shipment: Shipment,
   buffer: Buffer,
   streams: Streams,
 ): Promise<ChunkRead | "replaced"> {
+  const { file, stream, checkpoint, cursor } = shipment;
   const { clock } = streams.context.deps;
   const sizeBefore = file.size;
   const mtimeMs = file.archiveMtimeMs ?? file.mtimeMs;
@@ -59,6 +70,8 @@ export async function readChunk(
   if (!continues(cursor.known, chunkContent(bytes, base, size))) return "replaced";
   // The kernel reads page by page. If the first bytes have changed by now, the last ones may belong to the next stream.
   if (!holdsRead(file.fd, bytes, base)) return "replaced";
+  const hasHole = findHole(bytes, cursor.tail.length) !== undefined;
+  if (hasHole && !isStillInFile(shipment)) return "replaced";
 
   // A poll during the read may have found the file longer, or may have reported already that it is shorter.
   if (size < Math.min(sizeBefore, file.size)) {
@@ -74,7 +87,15 @@ export async function readChunk(
   });
   // The last stat says nothing about bytes that came after it, and writes through mmap may not update the mtime.
   const isStatCurrent = base + end <= sizeBefore && file.paddedTo === undefined;
-  return { base, end, failure, readAtMs, modifiedAtMs: isStatCurrent ? mtimeMs : readAtMs };
+  return { base, end, failure, readAtMs, modifiedAtMs: isStatCurrent ? mtimeMs : readAtMs, hasHole };
+}
+
+/**
+ * Compares the whole file with the stream. Call this after reading zeros: if the file has been truncated, they may be
+ * the next stream's hole, in the place of this stream's text. Throws what `read` throws.
+ */
+export function isStillInFile({ file, stream, cursor }: Shipment): boolean {
+  return file.stream === stream && continues(cursor.known, contentOf(file.fd));
 }
 
 /** Hashes outside the chunk count as matching. Polls check those. */
@@ -119,7 +140,7 @@ async function readInto(file: OpenFile, bytes: Buffer, position: number, clock: 
   return { end };
 }
 
-/** It has only the files that have had a backlog. */
+/** Only files that have had a backlog get an entry. */
 const largeReads = new WeakMap<OpenFile, LargeReads>();
 
 function largeReadsOf(file: OpenFile, clock: Clock): LargeReads {

@@ -3,26 +3,28 @@ import { untilAborted } from "../../../../base/async/abort.ts";
 import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { containerFormat } from "../../../../conf/collect/inputs/file.ts";
-import { type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
+import { FINAL_FLUSH, type Flush, LINE_START, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import { type FileTexts, textsOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { RateLimit } from "../../../pipeline/rules/rate-limit.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import { RuleScheduler } from "../../../runtime/rules/rule-scheduler.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { type BytesHash, type Checkpoint, HOLE_TAIL, isHole } from "../../../state/checkpoints/checkpoint.ts";
 import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
 import { hashOf, TAIL_BYTES } from "../fs/hash.ts";
+import { findHole, HOLE_BYTES_MIN, type Hole, skipZeros } from "../fs/holes.ts";
+import { withoutZeros } from "../fs/zero-padding.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
 import { TopicTurns } from "./backpressure.ts";
 import { FileEncodings } from "./encodings.ts";
-import { type ChunkRead, readChunk, type Shipment } from "./read-chunk.ts";
+import { type ChunkRead, isStillInFile, readChunk, type Shipment } from "./read-chunk.ts";
 
 /** Why shipping ended. */
 export type ShipEnd =
   | "at end"
   | "stopped"
-  /** The content was replaced: the bytes before `offset` have changed. */
+  /** The file has another stream: the bytes before `offset` have changed. */
   | "replaced";
 
 type ChunkEnd = ShipEnd | "more" | "line larger than chunk";
@@ -43,6 +45,7 @@ export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<
       if (file.stream !== stream) return "replaced";
       await allowedByRate(shipping, signal);
       if (file.givesWaySinceMs !== undefined) return "stopped";
+      if (isHole(shipment.cursor.tail) && !(await skipLongHole(shipment, shipping))) return "replaced";
       const bytes = chunkBytes(shipment, { shipping, needsLarge });
       const quota = shipping.encodings.pipelineOf(shipment).isCostly ? shipping.chunkQuota : undefined;
       if (quota?.tryAcquire(bytes) === false) await quota.acquire(bytes, { signal });
@@ -64,12 +67,31 @@ export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<
   }
 }
 
+/** Moves the cursor through a hole faster than chunks would. Returns false if the file has another stream. */
+async function skipLongHole(shipment: Shipment, shipping: Shipping): Promise<boolean> {
+  const { file, cursor, abort } = shipment;
+  file.retain();
+  let to: number;
+  try {
+    to = await skipZeros(file.fd, { from: cursor.offset, to: file.size }, abort);
+    if (!isStillInFile(shipment)) return false;
+  } finally {
+    file.release();
+  }
+  if (to === cursor.offset) return true;
+  countRead(shipment, to, shipping);
+  await deliverHole(shipment, shipping, to, HOLE_TAIL);
+  return true;
+}
+
 function chunkBytes(
   shipment: Shipment,
   { shipping, needsLarge }: { readonly shipping: Shipping; readonly needsLarge: boolean },
 ): number {
-  if (needsLarge)
-    return Math.max(LARGE_CHUNK_BYTES, TAIL_BYTES + shipping.encodings.pipelineOf(shipment).chunkBytesMin);
+  if (needsLarge) {
+    const { chunkBytesMin } = shipping.encodings.pipelineOf(shipment);
+    return Math.max(LARGE_CHUNK_BYTES, TAIL_BYTES + chunkBytesMin + HOLE_BYTES_MIN);
+  }
   // All bytes that are read get shipped. A small chunk keeps the excess over the rate limit small.
   if (shipping.rateLimit !== undefined) return SMALL_CHUNK_BYTES;
   const unread = shipment.file.size - shipment.cursor.offset + shipment.cursor.tail.length;
@@ -94,20 +116,20 @@ async function shipChunk(shipment: Shipment, shipping: Shipping, chunk: Chunk): 
   }
   if (read === "replaced") return read;
   const { base, end, failure } = read;
-  if (rateLimit === undefined) lookedThrough(shipment, base + end, shipping);
+  if (rateLimit === undefined) countRead(shipment, base + end, shipping);
   const pipeline = encodings.pipelineFor(shipment, base > 0 ? head : chunk.bytes.subarray(0, end));
   shipment.chunkTo = base + end;
-  // The fingerprint is on disk before a line is sent. It tells the next run which content the id stands for.
+  // The fingerprint is on disk before a line is sent. It tells the next run which stream the id stands for.
   const { checkpoints } = context.deps;
   if (!checkpoints.isDurable(checkpoint))
     await untilAborted(checkpoints.persisted(checkpoint), shipment.abort);
   shipment.abort.signal.throwIfAborted();
   const start = cursor.offset;
-  const isWhole = failure === undefined && base + end >= file.size;
-  await deliverLines(shipment, shipping, { chunk, read, pipeline, flush: isWhole ? flush : NO_FLUSH });
+  const isAtEnd = failure === undefined && base + end >= file.size;
+  await deliverLines(shipment, shipping, { chunk, read, pipeline, flush: isAtEnd ? flush : NO_FLUSH });
   if (rateLimit !== undefined && cursor.offset > start) return "more";
   if (failure !== undefined) throw failure;
-  if (rateLimit !== undefined) lookedThrough(shipment, base + end, shipping);
+  if (rateLimit !== undefined) countRead(shipment, base + end, shipping);
   cursor.readTo = Math.max(cursor.offset, base + end);
   if (end < chunk.bytes.byteLength) return "at end";
   return cursor.offset === start ? "line larger than chunk" : "more";
@@ -120,11 +142,13 @@ interface ChunkToShip {
   readonly pipeline: LinePipeline;
 }
 
-/** Delivers all whole lines of a chunk. Under a rate limit it makes one delivery, and the rest of the chunk is read again. */
+/**
+ * Delivers the complete lines of a chunk, and skips its holes. A hole ends a line or record, as the end of a file does.
+ * Under a rate limit this makes one delivery, and the rest of the chunk is read again.
+ */
 async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkToShip): Promise<void> {
   const { chunk, pipeline, flush } = work;
-  const { base, end, readAtMs, modifiedAtMs } = work.read;
-  const { bytes } = chunk;
+  const { base, end, readAtMs, modifiedAtMs, hasHole } = work.read;
   const { fields } = textsOf(shipment, shipping);
   const origin = {
     ip: shipping.context.deps.ip,
@@ -136,14 +160,34 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
     fields,
   };
   const { scheduler } = shipping;
+  const { clock } = shipping.context.deps;
   const linesMax = pipeline.linesPerRun(origin.path);
+  const tailAt = (to: number) => hashOf(chunk.bytes.subarray(Math.max(0, to - base - TAIL_BYTES), to - base));
+  let hole = hasHole ? nextHole(work, shipment.cursor.offset) : undefined;
   do {
     const { offset, position } = shipment.cursor;
     // Without rules, only a backlog can fill a slice.
     if (!pipeline.isCostly && base + end - offset > SMALL_CHUNK_BYTES && scheduler.isSliceOver)
       await scheduler.nextSlice(shipment.abort);
+    if (hole !== undefined && offset - base >= hole.from) {
+      const to = base + hole.to;
+      if (shipping.rateLimit !== undefined) countRead(shipment, to, shipping);
+      await deliverHole(shipment, shipping, to, tailAt(to));
+      hole = nextHole(work, to);
+      continue;
+    }
     const { starts, ends } = roomFor(chunk, { pipeline, linesMax }, shipping);
-    const input = { bytes, base, from: offset - base, position, end, flush, starts, ends, origin };
+    const input = {
+      bytes: hole === undefined ? chunk.bytes : chunk.bytes.subarray(0, hole.from),
+      base,
+      from: offset - base,
+      position,
+      end: hole?.from ?? Math.max(textEnd(work), offset - base),
+      flush: hole === undefined ? flush : FINAL_FLUSH,
+      starts,
+      ends,
+      origin,
+    };
     const output = pipeline.isCostly
       ? await scheduler.run(
           { inline: () => pipeline.run(input), job: () => pipeline.job(input) },
@@ -151,15 +195,41 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
         )
       : pipeline.run(input);
     const { from, to } = output.spans;
+    invariant(to > from || hole === undefined, "a final flush consumes the text before a hole");
     if (to === from) return;
     if (shipping.rateLimit !== undefined) {
       shipment.chunkTo = to;
-      lookedThrough(shipment, to, shipping);
+      countRead(shipment, to, shipping);
     }
-    await deliver(shipment, shipping, output, work);
+    await deliver(shipment, shipping, output, { tail: tailAt(to), readAtMs });
+    shipping.rateLimit?.consume({ bytes: to - from, lines: output.spans.count }, clock.monotonicMs());
     shipping.report.ruled(shipment, from, output);
   } while (shipping.rateLimit === undefined);
 }
+
+/** The first hole that ends after the file offset `offset`. It excludes zeros that are half of a UTF-16 code unit. */
+function nextHole({ chunk, read: { base, end }, pipeline }: ChunkToShip, offset: number): Hole | undefined {
+  const bytes = chunk.bytes.subarray(0, end);
+  const misalignment = (index: number) => (base + index) % pipeline.unitBytes;
+  const hole = findHole(bytes, offset - base + pipeline.unitBytes - 1);
+  return hole && { from: hole.from + misalignment(hole.from), to: hole.to - misalignment(hole.to) };
+}
+
+/** Zeros at the end of a full chunk may be the start of a hole, so they are left for the next chunk. */
+function textEnd({ chunk: { bytes }, read: { end }, flush }: ChunkToShip): number {
+  if (end < bytes.byteLength || flush !== NO_FLUSH || bytes[end - 1] !== 0) return end;
+  return end - HOLE_BYTES_MIN + withoutZeros(bytes.subarray(-HOLE_BYTES_MIN)).byteLength;
+}
+
+/** A hole is a delivery without records, like lines that a rule drops. The checkpoint moves when it is acknowledged. */
+function deliverHole(shipment: Shipment, shipping: Shipping, to: number, tail: BytesHash): Promise<void> {
+  const from = shipment.cursor.offset;
+  const spans = { ...NO_RECORDS, base: from, from, to };
+  const readAtMs = shipping.context.deps.clock.wallMs();
+  return deliver(shipment, shipping, { spans, position: LINE_START }, { tail, readAtMs });
+}
+
+const NO_RECORDS = { bytes: Buffer.alloc(0), count: 0, starts: new Uint32Array(0), ends: new Uint32Array(0) };
 
 /** The file must have a topic. */
 function textsOf(shipment: Shipment, { context }: Shipping): FileTexts {
@@ -169,7 +239,7 @@ function textsOf(shipment: Shipment, { context }: Shipping): FileTexts {
 }
 
 /** Counts the bytes up to `to` as read. Bytes that are read again after a rewind count again. */
-function lookedThrough(shipment: Shipment, to: number, { context }: Shipping): void {
+function countRead(shipment: Shipment, to: number, { context }: Shipping): void {
   const bytes = Math.max(0, to - Math.max(shipment.cursor.readTo, shipment.cursor.offset));
   shipment.checkpoint.account.read += bytes;
   context.totals.bytesRead += bytes;
@@ -200,23 +270,21 @@ function roomFor(
 async function deliver(
   shipment: Shipment,
   shipping: Shipping,
-  { spans, position }: PipelineOutput,
-  { chunk, read }: ChunkToShip,
+  { spans, position }: Pick<PipelineOutput, "spans" | "position">,
+  { tail, readAtMs }: { readonly tail: BytesHash; readonly readAtMs: number },
 ): Promise<void> {
   const { clock, sink } = shipping.context.deps;
   const { headers, compression } = shipping.context.entry;
   const { topic } = textsOf(shipment, shipping);
   const { cursor } = shipment;
-  const tailEnd = spans.to - spans.base;
-  const tail = hashOf(chunk.bytes.subarray(Math.max(0, tailEnd - TAIL_BYTES), tailEnd));
   const nowMs = clock.monotonicMs();
-  // The acks comes first: acknowledgements may arrive before the delivery resolves.
+  // Register it first: acknowledgements may arrive before the delivery resolves.
   cursor.acks.enter({ from: spans.from, to: spans.to, tail, position, readAtMs: nowMs });
   cursor.sentTo = Math.max(cursor.sentTo, spans.to);
   shipment.deliveringSinceMs = nowMs;
   try {
     await sink.deliver(
-      { topic, file: cursor.acks, spans, readAtMs: read.readAtMs, headers, compression },
+      { topic, file: cursor.acks, spans, readAtMs, headers, compression },
       { signal: shipment.abort.signal },
     );
   } catch (error) {
@@ -225,7 +293,6 @@ async function deliver(
   } finally {
     shipment.deliveringSinceMs = undefined;
   }
-  shipping.rateLimit?.consume({ bytes: spans.to - spans.from, lines: spans.count }, clock.monotonicMs());
   shipping.topicTurns.took(shipment);
   cursor.advance(spans.to, tail, position);
   shipment.file.recheck();

@@ -6,6 +6,7 @@ import {
   hashesOf,
   hasSeenPastHeader,
   isDone,
+  isHole,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { beginsWith, type Digest } from "../fs/digest.ts";
@@ -71,7 +72,7 @@ export class Candidates {
     const near = [alike, this.at(logPath), this.#byHash.get(NO_BYTES.hash) ?? []].flat();
     const open = near.filter((one) => this.#places.get(one)?.kind === "open");
     const tellable = alike.filter(
-      (checkpoint) => isOfLane(checkpoint) || checkpoint.fingerprint.length >= KNOWN_BYTES_MIN,
+      (one) => isOfLane(one) || (one.fingerprint.length >= KNOWN_BYTES_MIN && !isHole(one.fingerprint)),
     );
     return [...new Set([...tellable, ...open])].sort(
       (a, b) =>
@@ -176,7 +177,12 @@ export function matchesRecord({ stats, digest }: Copy, checkpoint: Checkpoint): 
         mayBeCopy: !wasAtPath(checkpoint),
       });
   // Little can be compared of a short content, or of a shorter copy. Then the copy has to be younger than the checkpoint, or than its last write.
-  const mayBeShorter = isCut && copiedAtMs(stats) >= (checkpoint.foundAtMs ?? 0) - KERNEL_TICK_MS;
+  // Every earlier generation matches a fingerprint of zeros, and may have been compressed later. Its mtime rules it out.
+  const { fingerprint, foundAtMs = 0 } = checkpoint;
+  const isYounger = isHole(fingerprint)
+    ? msOf(stats.mtimeNs) > foundAtMs
+    : copiedAtMs(stats) >= foundAtMs - KERNEL_TICK_MS;
+  const mayBeShorter = isCut && isYounger;
   const isAfterLastWrite = copiedAtMs(stats) > (checkpoint.writtenAtMs ?? Number.POSITIVE_INFINITY);
   if (isCut && !mayBeShorter && !isAfterLastWrite && checkpoint.fingerprint.length < KNOWN_BYTES_MIN)
     return false;

@@ -1,4 +1,10 @@
-import { type Checkpoint, hashesOf, type KnownHashes } from "../../../state/checkpoints/checkpoint.ts";
+import {
+  type Checkpoint,
+  HOLE_HEAD,
+  hashesOf,
+  isHole,
+  type KnownHashes,
+} from "../../../state/checkpoints/checkpoint.ts";
 import type { Content } from "../fs/hash.ts";
 
 /** What the agent knows about the bytes of a stream. A checkpoint is one. */
@@ -24,7 +30,7 @@ export function compare(known: Known, content: Content): Comparison {
   let isVerified = hashes.length === 0;
   for (const { to, tail } of hashes) {
     const isMatch = to > size ? undefined : content.matches(tail, to);
-    if (isMatch === false) return "different";
+    if (isMatch === false && !(tail === known.fingerprint && isPunched(known, content))) return "different";
     isVerified ||= isMatch === true;
   }
   if (!isVerified) return "different";
@@ -32,6 +38,12 @@ export function compare(known: Known, content: Content): Comparison {
   if (size < Math.max(fingerprint.length, offset, sentTo)) return "prefix";
   if (size === seen) return "same";
   return size > seen ? "grown" : "shrunk";
+}
+
+/** Whether a hole has replaced only bytes that were already read, as `fallocate --punch-hole` does to free disk space. */
+function isPunched({ offset, tail }: Known, content: Content): boolean {
+  if (tail.length === 0 || isHole(tail) || offset > content.size) return false;
+  return content.matches(HOLE_HEAD, HOLE_HEAD.length) === true && content.matches(tail, offset) === true;
 }
 
 /** Whether reading can resume in the content at the stream's offset. */

@@ -8,7 +8,7 @@ import {
   identityOf,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
-import { firstSize, hashBefore, hashHead } from "../fs/hash.ts";
+import { firstSize, hashAfterHole, hashBefore, hashHead } from "../fs/hash.ts";
 import { bytesAt, type FileBytes, Probe } from "../fs/probe.ts";
 import type { NamedFile } from "../fs/times.ts";
 import { writtenSize } from "../fs/zero-padding.ts";
@@ -26,7 +26,7 @@ interface ProbedFile {
 
 /** The fields of a new checkpoint that come from its file. */
 export type FirstSample = FileIdentity &
-  Pick<Checkpoint, "path" | "fingerprint" | "offset" | "tail" | "seen" | "seenAtMs"> & {
+  Pick<Checkpoint, "path" | "fingerprint" | "offset" | "tail" | "furthest" | "seen" | "seenAtMs"> & {
     readonly writtenAtMs: number;
   };
 
@@ -40,13 +40,15 @@ export function firstSample(
   }: { readonly offset: number; readonly nowMs: number; readonly isReadable?: boolean },
 ): FirstSample {
   const fingerprint = isReadable ? hashHead(probe) : NO_BYTES;
+  const size = firstSize(probe, fingerprint, writtenSize(probe, probe.size));
   return {
     ...identityOf(identity),
     path,
     fingerprint,
     offset,
     tail: hashBefore(probe, offset),
-    seen: Math.max(firstSize(probe, fingerprint, writtenSize(probe, probe.size)), offset),
+    ...hashAfterHole(probe, fingerprint, size),
+    seen: Math.max(size, offset),
     seenAtMs: nowMs,
     writtenAtMs: Math.ceil(probe.mtimeMs),
   };

@@ -207,15 +207,14 @@ suite("TailSource with rules", () => {
     await fixture.stop(running);
   });
 
-  test("ships the NULs of a hole, in parts, and what is behind it", async () => {
+  test("skips a hole that is longer than maxLineBytes", async () => {
     await using fixture = await SourceFixture.open();
     const fd = openSync(fixture.path("a.log"), "a");
     ftruncateSync(fd, 2_500_000);
     writeFileSync(fd, "end\n");
     const running = start(fixture, { maxLineBytes: 1024 * 1024 });
     await fixture.step(running);
-    assert.equal(fixture.sink.lines().join(""), `${"\0".repeat(2_500_000)}end`);
-    assert.equal(fixture.sink.lines().length, 3);
+    assert.deepEqual(fixture.sink.lines(), ["end"]);
     assert.equal(offsetOf(fixture), 2_500_004);
     await fixture.stop(running);
   });

@@ -9,7 +9,7 @@ import {
   GAP_WAIT_MS,
   WrittenEnd,
   writtenSize,
-  ZEROS_PER_LOOK_BYTES,
+  ZEROS_PER_POLL_BYTES,
 } from "../../../../../logagent/inputs/file/fs/zero-padding.ts";
 
 /** A file in which bytes stand at some places, and zeros everywhere else. */
@@ -85,7 +85,7 @@ suite("WrittenEnd.look()", () => {
     using file = new Sparse(GIB, { 0: "abc\n" });
     const end = new WrittenEnd();
     assert.equal(end.look(file.fd, GIB, { touched: true, nowMs: 0 }), 4);
-    const at = 10 * ZEROS_PER_LOOK_BYTES;
+    const at = 10 * ZEROS_PER_POLL_BYTES;
     file.write(at, "abc\n");
     const found = Array.from({ length: 12 }, (_, i) =>
       end.look(file.fd, GIB, { touched: false, nowMs: (i + 1) * GAP_WAIT_MS }),

@@ -10,7 +10,7 @@ import {
   writeSync,
 } from "node:fs";
 import { suite, test } from "node:test";
-import { ZEROS_PER_LOOK_BYTES } from "../../../../../../logagent/inputs/file/fs/zero-padding.ts";
+import { ZEROS_PER_POLL_BYTES } from "../../../../../../logagent/inputs/file/fs/zero-padding.ts";
 import type { SourceFixture } from "../../../../../support/source-fixture.ts";
 import {
   compress,
@@ -91,7 +91,7 @@ suite("a file with a region of zeros at its end", () => {
 
   test("that goes on behind its region after a crash: what stands behind megabytes of zeros is found", async () => {
     await using fixture = await openCase();
-    const regionBytes = 4 * ZEROS_PER_LOOK_BYTES;
+    const regionBytes = 4 * ZEROS_PER_POLL_BYTES;
     const mapping = new Mapping(fixture.path("app.log"), regionBytes);
     mapping.write(numbered("app", 0, 10));
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -101,12 +101,7 @@ suite("a file with a region of zeros at its end", () => {
     writeSync(next, text(numbered("app", 10, 10)), regionBytes);
     closeSync(next);
     await fixture.run(running, SETTLED_MS);
-    const lines = fixture.sink
-      .lines()
-      .map((line) => line.replaceAll("\0", ""))
-      .filter((line) => line !== "");
-    assert.deepEqual(lines, numbered("app", 0, 20));
-    assert.deepEqual(losses(fixture), []);
+    assertWhole(fixture, 20);
     await fixture.stop(running);
   });
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import { isCompressedName, uncompressedPath } from "../../../../../../base/patterns/rotated-names.ts";
-import { type FileEntry } from "../../../../../../conf/collect/entry.ts";
+import type { FileEntry } from "../../../../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { SEARCH_MS } from "../../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
