@@ -6,6 +6,7 @@ import {
   hashesOf,
   hasSeenPastHeader,
   isDone,
+  isHole,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { beginsWith, type Digest } from "../fs/digest.ts";
@@ -86,7 +87,7 @@ export class OriginIndex {
     const near = [alike, this.at(logPath), this.#byHash.get(NO_BYTES.hash) ?? []].flat();
     const open = near.filter((one) => this.#places.get(one)?.kind === "open");
     const distinctive = alike.filter(
-      (checkpoint) => isOfLog(checkpoint) || checkpoint.fingerprint.length >= KNOWN_BYTES_MIN,
+      (one) => isOfLog(one) || (one.fingerprint.length >= KNOWN_BYTES_MIN && !isHole(one.fingerprint)),
     );
     return [...new Set([...distinctive, ...open])].sort(
       (a, b) =>
@@ -185,9 +186,13 @@ export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoin
         hasMore: (digest?.size ?? 0) > checkpoint.seen,
         mayBeCopy: !wasAtPath(checkpoint),
       });
-  // A short stream or a shorter copy leaves little to compare, so the copy must be newer than the checkpoint or its last
-  // write.
-  const mayBeShorter = isTruncated && copiedAtMs(stats) >= (checkpoint.foundAtMs ?? 0) - KERNEL_TICK_MS;
+  // A short stream or a shorter copy leaves little to compare, so the copy must be newer than the checkpoint or its last write.
+  // Every older rotated file matches a fingerprint of zeros, and may have been compressed later. Its mtime rules it out.
+  const { fingerprint, foundAtMs = 0 } = checkpoint;
+  const isNewer = isHole(fingerprint)
+    ? msOf(stats.mtimeNs) > foundAtMs
+    : copiedAtMs(stats) >= foundAtMs - KERNEL_TICK_MS;
+  const mayBeShorter = isTruncated && isNewer;
   const isAfterLastWrite = copiedAtMs(stats) > (checkpoint.writtenAtMs ?? Number.POSITIVE_INFINITY);
   if (isTruncated && !mayBeShorter && !isAfterLastWrite && checkpoint.fingerprint.length < KNOWN_BYTES_MIN)
     return false;
