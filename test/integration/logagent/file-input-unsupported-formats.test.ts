@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { appendFileSync, renameSync, statSync, unlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import type { SourceFixture } from "../../support/source-fixture.ts";
-import { WRITTEN_BY } from "../../unit/logagent/inputs/file/reported-bugs/packed-bytes.ts";
+import { WRITTEN_BY } from "../../unit/logagent/inputs/file/reported-bugs/compressed-samples.ts";
 import { Scenario } from "../../unit/logagent/inputs/file/reported-bugs/scenario.ts";
 import {
   compress,

@@ -29,7 +29,7 @@ export class ScanSchedule {
   #excludedMs = 0;
 
   /** Excludes the time spent opening files from the pause. Otherwise thousands of new files would delay the next scan by a minute. */
-  leaveOut(ms: number): void {
+  excludeFromPause(ms: number): void {
     this.#excludedMs += ms;
   }
 

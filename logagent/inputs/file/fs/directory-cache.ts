@@ -7,6 +7,7 @@ import { readFolder } from "../../../../base/fs/read-folder.ts";
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { MountTable } from "./mounts.ts";
 import { statOf } from "./stat.ts";
+import { msOf } from "./times.ts";
 
 /** The search for rotated files covers this many direct subdirectories of a log's directory. */
 export const SUBFOLDERS_MAX = 100;
@@ -145,6 +146,11 @@ export function foldersOf({ path, folder }: Pick<Checkpoint, "path" | "folder">)
 /** The directory's mtime, which changes when a name is added or removed. Undefined if the stat fails. */
 export function folderMtimeNs(folder: string): bigint | undefined {
   return statOf(folder)?.mtimeNs;
+}
+
+/** Whether a name was added to or removed from a directory at or after this time. */
+export function hasChangedSince(folder: string, sinceMs: number): boolean {
+  return msOf(folderMtimeNs(folder) ?? 0n) >= sinceMs;
 }
 
 async function readOnce(

@@ -69,7 +69,7 @@ export class DescriptorLimit {
     return this.#limit;
   }
 
-  get held(): number {
+  get inUse(): number {
     return this.#open.size;
   }
 

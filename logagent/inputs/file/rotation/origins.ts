@@ -48,11 +48,11 @@ export type Origin =
       readonly digest: Digest | undefined;
       readonly isOriginalGone: boolean;
     }
-  /** No known stream, except perhaps `blank`: a missing file that was empty when last seen. */
+  /** No known stream, except perhaps `emptyOrphan`: a missing file that was empty when last seen. */
   | {
       readonly kind: "new";
       readonly head: BytesHash;
-      readonly blank?: Checkpoint | undefined;
+      readonly emptyOrphan?: Checkpoint | undefined;
       /** It matches a stream's hashes, but they cover too little to outweigh its doubtful name. */
       readonly startsAlike?: boolean;
     }
@@ -139,7 +139,8 @@ export class Origins {
         : this.#ofPlain(opened, question);
       const { copies } = this.#index;
       if (origin.kind === "copy") copies.set(origin.checkpoint, question.path);
-      if (origin.kind === "new" && origin.blank !== undefined) copies.set(origin.blank, question.path);
+      if (origin.kind === "new" && origin.emptyOrphan !== undefined)
+        copies.set(origin.emptyOrphan, question.path);
       return origin;
     } catch (error) {
       if (this.#options.signal.aborted || errorCode(error) === undefined) throw error;
@@ -261,7 +262,7 @@ export class Origins {
     return {
       kind: "new",
       head: isIntact ? hashOf(head) : NO_BYTES,
-      blank: mayBeNew ? this.orphansAt(logPath).find(wasEmpty) : undefined,
+      emptyOrphan: mayBeNew ? this.orphansAt(logPath).find(wasEmpty) : undefined,
     };
   }
 

@@ -15,10 +15,10 @@ import {
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import { findFiles } from "../discovery/glob-walk.ts";
-import { folderMtimeNs } from "../fs/directory-cache.ts";
+import { hasChangedSince } from "../fs/directory-cache.ts";
 import { currentPath } from "../fs/open.ts";
 import { realPathOf, statOf } from "../fs/stat.ts";
-import { msOf, type NamedFile, wasRenamed } from "../fs/times.ts";
+import { type NamedFile, wasRenamed } from "../fs/times.ts";
 import { byAge } from "../stream/age.ts";
 import { isCreatedSince } from "../stream/blind-window.ts";
 import { type CandidateSearch, hasFingerprint, type Named } from "./candidates.ts";
@@ -57,8 +57,7 @@ export async function findOtherArchives(
   const { view, context, findings } = search;
   const folders = new Map<string, string[]>();
   // A directory may have appeared since the last search, with nothing but archives.
-  for (const folder of patternFolders)
-    if (msOf(folderMtimeNs(folder) ?? 0n) >= searchedAtMs) folders.set(folder, []);
+  for (const folder of patternFolders) if (hasChangedSince(folder, searchedAtMs)) folders.set(folder, []);
   for (const path of searched) {
     const orphans = search.origins.orphansAt(path);
     // An entry without wildcards has no other paths.
@@ -315,7 +314,7 @@ export class DatedTargets {
       .filter(
         (other) => other !== folder && templateOf(other) === templateOf(folder) && FOLDER_DATE.test(other),
       )
-      .filter((other) => msOf(folderMtimeNs(other) ?? 0n) >= this.#options.searchedAtMs);
+      .filter((other) => hasChangedSince(other, this.#options.searchedAtMs));
   }
 
   async #pathsLike(target: string, folder: string): Promise<readonly string[]> {

@@ -122,9 +122,9 @@ function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams)
   if (origin.kind === "new") {
     streams.dispatch(checkpoint, { kind: "observed", size: origin.head.length, fingerprint: origin.head });
     // After an overrun, the empty file's loss record stands for the streams that may be gone.
-    if (origin.blank !== undefined && !findings.overrunPaths.has(logPath)) {
-      streams.dispatch(origin.blank, { kind: "forgotten" });
-      findings.scanResults.delete(origin.blank.id);
+    if (origin.emptyOrphan !== undefined && !findings.overrunPaths.has(logPath)) {
+      streams.dispatch(origin.emptyOrphan, { kind: "forgotten" });
+      findings.scanResults.delete(origin.emptyOrphan.id);
     }
   }
   addResult(
@@ -154,7 +154,7 @@ function reportUnreadable({ candidates, scanResults }: Findings, { problems }: S
     unreadable.set(path, origin.problem);
     logPaths.add(logPath);
   }
-  problems.replace("candidate ", unreadable);
+  problems.replace("relative ", unreadable);
   // A missing stream may be in the unreadable file.
   for (const result of scanResults.values()) {
     if (result.place.kind === "gone" && logPaths.has(result.logPath))

@@ -123,7 +123,7 @@ export class Scanner {
       const result = await this.#carryOut(step, { ...options, isUnsure, isPostponed });
       const { stream, state } = result;
       if (state === "reading" || (checkpoint === undefined && state === "queued"))
-        timing.leaveOut(clock.monotonicMs() - startedAtMs);
+        timing.excludeFromPause(clock.monotonicMs() - startedAtMs);
       if (state === "changed") racedPaths.add(logPath);
       this.#enter(result);
       if (state === "queued" && !isUnsure && this.#streams.isWide && stream.path.streams.length === 1)

@@ -51,7 +51,7 @@ export class Survey {
     this.#lookingSince = new CoveredSince(streams.context);
   }
 
-  /** `gapOf` replaces the agent's rule for gaps. Rejects with the signal's reason. */
+  /** `blindWindowOf` replaces the agent's rule for blind windows. Rejects with the signal's reason. */
   async take(options: {
     readonly signal: AbortSignal;
     readonly blindWindowOf?: BlindWindowRule;

@@ -72,7 +72,7 @@ suite("parseRotatedName() derives the live file name from the rotation scheme of
   }
 });
 
-suite("compareMarks()", () => {
+suite("compareSuffixes()", () => {
   for (const [older, younger] of [
     ["2", "1"],
     ["10", "9"],

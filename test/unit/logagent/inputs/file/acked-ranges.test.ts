@@ -19,7 +19,7 @@ suite("AckedRanges", () => {
     assert.throws(() => new AckedRanges(0).add(2, 1), /acknowledged range \[2, 1\) is not reversed/);
   });
 
-  test("add() in any order, also twice, ends where the bytes say", () => {
+  test("add() gives the same result in any order, and with duplicates", () => {
     const size = 60;
     const range = fc
       .tuple(fc.nat(size), fc.nat(size))

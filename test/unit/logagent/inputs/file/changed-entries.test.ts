@@ -16,7 +16,7 @@ import { HANDOVER_WAIT_MS, LogPath } from "../../../../../logagent/inputs/file/s
 import type { Running } from "../../../../support/source-fixture.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
-/** Applies a config, as the supervisor does: the order first. */
+/** Applies a config as the supervisor does, setting the entry order first. */
 async function follow(
   fixture: SourceFixture,
   entries: readonly { path: string; topic?: string }[],
@@ -27,7 +27,7 @@ async function follow(
   );
 }
 
-/** Polls all of them in turn, four times a second. */
+/** Polls every source in turn, four times a second. */
 async function run(fixture: SourceFixture, running: readonly Running[], ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 250) {
     fixture.clock.advance(250);
@@ -40,8 +40,8 @@ async function run(fixture: SourceFixture, running: readonly Running[], ms: numb
 
 const lossesOf = (fixture: SourceFixture) => fixture.checkpoints.newestLosses;
 
-suite("A config that changes entries", () => {
-  test("from a pattern to a path: what was rotated and not read is shipped, before its successor", async () => {
+suite("a config that changes entries", () => {
+  test("from a glob to a path: an unread rotated file is shipped before its successor", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("app.log"), "1\n");
     const glob = fixture.start({ path: fixture.path("*.log") });
@@ -58,7 +58,7 @@ suite("A config that changes entries", () => {
     await fixture.stop(exact);
   });
 
-  test("also with the first config that an agent applies", async () => {
+  test("from a glob to a path: the same holds for the first config that an agent applies", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("app.log"), "1\n");
     const glob = fixture.start({ path: fixture.path("*.log") });
@@ -75,7 +75,7 @@ suite("A config that changes entries", () => {
     await fixture.stop(exact);
   });
 
-  test("while the task of before waits for acknowledgements, its files are neither taken nor said to be gone", async () => {
+  test("while the previous task waits for acknowledgments, its files are neither taken over nor reported as lost", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     writeFileSync(fixture.path("app.log"), "1\n");
     const glob = fixture.start({ path: fixture.path("*.log") });
@@ -97,7 +97,7 @@ suite("A config that changes entries", () => {
     await fixture.stop(exact);
   });
 
-  test("while the task of before waits for acknowledgements of a rotated file, what came after it at its path waits, but not for ever", async () => {
+  test("while the previous task waits for a rotated file's acknowledgments, its successor waits for a limited time", async () => {
     for (const isGivenBack of [true, false]) {
       await using fixture = await SourceFixture.open({ autoAck: false });
       writeFileSync(fixture.path("app.log"), "1\n");
@@ -125,7 +125,7 @@ suite("A config that changes entries", () => {
     }
   });
 
-  test("an overlap whose order changes: rotated files go over before the one at the path", async () => {
+  test("overlapping entries are reordered: rotated files are handed over before the active file", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     const [all, one] = [{ path: fixture.path("*.log") }, { path: fixture.path("app.log") }];
     await follow(fixture, [all, one]);
@@ -153,7 +153,7 @@ suite("A config that changes entries", () => {
     await fixture.stop(second);
   });
 
-  test("without an entry for its path a file keeps the one it had, which goes on with it when it is back", async () => {
+  test("a file that no entry matches keeps its entry, which resumes it when it returns", async () => {
     await using fixture = await SourceFixture.open();
     const all = { path: fixture.path("*.log") };
     writeFileSync(fixture.path("app.log"), "1\n");
@@ -170,7 +170,7 @@ suite("A config that changes entries", () => {
     await fixture.stop(after);
   });
 
-  test("a file that came to an entry under another name stays with it", async () => {
+  test("a file that an entry found under a later name stays with that entry", async () => {
     await using fixture = await SourceFixture.open();
     const [from, to] = [{ path: fixture.path("in-*.log") }, { path: fixture.path("out-*.log") }];
     await follow(fixture, [to]);
@@ -181,7 +181,7 @@ suite("A config that changes entries", () => {
     assert.equal(fixture.owners.newOwnerOf({ path: "/nobody's", entry: "/removed" }), undefined);
   });
 
-  test("a topic that changes: a deleted file that is held is shipped to its end, to the new one", async () => {
+  test("the topic changes: an open deleted file is shipped to its end, to the new topic", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("*.log");
     const before = await holdDeleted(fixture, { path });
@@ -196,8 +196,8 @@ suite("A config that changes entries", () => {
     assert.equal(openFds(fixture), 0);
   });
 
-  // Seed 6570 of the model: being shorter than what was shipped it was taken for one that is.
-  test("a topic that changes: a deleted file goes over that was rewritten shorter before", async () => {
+  // Simulation seed 6570: the file was shorter than the offset, so it counted as fully shipped.
+  test("the topic changes: a deleted file that was rewritten shorter is handed over", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("app.log"), "1\n2\n3\n");
     const before = fixture.start({ path: fixture.path("app.log") });
@@ -212,8 +212,8 @@ suite("A config that changes entries", () => {
     await fixture.stop(after);
   });
 
-  // Seed 907583 of the model: the task that ended saw what there was, and did not say so.
-  test("a topic that changes: what a file with another name had when its task ended is lost when it is rewritten then", async () => {
+  // Simulation seed 907583: the stopping task saw the file's size, but did not record it.
+  test("the topic changes: the bytes that the old task saw in a renamed file are reported as lost if it is then rewritten", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("app.log"), "");
     const path = fixture.path("*.log");
@@ -236,7 +236,7 @@ suite("A config that changes entries", () => {
     await fixture.stop(after);
   });
 
-  test("from a pattern to a path: a deleted file that is held goes over, before its successor", async () => {
+  test("from a glob to a path: an open deleted file is handed over and shipped before its successor", async () => {
     await using fixture = await SourceFixture.open();
     const before = await holdDeleted(fixture, { path: fixture.path("*.log") });
     writeFileSync(fixture.path("app.log"), "4\n");
@@ -252,14 +252,14 @@ suite("A config that changes entries", () => {
     await fixture.stop(after);
   });
 
-  test("an overlap whose order changes: a deleted file that is held goes over", async () => {
+  test("overlapping entries are reordered: an open deleted file is handed over", async () => {
     await using fixture = await SourceFixture.open();
     const [all, one] = [{ path: fixture.path("*.log") }, { path: fixture.path("app.log"), topic: "t2" }];
     const first = await holdDeleted(fixture, all);
     await follow(fixture, [one, all]);
     const second = fixture.start(one);
     fixture.clock.advance(1_000);
-    // Idle it is only when it has noticed.
+    // The source is idle only after it has noticed the change.
     await first.source.poll();
     await run(fixture, [first, second], 12_000);
     assert.deepEqual(fixture.sink.lines("t2"), ["2", "3"]);
@@ -268,7 +268,7 @@ suite("A config that changes entries", () => {
     await fixture.stop(second);
   });
 
-  test("an entry that is removed: what was not shipped of a deleted file that it held is said, once nobody has come for it", async () => {
+  test("an entry is removed: the unshipped rest of its deleted file is reported as lost if no task takes it over", async () => {
     await using fixture = await SourceFixture.open();
     const before = await holdDeleted(fixture, { path: fixture.path("*.log") });
     await follow(fixture, []);
@@ -287,13 +287,13 @@ suite("A config that changes entries", () => {
     ]);
     assert.deepEqual(fixture.checkpoints.lossesWithoutTask, { bytesLost: 4, lossesUnknown: 1 });
     assert.equal(openFds(fixture), 0);
-    assert.equal(fixture.registry.descriptors.held, 0);
+    assert.equal(fixture.registry.descriptors.inUse, 0);
     for (const { account, seen, offset } of fixture.checkpoints.all()) {
       assert.equal(account.seen, account.acked + account.lost + (seen - offset));
     }
   });
 
-  test("an entry that is back in time goes on with a deleted file that it held", async () => {
+  test("an entry that returns in time resumes its open deleted file", async () => {
     await using fixture = await SourceFixture.open();
     const all = { path: fixture.path("*.log"), topic: "t2" };
     const before = await holdDeleted(fixture, { path: all.path });
@@ -308,7 +308,7 @@ suite("A config that changes entries", () => {
     await fixture.stop(after);
   });
 
-  test("a deleted file whose path matches no entry stays with the entry that had it", async () => {
+  test("a deleted file whose path matches no entry stays with its previous entry", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("app.log");
     const before = await holdDeleted(fixture, { path });
@@ -336,7 +336,7 @@ suite("A config that changes entries", () => {
     assert.equal(openFds(fixture), 0);
   });
 
-  test("at the end of the agent a deleted file is left to the next life, and said where no entry is left for it", async () => {
+  test("at shutdown, a deleted file is left to the next run, or reported as lost if it has no entry", async () => {
     for (const isRemoved of [false, true]) {
       await using fixture = await SourceFixture.open();
       const all = { path: fixture.path("*.log") };
@@ -355,7 +355,7 @@ suite("A config that changes entries", () => {
   });
 });
 
-/** Holds app.log, of which the first of three lines is acknowledged, with its name gone. The topic "t" takes no more. */
+/** Leaves app.log open and deleted, with one of its three lines acknowledged. The topic "t" accepts no more. */
 async function holdDeleted(fixture: SourceFixture, entry: { readonly path: string }): Promise<Running> {
   await follow(fixture, [entry]);
   const running = fixture.start(entry);
@@ -371,7 +371,7 @@ async function holdDeleted(fixture: SourceFixture, entry: { readonly path: strin
   return running;
 }
 
-/** Of the files under the fixture's folder. */
+/** Counts only files below the fixture's directory. */
 function openFds(fixture: SourceFixture): number {
   return readdirSync("/proc/self/fd").filter((fd) => {
     try {

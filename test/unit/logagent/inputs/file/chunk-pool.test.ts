@@ -10,7 +10,7 @@ import { fitSlotsTo } from "../../../../../logagent/pipeline/encode/slots.ts";
 const signal = new AbortController().signal;
 
 suite("ChunkPool", () => {
-  test("acquire() gives at least what is asked for, and the same chunk again after release()", async () => {
+  test("acquire() returns at least the requested size, and reuses a released chunk", async () => {
     const pool = new ChunkPool();
     const small = await pool.acquire(10, { signal });
     assert.equal(small.bytes.byteLength, SMALL_CHUNK_BYTES);
@@ -24,7 +24,7 @@ suite("ChunkPool", () => {
     assert.equal(pool.heldBytes, 0);
   });
 
-  test("acquire() waits for room, first come, first served, and can be given up", async () => {
+  test("acquire() waits for room in FIFO order, and can be aborted", async () => {
     const pool = new ChunkPool(2 * SMALL_CHUNK_BYTES);
     const held = await Promise.all([1, 2].map(() => pool.acquire(1, { signal })));
     const order: number[] = [];
@@ -45,8 +45,8 @@ suite("ChunkPool", () => {
     assert.equal(pool.heldBytes, 0);
   });
 
-  test("resize() gives nobody a chunk at 0, whoever has one keeps it, and those that wait go on when there is room", async (t) => {
-    // Slots are never given back to the kernel, so a small limit uses none.
+  test("resize(0) blocks new requests but not chunks in use, and waiters continue once there is room", async (t) => {
+    // Slots are never returned to the kernel, so a small limit uses none.
     fitSlotsTo(0);
     t.after(() => fitSlotsTo(Number.POSITIVE_INFINITY));
     const pool = new ChunkPool(2 * LARGE_CHUNK_BYTES);

@@ -7,22 +7,22 @@ import { classify } from "../../../../../logagent/inputs/file/rotation/classify.
 
 const SECOND = 1_000_000_000n;
 
-/** Born, last written and last changed, in seconds. */
+/** The btime, mtime and ctime, in seconds. */
 type File = readonly [name: string, born: number, written: number, changed: number];
 
 interface Case {
   readonly files: readonly File[];
   readonly known?: readonly string[];
-  /** The birth of `app.log`. */
+  /** The creation time of `app.log`. */
   readonly live?: number;
   readonly isMatched?: boolean;
   readonly size?: bigint;
 }
 
 const CASES: readonly (readonly [what: string, given: Case, expected: Classification["kind"]])[] = [
-  ["a counter behind the whole name", { files: [["app.log.1", 1, 60, 60]] }, "rotated"],
+  ["a counter after the whole name", { files: [["app.log.1", 1, 60, 60]] }, "rotated"],
   [
-    "a date behind the whole name",
+    "a date after the whole name",
     {
       files: [
         ["app.log-20261219", 1, 60, 60],
@@ -31,23 +31,23 @@ const CASES: readonly (readonly [what: string, given: Case, expected: Classifica
     },
     "rotated",
   ],
-  ["`old` behind the whole name", { files: [["app.log.old", 1, 60, 60]] }, "rotated"],
+  ["`old` after the whole name", { files: [["app.log.old", 1, 60, 60]] }, "rotated"],
   ["a padded counter", { files: [["app.log00523", 1, 60, 60]] }, "rotated"],
-  ["a process id behind the whole name", { files: [["app.log.31337", 1, 60, 60]], live: 61 }, "ambiguous"],
+  ["a process id after the whole name", { files: [["app.log.31337", 1, 60, 60]], live: 61 }, "ambiguous"],
   [
     "a large counter next to a known one",
     { files: [["app.log.524", 1, 60, 60]], known: ["app.log.523"] },
     "rotated",
   ],
   [
-    "a file that was renamed when the live one began",
+    "a file that was renamed when the active file was created",
     { files: [["app-1.log", 1, 60, 61]], live: 61 },
     "rotated",
   ],
   ["a file that was renamed long before that", { files: [["app-1.log", 1, 60, 61]], live: 180 }, "ambiguous"],
   ["a renamed file without a successor", { files: [["app-1.log", 1, 60, 61]] }, "ambiguous"],
   [
-    "a row of files of which one shows its rename",
+    "a sequence of files, of which one was visibly renamed",
     {
       files: [
         ["app-1.log", 1, 60, 60],
@@ -58,7 +58,7 @@ const CASES: readonly (readonly [what: string, given: Case, expected: Classifica
     "rotated",
   ],
   [
-    "a compressed file that ended when the live one began",
+    "a compressed file that ended when the active file was created",
     { files: [["app-1.log.gz", 500, 60, 500]], live: 60 },
     "rotated",
   ],
@@ -79,22 +79,22 @@ const CASES: readonly (readonly [what: string, given: Case, expected: Classifica
   ],
   ["a second instance that was never renamed", { files: [["app-2.log", 1, 60, 60]], live: 60 }, "ambiguous"],
   [
-    "a port in the place of a known counter",
+    "a port in place of a known counter",
     { files: [["app-6380.log", 1, 60, 61]], known: ["app-1.log"], live: 61 },
     "ambiguous",
   ],
   [
-    "a port, in a file that got its owner at the rotation",
+    "a port, in a file that was chowned at the rotation",
     { files: [["app-6380.log", 1, 60, 61]], live: 61 },
     "ambiguous",
   ],
   [
-    "a file that is younger than the live one",
+    "a file that is newer than the active file",
     { files: [["app-2.log", 62, 63, 64]], known: ["app-1.log"], live: 61 },
     "other",
   ],
   [
-    "a file that grows beside the live one",
+    "a file that grows beside the active file",
     { files: [["app-2.log", 1, 62, 62]], known: ["app-1.log"], live: 61 },
     "ambiguous",
   ],
@@ -103,8 +103,8 @@ const CASES: readonly (readonly [what: string, given: Case, expected: Classifica
     { files: [["app-2.log", 1, 300, 301]], known: ["app-1.log"], live: 61 },
     "ambiguous",
   ],
-  ["an empty file that got its owner", { files: [["app-2.log", 1, 1, 2]], live: 2, size: 0n }, "ambiguous"],
-  ["a word in the place of a mark", { files: [["app.log.Mon", 1, 60, 61]], live: 61 }, "ambiguous"],
+  ["an empty file that was chowned", { files: [["app-2.log", 1, 1, 2]], live: 2, size: 0n }, "ambiguous"],
+  ["a word in place of a suffix", { files: [["app.log.Mon", 1, 60, 61]], live: 61 }, "ambiguous"],
   ["a lock file", { files: [["app.log.lck", 1, 1, 1]], live: 2 }, "other"],
   [
     "the next file of a writer that counts up",
@@ -121,15 +121,15 @@ function nameOf(path: string): RotatedName {
   return name;
 }
 
-test("judgeSuspects() doubts a file in a folder below, where the rotated files lie beside the log", () => {
+test("classify() calls a file in a subdirectory ambiguous if the known rotated files are beside the log", () => {
   const stats = { size: 1n, birthtimeNs: 1n, mtimeNs: 2n, ctimeNs: 3n };
-  const suspect = {
+  const candidate = {
     name: { ...nameOf("app.log.1"), subfolder: "old" },
     stats,
     isCompressed: false,
     isMatched: false,
   };
-  const [classification] = classify([suspect], {
+  const [classification] = classify([candidate], {
     knownNames: [nameOf("app.log.1")],
     activeCreatedNs: 3n,
     isActiveKnown: false,
@@ -137,11 +137,11 @@ test("judgeSuspects() doubts a file in a folder below, where the rotated files l
   assert.equal(classification?.kind, "ambiguous");
 });
 
-suite("judgeSuspects()", () => {
+suite("classify()", () => {
   for (const [what, { files, known = [], live, isMatched = false, size = 100n }, expected] of CASES) {
     test(`${what}: ${expected}`, () => {
       const ns = (seconds: number) => BigInt(seconds) * SECOND;
-      const suspects = files.map(([path, born, written, changed]) => ({
+      const candidates = files.map(([path, born, written, changed]) => ({
         name: nameOf(path),
         stats: { size, birthtimeNs: ns(born), mtimeNs: ns(written), ctimeNs: ns(changed) },
         isCompressed: path.endsWith(".gz"),
@@ -153,7 +153,7 @@ suite("judgeSuspects()", () => {
         isActiveKnown: false,
       };
       assert.deepEqual(
-        classify(suspects, facts).map(({ kind }) => kind),
+        classify(candidates, facts).map(({ kind }) => kind),
         files.map(() => expected),
       );
     });

@@ -8,7 +8,7 @@ import { type ProgramWrite, runtimeLog } from "../../pipeline/container/runtime-
 const TRACE = ["Error: no", "    at a (a.js:1:2)", "    at b (b.js:3:4)"];
 const SEEDS = Array.from({ length: 25 }, (_, i) => i + 1);
 
-/** Of one stream what the program writes at a time; the rest comes with what the other stream has between. */
+/** One write of the program to one stream. The rest follows later, interleaved with the other stream. */
 function* burst(number: number): Generator<readonly [stream: ProgramWrite["stream"], text: string]> {
   for (const [i, line] of TRACE.entries()) {
     yield ["stderr", `${line}${i === 0 ? ` ${number}` : ""}\n`];
@@ -16,9 +16,9 @@ function* burst(number: number): Generator<readonly [stream: ProgramWrite["strea
   }
 }
 
-suite("TailSource, for the logs of containers", () => {
+suite("TailSource with container logs", () => {
   for (const seed of SEEDS) {
-    test(`ships each record whole and as it was, whatever is acknowledged when the agent dies (seed ${seed})`, async () => {
+    test(`ships each record intact, whatever was acknowledged when the agent crashed (seed ${seed})`, async () => {
       await using fixture = await SourceFixture.open({ autoAck: false });
       const random = seededRandom(seed);
       const below = (limit: number) => Math.floor(random.next() * limit);
@@ -73,7 +73,7 @@ suite("TailSource, for the logs of containers", () => {
     });
   }
 
-  test("ships the last words of a program that ended without a newline, and says what is not of a runtime once a file", async () => {
+  test("ships a last line without a newline, and reports lines in no runtime format once per file", async () => {
     await using fixture = await SourceFixture.open();
     const file = fixture.path("a.log");
     const atMs = fixture.clock.wallMs();
@@ -96,7 +96,7 @@ suite("TailSource, for the logs of containers", () => {
     await fixture.stop(running);
   });
 
-  test("waits for the rest of a line by the time at which it read, though the machine stood still after it", async () => {
+  test("times the wait for the rest of a line from the read, even if the machine was suspended after it", async () => {
     await using fixture = await SourceFixture.open();
     const file = fixture.path("a.log");
     let nowMs = fixture.clock.wallMs();
@@ -121,7 +121,7 @@ suite("TailSource, for the logs of containers", () => {
     await fixture.stop(running);
   });
 
-  test("ships a line that a rotation has cut in two as a part and the rest, in their order", async () => {
+  test("ships a line that a rotation has split as two parts, in order", async () => {
     await using fixture = await SourceFixture.open();
     const file = fixture.path("0.log");
     const row = (tag: string, text: string) =>

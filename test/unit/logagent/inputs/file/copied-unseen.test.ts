@@ -3,7 +3,7 @@ import { appendFileSync, copyFileSync, truncateSync, writeFileSync } from "node:
 import { test } from "node:test";
 import { kernelTick, linesAt, losses, openCase, SETTLED_MS, whileDown } from "./reported-bugs/tail-case.ts";
 
-test("a file that was copied and truncated before any agent saw it ships from its copies, each to where it ends", async () => {
+test("a file that was copied and truncated before any agent saw it is shipped from its copies", async () => {
   await using fixture = await openCase();
   let running = fixture.start({ path: fixture.path("*.log") });
   await fixture.run(running, 1000);
@@ -12,7 +12,7 @@ test("a file that was copied and truncated before any agent saw it ships from it
     writeFileSync(fixture.path("app.log"), "1\n2\n3, cut");
     await kernelTick();
     copyFileSync(fixture.path("app.log"), fixture.path("app.log.1"));
-    // What comes between the copy and the truncation is in no file any more, and nobody has seen it.
+    // Lines written between the copy and the truncation are in no file, and were never seen.
     appendFileSync(fixture.path("app.log"), " off\n4\n5, ");
     truncateSync(fixture.path("app.log"), 0);
     appendFileSync(fixture.path("app.log"), "the end\n6\n");

@@ -5,7 +5,7 @@ import { LARGE_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-p
 import { openCase, whileDown } from "./reported-bugs/tail-case.ts";
 
 const DAYS = ["app-2026-12-30.log", "app-2026-12-31.log", "app-2027-01-01.log"];
-/** Files that read at the same time take turns of one chunk each: these need several. */
+/** Concurrent files take turns of one chunk each. These files need several chunks. */
 const LINE_BYTES = 1_000;
 const LINES = Math.ceil((2.5 * LARGE_CHUNK_BYTES) / LINE_BYTES);
 
@@ -13,8 +13,8 @@ function day(at: number): string[] {
   return Array.from({ length: LINES }, (_, line) => `${at} ${line} `.padEnd(LINE_BYTES - 1, "."));
 }
 
-suite("a log that has the date in its name", () => {
-  test("comes in the order of the dates after a pause, and later side by side", async () => {
+suite("a log with a date in its name", () => {
+  test("is shipped in date order after a pause, and concurrently afterwards", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path(DAYS[0] ?? ""), "first\n");
     let running = fixture.start({ path: fixture.path("app-*.log") });
@@ -32,7 +32,7 @@ suite("a log that has the date in its name", () => {
     await fixture.stop(running);
   });
 
-  test("does not wait for that of another program", async () => {
+  test("does not wait for another program's dated log", async () => {
     await using fixture = await openCase({ autoAck: false });
     for (const name of ["api-2026-12-30.log", "app-2026-12-31.log"])
       writeFileSync(fixture.path(name), `${name}\n`);

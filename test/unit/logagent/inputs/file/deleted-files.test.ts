@@ -14,8 +14,8 @@ const ERROR = 50;
 const LINE = `${"x".repeat(1023)}\n`;
 const FILE_BYTES = 256 * LINE.length;
 
-suite("a deleted file that is held for a destination that is away", () => {
-  test("counts with the disk it takes up, until all of it is acknowledged", async () => {
+suite("a deleted file that stays open while the destination is offline", () => {
+  test("counts its disk space until all of it is acknowledged", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     const running = await shipping(fixture, ["a.log"]);
     const { blocks } = statSync(fixture.path("a.log"));
@@ -32,7 +32,7 @@ suite("a deleted file that is held for a destination that is away", () => {
     await fixture.stop(running);
   });
 
-  test("is let go when it is the oldest and there is no more room: what was not delivered is in a loss record", async () => {
+  test("is closed, oldest first, at the space limit, with a loss record for the undelivered bytes", async () => {
     await using fixture = await SourceFixture.open({ heldDeletedBytesMax: 2.5 * FILE_BYTES });
     const running = await shipping(fixture, ["a.log", "b.log", "c.log"]);
     fixture.sink.closeTopic("t");
@@ -82,7 +82,7 @@ suite("a deleted file that is held for a destination that is away", () => {
     await fixture.stop(running);
   });
 
-  test("keeps what was delivered of it when it is let go: that may still be acknowledged, and the rest is lost once", async () => {
+  test("can still have its delivered bytes acknowledged after it is closed, and loses the rest once", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false, heldDeletedBytesMax: FILE_BYTES / 2 });
     const running = await shipping(fixture, ["a.log"]);
     const { id } = [...running.source.files][0]?.checkpoint ?? {};
@@ -104,10 +104,10 @@ suite("a deleted file that is held for a destination that is away", () => {
     await fixture.stop(running);
   });
 
-  test("is let go when the agent stops, which is said once: with number, bytes and the first path", async () => {
+  test("is closed when the agent stops, with one message that has the count, the bytes and the first path", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     const running = await shipping(fixture, ["a.log", "b.log", "c.log"]);
-    // Of the three one is acknowledged, another stays.
+    // Of the three files, one is acknowledged and another is not deleted.
     fixture.sink.ack(0);
     const done = [...fixture.checkpoints.all()].find(({ offset }) => offset > 0)?.path;
     const [first = "", last = ""] = ["a.log", "b.log", "c.log"]
@@ -136,7 +136,7 @@ suite("a deleted file that is held for a destination that is away", () => {
     await fixture.stop(next);
   });
 
-  test("is not said to be let go by a stop when all of it is acknowledged, nor when another task goes on with it", async () => {
+  test("is not reported at a stop if it is fully acknowledged, or if another task takes it over", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     const running = await shipping(fixture, ["a.log", "b.log"]);
     rmSync(fixture.path("a.log"));
@@ -154,7 +154,7 @@ suite("a deleted file that is held for a destination that is away", () => {
     );
   });
 
-  test("lets its successor at the path have its turn when it is let go", async () => {
+  test("no longer blocks its successor once it is closed", async () => {
     await using fixture = await SourceFixture.open({ heldDeletedBytesMax: FILE_BYTES / 2 });
     const running = await shipping(fixture, ["a.log"]);
     fixture.sink.closeTopic("t");
@@ -175,7 +175,7 @@ suite("a deleted file that is held for a destination that is away", () => {
 });
 
 suite("DeletedFiles", () => {
-  test("warns from 1 GiB, again when it has doubled, and anew after it was much less", () => {
+  test("warns at 1 GiB, at each doubling, and again after usage has dropped", () => {
     const logged: { heldBytes: number; oldest: string }[] = [];
     const deleted = new DeletedFiles({
       logger: pino({ base: null }, { write: (line) => void logged.push(JSON.parse(line)) }),

@@ -11,7 +11,7 @@ import { temporaryFolder } from "../../../../support/process.ts";
 
 const CONTENT = Buffer.from("first\nsecond\nthird\n");
 
-/** Does the compressed content match a record that has seen `seen`, and whose offset moves while it is unpacked? */
+/** Whether an archive matches a checkpoint that has seen `seen`, and whose offset advances during decompression. */
 async function matchesDuringAck(seen: Buffer): Promise<boolean> {
   const path = join(temporaryFolder("digest"), "app.log.1.gz");
   writeFileSync(path, gzipSync(CONTENT));
@@ -26,12 +26,12 @@ async function matchesDuringAck(seen: Buffer): Promise<boolean> {
   return continues(record, digest);
 }
 
-suite("compare(), when an acknowledgement arrives while a copy is unpacked", () => {
+suite("compare(), when an acknowledgment arrives while an archive is decompressed", () => {
   test("finds the copy", async () => {
     assert.equal(await matchesDuringAck(Buffer.from("first\nsecond\nth")), true);
   });
 
-  test("refuses another content", async () => {
+  test("rejects different content", async () => {
     assert.equal(await matchesDuringAck(Buffer.from("first\nSECOND\nth")), false);
   });
 });

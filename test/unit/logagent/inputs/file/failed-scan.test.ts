@@ -17,7 +17,7 @@ function countScans(fixture: SourceFixture): { count: number } {
   return scans;
 }
 
-/** A line every 250 ms, at the pace of beats that come without a rest. */
+/** Writes a line every 250 ms, and polls without a pause. */
 async function growFor(fixture: SourceFixture, running: Running, ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 25) {
     if (passed % 250 === 0) appendFileSync(fixture.path("live.log"), `live ${passed}\n`);
@@ -28,7 +28,7 @@ async function growFor(fixture: SourceFixture, running: Running, ms: number): Pr
 const liveLines = (fixture: SourceFixture) => fixture.sink.lines().filter((line) => line.startsWith("live"));
 
 suite("a scan that throws", () => {
-  test("keeps no held file from being read, is not tried each beat, and is said until one works", async () => {
+  test("does not block open files, is not retried at every tick, and is reported until a scan succeeds", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("live.log"), "first\n");
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -51,7 +51,7 @@ suite("a scan that throws", () => {
     await fixture.stop(running);
   });
 
-  test("for a bug rejects the poll, after the held files were looked at", async () => {
+  test("rejects the poll if the cause is a bug, after the open files were polled", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("live.log"), "first\n");
     const running = fixture.start({ path: fixture.path("*.log") });

@@ -32,17 +32,17 @@ async function nextLife(fixture: SourceFixture, running: Running): Promise<void>
 const textsOf = (fixture: SourceFixture) => fixture.sink.arrived.map(({ value }) => value.toString());
 const problemsOf = ({ context }: Running) => messagesOf(context.problems.list());
 
-suite("TailSource, for files with a byte order mark", () => {
+suite("TailSource with files that have a byte order mark", () => {
   for (const [name, encode] of Object.entries(ENCODERS)) {
     for (const encoding of ["utf-8", "utf-16"]) {
-      test(`reads ${name} right with "encoding": "${encoding}", also from the middle on`, async () => {
+      test(`decodes ${name} with "encoding": "${encoding}", also when it resumes in the middle`, async () => {
         await using fixture = await SourceFixture.open();
         const path = fixture.path("a.log");
         writeFileSync(path, encode(`${MARK}one é\r\n漢字\n`));
         let running = start(fixture, { encoding });
         await fixture.step(running);
         await nextLife(fixture, running);
-        // More than the reader looks back at, so that the head is not among what it reads.
+        // More than the reader rereads, so that it does not see the start of the file.
         const long = "x".repeat(5000);
         appendFileSync(path, encode(`${long}\n`));
         running = start(fixture, { encoding });
@@ -60,7 +60,7 @@ suite("TailSource, for files with a byte order mark", () => {
       });
     }
 
-    test(`knows the order of ${name} when it begins at the end`, async () => {
+    test(`detects the byte order of ${name} when it starts at the end`, async () => {
       await using fixture = await SourceFixture.open();
       const path = fixture.path("a.log");
       writeFileSync(path, encode(`${MARK}${"old\n".repeat(3000)}`));
@@ -72,7 +72,7 @@ suite("TailSource, for files with a byte order mark", () => {
       await fixture.stop(running);
     });
 
-    test(`holds a mark alone, and leaves it out of the first line and of that of the next file, in ${name}`, async () => {
+    test(`waits after a lone BOM, and strips the BOM from the first line of each file, in ${name}`, async () => {
       await using fixture = await SourceFixture.open();
       const path = fixture.path("a.log");
       const running = start(fixture, { partialLineTimeoutMs: 1000, multiline: { continuation: "^ " } });
@@ -89,7 +89,7 @@ suite("TailSource, for files with a byte order mark", () => {
     });
   }
 
-  test("ships nothing of a file that ended with its mark", async () => {
+  test("ships nothing from a file that has only a BOM", async () => {
     await using fixture = await SourceFixture.open();
     const running = start(fixture);
     writeFileSync(fixture.path("a.log"), MARK);
@@ -103,10 +103,10 @@ suite("TailSource, for files with a byte order mark", () => {
   });
 });
 
-suite("TailSource, for files that are read in a wrong encoding", () => {
+suite("TailSource with files that are read in the wrong encoding", () => {
   const encode = ENCODERS["UTF-16 BE"] as (text: string) => Buffer;
 
-  test("says which encoding to set, once a file, and when that is over", async () => {
+  test("reports which encoding to set, once per file, and clears the problem afterwards", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("a.log");
     const running = start(fixture);
@@ -123,7 +123,7 @@ suite("TailSource, for files that are read in a wrong encoding", () => {
     await fixture.stop(running);
   });
 
-  test("says it again in the next life, of a file that has grown no further than its head", async () => {
+  test("reports it again after a restart, for a file no longer than its fingerprint", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), encode("line\n".repeat(2000)));
     const first = start(fixture);

@@ -13,17 +13,17 @@ function writeUnfinished(fixture: SourceFixture): void {
   for (const [i, name] of NAMES.entries()) writeFileSync(fixture.path(`${name}.log`), `${UNFINISHED[i]}`);
 }
 
-suite("TailSource, for a last line whose end was waited for long enough", () => {
+suite("TailSource with an unfinished last line whose timeout has expired", () => {
   for (const [title, fields] of [
     ["one topic", {}],
     ["topics by path", { pathPattern: "/logs/(?P<name>.)" }],
   ] as const) {
-    test(`ships it once its topic takes lines again (${title})`, async () => {
+    test(`ships it once its topic accepts lines again (${title})`, async () => {
       await using fixture = await SourceFixture.open({ chunkPoolBytes: 2 * SMALL_CHUNK_BYTES });
       writeUnfinished(fixture);
       fixture.sink.closeTopic("t");
       const running = fixture.start({ path: fixture.path("*.log"), partialLineTimeoutMs: 1000, ...fields });
-      /** Deliveries wait, so that nobody waits for them. */
+      /** Deliveries are blocked, so the test must not wait for them. */
       const run = async (enough: () => boolean) => {
         for (let i = 0; i < 400 && !enough(); i += 1) {
           fixture.clock.advance(250);
@@ -40,7 +40,7 @@ suite("TailSource, for a last line whose end was waited for long enough", () => 
     });
   }
 
-  test("ships it though its file gives way to others just then", async () => {
+  test("ships it even if its file must give up its descriptor at that moment", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 2 });
     writeUnfinished(fixture);
     const running = fixture.start({ path: fixture.path("*.log"), partialLineTimeoutMs: TURN_MS });

@@ -5,7 +5,7 @@ import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-p
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
-test("shipFile() does not take growth that was seen while a read was under way for bytes that are gone", async () => {
+test("growth that a poll sees during a read is not mistaken for a truncation", async () => {
   await using fixture = await SourceFixture.open();
   const line = `${"x".repeat(99)}\n`;
   const lines = Math.ceil(SMALL_CHUNK_BYTES / line.length) * 2;
@@ -15,7 +15,7 @@ test("shipFile() does not take growth that was seen while a read was under way f
   const look = () => {
     reads += 1;
     if (reads > 1) return;
-    // The kernel has answered, and nobody has heard of it yet.
+    // The read has completed, but its result is not delivered yet.
     appendFileSync(fixture.path("a.log"), line);
     running.source.hint({ kind: "content", path: fixture.path("a.log") });
     void running.source.poll();

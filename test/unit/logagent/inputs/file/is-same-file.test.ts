@@ -19,7 +19,7 @@ const CASES: readonly (readonly [name: string, likeness: Partial<Likeness>, isSa
     { isWrittenSince: true, comparison: "grown" },
     false,
   ],
-  ["a file that has more, and nobody says since when", { comparison: "grown" }, false],
+  ["a file that has grown, with no sign of renumbering", { comparison: "grown" }, false],
   [
     "a file of an image that was copied up, and written",
     { isWrittenSince: true, comparison: "grown", mayBeRenumbered: true },
@@ -31,7 +31,7 @@ const CASES: readonly (readonly [name: string, likeness: Partial<Likeness>, isSa
 
 suite("isSameFile()", () => {
   for (const [name, likeness, isSame] of CASES) {
-    test(`says ${isSame ? "yes" : "no"} to ${name}`, () => {
+    test(`returns ${isSame ? "true" : "false"} for ${name}`, () => {
       assert.equal(isSameFile({ ...AS_IT_WAS, ...likeness }), isSame);
     });
   }

@@ -8,7 +8,7 @@ import { Origins } from "../../../../../logagent/inputs/file/rotation/origins.ts
 import { eventually } from "../../../../support/process.ts";
 import { compress, kernelTick, linesAt, losses, openCase } from "./reported-bugs/tail-case.ts";
 
-test("a task reads its live files while its scan unpacks a large file", async ({ mock }) => {
+test("a task reads its active files while its scan decompresses a large file", async ({ mock }) => {
   await using fixture = await openCase();
   for (const name of ["app", "web"]) writeFileSync(fixture.path(`${name}.log`), `${name} 1\n`);
   const task = startTailTask(fixture.entry({ path: fixture.path("*.log") }), fixture.deps);

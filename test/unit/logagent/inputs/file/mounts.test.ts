@@ -15,7 +15,7 @@ import { SourceFixture } from "../../../../support/source-fixture.ts";
 const ROOT = "27 0 259:3 / / rw,relatime shared:1 - ext4 /dev/sda1 rw";
 const row = (at: string, type: string): string => `40 27 0:44 / ${at} rw - ${type} somewhere rw`;
 
-/** Mounts as the kernel lists them; they may change. */
+/** A mount table in the kernel's format, which a test can change. */
 class Mounts {
   readonly clock = new ManualClock();
   rows: string[] = [];
@@ -41,7 +41,7 @@ suite("MountTable", () => {
     "fuse",
     "autofs",
   ]) {
-    test(`refuses ${type}, unless networks are allowed`, () => {
+    test(`refuses ${type}, unless network mounts are allowed`, () => {
       const mounts = new Mounts();
       mounts.rows = [row("/mnt/logs", type)];
       assert.deepEqual(mounts.table().refusal("/mnt/logs/app/a.log"), { kind: "network", why: why(type) });
@@ -62,14 +62,14 @@ suite("MountTable", () => {
     "fuseblk",
     "fuse.mergerfs",
   ]) {
-    test(`takes ${type}`, () => {
+    test(`accepts ${type}`, () => {
       const mounts = new Mounts();
       mounts.rows = [row("/mnt/logs", type)];
       assert.equal(mounts.table().refusal("/mnt/logs/a.log"), undefined);
     });
   }
 
-  test("goes by the innermost mount, and by the topmost of several at one place", () => {
+  test("uses the innermost mount, and the topmost of several at one mount point", () => {
     const mounts = new Mounts();
     mounts.rows = [
       row("/mnt", "nfs4"),
@@ -83,7 +83,7 @@ suite("MountTable", () => {
     assert.equal(table.refusal("/auto/a.log"), undefined);
   });
 
-  test("reads names with spaces, and what is mounted later", () => {
+  test("parses names with spaces, and notices later mounts", () => {
     const mounts = new Mounts();
     const table = mounts.table();
     assert.equal(table.refusal("/mnt/my logs/a.log"), undefined);
@@ -95,7 +95,7 @@ suite("MountTable", () => {
     assert.equal(table.refusal("/mnt/my logs/a.log"), undefined);
   });
 
-  test("refuses none where the list says nothing", () => {
+  test("refuses nothing if the mount table is empty", () => {
     const read = () => "what is this\n - \n1 2 3\n";
     assert.equal(new MountTable({ read }).refusal("/mnt/a.log"), undefined);
   });
@@ -120,7 +120,7 @@ suite("TailSource and mounts", () => {
     return { fixture, mounts };
   }
 
-  /** The paths below a folder that are touched by name. */
+  /** The paths below a directory that were accessed by name. */
   function touched(folder: string): string[] {
     const paths: string[] = [];
     watchFs({
@@ -141,7 +141,7 @@ suite("TailSource and mounts", () => {
     ["a link to a file in one, by a literal name in any folder", "{*/app,near}.log", "app/app.log"],
     ["a link to a file in one, by a literal name at any depth", "{**/app,near}.log", "app/app.log"],
   ] as const) {
-    test(`never touches ${what}, says so, and ships the rest`, async () => {
+    test(`never accesses ${what}, reports it, and ships the rest`, async () => {
       const { fixture } = await openFixture();
       await using _ = fixture;
       symlinkSync(fixture.path("nfs/far.log"), fixture.path("link.log"));
@@ -167,7 +167,7 @@ suite("TailSource and mounts", () => {
     });
   }
 
-  test("never touches a single file that a network mount is at, says so, and ships the rest", async () => {
+  test("never accesses a file that is itself a network mount point, reports it, and ships the rest", async () => {
     const mounts = new Mounts();
     await using fixture = await SourceFixture.open({ mounts: mounts.table() });
     writeFileSync(fixture.path("far.log"), "far\n");
@@ -191,8 +191,8 @@ suite("TailSource and mounts", () => {
   });
 
   for (const [what, target] of [
-    ["looks behind a link into one when it looks for files long gone", "link.log"],
-    ["looks into one for files long gone", "nfs/gone.log"],
+    ["follows a link into one when it searches for missing files", "link.log"],
+    ["searches one for missing files", "nfs/gone.log"],
   ] as const) {
     test(`never ${what}`, async () => {
       const { fixture } = await openFixture();
@@ -213,12 +213,12 @@ suite("TailSource and mounts", () => {
       }
       assert.ok(!paths.includes(fixture.path("link.log")), "the link was looked behind");
       assert.ok(!paths.includes(fixture.path("nfs")), "the mount was looked into");
-      // Of what may not be looked at nobody knows whether it is gone.
+      // A file that may not be accessed can't be known to be gone.
       assert.equal([...fixture.checkpoints.all()].length, target === "link.log" ? 0 : 1);
     });
   }
 
-  test("ships what is on a network mount when that is allowed", async () => {
+  test("ships files on a network mount if that is allowed", async () => {
     const { fixture } = await openFixture(true);
     await using _ = fixture;
     const running = fixture.start({ path: fixture.path("**/*.log") });
@@ -228,10 +228,10 @@ suite("TailSource and mounts", () => {
     await fixture.stop(running);
   });
 
-  test("refuses an open file by where the kernel says it is", async () => {
+  test("refuses an open file by its real path", async () => {
     const { fixture, mounts } = await openFixture();
     await using _ = fixture;
-    // The link is looked behind before the mount is there, and opened after that.
+    // The link is resolved before the mount appears, and opened afterwards.
     mounts.rows = [];
     symlinkSync(fixture.path("nfs/far.log"), fixture.path("link.log"));
     const running = fixture.start({ path: fixture.path("link.log") });
@@ -264,7 +264,7 @@ suite("TailSource and mounts", () => {
     "/sys/kernel/mm/transparent_hugepage/enabled",
     "/proc/*",
   ]) {
-    test(`says that the kernel makes up ${path}, and goes on`, async () => {
+    test(`reports that ${path} is a virtual file, and continues`, async () => {
       await using fixture = await SourceFixture.open({ allow: ["/**"] });
       writeFileSync(fixture.path("a.log"), "a\n");
       const running = fixture.start({ path });
@@ -286,7 +286,7 @@ suite("TailSource and mounts", () => {
     });
   }
 
-  test("passes by what the kernel makes up where a pattern leads there as well", async () => {
+  test("skips virtual file systems that a glob happens to reach", async () => {
     const mounts = new Mounts();
     await using fixture = await SourceFixture.open({ mounts: mounts.table() });
     mkdirSync(fixture.path("proc"));

@@ -8,7 +8,7 @@ import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 const BANNER = `${"#".repeat(FINGERPRINT_BYTES)}\n`;
 
-test("a file that is overwritten behind its banner between the last look and the read gets a loss record", async ({
+test("a file that is overwritten after its banner, between the last poll and the read, gets a loss record", async ({
   mock,
 }) => {
   await using fixture = await SourceFixture.open();

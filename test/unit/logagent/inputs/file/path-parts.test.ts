@@ -13,7 +13,7 @@ import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-p
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const PATTERN = "/pods/(?P<namespace>[^_]+)_(?P<pod>[^_]+)_";
-/** A dollar and a brace in plain text are taken for a slip. */
+/** The linter takes a dollar and a brace in a plain string for a mistake. */
 const variable = (name: string) => `$\{${name}}`;
 const TOPIC = `logs-${variable("namespace")}`;
 
@@ -28,7 +28,7 @@ const startPods = (fixture: SourceFixture, fields: object = {}) =>
 const topicsOf = ({ context, source }: Running) => tailStatus("running", context, source).topics;
 
 suite("an entry with pathPattern", () => {
-  test("ships each file to the topic that its path says, also after a rotation", async () => {
+  test("ships each file to the topic derived from its path, also after a rotation", async () => {
     await using fixture = await SourceFixture.open();
     write(fixture, "pods/shop_web-1_u1/0.log", "shop 1\n");
     write(fixture, "pods/bank_api-1_u2/0.log", "bank 1\n");
@@ -51,7 +51,7 @@ suite("an entry with pathPattern", () => {
     await fixture.stop(pods);
   });
 
-  test("has the parts of the path in the fields of a JSON record", async () => {
+  test("puts the parts of the path into the fields of a JSON record", async () => {
     await using fixture = await SourceFixture.open();
     write(fixture, "pods/shop_web-1_u1/0.log", "1\n");
     const pods = startPods(fixture, {
@@ -65,7 +65,7 @@ suite("an entry with pathPattern", () => {
     await fixture.stop(pods);
   });
 
-  test("knows a file that was first found rotated by the path that it had, where the pattern ends with that", async () => {
+  test("uses the original path of a file that was first found rotated, if the pattern ends with that name", async () => {
     await using fixture = await SourceFixture.open();
     write(fixture, "web.log.1", "1\n");
     write(fixture, "web.log", "2\n");
@@ -77,7 +77,7 @@ suite("an entry with pathPattern", () => {
     await fixture.stop(running);
   });
 
-  test("keeps the lines of a file without a topic, says why, and ships them when the config has changed", async () => {
+  test("keeps the lines of a file without a topic, reports why, and ships them after the config changes", async () => {
     await using fixture = await SourceFixture.open();
     write(fixture, "pods/shop_web-1_u1/0.log", "shop\n");
     write(fixture, "pods/my shop_web-1_u2/0.log", "blank\n");
@@ -91,7 +91,7 @@ suite("an entry with pathPattern", () => {
       `${wait("pods/my shop_web-1_u2/0.log")}: its topic would be "logs-my shop", expected 1 to 249 characters of a-z A-Z 0-9 . _ -`,
       `${wait("pods/other/0.log")}: pathPattern does not match its path`,
     ]);
-    // One that is rotated meanwhile is not forgotten.
+    // A file that is rotated meanwhile is not forgotten.
     renameSync(fixture.path("pods/other/0.log"), fixture.path("pods/other/0.log.1"));
     await fixture.run(pods, 2_000);
     await fixture.stop(pods);
@@ -102,13 +102,13 @@ suite("an entry with pathPattern", () => {
     await fixture.stop(all);
   });
 
-  test("holds up no file for the topic of another one, though no chunk is left", async () => {
+  test("does not block a file on another file's topic, even if no chunk is left", async () => {
     await using fixture = await SourceFixture.open({ chunkPoolBytes: 2 * SMALL_CHUNK_BYTES });
     for (const pod of ["a", "b", "c", "d"]) write(fixture, `pods/dead_${pod}_u/0.log`, `dead ${pod}\n`);
     write(fixture, "pods/live_a_u/0.log", "live\n");
     fixture.sink.closeTopic("logs-dead");
     const pods = startPods(fixture);
-    /** Shipping goes on beside the polls, and writes to the disk. */
+    /** Shipping runs concurrently with polls, and writes to disk. */
     const arrived = async (lines: number) => {
       for (let i = 0; i < 400 && fixture.sink.lines("logs-live").length < lines; i += 1) {
         fixture.clock.advance(250);
@@ -129,7 +129,7 @@ suite("an entry with pathPattern", () => {
     await fixture.stop(pods);
   });
 
-  test("holds up no file for those without a topic, though only two may be open", async () => {
+  test("does not block a file on files without a topic, even if only two may be open", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 2 });
     for (const pod of ["a", "b", "c", "d"]) write(fixture, `pods/${pod}/0.log`, "odd\n");
     write(fixture, "pods/shop_z_u/0.log", "shop 1\n");
@@ -141,7 +141,7 @@ suite("an entry with pathPattern", () => {
     await fixture.stop(pods);
   });
 
-  test("has no more topics than a limit; those of which nothing came for an hour make room", async () => {
+  test("limits the number of topics, and drops those that were unused for an hour", async () => {
     await using fixture = await SourceFixture.open();
     for (let i = 0; i < TOPICS_PER_ENTRY_MAX; i += 1) write(fixture, `pods/n${i}_a_u/0.log`, "1\n");
     const pods = startPods(fixture);

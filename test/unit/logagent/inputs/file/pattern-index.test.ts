@@ -22,7 +22,7 @@ function indexed(): PatternIndex<string> {
 }
 
 suite("PatternIndex", () => {
-  test("leadingTo() leaves out no pattern that matches the path", () => {
+  test("leadingTo() returns every pattern that matches the path", () => {
     const index = indexed();
     const random = seededRandom(1);
     for (let times = 0; times < 2_000; times += 1) {
@@ -39,7 +39,7 @@ suite("PatternIndex", () => {
     }
   });
 
-  test("leadingTo() and besides() leave out what lies in other folders", () => {
+  test("leadingTo() and besides() omit patterns in other directories", () => {
     const index = indexed();
     assert.deepEqual([...index.leadingTo("/srv/x.log")].sort(), ["/**", "/*.log"]);
     assert.deepEqual([...index.besides(compileGlob("/var/log/app/*.log"))].sort(), [

@@ -11,7 +11,7 @@ import { newAccount } from "../../../../../logagent/state/checkpoints/account.ts
 import type { Checkpoint } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { identityOf, NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 
-const LANE = "/log/app.log";
+const LOG_PATH = "/log/app.log";
 const STATS = {
   dev: 1n,
   ino: 1n,
@@ -33,8 +33,8 @@ function recordWith(fields: Partial<Checkpoint>): Checkpoint {
   return {
     ...identityOf(STATS),
     id: "id",
-    path: LANE,
-    entry: LANE,
+    path: LOG_PATH,
+    entry: LOG_PATH,
     topic: "t",
     seenAtMs: 50,
     ...content,
@@ -50,7 +50,7 @@ function scanResult(
 ): ScanResult {
   return {
     key,
-    logPath: LANE,
+    logPath: LOG_PATH,
     checkpoint: record,
     isMatched: kind === "live",
     place: { kind, path: `/log/${key}`, stats: { ...STATS, ...stats } },
@@ -115,7 +115,7 @@ suite("plan()", () => {
   for (const [kind, what, { record, stats, stream: fields, now }, action] of TABLE) {
     test(`${kind}, ${what}: ${action}`, () => {
       const seen = scanResult("a", kind, stats, record && recordWith(record));
-      const stream = Object.assign(enter(new LogPath(LANE), seen), fields);
+      const stream = Object.assign(enter(new LogPath(LOG_PATH), seen), fields);
       assert.deepEqual(
         plan(new Map([[stream, seen]]), { ...NOW, ...now }).map((step) => step.action),
         [action],
@@ -123,7 +123,7 @@ suite("plan()", () => {
     });
   }
 
-  test("takes the oldest first, in whatever order they were found, and leaves out open files", () => {
+  test("plans the oldest first, in whatever order they were found, and omits open files", () => {
     const ms = (at: number) => BigInt(at) * NS_PER_MS;
     const scanResults = [
       scanResult("app.log", "live"),
@@ -137,7 +137,7 @@ suite("plan()", () => {
       scanResult("app.log.3", "moved", { birthtimeNs: ms(10), mtimeNs: ms(20) }),
     ];
     for (const order of [scanResults, scanResults.toReversed()]) {
-      const path = new LogPath(LANE);
+      const path = new LogPath(LOG_PATH);
       const closed = order
         .map((one) => [enter(path, one), one] as const)
         .filter(([{ key }]) => key !== "app.log.1");
@@ -151,7 +151,7 @@ suite("plan()", () => {
 
 suite("LogPath", () => {
   test("makes a stream wait for an older one that is queued or being read", () => {
-    const path = new LogPath(LANE);
+    const path = new LogPath(LOG_PATH);
     const older = enter(path, scanResult("app.log.1", "moved"));
     const live = enter(path, scanResult("app.log", "live"));
     for (const state of ["pending", "queued", "reading", "lingering", "closed"] as const) {
@@ -165,7 +165,7 @@ suite("LogPath", () => {
   });
 
   test("asks an open stream for its descriptor if an older one lacks one, and does not block it", () => {
-    const path = new LogPath(LANE);
+    const path = new LogPath(LOG_PATH);
     const older = enter(path, scanResult("app.log.1", "moved"));
     const live = enter(path, scanResult("app.log", "live"));
     older.become("queued", 0);
@@ -174,7 +174,7 @@ suite("LogPath", () => {
   });
 
   test("does not order streams by one that is gone", () => {
-    const path = new LogPath(LANE);
+    const path = new LogPath(LOG_PATH);
     const at = (ms: number) => BigInt(ms) * NS_PER_MS;
     enter(path, {
       ...scanResult("gone", "gone", {}, recordWith({ birthtimeNs: at(50) })),
@@ -195,12 +195,12 @@ suite("LogPath", () => {
 });
 
 test("Stream.become() refuses to queue an open stream", () => {
-  const stream = enter(new LogPath(LANE), scanResult("app.log", "live"));
+  const stream = enter(new LogPath(LOG_PATH), scanResult("app.log", "live"));
   stream.become("reading", 0);
   assert.throws(() => stream.become("queued", 0), /an open stream is not queued/);
 });
 
-test("ageOf() does not give a content the birth of the file that it was cut from", () => {
+test("ageOf() does not give a truncated stream the creation time of its file", () => {
   const earlier = scanResult("app.log.2", "moved", {
     birthtimeNs: 10n * NS_PER_MS,
     mtimeNs: 10n * NS_PER_MS,
@@ -210,7 +210,7 @@ test("ageOf() does not give a content the birth of the file that it was cut from
   assert.ok(compareAges(ageOf(earlier), ageOf(later)) < 0);
 });
 
-test("compareAges() goes by the dates in the names if a file was compressed late", () => {
+test("compareAges() uses the dates in the names if a file was compressed late", () => {
   const late = { birthtimeNs: 50n * NS_PER_MS, mtimeNs: 50n * NS_PER_MS };
   const older = scanResult("0.log.20261201-100000.gz", "compressed", late, recordWith({ isPacked: true }));
   assert.ok(compareAges(ageOf(older), ageOf(scanResult("0.log.20261201-110000", "moved"))) < 0);

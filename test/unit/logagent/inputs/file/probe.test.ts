@@ -20,7 +20,7 @@ function openFile(size: number) {
 suite("Probe", () => {
   afterEach(() => watchFs(undefined));
 
-  test("gives the bytes that a read gives, also when glances at several files take turns", () => {
+  test("returns the same bytes as a read, even if probes of several files alternate", () => {
     using stack = new DisposableStack();
     const files = SIZES.map((size) => stack.use(openFile(size)));
     const glances = files.map(({ fd, content }) => ({ probe: new Probe(fd), content }));
@@ -45,7 +45,7 @@ suite("Probe", () => {
     assert.deepEqual(positions, [0, 2 * PROBE_BYTES]);
   });
 
-  test("reads from the file when that has another size by now", () => {
+  test("reads from the file if its size has changed", () => {
     using grown = openFile(10);
     using cut = openFile(10);
     const [atGrown, atCut] = [new Probe(grown.fd), new Probe(cut.fd)];
@@ -68,7 +68,7 @@ suite("Probe", () => {
     assert.throws(() => bytesAt(probe, 0, 101), { code: "EIO" });
   });
 
-  test("has the times that a later look gets", () => {
+  test("has the same times as a later stat", () => {
     using file = openFile(1);
     const [probe, stats] = [new Probe(file.fd), fstatSync(file.fd)];
     assert.deepEqual([probe.mtimeMs, probe.ctimeMs], [stats.mtimeMs, stats.ctimeMs]);

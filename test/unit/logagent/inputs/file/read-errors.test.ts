@@ -35,7 +35,7 @@ import {
 const PAGE_BYTES = 4096;
 const LINE = `${"x".repeat(99)}\n`;
 
-/** A disk on which a page of one file cannot be read: a read ends before it, and one that begins in it fails, as the kernel has it. */
+/** A disk with one unreadable page. As in the kernel, a read stops before that page, and one that starts in it fails. */
 class BadPage implements Disposable {
   reads = 0;
   #isBad = true;
@@ -70,19 +70,19 @@ class BadPage implements Disposable {
   }
 }
 
-/** Of each loss record, in the order in which they were written. */
+/** One item per loss record, in the order of writing. */
 function lostRanges(fixture: SourceFixture): { from: number; to: number | "unknown" }[] {
   return fixture.checkpoints.newestLosses.map(({ from, to }) => ({ from, to })).toReversed();
 }
 
-suite("TailSource with a disk that cannot read", () => {
+suite("TailSource with disk read errors", () => {
   for (const [what, lines, page] of [
     ["the first page", 200, 0],
     ["a page that a small read comes to", 200, 2],
     ["a page that a large read comes to", 3_000, 60],
-    ["a page behind the first large read", 30_000, 500],
+    ["a page after the first large read", 30_000, 500],
   ] as const) {
-    test(`says so at ${what}, skips and loses nothing, and goes on when it can`, async () => {
+    test(`reports an error at ${what}, skips and loses nothing, and resumes when it can`, async () => {
       await using fixture = await SourceFixture.open();
       const all = Array.from({ length: lines }, (_, index) => `${String(index).padStart(99, "0")}\n`);
       writeFileSync(fixture.path("a.log"), all.join(""));
@@ -113,9 +113,9 @@ suite("TailSource with a disk that cannot read", () => {
     });
   }
 
-  test("does not take bytes that it cannot compare for other ones", async () => {
+  test("does not treat unreadable bytes as changed", async () => {
     await using fixture = await SourceFixture.open();
-    // What is compared before the end reaches over two pages.
+    // The bytes that are compared before the end span two pages.
     writeFileSync(fixture.path("a.log"), LINE.repeat(123));
     const running = fixture.start({ path: fixture.path("a.log") });
     await fixture.step(running);
@@ -134,7 +134,7 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  test("is asked less and less often, also by a file that grows", async () => {
+  test("retries with backoff, even if the file grows", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), LINE.repeat(200));
     using bad = new BadPage(fixture.path("a.log"), 2);
@@ -144,13 +144,13 @@ suite("TailSource with a disk that cannot read", () => {
       running.source.hint({ kind: "content", path: fixture.path("a.log") });
       await fixture.step(running, 250);
     }
-    // At 0, 1, 3, 7, 15, 31 and 61 s; each try comes to the page, and asks once more.
+    // At 0, 1, 3, 7, 15, 31 and 61 s. Each attempt reads up to the page, and then reads once more.
     assert.ok(bad.reads <= 7 * 2, `${bad.reads} reads in a minute`);
     assert.ok(bad.reads >= 4 * 2, `${bad.reads} reads in a minute`);
     await fixture.stop(running);
   });
 
-  test("a rotated file that cannot be read keeps its successor waiting for a minute", async () => {
+  test("an unreadable rotated file blocks its successor for a minute", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), LINE.repeat(200));
     using bad = new BadPage(fixture.path("a.log"), 2);
@@ -169,7 +169,7 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  test("is not taken for over when a file is stopped before it is read", async () => {
+  test("does not consider the error resolved if a file is stopped before it is read", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), LINE.repeat(200));
     using _ = new BadPage(fixture.path("a.log"), 2);
@@ -188,8 +188,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  // Seed 341 of the model: the poll ended there, and came to no file behind it.
-  test("a file that waits behind a rotated one, and whose end cannot be read, keeps no poll from the others", async () => {
+  // Simulation seed 341: the poll stopped at that file, and skipped the later ones.
+  test("a file with an unreadable end that waits for a rotated file does not stop other files from being polled", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n");
     const running = fixture.start({ path: fixture.path("[ab].log") });
@@ -206,7 +206,7 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  test("a file that was rotated while the agent was down, and that cannot be read when it is found, is shipped before its successor", async () => {
+  test("a file that was rotated while the agent was down, and is unreadable when found, is shipped before its successor", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n");
     const before = fixture.start({ path: fixture.path("a.log") });
@@ -226,8 +226,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  // Seed 2143 of the model: its descriptor was dropped on the way.
-  test("a deleted file that passes to another task while it cannot be read is shipped by that one", async () => {
+  // Simulation seed 2143: its descriptor was dropped in the handover.
+  test("an unreadable deleted file that is handed over is shipped by the new task", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("a.log");
     writeFileSync(path, "1\n");
@@ -251,8 +251,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(after);
   });
 
-  // Seed 1961 of the model: the record of the loss ended before it began.
-  test("what was cut off while it could not be read is lost as far as it was seen", async () => {
+  // Simulation seed 1961: the loss record ended before it began.
+  test("a file that is truncated while unreadable loses the bytes that were seen", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "");
     const running = fixture.start({ path: fixture.path("a.log") });
@@ -271,8 +271,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  // Seed 20964 of the model: only the size of the look before was known.
-  test("what was cut off is lost as far as it was seen also when several looks could not read it", async () => {
+  // Simulation seed 20964: only the size from the previous poll was known.
+  test("a truncated file loses the bytes that were seen, even if several polls could not read it", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), LINE);
     const running = fixture.start({ path: fixture.path("a.log") });
@@ -292,8 +292,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  // Seed 703916 of the model: only its own looks counted, which come late then.
-  test("what was cut off is lost also as far as scans have seen it while it waited to be tried again", async () => {
+  // Simulation seed 703916: only the file's own polls counted, and backoff delays those.
+  test("a truncated file also loses the bytes that scans saw during its backoff", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), LINE);
     using bad = new BadPage(fixture.path("a.log"), 0);
@@ -314,8 +314,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  // Seed 605340 of the model: it was not held, and nothing said that it had been there.
-  test("a file that cannot be read when it is found, and whose birth nobody knows, is shipped though it is deleted meanwhile", async () => {
+  // Simulation seed 605340: the file was not kept open, and left no trace.
+  test("a file without a creation time that is unreadable when found is shipped, even if it is deleted meanwhile", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), LINE);
     using bad = new BadPage(fixture.path("a.log"), 0, { hasBirths: false });
@@ -330,8 +330,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  // Seed 607893 of the model.
-  test("a file that was empty, cannot be read after a restart, and whose birth nobody knows, is lost as far as it was seen when it is cut off", async () => {
+  // Simulation seed 607893.
+  test("a formerly empty file without a creation time, unreadable after a restart, loses the seen bytes when truncated", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "");
     using bad = new BadPage(fixture.path("a.log"), 0, { hasBirths: false });
@@ -351,8 +351,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  // Seed 718148 of the model.
-  test("a file with a known head that cannot be read after a restart, and whose birth nobody knows, is lost as far as it was seen when it is cut off", async () => {
+  // Simulation seed 718148.
+  test("a fingerprinted file without a creation time, unreadable after a restart, loses the seen bytes when truncated", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), LINE.slice(0, 20));
     using bad = new BadPage(fixture.path("a.log"), 0, { hasBirths: false });
@@ -375,8 +375,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  // Seed 1209189 of the model: the task that saw it took that with it.
-  test("what was cut off while it could not be read is lost as far as another task has seen it", async () => {
+  // Simulation seed 1209189: the seen size was lost with the task that saw it.
+  test("a file that is truncated while unreadable loses the bytes that another task saw", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), LINE);
     using bad = new BadPage(fixture.path("a.log"), 0);
@@ -400,8 +400,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  // Seed 1606346 of the model.
-  test("what was there while it could not be read is lost when the file is gone before the next task", async () => {
+  // Simulation seed 1606346.
+  test("an unreadable file's bytes are reported as lost if it is gone before the next task starts", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), LINE);
     using bad = new BadPage(fixture.path("a.log"), 0);
@@ -422,8 +422,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  // Seed 700146 of the model: it got another record with each scan, and what was seen of it was counted each time.
-  test("a file that cannot be read, and whose birth nobody knows, is counted once though it waits for a descriptor", async () => {
+  // Simulation seed 700146: each scan created another checkpoint, and counted the seen bytes again.
+  test("an unreadable file without a creation time is counted once while it waits for a descriptor", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: 1, autoAck: false });
     writeFileSync(fixture.path("a.log"), LINE);
     using _ = new BadPage(fixture.path("b.log"), 0, { hasBirths: false });
@@ -436,14 +436,14 @@ suite("TailSource with a disk that cannot read", () => {
     await checkWritten(fixture.disk, fixture.checkpoints.folder);
   });
 
-  // Seed 601419 of the model: it could not be told from what the other is made of, and the path was taken for one that had been seen.
-  test("a generation that nobody saw before it was compressed is shipped though a file beside it cannot be read for a time", async () => {
+  // Simulation seed 601419: the unreadable file could not be told from the archive's original, so the archive counted as seen.
+  test("a file that was compressed before it was seen is shipped, even if a file beside it is temporarily unreadable", async () => {
     await using fixture = await openCase();
     const running = fixture.start({ path: fixture.path("app.log") });
     await fixture.step(running);
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     await fixture.run(running, SETTLED_MS);
-    const names = (generation: number) => `app.log.${generation}`;
+    const names = (nth: number) => `app.log.${nth}`;
     for (const from of [10, 20]) {
       await kernelTick();
       rotateTo(fixture, names);
@@ -463,8 +463,8 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.stop(running);
   });
 
-  // Seed 708399 of the model: what was held could not be told from it, as large as it was.
-  test("a generation that nobody saw before it was compressed is shipped though one as large is held and cannot be read", async () => {
+  // Simulation seed 708399: the open file had the same size, and could not be told from it.
+  test("a file that was compressed before it was seen is shipped, even if an open file of the same size is unreadable", async () => {
     await using fixture = await openCase();
     const running = fixture.start({ path: fixture.path("app.log") });
     await fixture.step(running);
@@ -472,7 +472,7 @@ suite("TailSource with a disk that cannot read", () => {
     await fixture.run(running, SETTLED_MS);
     for (const from of [10, 20, 30]) {
       await kernelTick();
-      rotateTo(fixture, (generation) => `app.log.${generation}`);
+      rotateTo(fixture, (nth) => `app.log.${nth}`);
       await kernelTick();
       writeFileSync(fixture.path("app.log"), text(numbered("app", from, 10)));
     }
@@ -509,7 +509,7 @@ test("TailSource keeps the read error of a rotated file while its successor ship
   await fixture.stop(running);
 });
 
-test("TailSource logs a bug in a look once with its stack, and ships the other files", async (t) => {
+test("TailSource logs a bug in a poll once with its stack, and ships the other files", async (t) => {
   await using fixture = await SourceFixture.open();
   for (const name of ["a.log", "b.log"]) writeFileSync(fixture.path(name), "");
   const running = fixture.start({ path: fixture.path("*.log") });

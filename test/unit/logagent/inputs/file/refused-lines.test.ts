@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { REFUSED_SHOWN_MS, REFUSED_TELL_MS } from "../../../../../logagent/inputs/shared/refused-lines.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
-test("RefusedLines.add() says a run of refused lines at once and then once a minute, with their number", async () => {
+test("RefusedLines.add() logs refused lines at once and then once a minute, with their count", async () => {
   await using fixture = await SourceFixture.open();
   writeFileSync(fixture.path("app.log"), "a\n");
   const running = fixture.start({ path: fixture.path("app.log") });
@@ -12,7 +12,7 @@ test("RefusedLines.add() says a run of refused lines at once and then once a min
   const [file] = running.source.files;
   assert.ok(file);
   for (let from = 0; from < 200; from += 2) {
-    // No two of them give the same reason.
+    // Each has a different reason.
     file.cursor.acks.rejected(from, from + 2, 1, {
       code: "MESSAGE_TOO_LARGE",
       message: `too large: ${from}`,

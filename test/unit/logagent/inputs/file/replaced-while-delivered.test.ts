@@ -15,7 +15,7 @@ import { type Running, SourceFixture } from "../../../../support/source-fixture.
 const LINE = `${"x".repeat(149)}\n`;
 const NEW_LINE = "new\n";
 
-/** A file of three chunks, of which the first waits for a topic that takes nothing. */
+/** A file of three chunks. The first waits for a topic that accepts nothing. */
 async function waitingForTopic(fields: Partial<FileEntry> = {}) {
   const fixture = await SourceFixture.open();
   const path = fixture.path("a.log");
@@ -39,7 +39,7 @@ async function look(fixture: SourceFixture, { source }: Running): Promise<void> 
   await source.poll();
 }
 
-/** Ranges, in the order in which they were said. */
+/** The lost ranges, in the order in which they were reported. */
 function said(fixture: SourceFixture): readonly (readonly [number, number | "unknown"])[] {
   return fixture.logged.flatMap(({ loss }) => {
     if (loss === undefined) return [];
@@ -53,8 +53,8 @@ async function assertAddsUp(fixture: SourceFixture): Promise<void> {
   await checkWritten(nodeDisk, join(fixture.folder, "checkpoints"));
 }
 
-suite("A file that is replaced while a delivery of it waits", () => {
-  test("has lost at once what is not in the chunk that is delivered, and the rest arrives", async () => {
+suite("a file that is replaced while one of its deliveries waits", () => {
+  test("immediately loses the bytes after the chunk in flight, and that chunk arrives", async () => {
     const { fixture, running, file, path, seen } = await waitingForTopic();
     await using _ = fixture;
     const before = file.checkpoint;
@@ -78,14 +78,14 @@ suite("A file that is replaced while a delivery of it waits", () => {
       ...Array.from({ length: whole }, () => LINE.trimEnd()),
       NEW_LINE.trimEnd(),
     ]);
-    // The line of which the chunk has the beginning.
+    // The line that starts in the chunk.
     assert.deepEqual(said(fixture).slice(2), [[whole * LINE.length, LARGE_CHUNK_BYTES]]);
     assert.equal(tailStatus("running", running.context, running.source).bytesBehind, 0);
     await assertAddsUp(fixture);
     await fixture.stop(running);
   });
 
-  test("has lost the chunk as well when its delivery ends before the destination takes it", async () => {
+  test("also loses the chunk if its delivery is aborted before the destination accepts it", async () => {
     const { fixture, running, path, seen } = await waitingForTopic();
     await using _ = fixture;
     copytruncate(path);
@@ -99,7 +99,7 @@ suite("A file that is replaced while a delivery of it waits", () => {
     await assertAddsUp(fixture);
   });
 
-  test("has lost the chunk as well when the agent dies, which the next life says", async () => {
+  test("also loses the chunk if the agent crashes, and the next run reports it", async () => {
     const { fixture, running, path, seen } = await waitingForTopic();
     await using _ = fixture;
     copytruncate(path);
@@ -117,7 +117,7 @@ suite("A file that is replaced while a delivery of it waits", () => {
     await fixture.stop(next);
   });
 
-  test("has lost what its rate limit has not let through yet", async () => {
+  test("loses the bytes that its rate limit has held back", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("a.log");
     writeFileSync(path, LINE.repeat(1_000));
@@ -136,7 +136,7 @@ suite("A file that is replaced while a delivery of it waits", () => {
     await fixture.stop(running);
   });
 
-  test("sends nothing of a read that was under way, for it may be of the new content", async () => {
+  test("sends nothing from a read in progress, because it may have read the new content", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("a.log");
     const lines = Math.ceil(SMALL_CHUNK_BYTES / LINE.length) * 2;
@@ -146,7 +146,7 @@ suite("A file that is replaced while a delivery of it waits", () => {
     const rewrite = () => {
       reads += 1;
       if (reads > 1) return;
-      // Beginning alike, it is told from the old one by its size alone.
+      // It starts with the same bytes, so only its size shows that it is new.
       writeFileSync(path, LINE);
       fixture.clock.advance(250);
       void running.source.poll();

@@ -17,8 +17,8 @@ function textOf(name: string): string {
     .join("");
 }
 
-/** The kernel reads a file page by page, and lets others at it in between. */
-test("shipFile() ships nothing of a read that began in one content and ended in the next", async () => {
+/** The kernel reads a file page by page, and other processes can write in between. */
+test("nothing is shipped from a read that began in one stream and ended in the next", async () => {
   await using fixture = await SourceFixture.open();
   const path = fixture.path("a.log");
   writeFileSync(path, textOf("old"));

@@ -20,7 +20,7 @@ import { CHECKPOINT_RETENTION_MS } from "../../../../../logagent/inputs/file/reg
 import { identityOf } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
-/** Ends the source and starts another on the checkpoints that the first one left. */
+/** Stops the source, and starts another from its checkpoints. */
 async function restart(fixture: SourceFixture, running: Running): Promise<Running> {
   await fixture.stop(running);
   await fixture.checkpoints.close();
@@ -30,7 +30,7 @@ async function restart(fixture: SourceFixture, running: Running): Promise<Runnin
   return fixture.start(running.context.entry);
 }
 
-/** Some seconds in which the clock tells the time that the files' births go by. */
+/** Runs for a few seconds, with the clock set to agree with the file times. */
 async function runByTheWall(fixture: SourceFixture, running: Running): Promise<void> {
   for (let ms = 0; ms <= 3_000; ms += STEP_MS) {
     fixture.clock.wallOffsetMs = Date.now() - fixture.clock.monotonicMs();
@@ -40,7 +40,7 @@ async function runByTheWall(fixture: SourceFixture, running: Running): Promise<v
 const STEP_MS = 50;
 
 suite("TailSource after a restart", () => {
-  test("goes on at the acknowledged offset, under the same id", async () => {
+  test("resumes at the acknowledged offset, under the same id", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     writeFileSync(fixture.path("a.log"), "1\n2\n");
     let running = fixture.start({ path: fixture.path("*.log") });
@@ -56,7 +56,7 @@ suite("TailSource after a restart", () => {
     await fixture.stop(running);
   });
 
-  test("goes on with a renamed file before its successor, also where the pattern does not match it", async () => {
+  test("resumes a renamed file before its successor, even if the glob does not match it", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n");
     let running = fixture.start({ path: fixture.path("a.log") });
@@ -75,7 +75,7 @@ suite("TailSource after a restart", () => {
     await fixture.stop(running);
   });
 
-  test("finds one that nobody saw at its path where the one before it was rotated to", async () => {
+  test("finds an unseen rotated file in the directory that its predecessor was rotated to", async () => {
     await using fixture = await SourceFixture.open();
     mkdirSync(fixture.path("old"));
     writeFileSync(fixture.path("a.log"), "1\n");
@@ -95,14 +95,14 @@ suite("TailSource after a restart", () => {
     await fixture.stop(running);
   });
 
-  test("finds one that nobody saw at its path, after another content of the one before it", async () => {
+  test("finds an unseen rotated file after a truncation of its predecessor", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n");
     let running = fixture.start({ path: fixture.path("a.log") });
     await runByTheWall(fixture, running);
     await fixture.stop(running);
     await sleep(2 * STEP_MS);
-    // What is minted for it is minted where it went.
+    // Its checkpoint is created at its rotated location.
     truncateSync(fixture.path("a.log"), 0);
     renameSync(fixture.path("a.log"), fixture.path("a.log.2"));
     writeFileSync(fixture.path("a.log"), "2\n");
@@ -115,7 +115,7 @@ suite("TailSource after a restart", () => {
     await fixture.stop(running);
   });
 
-  test("takes a file for another when it has the inode of the one that was found, and was born since", async () => {
+  test("treats a file as new if it has a known inode and a later creation time", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n");
     const running = fixture.start({ path: fixture.path("a.log") });
@@ -130,7 +130,7 @@ suite("TailSource after a restart", () => {
     await fixture.stop(running);
   });
 
-  test("finds a renamed file also in a folder where a name leads nowhere", async () => {
+  test("finds a renamed file in a directory that has a dangling link", async () => {
     await using fixture = await SourceFixture.open();
     symlinkSync("loop", fixture.path("loop"));
     writeFileSync(fixture.path("a.log"), "1\n");
@@ -145,7 +145,7 @@ suite("TailSource after a restart", () => {
     await fixture.stop(running);
   });
 
-  test("knows a file that has long been in another folder of the pattern, and ships it only once", async () => {
+  test("recognizes a file that was moved to another matched directory long ago, and ships it only once", async () => {
     await using fixture = await SourceFixture.open();
     mkdirSync(fixture.path("old"));
     writeFileSync(fixture.path("a.log"), "1\n");
@@ -163,13 +163,13 @@ suite("TailSource after a restart", () => {
     await fixture.stop(running);
   });
 
-  test("reads another file from its start that has the inode of one that is gone", async () => {
+  test("reads a file from its start if it reuses the inode of a deleted one", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "banner\n1\n");
     let running = fixture.start({ path: fixture.path("*.log") });
     await fixture.step(running);
     await fixture.stop(running);
-    // The same head, and longer than what was shipped; the filesystem gives a freed inode to the next file, mostly.
+    // The same first bytes, and longer than the offset. Most file systems give a freed inode to the next file.
     unlinkSync(fixture.path("a.log"));
     writeFileSync(fixture.path("a.log"), "banner\n2\n3\n");
     running = await restart(fixture, running);
@@ -178,7 +178,7 @@ suite("TailSource after a restart", () => {
     await fixture.stop(running);
   });
 
-  test("reads a rewritten file from its start, and says what was lost", async () => {
+  test("reads a rewritten file from its start, and reports the loss", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     writeFileSync(fixture.path("a.log"), "1\n2\n3\n");
     let running = fixture.start({ path: fixture.path("a.log") });
@@ -206,7 +206,7 @@ suite("TailSource after a restart", () => {
     await fixture.stop(running);
   });
 
-  test("says once what was lost of a file that is gone", async () => {
+  test("reports the loss of a missing file once", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     writeFileSync(fixture.path("a.log"), "1\n2\n3\n");
     let running = fixture.start({ path: fixture.path("a.log") });
@@ -222,7 +222,7 @@ suite("TailSource after a restart", () => {
     await fixture.stop(running);
   });
 
-  test("reads every file again when no checkpoints can be used, also for from: end", async () => {
+  test("reads every file again if the checkpoints are unusable, even with from: end", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n");
     let running = fixture.start({ path: fixture.path("*.log"), from: "end" });
@@ -242,7 +242,7 @@ suite("TailSource after a restart", () => {
 });
 
 suite("TailSource", () => {
-  test("from: end skips what was there when the entry came, but not a line that is being written", async () => {
+  test("from: end skips the content that predates the entry, except an unfinished line", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n2\nthr");
     let running = fixture.start({ path: fixture.path("*.log"), from: "end" });
@@ -259,7 +259,7 @@ suite("TailSource", () => {
     await fixture.stop(running);
   });
 
-  test("ships what a deleted file still held, and lets it go", async () => {
+  test("ships the rest of a deleted file, and closes it", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n");
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -300,7 +300,7 @@ suite("TailSource", () => {
     await fixture.stop(running);
   });
 
-  test("notices a rewrite to the same size by the times", async () => {
+  test("detects a rewrite to the same size by its timestamps", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n2\n");
     const running = fixture.start({ path: fixture.path("a.log") });
@@ -312,7 +312,7 @@ suite("TailSource", () => {
     await fixture.stop(running);
   });
 
-  test("cuts a line longer than maxLineBytes into parts, counts and says so", async () => {
+  test("splits a line longer than maxLineBytes into parts, and counts and reports it", async () => {
     await using fixture = await SourceFixture.open();
     const long = "x".repeat(200_000);
     writeFileSync(fixture.path("a.log"), `short\n${long}\nshort\n`);

@@ -29,7 +29,7 @@ const REDACT = { redact: [{ pattern: "token=\\w+", replacement: "***" }] };
 const LONG = `{"user":"ann","text":"token=abc ${"é x ".repeat(20_000)}"}`;
 const MIXED = `2030-01-02 03:04:05 token=1\n${LONG}\n  at more\ndrop me\n${LONG}${LONG}\nlast\n`;
 
-/** A thread that is busy for as long as the test wants. */
+/** A thread that stays busy until the test releases it. */
 const busyWorker = () => new Worker("for (;;);", { eval: true });
 const echoWorker = () =>
   new Worker(
@@ -134,7 +134,7 @@ suite("rules on files", () => {
     assert.equal(pool.started.length, 0);
   });
 
-  test("a costly entry with many files leaves buffers and workers to others, is named, and stops at once", async () => {
+  test("an expensive entry with many files leaves buffers and workers to others, is reported, and stops at once", async () => {
     await using pool = poolOf((index) => (index === 0 ? busyWorker() : startRuleWorker()));
     await using fixture = await SourceFixture.open({ chunkPoolBytes: 2 * CHUNK_QUOTA_BYTES });
     for (let file = 0; file < 20; file++) writeFileSync(fixture.path(`${file}.log`), `${file}${LONG}\n`);
@@ -161,7 +161,7 @@ suite("rules on files", () => {
     assert.equal(fixture.sink.arrived.length, 21);
   });
 
-  test("a topic that takes nothing does not keep the entry's buffers from its other topics", async () => {
+  test("a topic that accepts nothing does not take the entry's buffers from its other topics", async () => {
     await using fixture = await SourceFixture.open();
     for (let file = 0; file < 6; file++) writeFileSync(fixture.path(`stuck-${file}.log`), `${file}${LONG}\n`);
     fixture.sink.closeTopic("stuck");
@@ -218,7 +218,7 @@ suite("rules on files", () => {
     });
   }
 
-  test("very many short lines without rules leave turns to others", async () => {
+  test("very many short lines without rules still yield to other work", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "\n".repeat(200_000));
     let isTurnDue = false;

@@ -11,7 +11,7 @@ import { GRANT_MIN_MS } from "../../../../../logagent/pipeline/rules/rate-limit.
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
-/** Starts a source for `a.log` with what an entry may say. */
+/** Starts a source for `a.log` with these entry options. */
 function start(fixture: SourceFixture, fields: Readonly<Record<string, unknown>>): Running {
   const entry = entrySchema.parse({ path: fixture.path("a.log"), topic: "t", ...fields });
   const context = new SourceContext(entry, fixture.deps);
@@ -19,7 +19,7 @@ function start(fixture: SourceFixture, fields: Readonly<Record<string, unknown>>
   return { source: new TailSource(context), context };
 }
 
-/** What the next life knows is what was written: nothing more after a kill. */
+/** The next run knows only what was saved. A kill saves nothing more. */
 async function endLife(fixture: SourceFixture, running: Running, isKilled: boolean): Promise<void> {
   await fixture.checkpoints.persisted();
   await fixture.stop(running);
@@ -47,7 +47,7 @@ suite("TailSource with rules", () => {
     await fixture.stop(running);
   });
 
-  test("keeps lines together that are written one by one, and ships them when none has come for timeoutMs", async () => {
+  test("groups lines that are written one by one, and ships them after timeoutMs without a new one", async () => {
     await using fixture = await SourceFixture.open();
     const running = start(fixture, { multiline: { preset: "java", timeoutMs: 2000 } });
     for (const line of [
@@ -70,7 +70,7 @@ suite("TailSource with rules", () => {
     await fixture.stop(running);
   });
 
-  test("ships what waits when a renamed file is finished", async () => {
+  test("ships the pending lines when a renamed file is finished", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "START 1\n 2\n 3");
     const running = start(fixture, { multiline: { start: "^START", timeoutMs: 60_000 } });
@@ -83,7 +83,7 @@ suite("TailSource with rules", () => {
     await fixture.stop(running);
   });
 
-  test("counts lines that rules leave out, and moves the checkpoint over them", async () => {
+  test("counts the lines that rules drop, and advances the checkpoint past them", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "DEBUG 1\nINFO 2\nDEBUG 3\n");
     const running = start(fixture, { exclude: ["^DEBUG"] });
@@ -97,7 +97,7 @@ suite("TailSource with rules", () => {
     await fixture.stop(running);
   });
 
-  test("goes on behind the rest of a truncated line", async () => {
+  test("continues after the rest of a truncated line", async () => {
     await using fixture = await SourceFixture.open();
     const long = "x".repeat(3_000_000);
     writeFileSync(fixture.path("a.log"), `a\n${long}`);
@@ -115,7 +115,7 @@ suite("TailSource with rules", () => {
 
   for (const isKilled of [false, true]) {
     const how = isKilled ? "was killed" : "has ended";
-    test(`counts the parts of a line on after an agent ${how} in it`, async () => {
+    test(`continues numbering the parts of a line after an agent ${how} in it`, async () => {
       await using fixture = await SourceFixture.open();
       const fields = { maxLineBytes: 1024, partialLineTimeoutMs: 1000 };
       writeFileSync(fixture.path("a.log"), `a\n${"x".repeat(2_500)}`);
@@ -145,7 +145,7 @@ suite("TailSource with rules", () => {
       await fixture.stop(second);
     });
 
-    test(`takes the rest of a truncated line for no line after an agent ${how} in it`, async () => {
+    test(`does not ship the rest of a truncated line after an agent ${how} in it`, async () => {
       await using fixture = await SourceFixture.open();
       const fields = { longLines: "truncate", maxLineBytes: 1024 };
       writeFileSync(fixture.path("a.log"), `a\n${"x".repeat(2_500)}`);
@@ -160,7 +160,7 @@ suite("TailSource with rules", () => {
       await fixture.stop(second);
     });
 
-    test(`counts the parts of lines that belong together on after an agent ${how} in them`, async () => {
+    test(`continues numbering the parts of a multiline record after an agent ${how} in it`, async () => {
       await using fixture = await SourceFixture.open();
       const fields = { multiline: { start: "^S", maxLines: 2, timeoutMs: 1000 } };
       writeFileSync(fixture.path("a.log"), "S\n1\n2\n3\n4\n");
@@ -219,7 +219,7 @@ suite("TailSource with rules", () => {
     await fixture.stop(running);
   });
 
-  test("leaves a file alone that was last written too long ago, until it is written to", async () => {
+  test("ignores a file that was last written too long ago, until it is written to", async () => {
     await using fixture = await SourceFixture.open();
     const nowSeconds = 1_800_000_000;
     writeFileSync(fixture.path("a.log"), "old\n");
@@ -234,7 +234,7 @@ suite("TailSource with rules", () => {
     assert.deepEqual(fixture.sink.lines(), ["old", "new"]);
     utimesSync(fixture.path("a.log"), 1, 1);
     await fixture.stop(running);
-    // What was shipped of it counts more than its age.
+    // Having a checkpoint outweighs its age.
     appendFileSync(fixture.path("a.log"), "more\n");
     utimesSync(fixture.path("a.log"), 1, 1);
     const again = start(fixture, { ignoreOlderThanSeconds: 3600 });
@@ -260,7 +260,7 @@ suite("TailSource with rules", () => {
     assert.equal(offsetOf(fixture), lines.join("\n").length + 1);
   });
 
-  test("has read what it ships of a line that waited for its end, also under a rate limit", async () => {
+  test("ships an unfinished line only as far as it has read it, even under a rate limit", async () => {
     await using fixture = await SourceFixture.open();
     const running = start(fixture, { rateLimit: { linesPerSecond: 100 } });
     const text = "first\nsecond, which waits";
@@ -277,7 +277,7 @@ suite("TailSource with rules", () => {
     await fixture.stop(running);
   });
 
-  test("does not read a chunk anew for each line that its rate allows", async () => {
+  test("does not reread a chunk for each line that its rate allows", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "some line\n".repeat(100_000));
     const running = start(fixture, { rateLimit: { linesPerSecond: 100 } });

@@ -8,7 +8,7 @@ import { SourceFixture } from "../../../../support/source-fixture.ts";
 const signal = new AbortController().signal;
 
 suite("ScanQueue", () => {
-  test("run() lets no more than SCANS_AT_ONCE_MAX scans go on, and begins no more than that in one turn", async () => {
+  test("run() allows at most SCANS_AT_ONCE_MAX concurrent scans, and starts no more than that in one turn", async () => {
     const scans = new ScanQueue();
     let turn = 0;
     let isOver = false;
@@ -34,7 +34,7 @@ suite("ScanQueue", () => {
     assert.equal(scans.waiting, 0);
   });
 
-  test("runFirst() lets no scan begin before its work has ended, whoever asks for one meanwhile", async () => {
+  test("runFirst() lets no scan start until its work has ended", async () => {
     const scans = new ScanQueue();
     const [one, two] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const first = [scans.runFirst(() => one.promise), scans.runFirst(() => two.promise)];
@@ -52,7 +52,7 @@ suite("ScanQueue", () => {
     assert.ok(hasBegun);
   });
 
-  test("run() leaves the queue when its signal is aborted, and its scan never begins", async () => {
+  test("run() leaves the queue when its signal is aborted, and its scan never starts", async () => {
     const scans = new ScanQueue();
     const held = Promise.withResolvers<void>();
     const holding = Array.from({ length: SCANS_AT_ONCE_MAX }, () =>
@@ -76,7 +76,7 @@ suite("ScanQueue", () => {
     assert.ok(!hasBegun);
   });
 
-  test("run() waits for a scan that has begun, also when its signal is aborted, and gives its place away after it", async () => {
+  test("run() waits for a started scan even if its signal is aborted, and then frees its slot", async () => {
     const scans = new ScanQueue();
     const stopping = new AbortController();
     const held = Promise.withResolvers<void>();
@@ -96,7 +96,7 @@ suite("ScanQueue", () => {
     assert.equal(order.at(-1), "next");
   });
 
-  test("run() rejects with what the scan throws, and goes on with the next", async () => {
+  test("run() rejects with the scan's error, and continues with the next scan", async () => {
     const scans = new ScanQueue();
     await assert.rejects(
       scans.run(() => Promise.reject(new Error("disk on fire")), { signal }),
@@ -107,7 +107,7 @@ suite("ScanQueue", () => {
 });
 
 suite("TailSource.stop()", () => {
-  test("ends a poll whose scan waits for its turn, which then looks for no files", async () => {
+  test("ends a poll whose scan is queued, and that scan never runs", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n");
     const held = Promise.withResolvers<void>();

@@ -4,7 +4,7 @@ import { afterEach, suite, test } from "node:test";
 import { type FsWatcher, real, watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
-/** The kernel gives a file the number that another one had; `births: false`: its filesystem does not say when files were born. */
+/** Makes a file reuse another's inode number. `births: false`: the file system has no creation times. */
 class ReusedNumber implements FsWatcher {
   isExhausted = false;
   readonly #hasBirths: boolean;
@@ -42,9 +42,7 @@ suite("from: end", () => {
   afterEach(() => watchFs(undefined));
 
   for (const hasBirths of [true, false]) {
-    test(`a later file that gets the number of one that was there is read from its start, ${
-      hasBirths ? "by its birth" : "also where births are not kept"
-    }`, async () => {
+    test(`a later file that reuses the inode of a preexisting one is read from its start, ${hasBirths ? "with" : "without"} creation times`, async () => {
       await using fixture = await SourceFixture.open();
       writeFileSync(fixture.path("old.log"), "old\n");
       const number = new ReusedNumber({ path: fixture.path("old.log"), hasBirths });
@@ -63,7 +61,7 @@ suite("from: end", () => {
     });
   }
 
-  test("a file that was there and could not be opened starts at its end; one that got its number does not", async () => {
+  test("a preexisting file that could not be opened starts at its end, but one that reuses its inode does not", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("old.log"), "old\n");
     writeFileSync(fixture.path("gone.log"), "gone\n");

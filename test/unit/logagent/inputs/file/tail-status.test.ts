@@ -6,7 +6,7 @@ import { MISSING_AFTER_MS, tailStatus } from "../../../../../logagent/inputs/fil
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 suite("tailStatus()", () => {
-  test("says that a task waits for its file when none has been there for a minute, and no longer once it is", async () => {
+  test('reports "waiting for file" after a minute without one, until it appears', async () => {
     await using fixture = await SourceFixture.open();
     const running = fixture.start({ path: fixture.path("typo.log") });
     const state = () => tailStatus("running", running.context, running.source).state;
@@ -26,7 +26,7 @@ suite("tailStatus()", () => {
     await fixture.stop(running);
   });
 
-  test("gives the age of what is not acknowledged in whole milliseconds", async () => {
+  test("gives the age of unacknowledged data in whole milliseconds", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     writeFileSync(fixture.path("a.log"), "1\n");
     const running = fixture.start({ path: fixture.path("a.log") });

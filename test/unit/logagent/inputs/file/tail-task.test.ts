@@ -12,7 +12,7 @@ import { SourceFixture } from "../../../../support/source-fixture.ts";
 const NEVER = new AbortController().signal;
 const WAIT_MS = 10_000;
 
-/** Tasks run on the machine's clock. */
+/** Tasks use the real clock. */
 function start(fixture: SourceFixture, fields: Parameters<SourceFixture["entry"]>[0]): InputTask {
   return startTailTask(fixture.entry(fields), { ...fixture.deps, clock: systemClock });
 }
@@ -24,7 +24,7 @@ async function until(what: string, isTrue: () => boolean): Promise<void> {
 }
 
 suite("startTailTask()", () => {
-  test("ships what is there and what is appended, and counts it", async () => {
+  test("ships and counts existing and appended lines", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n2\npart");
     const task = start(fixture, { path: fixture.path("*.log") });
@@ -49,7 +49,7 @@ suite("startTailTask()", () => {
     assert.equal(task.status.state, "stopped");
   });
 
-  test("counts what is read while the destination takes nothing, as the account of the file does", async () => {
+  test("counts the bytes read while the destination accepts nothing, as the file's account does", async () => {
     await using fixture = await SourceFixture.open();
     fixture.sink.closeTopic("t");
     writeFileSync(fixture.path("a.log"), "1\n2\n");
@@ -60,7 +60,7 @@ suite("startTailTask()", () => {
     await task.stop({ drain: false, signal: NEVER });
   });
 
-  test("stop() with drain waits for acknowledgements, and writes the checkpoints", async () => {
+  test("stop() with drain waits for acknowledgments, and writes the checkpoints", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     writeFileSync(fixture.path("a.log"), "1\n2\n");
     const task = start(fixture, { path: fixture.path("*.log") });
@@ -88,7 +88,7 @@ suite("startTailTask()", () => {
     assert.equal([...fixture.checkpoints.all()][0]?.offset, 0);
   });
 
-  test("stop() ends a delivery that the sink does not take", async () => {
+  test("stop() aborts a delivery that the sink does not accept", async () => {
     await using fixture = await SourceFixture.open();
     fixture.sink.closeTopic("t");
     writeFileSync(fixture.path("a.log"), "1\n");
@@ -102,7 +102,7 @@ suite("startTailTask()", () => {
     assert.equal(fixture.chunks.heldBytes, 0);
   });
 
-  test("a topic that takes nothing does not keep other tasks from reading", async () => {
+  test("a topic that accepts nothing does not keep other tasks from reading", async () => {
     // Room for two chunks, and four tasks that are stuck with several files each.
     await using fixture = await SourceFixture.open({ chunkPoolBytes: 2 * SMALL_CHUNK_BYTES });
     fixture.sink.closeTopic("dead");

@@ -50,12 +50,12 @@ suite("TailSource", () => {
     await fixture.stop(running);
   });
 
-  test("poll() takes the end of a longer file that replaces a shipped one for no loss of that", async () => {
+  test("poll() reports no loss for the extra bytes of a longer file that replaces a shipped one", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n".repeat(600));
     const running = fixture.start({ path: fixture.path("a.log") });
     await fixture.step(running);
-    // Neither the head that is known grows with it, nor is it shorter.
+    // The fingerprint does not grow with the file, and the file is not shorter.
     writeFileSync(fixture.path("a.log"), "2\n".repeat(700));
     await fixture.run(running, 1500);
     assert.deepEqual(fixture.sink.lines(), [...Array(600).fill("1"), ...Array(700).fill("2")]);
@@ -63,8 +63,8 @@ suite("TailSource", () => {
     await fixture.stop(running);
   });
 
-  // Seed 17389 of the model: it kept its id, and what was written behind the cut was taken for lost.
-  test("poll() takes a file for another that is cut off in what is being delivered, and has grown again", async () => {
+  // Simulation seed 17389: the stream kept its id, and the bytes written after the truncation were reported as lost.
+  test("poll() starts a new stream if a file is truncated within the bytes in flight, and has grown again", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n2\n3\n");
     const running = fixture.start({ path: fixture.path("a.log") });
@@ -87,8 +87,8 @@ suite("TailSource", () => {
     await fixture.stop(running);
   });
 
-  // Seed 355225278 of the model: only the one byte that the file was found with told the old content from the new.
-  test("poll() notices that content was replaced while it waited for its turn, though it begins alike", async () => {
+  // Simulation seed 355225278: the fingerprint covered only the one byte that the file had when it was found.
+  test("poll() detects that a waiting file's content was replaced, even if it starts alike", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n");
     const running = fixture.start({ path: fixture.path("a.log") });

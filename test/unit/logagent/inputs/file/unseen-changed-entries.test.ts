@@ -15,7 +15,7 @@ import {
   text,
 } from "./reported-bugs/tail-case.ts";
 
-/** Applies a config, as the supervisor does: the order first. */
+/** Applies a config as the supervisor does, setting the entry order first. */
 async function follow(fixture: SourceFixture, paths: readonly string[]): Promise<void> {
   await followPaths(
     paths.map((path) => ({ path, topic: "t" })),
@@ -23,7 +23,7 @@ async function follow(fixture: SourceFixture, paths: readonly string[]): Promise
   );
 }
 
-/** Writes ten lines, rotates, and begins the next file; so many times, before anybody looks. */
+/** Writes ten lines and rotates, repeatedly, without a poll in between. */
 async function rotateUnseen(fixture: SourceFixture, times: number, from = 0): Promise<void> {
   for (let turn = 0; turn < times; turn += 1) {
     await kernelTick();
@@ -42,8 +42,8 @@ async function endsWith(fixture: SourceFixture, running: Running, count: number)
   await fixture.stop(running);
 }
 
-suite("Files that nobody saw at their path while a config changes entries", () => {
-  test("are found also where an older agent applied a pattern that is refused today", async () => {
+suite("rotated files that the agent never saw, while a config changes entries", () => {
+  test("are found even if an older agent applied a glob that is now invalid", async () => {
     await using fixture = await openCase();
     await follow(fixture, [fixture.path("*.log")]);
     const before = fixture.start({ path: fixture.path("*.log") });
@@ -61,7 +61,7 @@ suite("Files that nobody saw at their path while a config changes entries", () =
 
   for (const isRestarted of [false, true]) {
     const when = isRestarted ? ", while the agent is down" : "";
-    test(`of a path at which the entry before never saw a file${when}: all lines in order`, async () => {
+    test(`at a path where the previous entry never saw a file${when}: all lines arrive in order`, async () => {
       await using fixture = await openCase();
       await follow(fixture, [fixture.path("*.log")]);
       const before = fixture.start({ path: fixture.path("*.log") });
@@ -77,7 +77,7 @@ suite("Files that nobody saw at their path while a config changes entries", () =
     });
   }
 
-  test("after a file that the entry before had shipped, and that was deleted: all lines in order", async () => {
+  test("after a deleted file that the previous entry shipped: all lines arrive in order", async () => {
     await using fixture = await openCase();
     await follow(fixture, [fixture.path("*.log")]);
     const before = fixture.start({ path: fixture.path("*.log") });
@@ -92,7 +92,7 @@ suite("Files that nobody saw at their path while a config changes entries", () =
     await endsWith(fixture, fixture.start({ path: fixture.path("app.log") }), 50);
   });
 
-  test("an entry that comes in front of one, whose task begins first in the next life of the agent: all lines in order", async () => {
+  test("a new entry precedes one whose task starts first after a restart: all lines arrive in order", async () => {
     await using fixture = await openCase();
     await follow(fixture, [fixture.path("*.log")]);
     const before = fixture.start({ path: fixture.path("*.log") });
@@ -112,7 +112,7 @@ suite("Files that nobody saw at their path while a config changes entries", () =
     await fixture.stop(all);
   });
 
-  test("what was rotated before anybody looked at its path is no business of the agent, though it looked at others", async () => {
+  test("are not shipped if they were rotated before any entry covered their path", async () => {
     await using fixture = await openCase();
     await follow(fixture, [fixture.path("other*.log")]);
     const before = fixture.start({ path: fixture.path("other*.log") });
@@ -126,7 +126,7 @@ suite("Files that nobody saw at their path while a config changes entries", () =
     await fixture.stop(after);
   });
 
-  test("an entry that begins at the ends of files leaves out what was rotated before it", async () => {
+  test("an entry with from: end skips files that were rotated before it", async () => {
     await using fixture = await openCase();
     await follow(fixture, [fixture.path("*.log")]);
     const before = fixture.start({ path: fixture.path("*.log") });
@@ -140,7 +140,7 @@ suite("Files that nobody saw at their path while a config changes entries", () =
     await fixture.stop(after);
   });
 
-  test("a config that comes amid a scan, which opens nothing that is another's by now: all lines in order", async () => {
+  test("a scan opens no file that a new config has reassigned meanwhile: all lines arrive in order", async () => {
     await using fixture = await openCase();
     const [all, path] = [fixture.path("*.log"), fixture.path("app.log")];
     await follow(fixture, [all]);
@@ -153,7 +153,7 @@ suite("Files that nobody saw at their path while a config changes entries", () =
     first = fixture.start({ path: all });
     const { folders } = fixture.scans;
     const list = folders.list.bind(folders);
-    // For where the one that is gone may be the scan looks when it has seen who is there.
+    // The scan searches for the missing file after it has matched the glob.
     folders.list = async (folder) => {
       folders.list = list;
       await follow(fixture, [path, all]);
@@ -172,7 +172,7 @@ suite("Files that nobody saw at their path while a config changes entries", () =
     await fixture.stop(second);
   });
 
-  test("a shipped and deleted file that passed to another entry is not forgotten by the one it had", async () => {
+  test("a shipped and deleted file that was handed to another entry is not pruned by its previous one", async () => {
     await using fixture = await openCase();
     const [all, path] = [fixture.path("*.log"), fixture.path("app.log")];
     await follow(fixture, [all]);

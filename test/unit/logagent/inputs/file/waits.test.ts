@@ -28,7 +28,7 @@ suite("a file that waits for the previous one of its series", () => {
     return fixture.start({ path: fixture.path("*.log"), rateLimit: { linesPerSecond: 10 } });
   }
 
-  test("ships beside it if that one is still being written", async () => {
+  test("is shipped concurrently if that one is still being written", async () => {
     await using fixture = await openCase();
     const running = await startBehind(fixture, "app-20261227-1234.log", "app-20261227-5678.log");
     await runFor(fixture, running, 20, () => appendFileSync(fixture.path("app-20261227-1234.log"), "more\n"));
@@ -36,7 +36,7 @@ suite("a file that waits for the previous one of its series", () => {
     await fixture.stop(running);
   });
 
-  test("waits for a finite backlog, and the status says so", async () => {
+  test("waits for a finite backlog, and the status shows it", async () => {
     await using fixture = await openCase();
     const running = await startBehind(fixture, "app-20261226.log", "app-20261227.log");
     const problems = () =>

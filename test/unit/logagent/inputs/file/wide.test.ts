@@ -45,7 +45,7 @@ import { type Running, SourceFixture } from "../../../../support/source-fixture.
 /** A watch that loses every event. */
 const DEAF = { silentSinceMs: () => 0 };
 
-/** A wide task that has shipped all, and has come to rest. */
+/** A wide task that has shipped everything, and is idle. */
 async function startWide(
   fixture: SourceFixture,
   watches?: typeof DEAF,
@@ -53,7 +53,7 @@ async function startWide(
 ): Promise<Running & AsyncDisposable> {
   for (let file = 0; file <= WIDE_FILES_MIN; file += 1)
     writeFileSync(fixture.path(`f${file}x.log`), `${`first of ${file}`.padEnd(KNOWN_BYTES_MIN)}\n`);
-  // The test's clock runs ahead, so the kernel's has to leave the tick of these writes.
+  // The test's clock runs ahead, so wait until the kernel's clock has passed the tick of these writes.
   fixture.clock.wallOffsetMs = Date.now();
   await eventually(() => assert.ok(Date.now() > fixture.clock.wallOffsetMs + 2 * KERNEL_TICK_MS));
   const { entry, deps } = fixture.start({ path: fixture.path("*.log") }).context;
@@ -65,7 +65,7 @@ async function startWide(
   return { ...running, [Symbol.asyncDispose]: () => fixture.stop(running) };
 }
 
-/** A task with twice as many files as may be open. Those of the second half are opened long after the scan, so they are still. */
+/** A task with twice as many files as may be open. The second half is opened long after the scan, and is unchanged by then. */
 async function startWithStillFiles(
   fixture: SourceFixture,
   fileOf: (file: number) => readonly [name: string, text: string],
@@ -117,7 +117,7 @@ suite("a wide task", () => {
     ["", "fuse.mergerfs"],
     ["f1x.log", "ext4"],
   ] as const) {
-    test(`does not trust a watch once ${name || "the folder"} is a mount of ${type}`, async () => {
+    test(`does not trust a watch once ${name || "the directory"} is a mount of ${type}`, async () => {
       await using fixture = await SourceFixture.open();
       let mountInfo = mounted("/", "ext4");
       await using running = await startWide(fixture, DEAF, () => mountInfo);
@@ -141,7 +141,7 @@ suite("a wide task", () => {
     await fixture.stop(running);
   });
 
-  test("notes the folder that its files have moved to, although a link still leads there", async () => {
+  test("records the directory that its files have moved to, even if a link still leads there", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: WIDE_FILES_MIN });
     mkdirSync(fixture.path("logs"));
     const running = await startWithStillFiles(fixture, (file) => [`logs/f${file}x.log`, `${file}\n`]);
@@ -156,7 +156,7 @@ suite("a wide task", () => {
     );
   });
 
-  test("reports a file that is overwritten behind its first bytes while it waits in its series", async () => {
+  test("reports a file that is overwritten after its first bytes while it waits in its series", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: WIDE_FILES_MIN });
     const banner = `${"#".repeat(FINGERPRINT_BYTES)}\n`;
     const nameOf = (file: number) => `app-2026-12-26.${file}.log`;
@@ -164,7 +164,7 @@ suite("a wide task", () => {
     const { deliver } = fixture.sink;
     const overwritten = new Set<number>();
     fixture.sink.deliver = async (delivery, options) => {
-      // The looks reach the next file before this delivery ends.
+      // The polls reach the next file before this delivery ends.
       await nextTurn();
       const next = Number(/(\d+)\.log$/.exec(delivery.file.path)?.[1]) + 1;
       if (
@@ -190,7 +190,7 @@ suite("a wide task", () => {
     await fixture.stop(running);
   });
 
-  test("leaves quiet files alone, but notes that they are there, and checks all in full now and then", async ({
+  test("does not poll quiet files, but records that they exist, and checks them all periodically", async ({
     mock,
   }) => {
     await using fixture = await SourceFixture.open();
@@ -207,7 +207,7 @@ suite("a wide task", () => {
     assert.deepEqual([scans.callCount(), looks.callCount()], [1, running.source.openFiles]);
   });
 
-  test("asks for each quiet file once between two searches", async ({ mock }) => {
+  test("stats each quiet file once between two searches", async ({ mock }) => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture, DEAF);
     await fixture.run(running, 2 * SEARCH_MS);
@@ -221,7 +221,7 @@ suite("a wide task", () => {
     assert.ok(stats.callCount() <= 7 * running.source.openFiles, `${stats.callCount()} calls`);
   });
 
-  test("without a watch sees a write as soon as any task", async () => {
+  test("without a watch, sees a write as soon as any other task does", async () => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture);
     appendFileSync(fixture.path("f1x.log"), "soon\n");
@@ -257,7 +257,7 @@ suite("a wide task", () => {
   });
 
   for (const link of [linkSync, symlinkSync]) {
-    test(`does not trust a watch for a file that is written in another folder: ${link.name}`, async () => {
+    test(`does not trust a watch for a file that is written in another directory: ${link.name}`, async () => {
       await using fixture = await SourceFixture.open({ allow: ["/**"] });
       const far = join(fixture.folder, "far");
       writeFileSync(far, "first\n");
@@ -269,7 +269,7 @@ suite("a wide task", () => {
     });
   }
 
-  test("is hurried by a write only while few files grow, and by a new name always", async () => {
+  test("polls early on a write only while few files grow, and always on a new name", async () => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture);
     const path = fixture.path("f0x.log");
@@ -283,7 +283,7 @@ suite("a wide task", () => {
   });
 });
 
-test("foldersStamp() gives none for a folder that is missing, or has just changed", async () => {
+test("foldersStamp() returns undefined for a directory that is missing, or has just changed", async () => {
   await using fixture = await SourceFixture.open();
   const folder = fixture.path("");
   const settledMs = Number(statOf(folder)?.ctimeMs) + FOLDER_SETTLED_MS;

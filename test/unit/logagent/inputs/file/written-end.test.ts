@@ -12,7 +12,7 @@ import {
   ZEROS_PER_POLL_BYTES,
 } from "../../../../../logagent/inputs/file/fs/zero-padding.ts";
 
-/** A file in which bytes stand at some places, and zeros everywhere else. */
+/** A file with bytes at some offsets, and zeros everywhere else. */
 class Sparse implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), "logagent-written-"));
   readonly fd = openSync(join(this.#folder, "a.log"), "w+");
@@ -81,7 +81,7 @@ suite("writtenSize()", () => {
 });
 
 suite("WrittenEnd.look()", () => {
-  test("finds text behind a gap of zeros within as many looks as that takes, though no time has changed", () => {
+  test("finds text after a run of zeros within the expected number of polls, even if no timestamp has changed", () => {
     using file = new Sparse(GIB, { 0: "abc\n" });
     const end = new WrittenEnd();
     assert.equal(end.look(file.fd, GIB, { touched: true, nowMs: 0 }), 4);
@@ -108,7 +108,7 @@ suite("WrittenEnd.look()", () => {
     assert.equal(look(30 + GAP_WAIT_MS), 20);
   });
 
-  test("sees that another content has taken the place of the text", () => {
+  test("detects that different content has replaced the text", () => {
     using file = new Sparse(GIB, { 0: "abc\n".repeat(5000) });
     const end = new WrittenEnd();
     assert.equal(end.look(file.fd, GIB, { touched: true, nowMs: 0 }), 20_000);
@@ -121,8 +121,8 @@ suite("WrittenEnd.look()", () => {
 
 for (const [name, text, zeros] of [
   ["UTF-16LE text", Buffer.from("a line\r\n".repeat(100_000), "utf16le"), 0],
-  ["text with one zero behind it", Buffer.alloc(1_000_000, "a line\n"), 1],
-  ["text with a few zeros behind it", Buffer.alloc(1_000_000, "a line\n"), 100],
+  ["text with one zero after it", Buffer.alloc(1_000_000, "a line\n"), 1],
+  ["text with a few zeros after it", Buffer.alloc(1_000_000, "a line\n"), 100],
 ] as const)
   test(`writtenSize() reads the zeros at the end of ${name} once, and not once for each byte of text`, ({
     mock,

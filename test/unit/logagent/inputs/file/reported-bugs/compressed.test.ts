@@ -17,7 +17,7 @@ import {
 
 suite("a file that is compressed after it was rotated", () => {
   for (const kind of ["gz", "zst"] as const) {
-    test(`with unread lines, while it is held: it is read to its end, its .${kind} is not`, async () => {
+    test(`is read to its end if it is open with unread lines, and its .${kind} is not read`, async () => {
       await using fixture = await openCase();
       const noise = randomBytes(6000).toString("hex").match(/.{60}/g) ?? [];
       writeFileSync(fixture.path("app.log"), text(noise));
@@ -33,7 +33,7 @@ suite("a file that is compressed after it was rotated", () => {
       await fixture.stop(running);
     });
 
-    test(`with unread lines, to .${kind}, while the agent is down: its rest is read, once`, async () => {
+    test(`has its unread lines shipped once from the .${kind}, if the agent was down`, async () => {
       await using fixture = await openCase();
       writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 100)));
       let running = fixture.start({ path: fixture.path("app.log") });
@@ -59,7 +59,7 @@ suite("a file that is compressed after it was rotated", () => {
     ["renamed to what is no compressed file's name", (path: string) => renameSync(path, `${path}.bak`)],
     ["deleted", unlinkSync],
   ] as const) {
-    test(`and ${what} after that, while the agent is down: its rest is lost, which is said`, async () => {
+    test(`and then ${what}, while the agent is down, gets a loss record for its rest`, async () => {
       await using fixture = await openCase();
       writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 100)));
       let running = fixture.start({ path: fixture.path("app.log") });
@@ -81,7 +81,7 @@ suite("a file that is compressed after it was rotated", () => {
     });
   }
 
-  test("beside one that begins like it: what is known by a few bytes is not taken for another", async () => {
+  test("is not confused with a file that starts alike, if only a few of its bytes are known", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "log\n");
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -98,7 +98,7 @@ suite("a file that is compressed after it was rotated", () => {
   });
 
   for (const name of ["app.log.1.gz", "saved.gz"]) {
-    test(`and renamed on from ${name} while it is looked for: its rest is read, whenever that happens`, async () => {
+    test(`has its rest read even if it is renamed from ${name} at any point of the search`, async () => {
       for (let atLook = 1; atLook <= 8; atLook += 1) {
         await using fixture = await openCase();
         writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 100)));
@@ -127,7 +127,7 @@ suite("a file that is compressed after it was rotated", () => {
     });
   }
 
-  test("one rotation later, while the agent is down: both generations are read, in order", async () => {
+  test("one rotation later, while the agent is down: both rotated files are read in order", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -147,7 +147,7 @@ suite("a file that is compressed after it was rotated", () => {
     await fixture.stop(running);
   });
 
-  test("as a copy, after both it and the copy were found: it is read on under one id", async () => {
+  test("resumes under the same id if its copy is compressed after both were found", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 100)));
     let running = fixture.start({ path: fixture.path("app.log*") });
@@ -165,7 +165,7 @@ suite("a file that is compressed after it was rotated", () => {
     await fixture.stop(running);
   });
 
-  test("and read to its end before: nothing comes again, whatever matches the compressed one", async () => {
+  test("is not shipped again if it was fully read, whichever entry matches the archive", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 500)));
     let running = fixture.start({ path: fixture.path("app.log*") });

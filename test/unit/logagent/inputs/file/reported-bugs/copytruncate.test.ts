@@ -16,7 +16,7 @@ import { Origins } from "../../../../../../logagent/inputs/file/rotation/origins
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import { copyTruncate, kernelTick, losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
 
-/** A file of which ten lines are shipped, ten wait for their topic, and ten were only seen. */
+/** A file with ten lines shipped, ten waiting for their topic, and ten only seen. */
 async function openBehind(fixture: SourceFixture): Promise<Running> {
   writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
   const running = fixture.start({ path: fixture.path("app.log") });
@@ -35,13 +35,13 @@ async function look(fixture: SourceFixture, running: Running): Promise<void> {
   await running.source.poll();
 }
 
-/** Of those of known extent; what came after the last look nobody knows. */
+/** Only losses of known size. What was written after the last poll is unknown. */
 function known(fixture: SourceFixture) {
   return losses(fixture).filter(([, to]) => to !== "unknown");
 }
 
 suite("a file that is copied and truncated before it was read to its end", () => {
-  test("is read on in the copy, before what is written next", async () => {
+  test("resumes in the copy before the new content is read", async () => {
     await using fixture = await openCase();
     const running = await openBehind(fixture);
     appendFileSync(fixture.path("app.log"), text(numbered("app", 30, 10)));
@@ -57,7 +57,7 @@ suite("a file that is copied and truncated before it was read to its end", () =>
     await fixture.stop(running);
   });
 
-  test("has lost what was written after the copy was made", async () => {
+  test("loses the lines that were written after the copy was made", async () => {
     await using fixture = await openCase();
     const running = await openBehind(fixture);
     copyFileSync(fixture.path("app.log"), fixture.path("app.log.1"));
@@ -73,7 +73,7 @@ suite("a file that is copied and truncated before it was read to its end", () =>
     await fixture.stop(running);
   });
 
-  test("is read on in the copy that is moved on while its topic takes nothing", async () => {
+  test("resumes in a copy that is renamed while its topic accepts nothing", async () => {
     await using fixture = await openCase();
     const running = await openBehind(fixture);
     copyTruncate(fixture.path("app.log"), fixture.path("app.log.1"));
@@ -89,7 +89,7 @@ suite("a file that is copied and truncated before it was read to its end", () =>
     await fixture.stop(running);
   });
 
-  test("is not read on in a file of another content", async () => {
+  test("does not resume in a file with different content", async () => {
     await using fixture = await openCase();
     const running = await openBehind(fixture);
     const { length } = readFileSync(fixture.path("app.log"));
@@ -98,7 +98,7 @@ suite("a file that is copied and truncated before it was read to its end", () =>
     await look(fixture, running);
     fixture.sink.openTopic("t");
     await fixture.run(running, SETTLED_MS);
-    // By its name and birth it is the copy of a later content.
+    // Its name and creation time make it the copy of a later stream.
     assert.deepEqual(fixture.sink.lines(), [...numbered("app", 0, 20), ...numbered("other", 0, 100)]);
     assert.notEqual(fixture.sink.arrived[20]?.fileId, fixture.sink.arrived[0]?.fileId);
     assert.deepEqual(known(fixture), [
@@ -109,7 +109,7 @@ suite("a file that is copied and truncated before it was read to its end", () =>
 });
 
 for (const entry of ["app.log", "app.log*"]) {
-  test(`${entry} is copied into the same file again and again: each line comes once, in order`, async () => {
+  test(`${entry} is repeatedly copied over the same file: each line arrives once, in order`, async () => {
     await using fixture = await openCase();
     const running = fixture.start({ path: fixture.path(entry) });
     for (const from of [10, 30, 50]) {
@@ -126,7 +126,7 @@ for (const entry of ["app.log", "app.log*"]) {
   });
 }
 
-test("an empty log is filled, copied and truncated between two looks: the copy is shipped", async () => {
+test("an empty log is filled, copied and truncated between two polls: the copy is shipped", async () => {
   await using fixture = await openCase();
   writeFileSync(fixture.path("app.log"), "");
   const running = fixture.start({ path: fixture.path("app.log") });
@@ -140,7 +140,7 @@ test("an empty log is filled, copied and truncated between two looks: the copy i
   await fixture.stop(running);
 });
 
-test("a copy that is compressed while the search compares it comes once", async (t) => {
+test("a copy that is compressed while the search compares it is shipped once", async (t) => {
   await using fixture = await openCase();
   writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
   const running = fixture.start({ path: fixture.path("app.log") });

@@ -6,9 +6,9 @@ const DAY_MS = 24 * 3600 * 1000;
 const NS_PER_MS = 1_000_000n;
 const TIMES = ["birthtime", "mtime", "ctime"] as const;
 
-/** Lets days pass between two moments of a test: by the agent's clock, and in what the kernel tells it of files. */
+/** Lets days pass in a test, both on the agent's clock and in the file times that it sees. */
 export class Days implements Disposable {
-  /** When one passed, in milliseconds since the Unix epoch. */
+  /** When each day passed, in milliseconds since the Unix epoch. */
   readonly #passedAtMs: number[] = [];
 
   constructor(fixture: SourceFixture) {

@@ -6,7 +6,7 @@ import { LINGER_MS } from "../../../../../../logagent/inputs/file/reader/tailer.
 import { losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
 
 suite("a file that is deleted", () => {
-  test("with unread lines while it is held is read to its end, its last line without newline too", async () => {
+  test("is read to its end if it is open, including a last line without a newline", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -19,7 +19,7 @@ suite("a file that is deleted", () => {
     await fixture.stop(running);
   });
 
-  test("and still written to by whoever has it open is read on", async () => {
+  test("is still read while its writer has it open", async () => {
     await using fixture = await openCase();
     const writer = openSync(fixture.path("app.log"), "a");
     writeSync(writer, "1\n");
@@ -34,7 +34,7 @@ suite("a file that is deleted", () => {
     await fixture.stop(running);
   });
 
-  test("is let go by itself, nothing else needs to happen, and leaves no checkpoint", async () => {
+  test("is closed without any further event, and leaves no checkpoint", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -47,7 +47,7 @@ suite("a file that is deleted", () => {
     await fixture.stop(running);
   });
 
-  test("and made again under its name is read from its start, also when it is longer and begins alike", async () => {
+  test("and recreated is read from its start, even if it is longer and starts alike", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "start\n1\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -61,7 +61,7 @@ suite("a file that is deleted", () => {
     await fixture.stop(running);
   });
 
-  test("while the destination takes nothing is kept until it does, however long that is", async () => {
+  test("stays open for as long as the destination accepts nothing", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 5000)));
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -78,7 +78,7 @@ suite("a file that is deleted", () => {
     await fixture.stop(running);
   });
 
-  test("and made again with the same content, by each run of a job, is read each time", async () => {
+  test("and recreated with the same content by each run of a job is read each time", async () => {
     await using fixture = await openCase();
     const running = fixture.start({ path: fixture.path("*.log") });
     for (let turn = 0; turn < 4; turn++) {

@@ -4,8 +4,8 @@ import { suite, test } from "node:test";
 import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { openCase, SETTLED_MS, whileDown } from "./tail-case.ts";
 
-suite("files that come later", () => {
-  test("in folders that come later, by wildcards in the folders' names", async () => {
+suite("files that appear later", () => {
+  test("are found in new directories that a wildcard matches", async () => {
     await using fixture = await openCase();
     const running = fixture.start({ path: fixture.path("svc-*/day-*/*.log") });
     await fixture.run(running, 1000);
@@ -18,7 +18,7 @@ suite("files that come later", () => {
     await fixture.stop(running);
   });
 
-  test("in a folder that is removed and made again", async () => {
+  test("are found in a directory that is removed and recreated", async () => {
     await using fixture = await openCase();
     const running = fixture.start({ path: fixture.path("svc/*.log") });
     for (let turn = 0; turn < 3; turn++) {
@@ -32,7 +32,7 @@ suite("files that come later", () => {
     await fixture.stop(running);
   });
 
-  test("of whose name the pattern is made: the right spelling is said", async () => {
+  test("get a hint with the escaped path if they are named exactly like the glob", async () => {
     await using fixture = await openCase();
     const running = fixture.start({ path: fixture.path("[shop][sql server].log") });
     writeFileSync(fixture.path("[shop][sql server].log"), "1\n");
@@ -49,7 +49,7 @@ suite("files that come later", () => {
     await fixture.stop(running);
   });
 
-  test("where there was nothing at the start, not even the folder", async () => {
+  test("are found even if their directory did not exist at the start", async () => {
     await using fixture = await openCase();
     const running = fixture.start({ path: fixture.path("not/yet/app.log") });
     await fixture.run(running, SETTLED_MS);
@@ -60,7 +60,7 @@ suite("files that come later", () => {
     await fixture.stop(running);
   });
 
-  test("moved into the pattern, written before: they are read from their start", async () => {
+  test("are read from their start if they are moved into the glob with existing content", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.tmp"), "1\n2\n");
     const running = fixture.start({ path: fixture.path("*.log"), from: "end" });
@@ -71,7 +71,7 @@ suite("files that come later", () => {
     await fixture.stop(running);
   });
 
-  test("when only what is new is wanted: what is written while the agent is down is new", async () => {
+  test("are shipped with from: end if they were written while the agent was down", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("old.log"), "old\n");
     let running = fixture.start({ path: fixture.path("*.log"), from: "end" });
@@ -88,8 +88,8 @@ suite("files that come later", () => {
   });
 });
 
-suite("files that are there", () => {
-  test("and old are left alone until they are written to; then all of them is read", async () => {
+suite("existing files", () => {
+  test("are ignored if they are old, until they are written to, and are then read in full", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("old.log"), "1\n");
     utimesSync(fixture.path("old.log"), 1000, 1000);
@@ -103,7 +103,7 @@ suite("files that are there", () => {
     await fixture.stop(running);
   });
 
-  test("and named by two entries are read once, by the first, and the other says so", async () => {
+  test("that match two entries are read once, by the first, and the other reports the overlap", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const first = fixture.start({ path: fixture.path("app.log"), topic: "first" });

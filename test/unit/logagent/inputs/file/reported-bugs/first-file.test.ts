@@ -15,8 +15,8 @@ import {
   text,
 } from "./tail-case.ts";
 
-suite("a log that begins after the agent", () => {
-  test("is rotated twice before the first look at it: all lines come, in order", async () => {
+suite("a log that is created after the agent starts", () => {
+  test("is shipped in order, even if it is rotated twice before the first poll", async () => {
     for (const isCompressed of [false, true]) {
       await using fixture = await openCase();
       const running = fixture.start({ path: fixture.path("app.log") });
@@ -38,8 +38,8 @@ suite("a log that begins after the agent", () => {
   });
 });
 
-suite("a rotated file that was shipped to its end, and is deleted after a kill", () => {
-  test("is no loss", async () => {
+suite("a fully shipped rotated file that is deleted after a kill", () => {
+  test("is not reported as lost", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -54,11 +54,11 @@ suite("a rotated file that was shipped to its end, and is deleted after a kill",
   });
 });
 
-test("a rotation overtakes the first look of a run, and the agent is killed: the next run finds all files", async (t) => {
+test("a rotation precedes the first poll of a run, and the agent is killed: the next run finds all files", async (t) => {
   await using fixture = await openCase();
   let running = fixture.start({ path: fixture.path("*.log") });
   await fixture.step(running);
-  const names = (generation: number) => `app.log.${generation}`;
+  const names = (nth: number) => `app.log.${nth}`;
   running = await afterKill(fixture, running, () => rotateAgain(fixture, names, 2, 0));
   const { take } = Survey.prototype;
   const overtaken = async function (this: Survey, options: Parameters<typeof take>[0]) {

@@ -222,13 +222,12 @@ class PlainWriter implements Disposable {
     compression: "none" | "compress" | "delaycompress",
     afterCopy?: () => Promise<void>,
   ): Promise<void> {
-    const name = (generation: number) => `${this.#path}.${generation}`;
+    const name = (nth: number) => `${this.#path}.${nth}`;
     await kernelTick();
     if (compression === "delaycompress" && existsSync(name(1))) compress(name(1), "gz");
-    for (let generation = 9; generation > 0; generation--)
+    for (let nth = 9; nth > 0; nth--)
       for (const suffix of ["", ".gz"])
-        if (existsSync(name(generation) + suffix))
-          renameSync(name(generation) + suffix, name(generation + 1) + suffix);
+        if (existsSync(name(nth) + suffix)) renameSync(name(nth) + suffix, name(nth + 1) + suffix);
     writeFileSync(name(1), readFileSync(this.#path));
     await afterCopy?.();
     truncateSync(this.#path, 0);
@@ -336,7 +335,7 @@ suite("copytruncate of a writer without O_APPEND (logrotate 286 and 363, remote_
     assertSettled(fixture);
   });
 
-  test("an earlier generation that is compressed late is not taken for its copy", async () => {
+  test("an older rotated file that is compressed late is not taken for its copy", async () => {
     await using fixture = await openCase();
     using writer = new PlainWriter(fixture.path("app.log"));
     for (let rotation = 0; rotation < 2; rotation++) {

@@ -12,7 +12,7 @@ import {
 import { suite, test } from "node:test";
 import { linesAt, numbered, openCase, SETTLED_MS, text, whileDown } from "./tail-case.ts";
 
-/** Writes files until one gets the inode of the one that was deleted; the filesystem gives it away again at once, mostly. */
+/** Creates files until one reuses the deleted file's inode. Most file systems reuse it at once. */
 function writeOnInode(path: string, ino: number, content: string): boolean {
   for (let i = 0; i < 50; i++) {
     const candidate = i === 0 ? path : `${path}.candidate-${i}`;
@@ -24,8 +24,8 @@ function writeOnInode(path: string, ino: number, content: string): boolean {
   return false;
 }
 
-suite("an inode that is used again", () => {
-  test("by a longer file of the same name is read from its start", async () => {
+suite("a file that reuses an inode", () => {
+  test("is read from its start if it is longer and has the same name", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.csv"), "a;b\n1;2\n");
     let running = fixture.start({ path: fixture.path("*.csv") });
@@ -40,12 +40,12 @@ suite("an inode that is used again", () => {
     await fixture.stop(running);
   });
 
-  test("by a file of another name, in a folder where files come and go, is read from its start", async () => {
+  test("is read from its start if it has another name, in a directory where files come and go", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("0940.data"), text(numbered("0940", 0, 50)));
     const running = fixture.start({ path: fixture.path("*.data") });
     await fixture.step(running);
-    // Held open it keeps its inode; let go, and the next file gets it.
+    // The inode is reused only after the file is closed.
     unlinkSync(fixture.path("0940.data"));
     await fixture.run(running, 90_000);
     assert.equal(running.source.openFiles, 0);
@@ -55,7 +55,7 @@ suite("an inode that is used again", () => {
     await fixture.stop(running);
   });
 
-  test("by the live file, of a generation that rotation deleted", async () => {
+  test("is read from its start if it is the active file, and the inode was that of a deleted rotated file", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "banner\n0\n");
     const running = fixture.start({ path: fixture.path("app.log*") });
@@ -75,8 +75,8 @@ suite("an inode that is used again", () => {
   });
 });
 
-suite("files that look like each other", () => {
-  test("begin with the same four kilobytes: both are read", async () => {
+suite("files that look alike", () => {
+  test("are both read if they start with the same four kilobytes", async () => {
     await using fixture = await openCase();
     const banner = text(numbered("license", 0, 300));
     writeFileSync(fixture.path("a.log"), `${banner}a\n`);
@@ -91,7 +91,7 @@ suite("files that look like each other", () => {
     await fixture.stop(running);
   });
 
-  test("are the same, byte for byte: both are read", async () => {
+  test("are both read if they are identical", async () => {
     await using fixture = await openCase();
     for (const name of ["a.log", "b.log"]) writeFileSync(fixture.path(name), "job done\n");
     let running = fixture.start({ path: fixture.path("*.log") });
@@ -105,7 +105,7 @@ suite("files that look like each other", () => {
     await fixture.stop(running);
   });
 
-  test("are empty at first: each is read when it is written to", async () => {
+  test("are each read when written to, if they start empty", async () => {
     await using fixture = await openCase();
     const names = ["a.log", "b.log", "c.log"];
     for (const name of names) writeFileSync(fixture.path(name), "");
@@ -117,7 +117,7 @@ suite("files that look like each other", () => {
     await fixture.stop(running);
   });
 
-  test("are one line long, or one byte: they are read at once, no size is waited for", async () => {
+  test("are read at once even if they have only one line or one byte", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("a.log"), "\n");
     writeFileSync(fixture.path("b.log"), "x\n");
@@ -129,7 +129,7 @@ suite("files that look like each other", () => {
 });
 
 suite("one file", () => {
-  test("with two names, hard links, is read once", async () => {
+  test("with two hard links is read once", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("a.log"), "1\n");
     linkSync(fixture.path("a.log"), fixture.path("b.log"));
@@ -144,7 +144,7 @@ suite("one file", () => {
     await fixture.stop(running);
   });
 
-  test("that is touched, or whose mode is changed, is not read again", async () => {
+  test("is not read again after touch or chmod", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     let running = fixture.start({ path: fixture.path("app.log") });

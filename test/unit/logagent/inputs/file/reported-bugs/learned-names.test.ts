@@ -6,7 +6,7 @@ import { Scenario } from "./scenario.ts";
 
 const LONG_LINE = "a first line, long enough to tell this log from all the others around it";
 
-/** The live name, and the name of its nth generation. */
+/** The active name, and the name of its nth rotated file. */
 const NAMES: readonly (readonly [string, (n: number) => string])[] = [
   ["latest.log", (n) => `2026-12-25-${n}.log.gz`],
   ["access.log", (n) => `access-2026-12-25T1${n}-00-00.000-${n === 2 ? "time" : "size"}.log.gz`],
@@ -18,7 +18,7 @@ const NAMES: readonly (readonly [string, (n: number) => string])[] = [
   ["app2.log", (n) => `app22026122${n}.log`],
 ];
 
-suite("generations that are named like the known one are shipped after a stop", () => {
+suite("rotated files that are named like a known one are shipped after a stop", () => {
   for (const [live, nameOf] of NAMES) {
     test(`${live} as ${nameOf(1)}`, async () => {
       await using scenario = await Scenario.open();
@@ -41,7 +41,7 @@ for (const [own, other, notes] of [
   ["1.bak", "2.bak", 0],
   ["old/worker-1.log", "old/worker-2.log", 0],
 ] as const) {
-  test(`${other} is not shipped because worker-1.log went to ${own}`, async () => {
+  test(`${other} is not shipped just because worker-1.log was rotated to ${own}`, async () => {
     await using scenario = await Scenario.open();
     await scenario.write("worker-1.log");
     await scenario.start("worker-1.log");
@@ -56,7 +56,7 @@ for (const [own, other, notes] of [
   });
 }
 
-/** The pattern, the live name of a day, and where that file is put when its day is over. */
+/** The glob, the active name for a day, and where that file is moved when the day is over. */
 const DAYS: readonly (readonly [string, (day: number) => string, (live: string) => string])[] = [
   ["**/*.log", (day) => `2026-12-${day + 10}/e.log`, (live) => `${live}.gz`],
   ["*/e.log", (day) => `2026-12-${day + 10}/e.log`, (live) => `${live}.gz`],
@@ -69,7 +69,7 @@ const DAYS: readonly (readonly [string, (day: number) => string, (live: string) 
   ["*.log", (day) => `e-12-${day}-2026.log`, (live) => `${live}.gz`],
 ];
 
-suite("the days of a stop are shipped in order", () => {
+suite("the days that pass while the agent is stopped are shipped in order", () => {
   for (const [pattern, liveOf, archivedOf] of DAYS) {
     test(`${pattern} with ${archivedOf(liveOf(8))}`, async () => {
       await using scenario = await Scenario.open();
@@ -87,7 +87,7 @@ suite("the days of a stop are shipped in order", () => {
   }
 });
 
-suite("a link that is switched from day to day during a stop loses no day", () => {
+suite("a link that is switched daily while the agent is stopped loses no day", () => {
   for (const [link, pattern, fileOf] of [
     ["latest", "latest/dag.log", (day: number) => `2026-12-${day}/dag.log`],
     ["latest", "latest/*.log", (day: number) => `2026-12-${day}/dag.log`],
@@ -117,7 +117,7 @@ suite("a link that is switched from day to day during a stop loses no day", () =
   }
 });
 
-test("a writer that counts on behind the extension, and compresses each full file, keeps its order and its names", async () => {
+test("a writer that appends a counter to the name, and compresses each full file, keeps its order and its paths", async () => {
   await using scenario = await Scenario.open();
   const nameOf = (part: number) => `app-2026-12-20.log${part === 0 ? "" : `.${part}`}`;
   const begin = async (part: number) => {
@@ -136,19 +136,19 @@ test("a writer that counts on behind the extension, and compresses each full fil
   assert.equal(scenario.fixture.sink.arrived.at(-1)?.path, scenario.fixture.path(nameOf(3)));
 });
 
-suite("a learned name makes no stranger a generation", () => {
-  for (const [pattern, live, own, stranger] of [
+suite("a learned name template does not match unrelated files", () => {
+  for (const [pattern, live, own, unrelated] of [
     ["app.log", "app.log", "2026-12-21/app.log", "2026-12-22-loadtest/app.log"],
     ["latest.log", "latest.log", "2026-12-25-1.log.gz", "2026-12-25-8080.log"],
     ["worker1.log", "worker1.log", "old/2026-12-25-w1.log", "old/2026-12-25-w2.log"],
     ["*.log", "job-1.log", "done/job-1.log", "done/job-77.log"],
   ] as const) {
-    test(`${stranger} beside ${own}`, async () => {
+    test(`${unrelated} beside ${own}`, async () => {
       await using scenario = await Scenario.open();
       await scenario.write(live, LONG_LINE);
       await scenario.start(pattern);
       await scenario.whileDown(async () => {
-        await scenario.writeForeign(stranger);
+        await scenario.writeForeign(unrelated);
         await scenario.move(live, own);
         await scenario.write(live);
       });
@@ -157,7 +157,7 @@ suite("a learned name makes no stranger a generation", () => {
   }
 });
 
-test("a shipped day that is copied beside the moved ones does not come again", async () => {
+test("a shipped day that is copied beside the moved ones is not shipped again", async () => {
   await using scenario = await Scenario.open();
   for (const day of [18, 19]) await scenario.write(`e-2026-12-${day}.log`);
   await scenario.start("*.log");

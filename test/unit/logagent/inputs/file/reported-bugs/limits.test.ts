@@ -3,8 +3,8 @@ import { appendFileSync, mkdirSync, renameSync, unlinkSync, writeFileSync } from
 import { suite, test } from "node:test";
 import { copyTruncate, losses, openCase, SETTLED_MS, whileDown } from "./tail-case.ts";
 
-suite("what cannot be had any more is said", () => {
-  test("lines written behind the last look, and truncated away", async () => {
+suite("a loss record is written for", () => {
+  test("lines that were written after the last poll, and then truncated", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -16,7 +16,7 @@ suite("what cannot be had any more is said", () => {
     await fixture.stop(running);
   });
 
-  test("the rest of a file that moved, while the agent was down, to where nobody looks", async () => {
+  test("the rest of a file that was moved out of the searched directories while the agent was down", async () => {
     await using fixture = await openCase();
     mkdirSync(fixture.path("live"));
     mkdirSync(fixture.path("archive/2026/11"), { recursive: true });
@@ -33,7 +33,7 @@ suite("what cannot be had any more is said", () => {
     await fixture.stop(running);
   });
 
-  test("the beginning of a line, of a file that was deleted while the agent was down", async () => {
+  test("an unfinished line in a file that was deleted while the agent was down", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n2\npart");
     let running = fixture.start({ path: fixture.path("app.log") });

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { losses, openCase, SETTLED_MS } from "./tail-case.ts";
 
 suite("a line", () => {
-  test("longer than any buffer comes in parts, all of it, and those around it come too", async () => {
+  test("longer than any buffer arrives completely in parts, along with its neighbours", async () => {
     await using fixture = await openCase();
     const long = "x".repeat(3_000_000);
     writeFileSync(fixture.path("app.log"), `before\n${long}\nafter\n`);
@@ -17,7 +17,7 @@ suite("a line", () => {
     await fixture.stop(running);
   });
 
-  test("longer than any buffer at the end of a file that is rotated", async () => {
+  test("longer than any buffer arrives from the end of a rotated file", async () => {
     await using fixture = await openCase();
     const long = "x".repeat(3_000_000);
     writeFileSync(fixture.path("app.log"), "before\n");
@@ -31,7 +31,7 @@ suite("a line", () => {
     await fixture.stop(running);
   });
 
-  test("that is written byte by byte, with pauses, comes once and whole", async () => {
+  test("that is written byte by byte, with pauses, arrives once and complete", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -43,7 +43,7 @@ suite("a line", () => {
     await fixture.stop(running);
   });
 
-  test("that is empty comes as an empty line", async () => {
+  test("that is empty arrives as an empty line", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "\n\r\na\n\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -52,7 +52,7 @@ suite("a line", () => {
     await fixture.stop(running);
   });
 
-  test("of bytes that are no text comes as it is", async () => {
+  test("of binary data arrives unchanged", async () => {
     await using fixture = await openCase();
     const bytes = Buffer.from(Array.from({ length: 256 }, (_, i) => i).filter((i) => i !== 10 && i !== 13));
     writeFileSync(fixture.path("app.log"), Buffer.concat([bytes, Buffer.from("\n")]));
@@ -62,9 +62,9 @@ suite("a line", () => {
     await fixture.stop(running);
   });
 
-  test("in Shift JIS, whose second bytes may look like others, comes in UTF-8", async () => {
+  test("in Shift JIS, whose second bytes may look like ASCII, arrives in UTF-8", async () => {
     await using fixture = await openCase();
-    // "表示" is 95 5c 8e a6: its second byte is a backslash's.
+    // "表示" is 95 5c 8e a6: its second byte is a backslash in ASCII.
     writeFileSync(fixture.path("app.log"), Buffer.from([0x95, 0x5c, 0x8e]));
     const running = fixture.start({ path: fixture.path("app.log"), encoding: "shift_jis" });
     await fixture.step(running);
@@ -77,7 +77,7 @@ suite("a line", () => {
     await fixture.stop(running);
   });
 
-  test("of a stack trace stays with its record, also when the file is rotated in the middle", async () => {
+  test("of a stack trace stays with its record, even if the file is rotated in the middle", async () => {
     await using fixture = await openCase();
     const trace = "java.lang.IllegalStateException: no\n\tat a.B.c(B.java:1)\n\tat a.B.d(B.java:2)";
     writeFileSync(fixture.path("app.log"), `one\n${trace.slice(0, 40)}`);

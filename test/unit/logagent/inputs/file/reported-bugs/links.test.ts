@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import type { SourceFixture } from "../../../../../support/source-fixture.ts";
 import { openCase, SETTLED_MS } from "./tail-case.ts";
 
-/** Points the link somewhere else in one step. */
+/** Repoints the link atomically. */
 function switchLink(fixture: SourceFixture, name: string, target: string): void {
   symlinkSync(fixture.path(target), fixture.path(`${name}.next`));
   renameSync(fixture.path(`${name}.next`), fixture.path(name));
@@ -26,7 +26,7 @@ suite("a symbolic link", () => {
     await fixture.stop(running);
   });
 
-  test("that is switched forth and back: no line is missed, none comes twice", async () => {
+  test("that is switched back and forth: no line is missed or duplicated", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("one.txt"), "1\n");
     writeFileSync(fixture.path("two.txt"), "2\n");
@@ -46,7 +46,7 @@ suite("a symbolic link", () => {
     await fixture.stop(running);
   });
 
-  test("to a link to a file that is rotated behind it, as container runtimes do", async () => {
+  test("to a link whose target is rotated, as with container runtimes, is followed", async () => {
     await using fixture = await openCase();
     for (const folder of ["containers", "pods", "docker"]) mkdirSync(fixture.path(folder));
     const file = fixture.path("docker/c1-json.log");
@@ -73,7 +73,7 @@ suite("a symbolic link", () => {
     await fixture.stop(running);
   });
 
-  test("and nine more to one file: it is read once", async () => {
+  test("and nine more to the same file: the file is read once", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("target.txt"), "1\n");
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -85,7 +85,7 @@ suite("a symbolic link", () => {
     await fixture.stop(running);
   });
 
-  test("that leads nowhere yet is followed when its file is there", async () => {
+  test("that is dangling is followed once its target exists", async () => {
     await using fixture = await openCase();
     symlinkSync(fixture.path("late.txt"), fixture.path("app.log"));
     const running = fixture.start({ path: fixture.path("app.log") });

@@ -23,7 +23,7 @@ const HOUR_MS = 3_600_000;
 
 /** A log whose last line is an hour old. Returns that time. */
 function writeIdleLog(fixture: SourceFixture): Date {
-  // Only a whole second passes through `utimes` unchanged.
+  // Only whole seconds pass through `utimes` unchanged.
   const writtenAt = new Date(Math.floor(Date.now() / 1000) * 1000 - HOUR_MS);
   writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
   utimesSync(fixture.path("app.log"), writtenAt, writtenAt);
@@ -37,11 +37,11 @@ async function compressAsLogrotate(fixture: SourceFixture, writtenAt: Date): Pro
   utimesSync(fixture.path("app.log.1.gz"), writtenAt, writtenAt);
 }
 
-suite("a compressed file with the time that its log had before the rotation", () => {
+suite("an archive with the mtime that its log had before the rotation", () => {
   for (const isDown of [false, true]) {
     const when = isDown ? "while the agent is down" : "while the agent runs";
 
-    test(`has a line that was written at the reopening, ${when}: each line once`, async () => {
+    test(`has a line that was written on reopening, ${when}: each line arrives once`, async () => {
       await using fixture = await openCase();
       const writtenAt = writeIdleLog(fixture);
       let running = fixture.start({ path: fixture.path("app.log") });
@@ -60,7 +60,7 @@ suite("a compressed file with the time that its log had before the rotation", ()
       await fixture.stop(running);
     });
 
-    test(`is made of a copy that is not shipped yet, ${when}: each line once`, async () => {
+    test(`is made from a copy that is not shipped yet, ${when}: each line arrives once`, async () => {
       await using fixture = await openCase();
       const writtenAt = writeIdleLog(fixture);
       fixture.sink.closeTopic("t");
@@ -88,7 +88,7 @@ suite("a compressed file with the time that its log had before the rotation", ()
   }
 });
 
-suite("an empty log that is written, copied and truncated between two looks", () => {
+suite("an empty log that is written, copied and truncated between two polls", () => {
   async function lookAfterRotation(fixture: SourceFixture): Promise<Running> {
     writeFileSync(fixture.path("app.log"), "");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -120,7 +120,7 @@ suite("an empty log that is written, copied and truncated between two looks", ()
   });
 });
 
-suite("a log with only a header that is written, copied and truncated between two looks", () => {
+suite("a log with only a header that is written, copied and truncated between two polls", () => {
   for (const later of [0, 3]) {
     test(`ships its copy, if it has the header again and ${later} more lines`, async () => {
       await using fixture = await openCase();
@@ -142,7 +142,7 @@ suite("a log with only a header that is written, copied and truncated between tw
   }
 });
 
-test("ScanTiming.scanned() limits the pause after a scan in which the agent was stopped for an hour", () => {
+test("ScanSchedule.scanned() limits the pause after a scan during which the agent was suspended for an hour", () => {
   const timing = new ScanSchedule();
   timing.scanned({ beganAtMs: 0, endedAtMs: HOUR_MS, isStale: false });
   assert.equal(timing.nextMs, HOUR_MS + REST_MAX_MS);

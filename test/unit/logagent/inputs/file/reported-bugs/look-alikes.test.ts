@@ -29,7 +29,7 @@ import {
 } from "./tail-case.ts";
 
 for (const keepsTime of [true, false]) {
-  test(`equal nights are each shipped after a stop, if the compressor ${keepsTime ? "keeps" : "drops"} their times`, async () => {
+  test(`identical nightly logs are each shipped after a stop, if the compressor ${keepsTime ? "keeps" : "drops"} their times`, async () => {
     await using fixture = await openCase();
     const night = async (day: number) => {
       const path = await endDay(fixture, day, create);
@@ -74,17 +74,17 @@ for (const rotate of [create, copyTruncate]) {
   }
 }
 
-const STRANGERS: Readonly<Record<string, (fixture: SourceFixture) => void>> = {
-  "the compressed log of the same name in a folder below": (fixture) => {
+const UNRELATED: Readonly<Record<string, (fixture: SourceFixture) => void>> = {
+  "the compressed log of the same name in a subdirectory": (fixture) => {
     mkdirSync(fixture.path("tenant"));
     writeFileSync(fixture.path("tenant/app.log-20260101"), "secret\n");
     compress(fixture.path("tenant/app.log-20260101"), "gz");
   },
-  "a numbered log beside dated generations": (fixture) =>
+  "a numbered log beside dated rotated files": (fixture) =>
     writeFileSync(fixture.path("app.log.2"), "secret\n"),
 };
-for (const [name, make] of Object.entries(STRANGERS)) {
-  test(`${name} gets a note, and is not shipped`, async () => {
+for (const [name, make] of Object.entries(UNRELATED)) {
+  test(`${name} is reported as ambiguous, and is not shipped`, async () => {
     await using fixture = await openCase();
     const running = await whileDown(fixture, await start(fixture, "one"), async () => {
       await endDay(fixture, 1, create);
@@ -96,7 +96,7 @@ for (const [name, make] of Object.entries(STRANGERS)) {
   });
 }
 
-test("a generation that is unpacked by hand is not shipped again", async () => {
+test("a rotated file that is decompressed by hand is not shipped again", async () => {
   await using fixture = await openCase();
   const running = await start(fixture, "one");
   const { mtime } = statSync(await endDay(fixture, 1, create));
@@ -107,7 +107,7 @@ test("a generation that is unpacked by hand is not shipped again", async () => {
   assert.deepEqual(await finish(fixture, running), ["one", "two"]);
 });
 
-test("a generation that was there at the first start does not take the later ones from their log", async () => {
+test("a rotated file that existed at the first start does not take later rotated files from their log", async () => {
   await using fixture = await openCase();
   writeFileSync(fixture.path("app.0.log"), "old\n");
   let running = await start(fixture, "app line 0", "*.log");
@@ -118,13 +118,13 @@ test("a generation that was there at the first start does not take the later one
   assert.deepEqual(linesAt(fixture, "app.log"), numbered("app", 0, 51));
 });
 
-test("a copy is no new generation if the truncation comes in the middle of the search", async ({ mock }) => {
+test("a copy is not a new stream if the truncation happens during the search", async ({ mock }) => {
   await using fixture = await openCase();
   const running = await whileDown(fixture, await start(fixture, "one"), async () => {
     await write(fixture, "two");
     copyFileSync(fixture.path("app.log"), fixture.path("app.log.1"));
   });
-  // The search asks for orphans before it checks the live file, and again right before it judges the copy.
+  // The search asks for orphans before it checks the active file, and again right before it classifies the copy.
   const truncate = () => {
     writeFileSync(fixture.path("app.log"), "three\n");
     return [];
@@ -186,7 +186,7 @@ async function write(fixture: SourceFixture, line: string): Promise<void> {
   await kernelTick();
 }
 
-/** Gives the path of the compressed file. */
+/** Returns the path of the compressed file. */
 async function endDay(fixture: SourceFixture, day: number, rotate: typeof create): Promise<string> {
   rotate(fixture.path("app.log"), dayPath(fixture, day));
   await kernelTick();

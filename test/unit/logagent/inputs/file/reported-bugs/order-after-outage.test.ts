@@ -20,7 +20,7 @@ test("the unfinished last line of a rotated file comes before the next file, aft
   fixture.clock.advance(70_000);
   fixture.sink.openTopic(context.entry.topic);
   await source.idle();
-  // A file with new times has its unfinished line read again. That is no growth.
+  // A file with new times has its unfinished line read again. That does not count as growth.
   await kernelTick();
   renameSync(fixture.path("app.log.1"), fixture.path("app.log.2"));
   await fixture.run(running, 5_000);

@@ -18,7 +18,7 @@ import { linesAt, losses, numbered, openCase, rotate, SETTLED_MS, text } from ".
 const random = seededRandom(7);
 const BLOCK_BYTES = 4096;
 
-/** One pass of `shred`: noise over everything, up to the end of its last block. */
+/** One pass of `shred`: random bytes up to the end of the file's last block. */
 function shredPass(path: string): void {
   const noise = Buffer.alloc(Math.ceil(statSync(path).size / BLOCK_BYTES) * BLOCK_BYTES);
   for (let i = 0; i < noise.byteLength; i++) noise[i] = Math.floor(random.next() * 256);
@@ -28,7 +28,7 @@ function shredPass(path: string): void {
 }
 
 suite("a rotated file that is overwritten in place", () => {
-  test("by shred has no new lines, and nothing of it is lost", async () => {
+  test("by shred ships no new lines, and loses nothing", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 1000)));
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -50,7 +50,7 @@ suite("a rotated file that is overwritten in place", () => {
     await fixture.stop(running);
   });
 
-  test("by shred in the moment in which it was rotated: the noise is not shipped", async () => {
+  test("by shred right after its rotation does not ship the random bytes", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 1000)));
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -62,7 +62,7 @@ suite("a rotated file that is overwritten in place", () => {
     await fixture.stop(running);
   });
 
-  test("by shred and deleted between two looks loses nothing, when it was at rest before", async () => {
+  test("by shred and deleted between two polls loses nothing, if it was idle before", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 1000)));
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -92,12 +92,12 @@ suite("a rotated file that is overwritten in place", () => {
     await fixture.stop(running);
   });
 
-  test("with lines that were not shipped has lost these, and no others", async () => {
+  test("loses its unshipped lines, and no others", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     const running = fixture.start({ path: fixture.path("app.log") });
     await fixture.run(running, 1000);
-    // Its topic takes nothing, so that what is read next waits, and what comes behind that is only seen.
+    // Its topic accepts nothing, so the next read waits, and later bytes are only seen.
     fixture.sink.closeTopic("t");
     appendFileSync(fixture.path("app.log"), "waits\n");
     fixture.clock.advance(250);
@@ -120,7 +120,7 @@ suite("a rotated file that is overwritten in place", () => {
     await fixture.stop(running);
   });
 
-  test("and goes back to its path is followed again", async () => {
+  test("and moved back to its path is followed again", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     const running = fixture.start({ path: fixture.path("app.log") });

@@ -25,10 +25,10 @@ import {
   whileDown,
 } from "./tail-case.ts";
 
-/** What log4j2 maps at a time, unless it is told. */
+/** The default size of log4j2's mapped region. */
 const REGION_BYTES = 32 * 1024 * 1024;
 
-/** A program that writes into the region of zeros at the end of its file: neither does the size change nor, mostly, the time. */
+/** A program that writes into the zeros at the end of its file. The size does not change, and usually neither does the mtime. */
 class Mapping {
   readonly #fd: number;
   readonly #regionBytes: number;
@@ -58,7 +58,7 @@ class Mapping {
     writeSync(this.#fd, `${line}\n`, at);
   }
 
-  /** At the end the file is cut to its length. */
+  /** On close, the file is truncated to its written length. */
   close(): void {
     ftruncateSync(this.#fd, this.#at);
     closeSync(this.#fd);
@@ -71,7 +71,7 @@ function assertWhole(fixture: SourceFixture, count: number): void {
 }
 
 suite("a file with a region of zeros at its end", () => {
-  test("ships each line once, whatever its region was, and loses nothing when it is cut to its length", async () => {
+  test("ships each line once for any region size, and loses nothing when it is truncated to its written length", async () => {
     await using fixture = await openCase();
     for (const [i, regionBytes] of [4096, 16_384, REGION_BYTES].entries()) {
       const name = `app${i}.log`;
@@ -89,7 +89,7 @@ suite("a file with a region of zeros at its end", () => {
     }
   });
 
-  test("that goes on behind its region after a crash: what stands behind megabytes of zeros is found", async () => {
+  test("that continues after its region following a crash: text after megabytes of zeros is found", async () => {
     await using fixture = await openCase();
     const regionBytes = 4 * ZEROS_PER_POLL_BYTES;
     const mapping = new Mapping(fixture.path("app.log"), regionBytes);
@@ -105,7 +105,7 @@ suite("a file with a region of zeros at its end", () => {
     await fixture.stop(running);
   });
 
-  test("in which threads fill their places in any order: a line waits for the one before it", async () => {
+  test("that threads fill in any order: a line waits for the one before it", async () => {
     await using fixture = await openCase();
     const mapping = new Mapping(fixture.path("app.log"));
     mapping.write(numbered("app", 0, 10));
@@ -120,7 +120,7 @@ suite("a file with a region of zeros at its end", () => {
     await fixture.stop(running);
   });
 
-  test("goes on where it was after a restart, and when it was cut to its length meanwhile", async () => {
+  test("resumes after a restart, even if it was truncated to its written length meanwhile", async () => {
     await using fixture = await openCase();
     const mapping = new Mapping(fixture.path("app.log"));
     mapping.write(numbered("app", 0, 10));
@@ -139,7 +139,7 @@ suite("a file with a region of zeros at its end", () => {
     await fixture.stop(third);
   });
 
-  test("counts as seen only what is written", async () => {
+  test("counts only written bytes as seen", async () => {
     await using fixture = await openCase();
     const mapping = new Mapping(fixture.path("app.log"));
     mapping.write(numbered("app", 0, 10));
@@ -179,7 +179,7 @@ suite("a file with a region of zeros at its end", () => {
   });
 });
 
-suite("the zeros at the end of a copy are no bytes of the log", () => {
+suite("the zeros at the end of a copy are not part of the log", () => {
   const compressed = (rotate: typeof copyTruncate) => (path: string, copy: string) => {
     rotate(path, copy);
     compress(copy, "gz");

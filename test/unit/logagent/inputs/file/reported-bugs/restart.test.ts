@@ -15,7 +15,7 @@ import {
 } from "./tail-case.ts";
 
 suite("while the agent is down", () => {
-  test("a file is renamed with unread lines, and another begun: both are read, in order", async () => {
+  test("a file with unread lines is renamed, and another is created: both are read in order", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 100)));
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -30,7 +30,7 @@ suite("while the agent is down", () => {
     await fixture.stop(running);
   });
 
-  test("a file is rotated three times: what it missed is found under the names it never saw", async () => {
+  test("a file is rotated three times: the missed files are found under their rotated names", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "0\n");
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -48,7 +48,7 @@ suite("while the agent is down", () => {
     await fixture.stop(running);
   });
 
-  test("a file that begins with a kilobyte of banner moves within the pattern: only its rest is read", async () => {
+  test("a file with a one-kilobyte banner is renamed within the glob: only its rest is read", async () => {
     await using fixture = await openCase();
     const banner = "x".repeat(1500);
     writeFileSync(fixture.path("a.log"), `${banner}\n`);
@@ -64,7 +64,7 @@ suite("while the agent is down", () => {
     await fixture.stop(running);
   });
 
-  test("a file is rotated away and deleted with unread lines: that is said", async () => {
+  test("a file with unread lines is rotated and deleted: the loss is reported", async () => {
     await using fixture = await openCase({ autoAck: false });
     writeFileSync(fixture.path("app.log"), "1\n2\n");
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -85,7 +85,7 @@ suite("while the agent is down", () => {
     await fixture.stop(running);
   });
 
-  test("a line that it had seen half is completed: it is read once, whole", async () => {
+  test("a half-written line is completed: it is read once, complete", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "partial");
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -113,7 +113,7 @@ suite("while the agent is down", () => {
     await fixture.stop(running);
   });
 
-  test("a file grows from a few bytes past what identifies it: it goes on where it was, each time", async () => {
+  test("a file grows from a few bytes past the fingerprint length: it resumes at its offset each time", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 1)));
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -132,7 +132,7 @@ suite("while the agent is down", () => {
     await fixture.stop(running);
   });
 
-  test("a file is copied and truncated: only what is new in it is read", async () => {
+  test("a file is copied and truncated: only its new content is read", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "before\n");
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -152,7 +152,7 @@ suite("while the agent is down", () => {
     await fixture.stop(running);
   });
 
-  test("its checkpoints are damaged: those before them are used, and nothing is lost", async () => {
+  test("the checkpoints are damaged: the previous ones are used, and nothing is lost", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 5)));
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -169,7 +169,7 @@ suite("while the agent is down", () => {
     await fixture.stop(running);
   });
 
-  test("a rotation that it was in the middle of goes on: old lines still come before new ones", async () => {
+  test("a rotation in progress completes: old lines still arrive before new ones", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -191,8 +191,8 @@ suite("while the agent is down", () => {
   });
 });
 
-suite("when the agent ends before the destination has confirmed", () => {
-  test("what was not confirmed is sent again, also when it never arrived", async () => {
+suite("when the agent stops before the destination has acknowledged", () => {
+  test("unacknowledged lines are sent again, whether or not they arrived", async () => {
     await using fixture = await openCase({ autoAck: false });
     writeFileSync(fixture.path("app.log"), "1\n2\n");
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -208,7 +208,7 @@ suite("when the agent ends before the destination has confirmed", () => {
     await fixture.stop(running);
   });
 
-  test("again and again, with a rotation each time, nothing is missed and the order is kept", async () => {
+  test("repeatedly, with a rotation each time, nothing is missed and the order is kept", async () => {
     await using fixture = await openCase({ autoAck: false });
     writeFileSync(fixture.path("app.log"), "1\n");
     let running = fixture.start({ path: fixture.path("app.log") });

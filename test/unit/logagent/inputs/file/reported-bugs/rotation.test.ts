@@ -5,7 +5,7 @@ import { LINGER_MS } from "../../../../../../logagent/inputs/file/reader/tailer.
 import { kernelTick, linesAt, losses, numbered, openCase, rotate, SETTLED_MS, text } from "./tail-case.ts";
 
 suite("a file that is rotated by renaming", () => {
-  test("what its writer still puts into it before it reopens comes before the successor", async () => {
+  test("ships what its writer appends before reopening ahead of the successor", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -21,7 +21,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("is not read again under its new name, which the pattern matches too", async () => {
+  test("is not read again under its new name, which the glob also matches", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n2\n");
     const running = fixture.start({ path: fixture.path("app.log*") });
@@ -34,7 +34,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("three times between two looks, three files at once: all lines, each path in order", async () => {
+  test("three times between two polls, for three logs at once: all lines arrive, each path in order", async () => {
     await using fixture = await openCase();
     const names = ["a.log", "b.log", "c.log"];
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -53,7 +53,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("ten times, with time to read in between, the oldest deleted: all lines in order", async () => {
+  test("ten times, with the oldest deleted and time to read in between: all lines arrive in order", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -68,7 +68,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("to a name with its date", async () => {
+  test("to a dated name is followed", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -85,7 +85,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("into a folder that no pattern matches, and written to there", async () => {
+  test("into a directory that no glob matches is still read there", async () => {
     await using fixture = await openCase();
     mkdirSync(fixture.path("live"));
     mkdirSync(fixture.path("old"));
@@ -99,7 +99,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("whose successor comes only an hour later", async () => {
+  test("is followed by its successor even an hour later", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -114,7 +114,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("and written to much later than it was held: its new name is not matched, and it is still found", async () => {
+  test("and written to long after it was closed is still found under its unmatched name", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -131,7 +131,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("again and again while the destination takes nothing: nothing is dropped for being behind", async () => {
+  test("repeatedly while the destination accepts nothing: nothing is dropped", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -152,7 +152,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("and deleted before it was read to its end, while the destination takes nothing", async () => {
+  test("and deleted with unread lines while the destination accepts nothing loses nothing", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -175,7 +175,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("in the middle of a line: its beginning is not taken for a line, its rest not for another's beginning", async () => {
+  test("in the middle of a line: neither half is mistaken for a whole line", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\nbegin");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -189,7 +189,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("four times though nothing was written: empty generations keep nobody waiting", async () => {
+  test("four times without a write: the empty rotated files block nothing", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -204,7 +204,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("and renamed back: it goes on where it was", async () => {
+  test("and renamed back resumes at its offset", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -220,7 +220,7 @@ suite("a file that is rotated by renaming", () => {
     await fixture.stop(running);
   });
 
-  test("by a hard link under the new name, before the old name goes", async () => {
+  test("by creating a hard link and then removing the old name is followed", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("app.log*") });
@@ -238,7 +238,7 @@ suite("a file that is rotated by renaming", () => {
 });
 
 suite("a file that is replaced by another", () => {
-  test("renamed over it, as editors save: both are read, the old one to its end", async () => {
+  test("by a rename, as editors do: both are read, the old one to its end", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -251,7 +251,7 @@ suite("a file that is replaced by another", () => {
     await fixture.stop(running);
   });
 
-  test("that is read as well: both are read to their ends", async () => {
+  test("that is also being read: both are read to their ends", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("a.log"), "a1\n");
     writeFileSync(fixture.path("b.log"), "b1\n");
@@ -267,7 +267,7 @@ suite("a file that is replaced by another", () => {
     await fixture.stop(running);
   });
 
-  test("while that one gets its name: each goes on where it was", async () => {
+  test("by swapping names: each resumes at its offset", async () => {
     await using fixture = await openCase();
     for (const name of ["a", "b"]) writeFileSync(fixture.path(`${name}.log`), `${name}1\n`);
     const running = fixture.start({ path: fixture.path("*.log") });

@@ -24,10 +24,10 @@ function gzip(path: string): void {
   writeFileSync(`${path}.gz`, gzipSync(readFileSync(path)));
 }
 
-/** How a generation is compressed. */
+/** How a rotated file is compressed. */
 const COMPRESSORS: Readonly<Record<string, (path: string) => void>> = {
   "gzip, which hands the times on": (path) => {
-    // As they are, and not as the agent is told.
+    // The real times, not those that the agent sees.
     const { atime, mtime } = real.statSync(path);
     gzip(path);
     utimesSync(`${path}.gz`, atime, mtime);
@@ -39,18 +39,18 @@ const COMPRESSORS: Readonly<Record<string, (path: string) => void>> = {
   },
 };
 
-/** The log of last night makes room. */
+/** Rotates last night's log. */
 async function rotateOut(fixture: SourceFixture, pack: (path: string) => void): Promise<void> {
   await kernelTick();
-  rotateTo(fixture, (generation) => `app.log.${generation}`);
+  rotateTo(fixture, (nth) => `app.log.${nth}`);
   await kernelTick();
   pack(fixture.path("app.log.1"));
   await kernelTick();
 }
 
-suite("a job that prints the same each night", () => {
+suite("a job that prints the same text every night", () => {
   for (const [who, pack] of Object.entries(COMPRESSORS)) {
-    test(`compressed by ${who}: the nights while the agent is down are all shipped`, async () => {
+    test(`compressed by ${who}: every night during which the agent was down is shipped`, async () => {
       await using fixture = await openCase();
       using days = new Days(fixture);
       writeFileSync(fixture.path("app.log"), text(REPORT));
@@ -73,7 +73,7 @@ suite("a job that prints the same each night", () => {
       await fixture.stop(running);
     });
 
-    test(`compressed by ${who}, at once: a night that nobody saw is shipped`, async () => {
+    test(`compressed by ${who} immediately: a night that the agent never saw is shipped`, async () => {
       await using fixture = await openCase();
       using days = new Days(fixture);
       writeFileSync(fixture.path("app.log"), text(REPORT));
@@ -82,7 +82,7 @@ suite("a job that prints the same each night", () => {
       await rotateOut(fixture, pack);
       await fixture.run(running, LINGER_MS + 4 * SETTLED_MS);
       days.pass();
-      // The kernel's clock is a little behind.
+      // The kernel's clock lags slightly.
       await kernelTick();
       writeFileSync(fixture.path("app.log"), text(REPORT));
       await rotateOut(fixture, pack);

@@ -22,7 +22,7 @@ export class Scenario implements AsyncDisposable {
     return new Scenario(await openCase());
   }
 
-  /** The task's problems, without the folder of the logs. */
+  /** The task's problems, with the log directory removed from their text. */
   get notes(): readonly string[] {
     return messagesOf(this.#started.context.problems.list()).map((note) =>
       note.replaceAll(this.fixture.path("/"), ""),
@@ -61,7 +61,7 @@ export class Scenario implements AsyncDisposable {
     });
   }
 
-  /** Each line has arrived once and in order, and no other one. */
+  /** Asserts that each expected line arrived once and in order, and nothing else. */
   async assertShipped({ lossRecords = 0 } = {}): Promise<void> {
     await this.fixture.run(this.#started, 3 * SEARCH_MS);
     assert.deepEqual(this.fixture.sink.lines(), this.#expected);

@@ -16,25 +16,25 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { type FixtureOptions, type Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 
-/** The kernel's clock, by which files are born, goes on by no more than this at a time. */
+/** The largest step of the kernel clock that sets file times. */
 const KERNEL_TICK_MS = 25;
 
-/** Real files, the real source; the agent's wall clock agrees with the one by which files are born. */
+/** Real files and a real source. The agent's wall clock agrees with the file times. */
 export async function openCase(options?: FixtureOptions): Promise<SourceFixture> {
   const fixture = await SourceFixture.open(options);
   fixture.clock.wallMs = Date.now;
   return fixture;
 }
 
-/** Files that are made after it are younger than those before, also by the kernel's clock. */
+/** Waits until new files get a later timestamp than existing ones. */
 export async function kernelTick(): Promise<void> {
   await sleep(KERNEL_TICK_MS);
 }
 
-/** Longer than a moved file has to be quiet before its successor has its turn. */
+/** Longer than a rotated file must be quiet before its successor is read. */
 export const SETTLED_MS = 5_000;
 
-/** What is in a file of so many lines, each of which says where it is from. */
+/** The content of a file with this many lines, each of which names its origin. */
 export function numbered(name: string, from: number, count: number): string[] {
   return Array.from({ length: count }, (_, i) => `${name} line ${from + i}`);
 }
@@ -43,9 +43,9 @@ export function text(lines: readonly string[]): string {
   return lines.map((line) => `${line}\n`).join("");
 }
 
-/** logrotate's `create`: the oldest is deleted, each generation moves on by one, an empty file takes the place. */
-export function rotate(fixture: SourceFixture, name: string, generations: number): void {
-  for (let i = generations; i > 0; i--) {
+/** logrotate's `create`: deletes the oldest file, shifts the others by one, and creates an empty active file. */
+export function rotate(fixture: SourceFixture, name: string, kept: number): void {
+  for (let i = kept; i > 0; i--) {
     const older = fixture.path(i === 1 ? name : `${name}.${i - 1}`);
     try {
       renameSync(older, fixture.path(`${name}.${i}`));
@@ -56,27 +56,27 @@ export function rotate(fixture: SourceFixture, name: string, generations: number
   writeFileSync(fixture.path(name), "");
 }
 
-/** What a way to rotate calls the generations of `app.log`, the youngest first, in the folder of `app.log`. */
-export type Names = (generation: number) => string;
+/** The names that a rotation scheme gives to the rotated files of `app.log`, newest first, relative to its directory. */
+export type Names = (nth: number) => string;
 
-/** As many as the longest chain of a case. */
-const GENERATIONS_MAX = 100;
+/** Enough for the longest test. */
+const ROTATED_MAX = 100;
 
 export type Packing = "gz" | "zst";
 
-/** One rotation: each generation moves on by one, however it is compressed. */
+/** One rotation: shifts each rotated file by one, compressed or not. */
 export function rotateTo(fixture: SourceFixture, names: Names): void {
   mkdirSync(dirname(fixture.path(names(1))), { recursive: true });
-  for (let generation = GENERATIONS_MAX; generation >= 1; generation -= 1) {
+  for (let nth = ROTATED_MAX; nth >= 1; nth -= 1) {
     for (const pack of ["", ".gz", ".zst"]) {
-      const from = fixture.path(names(generation)) + pack;
-      if (existsSync(from)) renameSync(from, fixture.path(names(generation + 1)) + pack);
+      const from = fixture.path(names(nth)) + pack;
+      if (existsSync(from)) renameSync(from, fixture.path(names(nth + 1)) + pack);
     }
   }
   renameSync(fixture.path("app.log"), fixture.path(names(1)));
 }
 
-/** What gzip and zstd do: the compressed file has the times of the other, and takes its place. */
+/** Compresses as gzip and zstd do: the archive replaces the original, and keeps its times. */
 export function compress(path: string, pack: Packing): void {
   const { atime, mtime } = statSync(path);
   const content = readFileSync(path);
@@ -85,7 +85,7 @@ export function compress(path: string, pack: Packing): void {
   unlinkSync(path);
 }
 
-/** Writes ten lines, rotates, and begins the next file; so many times. */
+/** Writes ten lines and rotates, repeatedly. */
 export async function rotateAgain(
   fixture: SourceFixture,
   names: Names,
@@ -110,7 +110,7 @@ export function copyTruncate(path: string, copy: string): void {
   truncateSync(path, 0);
 }
 
-/** The agent stops, something happens, the agent starts again on the checkpoints that are on disk. */
+/** Stops the agent, runs an action, and restarts the agent from the checkpoints on disk. */
 export async function whileDown(
   fixture: SourceFixture,
   running: Running,
@@ -124,7 +124,7 @@ export async function whileDown(
   return fixture.start(running.context.entry);
 }
 
-/** As `whileDown`, of an agent that is killed: the next one knows what was on disk by then. */
+/** Like `whileDown`, but kills the agent, so that the next run has only what was already on disk. */
 export async function afterKill(
   fixture: SourceFixture,
   running: Running,
@@ -138,7 +138,7 @@ export async function afterKill(
   return fixture.start(running.context.entry);
 }
 
-/** Lines in the order of arrival, those of one path. */
+/** The lines of one path, in order of arrival. */
 export function linesAt(fixture: SourceFixture, name: string): string[] {
   return fixture.sink.arrived
     .filter((line) => line.path === fixture.path(name))

@@ -13,7 +13,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { copyTruncate, losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
 
 suite("a file that is copied and truncated", () => {
-  test("when it was read to its end loses nothing", async () => {
+  test("loses nothing if it was read to its end", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 100)));
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -27,7 +27,7 @@ suite("a file that is copied and truncated", () => {
     await fixture.stop(running);
   });
 
-  test("with lines that were seen and not read, and are in no copy: they are lost, and said, byte for byte", async () => {
+  test("reports exactly the seen but unread bytes that no copy has", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -36,7 +36,7 @@ suite("a file that is copied and truncated", () => {
     appendFileSync(fixture.path("app.log"), "22\n");
     fixture.clock.advance(250);
     await running.source.poll();
-    // What is there now is read, and waits for the topic; what comes next is seen alone.
+    // The current lines are read and wait for the topic. The next ones are only seen.
     await nextTurn();
     appendFileSync(fixture.path("app.log"), "333\n");
     fixture.clock.advance(250);
@@ -72,7 +72,7 @@ suite("a file that is copied and truncated", () => {
     await fixture.stop(running);
   });
 
-  test("into a name that the pattern matches: each line comes once, in order", async () => {
+  test("to a name that the glob matches: each line arrives once, in order", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n2\n");
     const running = fixture.start({ path: fixture.path("app.log*") });
@@ -87,7 +87,7 @@ suite("a file that is copied and truncated", () => {
 });
 
 suite("a file that is truncated", () => {
-  test("fifty times, and written to less and more than before each time", async () => {
+  test("fifty times, with shorter and longer content in turn, loses nothing", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 1000)));
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -115,7 +115,7 @@ suite("a file that is truncated", () => {
     await fixture.stop(running);
   });
 
-  test("and has outgrown its old size before anybody looked is read from its start", async () => {
+  test("and grows past its old size before the next poll is read from its start", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1 old\n2 old\n");
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -126,7 +126,7 @@ suite("a file that is truncated", () => {
     await fixture.stop(running);
   });
 
-  test("and has outgrown its old size with the same first lines is read from its start", async () => {
+  test("and grows past its old size with the same first lines is read from its start", async () => {
     await using fixture = await openCase();
     const banner = "service starts\nversion 1\n";
     writeFileSync(fixture.path("app.log"), `${banner}a\nb\n`);
@@ -139,7 +139,7 @@ suite("a file that is truncated", () => {
     await fixture.stop(running);
   });
 
-  test("in the middle: what it still has comes again, nothing is skipped", async () => {
+  test("in the middle ships its remaining lines again, and skips nothing", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "1\n2\n3\n");
     const running = fixture.start({ path: fixture.path("app.log") });

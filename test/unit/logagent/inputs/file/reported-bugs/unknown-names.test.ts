@@ -76,7 +76,7 @@ suite("a log that is rotated twice to random names while the agent is down", () 
     assert.deepEqual(losses(fixture), []);
   });
 
-  test('resumes in a copy that only "rotated" leads to', async () => {
+  test('resumes in a copy that only "rotated" matches', async () => {
     await using scenario = await Scenario.open();
     await scenario.write("app.log");
     await scenario.start("app.log", { rotated: "*.bak" });
@@ -158,7 +158,7 @@ suite("a log that gets the same line after each copytruncate", () => {
       });
     }
 
-  test("is told from a backup, and from a touch", async () => {
+  test("is distinguished from a backup and from a touch", async () => {
     await using scenario = await Scenario.open();
     const path = scenario.fixture.path("app.log");
     await scenario.write("app.log");

@@ -7,7 +7,7 @@ import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { type Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import { compress, kernelTick, losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
 
-/** What is in `old` may not be read. */
+/** Denies access to the files in `old`. */
 async function openRestricted(): Promise<SourceFixture> {
   const fixture = await SourceFixture.open({ allow: ["/**/logs/*"] });
   fixture.clock.wallMs = Date.now;
@@ -15,7 +15,7 @@ async function openRestricted(): Promise<SourceFixture> {
   return fixture;
 }
 
-/** Between two looks a file comes, and goes to where it may not be read. */
+/** Between two polls, a file is created and moved to the unreadable directory. */
 async function rotateUnseen(fixture: SourceFixture): Promise<Running> {
   writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
   const running = fixture.start({ path: fixture.path("app.log") });
@@ -34,8 +34,8 @@ async function rotateUnseen(fixture: SourceFixture): Promise<Running> {
   return running;
 }
 
-suite("a generation that cannot be opened when it is found", () => {
-  test("is shipped when it can be, though its successor was first", async () => {
+suite("a rotated file that cannot be opened when it is found", () => {
+  test("is shipped once it can be opened, even after its successor", async () => {
     await using fixture = await openRestricted();
     const running = await rotateUnseen(fixture);
     renameSync(fixture.path("old/app.log.1"), fixture.path("app.log.2"));
@@ -45,7 +45,7 @@ suite("a generation that cannot be opened when it is found", () => {
     await fixture.stop(running);
   });
 
-  test("is in a loss record when it goes", async () => {
+  test("gets a loss record if it is deleted", async () => {
     await using fixture = await openRestricted();
     const running = await rotateUnseen(fixture);
     rmSync(fixture.path("old/app.log.1"));
@@ -55,7 +55,7 @@ suite("a generation that cannot be opened when it is found", () => {
     await fixture.stop(running);
   });
 
-  test("is read on where it was known and is compressed by then", async () => {
+  test("resumes at its offset if it was known, and has been compressed since", async () => {
     await using fixture = await openRestricted();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     const running = fixture.start({ path: fixture.path("app.log") });

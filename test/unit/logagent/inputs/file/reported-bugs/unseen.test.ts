@@ -32,19 +32,19 @@ import {
 } from "./tail-case.ts";
 
 const NAMINGS: Readonly<Record<string, Names>> = {
-  "app.log.1": (generation) => `app.log.${generation}`,
-  "app-1.log": (generation) => `app-${generation}.log`,
-  "app.1.log": (generation) => `app.${generation}.log`,
-  "app_1.log": (generation) => `app_${generation}.log`,
-  "app-2026-11-21.log": (generation) => `app-2026-11-${30 - generation}.log`,
-  "app.20261121.log": (generation) => `app.202611${30 - generation}.log`,
-  "app.log-20261121": (generation) => `app.log-202611${30 - generation}`,
-  "app.log.2026-11-21-10.3": (generation) => `app.log.2026-11-21-10.${9 - generation}`,
-  "old/app.log.1": (generation) => `old/app.log.${generation}`,
-  "old/app-1.log": (generation) => `old/app-${generation}.log`,
+  "app.log.1": (nth) => `app.log.${nth}`,
+  "app-1.log": (nth) => `app-${nth}.log`,
+  "app.1.log": (nth) => `app.${nth}.log`,
+  "app_1.log": (nth) => `app_${nth}.log`,
+  "app-2026-11-21.log": (nth) => `app-2026-11-${30 - nth}.log`,
+  "app.20261121.log": (nth) => `app.202611${30 - nth}.log`,
+  "app.log-20261121": (nth) => `app.log-202611${30 - nth}`,
+  "app.log.2026-11-21-10.3": (nth) => `app.log.2026-11-21-10.${9 - nth}`,
+  "old/app.log.1": (nth) => `old/app.log.${nth}`,
+  "old/app-1.log": (nth) => `old/app-${nth}.log`,
 };
 
-/** Until so many lines have come. The rate limit waits for the clock: there is no waiting until nothing ships. */
+/** Polls until this many lines have arrived. It can't wait for idleness, because the rate limit needs the clock to advance. */
 async function shipSlowly(fixture: SourceFixture, running: Running, lines: number): Promise<void> {
   for (let look = 0; look < 500 && fixture.sink.lines().length < lines; look += 1) {
     fixture.clock.advance(250);
@@ -54,9 +54,9 @@ async function shipSlowly(fixture: SourceFixture, running: Running, lines: numbe
   }
 }
 
-suite("generations that nobody saw at their path", () => {
+suite("rotated files that the agent never saw at their path", () => {
   for (const [name, names] of Object.entries(NAMINGS)) {
-    test(`called ${name}, rotated three times between two looks: all lines in order`, async () => {
+    test(`named ${name}, rotated three times between two polls: all lines arrive in order`, async () => {
       await using fixture = await openCase();
       writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
       const running = fixture.start({ path: fixture.path("app.log") });
@@ -69,7 +69,7 @@ suite("generations that nobody saw at their path", () => {
     });
 
     for (const pack of ["gz", "zst"] as const) {
-      test(`called ${name}.${pack}, rotated and compressed three times while the agent is down: each line once, in order`, async () => {
+      test(`named ${name}.${pack}, rotated and compressed three times while the agent is down: each line arrives once, in order`, async () => {
         await using fixture = await openCase();
         writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
         let running = fixture.start({ path: fixture.path("app.log") });
@@ -87,7 +87,7 @@ suite("generations that nobody saw at their path", () => {
     }
   }
 
-  test("the youngest not yet compressed (delaycompress): it comes behind those that are", async () => {
+  test("with delaycompress, the newest plain file follows the compressed ones", async () => {
     await using fixture = await openCase();
     const names = NAMINGS["app.log.1"] as Names;
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
@@ -103,7 +103,7 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("compressed between two looks at the file before them, which is held: each line once", async () => {
+  test("compressed between two polls of their open predecessor: each line arrives once", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     const running = fixture.start({ path: fixture.path("*.log") });
@@ -115,7 +115,7 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("compressed, and the agent ends in the middle of reading one: it goes on there, also under another name", async () => {
+  test("compressed, and the agent stops in the middle of one: it resumes there, even under another name", async () => {
     await using fixture = await openCase({ autoAck: false });
     const names = NAMINGS["app.log.1"] as Names;
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
@@ -142,7 +142,7 @@ suite("generations that nobody saw at their path", () => {
   });
 
   for (const openFilesMax of [2, 1_000]) {
-    test(`ten of them compressed while the agent is down, with ${openFilesMax} open files: in order, a few unpacked at a time`, async () => {
+    test(`ten compressed while the agent is down, with ${openFilesMax} open files: in order, a few decompressed at a time`, async () => {
       await using fixture = await openCase({ openFilesMax });
       const names = NAMINGS["app.log.1"] as Names;
       writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
@@ -167,7 +167,7 @@ suite("generations that nobody saw at their path", () => {
   }
 
   for (const pack of [undefined, "gz"] as const) {
-    test(`of a path at which nobody ever saw a file, ${pack ?? "plain"}, as lives of the agent end early: each line once`, async () => {
+    test(`${pack ?? "plain"}, at a path where no short-lived agent ever saw a file: each line arrives once`, async () => {
       await using fixture = await openCase();
       let running = fixture.start({ path: fixture.path("*.log") });
       await fixture.step(running);
@@ -184,7 +184,7 @@ suite("generations that nobody saw at their path", () => {
     });
   }
 
-  test("older than the entry are no business of the agent", async () => {
+  test("are not shipped if they are older than the entry", async () => {
     await using fixture = await openCase();
     await rotateAgain(fixture, NAMINGS["app.log.1"] as Names, 2, 0);
     await kernelTick();
@@ -196,7 +196,7 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("compressed, while the data folder has no room to unpack them: each line once as soon as it has", async () => {
+  test("compressed, while the data directory is full: each line arrives once when there is room", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -204,7 +204,7 @@ suite("generations that nobody saw at their path", () => {
     running = await whileDown(fixture, running, () =>
       rotateAgain(fixture, NAMINGS["app.log.1"] as Names, 3, 10, "gz"),
     );
-    // As if its disk were full.
+    // Simulates a full disk.
     Object.defineProperty(fixture.checkpoints, "folder", { value: fixture.path("full"), configurable: true });
     await fixture.run(running, 2 * SETTLED_MS);
     assert.ok(
@@ -220,7 +220,7 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("compressed by hand, and another one has come to its name since: each line once, in order", async () => {
+  test("compressed by hand, after which another file took the name: each line arrives once, in order", async () => {
     await using fixture = await openCase();
     const names = NAMINGS["app.log.1"] as Names;
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
@@ -242,7 +242,7 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("compressed and damaged: that one is missing is said, once", async () => {
+  test("compressed and damaged: the loss is reported once", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -261,7 +261,7 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("compressed, and with a banner as long as what tells files apart: each line once", async () => {
+  test("compressed, with a banner as long as the fingerprint: each line arrives once", async () => {
     await using fixture = await openCase();
     const banner = `${"x".repeat(1500)}\n`;
     const names = NAMINGS["app.log.1"] as Names;
@@ -289,7 +289,7 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("of a size and with a head that a shipped one has as well: each line once", async () => {
+  test("with the same size and fingerprint as a shipped file: each line arrives once", async () => {
     await using fixture = await openCase();
     const banner = text(numbered("banner", 0, 100));
     writeFileSync(fixture.path("app.log"), banner + text(numbered("app", 10, 10)));
@@ -310,7 +310,7 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("are told from what became of files that were shipped, also when nothing has come to their path since", async () => {
+  test("are distinguished from archives of shipped files, even if the path has had no file since", async () => {
     await using fixture = await openCase();
     const names = NAMINGS["app.log.1"] as Names;
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
@@ -331,7 +331,7 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("are told from what became of the only file of their path, shipped and compressed, when the next one comes long after it", async () => {
+  test("are distinguished from the archive of the path's only shipped file, if the next file comes much later", async () => {
     await using fixture = await openCase();
     const running = fixture.start({ path: fixture.path("app.log") });
     await fixture.step(running);
@@ -349,8 +349,8 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  // Seed 601419 of the model: the record was forgotten as if the next one had been seen at the path.
-  test("are told from what became of one that is shipped and compressed, when the next one is only found where it went", async () => {
+  // Simulation seed 601419: the checkpoint was pruned as if its successor had been seen at the path.
+  test("are distinguished from the archive of a shipped file, if its successor is found only after rotation", async () => {
     await using fixture = await openCase();
     const names = NAMINGS["app.log.1"] as Names;
     const running = fixture.start({ path: fixture.path("app.log") });
@@ -370,7 +370,7 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("are told from those of a log of the same name that is written in a folder below", async () => {
+  test("are distinguished from those of a log with the same name in a subdirectory", async () => {
     await using fixture = await openCase();
     mkdirSync(fixture.path("other"));
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
@@ -386,8 +386,8 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  // Seed 802817 of the model: it was left to the next scan, which found it compressed, behind one that was seen.
-  test("that come to a name of the pattern amid a scan, and are compressed before the next: all lines", async () => {
+  // Simulation seed 802817: the file was left to the next scan, which found it compressed and older than a seen one.
+  test("are shipped if they get a matching name during a scan, and are compressed before the next", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "");
     writeFileSync(fixture.path("aaa.log"), "");
@@ -396,7 +396,7 @@ suite("generations that nobody saw at their path", () => {
     await kernelTick();
     let isRotated = false;
     watchFs({
-      // The names of the pattern have been read by then.
+      // The glob has been matched by then.
       looked: (_, path) => {
         if (isRotated || path !== fixture.path("aaa.log")) return;
         isRotated = true;
@@ -415,8 +415,8 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  // Seed 1301328 of the model: of two names in one folder the last was taken, and that was no generation's.
-  test("are found under whichever of their names is a generation's", async () => {
+  // Simulation seed 1301328: of two names in one directory, only the last was used, and it was not a rotated name.
+  test("are found under whichever of their hard links has a rotated name", async () => {
     for (const other of ["aaa", "zzz"]) {
       await using fixture = await openCase();
       writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
@@ -432,8 +432,8 @@ suite("generations that nobody saw at their path", () => {
     }
   });
 
-  // Seed 1303731 of the model: all that nobody saw was written in one tick.
-  test("come one after another also when the older is compressed, and all were written in the same tick", async () => {
+  // Simulation seed 1303731: all unseen files were written in one tick.
+  test("arrive in order even if the older is compressed, and all were written in the same tick", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -449,8 +449,8 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  // Seed 909179 of the model: the births of two and the last changes of all were in one tick.
-  test("come behind the last one that was seen, also when that was written to in the same tick", async () => {
+  // Simulation seed 909179: two creation times and all ctimes were in one tick.
+  test("arrive after the last seen file, even if that was written in the same tick", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     let running = fixture.start({ path: fixture.path("app.log") });
@@ -471,7 +471,7 @@ suite("generations that nobody saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("are told from a log that another entry ships", async () => {
+  test("are distinguished from a log that another entry ships", async () => {
     await using fixture = await openCase();
     fixture.owners.setOrder([fixture.path("app-*.log")]);
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));

@@ -6,7 +6,7 @@ import { LARGE_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-p
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
-test("TailSource does not read a very long line anew for each little that is appended to it", async () => {
+test("TailSource does not reread a very long line after every small append", async () => {
   await using fixture = await SourceFixture.open();
   const path = fixture.path("a.log");
   const bytes = 10_000_000;
@@ -27,7 +27,7 @@ test("TailSource does not read a very long line anew for each little that is app
   } finally {
     watchFs(undefined);
   }
-  // Of the line, and before that into a chunk in which it has no room.
+  // One read of the line, after one into a chunk that was too small.
   const oneRead = bytes + 2 * LARGE_CHUNK_BYTES;
   const reads = 1 + (seconds * HELD_LINE_BYTES_PER_SECOND) / bytes;
   assert.ok(readBytes > bytes && readBytes <= oneRead * reads, `${readBytes} bytes`);

@@ -1,4 +1,4 @@
-/** "line one" and "line two", as the programs of these names have written it. */
+/** "line one" and "line two", as compressed by each of these programs. */
 export const WRITTEN_BY = {
   xz: "fd377a585a000004e6d6b4460200210116000000742fe5a30100116c696e65206f6e650a6c696e652074776f0a000000b4e91e44e19a9bf100012a124b0854bc1fb6f37d010000000004595a",
   bzip2:

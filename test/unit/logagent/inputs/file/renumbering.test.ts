@@ -31,12 +31,12 @@ const HOUR_MS = 3_600_000;
 
 const SSHFS = new MountTable({ allowsNetwork: true, read: () => "20 1 0:40 / / rw - fuse.sshfs host: rw\n" });
 
-/** What libuv does where the kernel refuses statx: test/system/base/file-stats.test.ts has it from the kernel. */
+/** Simulates libuv when the kernel refuses statx. test/system/base/file-stats.test.ts tests the real thing. */
 function withoutStatx(): void {
   watchFs({ looked: (stats) => void Object.assign(stats, { birthtimeNs: (stats as BigIntStats).ctimeNs }) });
 }
 
-/** As a mount does that makes up numbers, and keeps no births: with `by` others than before. */
+/** Simulates a mount with generated inode numbers and no creation times. `by` shifts the numbers. */
 function renumbered(by: bigint): void {
   watchFs({
     looked: (stats: BigIntStats | Stats) => {
@@ -45,7 +45,7 @@ function renumbered(by: bigint): void {
   });
 }
 
-/** From now on a.log and b.log have the number of each other. */
+/** Swaps the inode numbers of a.log and b.log. */
 function swapNumbers(fixture: SourceFixture): void {
   watchFs(undefined);
   const [a = 0n, b = 0n] = ["a.log", "b.log"].map(
@@ -54,7 +54,7 @@ function swapNumbers(fixture: SourceFixture): void {
   renumbered(a ^ b);
 }
 
-/** Two files are shipped; while no agent runs both are written, and the mount or the kernel may change. */
+/** Ships two files. While no agent runs, both are written, and the mount or the kernel may change. */
 async function readsOn(
   { before, after }: { readonly before?: () => void; readonly after?: (fixture: SourceFixture) => void },
   options?: FixtureOptions,
@@ -78,16 +78,16 @@ async function readsOn(
   await fixture.stop(running);
 }
 
-suite("a file is read on after a restart", () => {
+suite("a file is resumed after a restart", () => {
   afterEach(() => watchFs(undefined));
 
-  test("where births are not known", () => readsOn({ before: withoutStatx, after: withoutStatx }));
+  test("if creation times are unavailable", () => readsOn({ before: withoutStatx, after: withoutStatx }));
 
-  test("where births were known before", () => readsOn({ after: withoutStatx }));
+  test("if creation times are no longer available", () => readsOn({ after: withoutStatx }));
 
-  test("where births were not known before", () => readsOn({ before: withoutStatx }));
+  test("if creation times have become available", () => readsOn({ before: withoutStatx }));
 
-  test("where it was renamed, and births are not known any more", async () => {
+  test("if it was renamed, and creation times are no longer available", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("a.log"), text(numbered("a", 1, 3)));
     let running = fixture.start({ path: fixture.path("a.log") });
@@ -104,12 +104,12 @@ suite("a file is read on after a restart", () => {
     await fixture.stop(running);
   });
 
-  test("where the mount makes up other numbers each time", async () => {
+  test("if the mount generates new inode numbers each time", async () => {
     await readsOn({ before: () => renumbered(0n), after: swapNumbers }, { mounts: SSHFS });
   });
 });
 
-/** As `rsync -a`, tar and `cp -a` do: every file is new, with the times of the old one. */
+/** Copies as `rsync -a`, tar and `cp -a` do: every file is new, and keeps its mtime. */
 function copyFolder(fixture: SourceFixture): void {
   const folder = dirname(fixture.path("app.log"));
   cpSync(folder, `${folder}.copy`, { recursive: true, preserveTimestamps: true });
@@ -119,7 +119,7 @@ function copyFolder(fixture: SourceFixture): void {
 
 suite("a volume that was copied with its times is not shipped again", () => {
   for (const pattern of ["app.log", "app.log*"]) {
-    test(`with what was rotated, by ${pattern}`, async () => {
+    test(`with rotated files, matched by ${pattern}`, async () => {
       await using fixture = await openCase();
       writeFileSync(fixture.path("app.log"), text(numbered("app", 1, 40)));
       let running = fixture.start({ path: fixture.path(pattern) });
@@ -139,7 +139,7 @@ suite("a volume that was copied with its times is not shipped again", () => {
     });
   }
 
-  test("with one file, which is written after the agent has begun", async () => {
+  test("with one file, which is written after the agent has started", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 1, 40)));
     let running = fixture.start({ path: fixture.path("*.log") });
@@ -154,7 +154,7 @@ suite("a volume that was copied with its times is not shipped again", () => {
   });
 });
 
-test("files of two entries are read on where a mount has swapped their numbers", async () => {
+test("files of two entries are resumed after a mount has swapped their inode numbers", async () => {
   await using fixture = await openCase({ mounts: SSHFS });
   renumbered(0n);
   const names = ["a.log", "b.log"];
@@ -175,11 +175,11 @@ test("files of two entries are read on where a mount has swapped their numbers",
   watchFs(undefined);
 });
 
-suite("a file that a job writes anew each night is shipped again, though it prints the same", () => {
+suite("a file that a job rewrites every night is shipped again, even with the same text", () => {
   afterEach(() => watchFs(undefined));
 
   for (const [where, kernel] of [
-    ["where births are known", () => undefined],
+    ["with creation times", () => undefined],
     ["where they are not, and the new file has the number of the old one", withoutStatx],
   ] as const) {
     test(where, async () => {

@@ -6,7 +6,7 @@ import { OVERLAPS_CHECKED_MAX } from "../../../../../logagent/inputs/file/scan/m
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 suite("TailSource and PathOwners", () => {
-  test("a file ships once, by the first entry that matches, and the other says so", async () => {
+  test("the first matching entry ships a file, and the other reports the overlap", async () => {
     await using fixture = await SourceFixture.open();
     for (const name of ["a", "b", "c"]) writeFileSync(fixture.path(`${name}.log`), `${name}\n`);
     fixture.owners.setOrder([fixture.path("a.log"), fixture.path("*.log")]);
@@ -24,7 +24,7 @@ suite("TailSource and PathOwners", () => {
     await fixture.stop(one);
   });
 
-  test("of files that several entries before it ship, path and owner belong together, and only files count", async () => {
+  test("an overlap with several entries names a path with its own owner, and counts only files", async () => {
     await using fixture = await SourceFixture.open();
     for (const name of ["b1", "b2", "c", "own"]) writeFileSync(fixture.path(`${name}.log`), "1\n");
     symlinkSync("nowhere", fixture.path("a-dangling.log"));
@@ -51,7 +51,7 @@ suite("TailSource and PathOwners", () => {
     await fixture.stop(all);
   });
 
-  test("looks at a thousand files that entries before it ship, and says that there are others", async () => {
+  test("checks at most a thousand overlapping paths, and reports that there are more", async () => {
     await using fixture = await SourceFixture.open();
     const names = Array.from({ length: OVERLAPS_CHECKED_MAX + 1 }, (_, n) => `n${10_000 + n}.log`);
     for (const name of names) writeFileSync(fixture.path(name), "");
@@ -66,7 +66,7 @@ suite("TailSource and PathOwners", () => {
     await fixture.stop(all);
   });
 
-  test("says nothing of an entry before it whose name no file has", async () => {
+  test("reports no overlap with an earlier entry whose file does not exist", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("{a,b}.log");
     fixture.owners.setOrder([fixture.path("a.log"), path]);
@@ -76,7 +76,7 @@ suite("TailSource and PathOwners", () => {
     await fixture.stop(both);
   });
 
-  test("when the order changes, the file goes over at its offset, and no line is sent twice", async () => {
+  test("when the order changes, a file is handed over at its offset, and no line is sent twice", async () => {
     await using fixture = await SourceFixture.open({ autoAck: false });
     writeFileSync(fixture.path("a.log"), "1\n");
     const all = fixture.start({ path: fixture.path("*.log"), topic: "all" });
@@ -99,7 +99,7 @@ suite("TailSource and PathOwners", () => {
     await fixture.stop(one);
   });
 
-  test("links to one file ship it once", async () => {
+  test("a file with several links is shipped once", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("a.log"), "1\n");
     linkSync(fixture.path("a.log"), fixture.path("b.log"));

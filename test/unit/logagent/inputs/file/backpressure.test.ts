@@ -7,7 +7,7 @@ import { type Running, SourceFixture } from "../../../../support/source-fixture.
 
 const FILES = 50;
 
-/** So many files, each of which has a chunk and waits for a topic that takes nothing, and no chunk is left. */
+/** Creates files that each hold a chunk and wait for a topic that accepts nothing, until no chunk is left. */
 async function deliveringToClosedTopic(): Promise<{ fixture: SourceFixture; running: Running }> {
   const fixture = await SourceFixture.open({ chunkPoolBytes: FILES * SMALL_CHUNK_BYTES });
   for (let i = 0; i < FILES; i += 1) writeFileSync(fixture.path(`service${i}-0.log`), `line of ${i}\n`);
@@ -20,8 +20,8 @@ async function deliveringToClosedTopic(): Promise<{ fixture: SourceFixture; runn
   return { fixture, running };
 }
 
-suite("TopicTurns", () => {
-  test("aborts each file that ships once, however many of them wait", async () => {
+suite("TopicBackpressure", () => {
+  test("aborts each shipment once, however many are waiting", async () => {
     const { fixture, running } = await deliveringToClosedTopic();
     await using _ = fixture;
     const chunk = fixture.chunks.acquire(1, { signal: new AbortController().signal });
@@ -38,13 +38,13 @@ suite("TopicTurns", () => {
     await fixture.stop(running);
   });
 
-  test("lets one file at a time try, which gives its chunk back as well, until the topic takes something", async () => {
+  test("lets one file at a time retry, and release its chunk again, until the topic accepts lines", async () => {
     const { fixture, running } = await deliveringToClosedTopic();
     await using _ = fixture;
     const files = [...running.source.files];
     const shipping = () => files.filter((file) => file.stream.shipment !== undefined).length;
     const { signal } = new AbortController();
-    // Whoever waits for all of the pool waits for every chunk.
+    // A request for the whole pool waits for every chunk.
     const whole = () => fixture.chunks.acquire(FILES * SMALL_CHUNK_BYTES, { signal });
     const first = whole();
     fixture.clock.advance(250);
@@ -67,7 +67,7 @@ suite("TopicTurns", () => {
     await fixture.stop(running);
   });
 
-  test("does not make a poll go through all files for each of them", async () => {
+  test("does not make a poll iterate over all files for each stuck file", async () => {
     const { fixture, running } = await deliveringToClosedTopic();
     await using _ = fixture;
     const chunk = fixture.chunks.acquire(1, { signal: new AbortController().signal });

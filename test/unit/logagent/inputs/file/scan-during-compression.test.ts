@@ -4,17 +4,17 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { kernelTick, numbered, openCase, rotateTo, text, whileDown } from "./reported-bugs/tail-case.ts";
 
-test("while a generation of one log is being compressed, new files of other logs are found by the next scan", async () => {
+test("while one log's rotated file is being compressed, the next scan finds new files of other logs", async () => {
   await using fixture = await openCase();
   writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
   let running = fixture.start({ path: fixture.path("*.log") });
   await fixture.step(running);
   running = await whileDown(fixture, running, async () => {
     await kernelTick();
-    rotateTo(fixture, (generation) => `app.log.${generation}`);
+    rotateTo(fixture, (nth) => `app.log.${nth}`);
     writeFileSync(fixture.path("app.log"), text(numbered("app", 10, 10)));
     await kernelTick();
-    rotateTo(fixture, (generation) => `app.log.${generation}`);
+    rotateTo(fixture, (nth) => `app.log.${nth}`);
     // Half of it is written.
     const whole = gzipSync(readFileSync(fixture.path("app.log.1")));
     writeFileSync(fixture.path("app.log.1.gz"), whole.subarray(0, whole.byteLength / 2));

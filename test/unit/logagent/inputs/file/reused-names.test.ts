@@ -8,7 +8,7 @@ import { losses, openCase } from "./reported-bugs/tail-case.ts";
 
 const DAY_MS = 24 * 3_600_000;
 
-test("a log that begins again when its name comes round, as PostgreSQL's, has lost nothing", async () => {
+test("a log that is truncated when its name is reused, as PostgreSQL does, loses nothing", async () => {
   await using fixture = await openCase();
   let day = 0;
   fixture.clock.wallMs = () => Date.now() + day * DAY_MS;
@@ -27,7 +27,7 @@ test("a log that begins again when its name comes round, as PostgreSQL's, has lo
   await fixture.stop(running);
 });
 
-test("hours in a name may come round in a pause, once the agent has seen their files idle", async () => {
+test("hourly names may be reused during a pause, once the agent has seen their files idle", async () => {
   await using fixture = await openCase();
   const entry = { path: fixture.path("db-*.log") };
   const write = async (hour: string, line: string) => {
@@ -88,7 +88,7 @@ for (const names of RINGS) {
   }
 }
 
-test("a counter behind a date may come round, so the times tell the older file", () => {
+test("a counter after a date may be reused, so timestamps decide which file is older", () => {
   const age = (mark: string, writtenMs: number) => ({
     ...UNKNOWN_AGE,
     writtenMs,

@@ -26,7 +26,7 @@ class Held implements DescriptorHolder {
 
 const names = (files: readonly DescriptorHolder[]) => files.map(({ key }) => key);
 
-/** Opens files that nobody has to wait for. */
+/** Opens files without contention. */
 function holdAll(openFiles: DescriptorLimit, files: readonly Held[]): void {
   for (const file of files) {
     assert.ok(openFiles.mayOpen(file.key, 0), file.key);
@@ -48,14 +48,14 @@ suite("filesToClose()", () => {
     new Held("idle long", { kind: "idle", sinceMs: nowMs - 60_000 }),
   ];
 
-  test("takes the idle first, longest first, then what lingers, then what has had its turn", () => {
+  test("picks idle files first, longest idle first, then lingering files, then busy files that have had their turn", () => {
     const order = ["idle long", "idle short", "lingering", "busy longest", "busy long"];
     for (let count = 0; count <= order.length; count += 1) {
       assert.deepEqual(names(filesToClose(files, { count, nowMs })), order.slice(0, count));
     }
   });
 
-  test("never takes one that alone keeps bytes, nor one whose turn goes on, whoever waits", () => {
+  test("never picks a file that has the only copy of its bytes, or one whose turn is not over", () => {
     const taken = names(filesToClose(files, { count: 100, nowMs }));
     assert.ok(!taken.includes("deleted and unread"), `${taken}`);
     assert.ok(!taken.includes("busy new"), `${taken}`);
@@ -63,7 +63,7 @@ suite("filesToClose()", () => {
 });
 
 suite("DescriptorLimit", () => {
-  test("lets files be opened up to the limit, and the others wait in the order in which they asked", () => {
+  test("lets files open up to the limit, and queues the others in order of request", () => {
     const openFiles = new DescriptorLimit(2);
     const [a, b] = [new Held("a", { kind: "idle", sinceMs: 5 }), new Held("b", { kind: "idle", sinceMs: 0 })];
     holdAll(openFiles, [a, b]);
@@ -72,7 +72,7 @@ suite("DescriptorLimit", () => {
     openFiles.makeRoom(0);
     assert.deepEqual(leaving([a, b]), ["a", "b"]);
     openFiles.delete(b);
-    // Whoever asks first: what is free is kept for the one that has waited longest.
+    // A free descriptor is reserved for the longest waiter, whichever asks first.
     assert.equal(openFiles.mayOpen("x", 10), false);
     assert.equal(openFiles.mayOpen("d", 10), false);
     assert.equal(openFiles.mayOpen("c", 10), true);
@@ -84,7 +84,7 @@ suite("DescriptorLimit", () => {
     );
   });
 
-  test("passes over one that does not ask any more, which keeps its place", () => {
+  test("skips a waiter that has stopped asking, but keeps its place", () => {
     const openFiles = new DescriptorLimit(1);
     const a = new Held("a", { kind: "idle", sinceMs: 0 });
     holdAll(openFiles, [a]);
@@ -102,20 +102,20 @@ suite("DescriptorLimit", () => {
     assert.equal(openFiles.mayOpen("silent", laterMs), true);
   });
 
-  test("takes back what it kept for one that does not come for it", () => {
+  test("revokes the reservation of a waiter that does not use it", () => {
     const openFiles = new DescriptorLimit(1);
     const a = new Held("a", { kind: "idle", sinceMs: 0 });
     holdAll(openFiles, [a]);
     for (const key of ["gone", "b"]) assert.equal(openFiles.mayOpen(key, 0), false);
     openFiles.delete(a);
-    // The one descriptor is the other's now.
+    // The only descriptor now belongs to the other file.
     assert.equal(openFiles.mayOpen("b", 1), false);
     const laterMs = ASKED_AGAIN_MS + 2;
     openFiles.makeRoom(laterMs);
     assert.equal(openFiles.mayOpen("b", laterMs), true);
   });
 
-  test("forgets one that is withdrawn, with what was kept for it", () => {
+  test("forgets a withdrawn waiter and its reservation", () => {
     const openFiles = new DescriptorLimit(1);
     assert.equal(openFiles.mayOpen("a", 0), true);
     assert.equal(openFiles.mayOpen("b", 0), false);
@@ -123,7 +123,7 @@ suite("DescriptorLimit", () => {
     assert.equal(openFiles.mayOpen("b", 0), true);
   });
 
-  test("tells as many to give way as wait, once, and no more at one time than its limit", () => {
+  test("asks one file to close per waiter, only once, and a limited number at a time", () => {
     const files = Array.from(
       { length: 2 * LEAVING_AT_ONCE_MAX },
       (_, i) => new Held(`f${i}`, { kind: "lingering", sinceMs: i }),
@@ -140,7 +140,7 @@ suite("DescriptorLimit", () => {
     assert.equal(leaving(files).length, 3 + LEAVING_AT_ONCE_MAX);
   });
 
-  test("tells any number of idle files to give way at one time", () => {
+  test("asks any number of idle files to close at once", () => {
     const files = Array.from(
       { length: 2 * LEAVING_AT_ONCE_MAX },
       (_, i) => new Held(`f${i}`, { kind: "idle", sinceMs: i }),
@@ -163,7 +163,7 @@ suite("DescriptorLimit", () => {
     assert.deepEqual(leaving(files), ["f0"]);
   });
 
-  test("tells others when the first do not come to it", () => {
+  test("asks other files if the first ones do not close in time", () => {
     const stuck = new Held("stuck", { kind: "busy", sinceMs: 0 });
     const other = new Held("other", { kind: "busy", sinceMs: 1 });
     const openFiles = new DescriptorLimit(2);
@@ -177,7 +177,7 @@ suite("DescriptorLimit", () => {
     assert.deepEqual(leaving([stuck, other]), ["stuck", "other"]);
   });
 
-  test("leaves everything open while nobody waits", () => {
+  test("closes nothing while no file waits", () => {
     const a = new Held("a", { kind: "idle", sinceMs: 0 });
     const openFiles = new DescriptorLimit(1);
     holdAll(openFiles, [a]);
@@ -185,12 +185,12 @@ suite("DescriptorLimit", () => {
     assert.deepEqual(leaving([a]), []);
   });
 
-  test("when the kernel has no descriptor left, holds a tenth less, and goes back to its limit later", () => {
+  test("lowers the limit by a tenth when the kernel runs out of descriptors, and restores it later", () => {
     const files = Array.from({ length: 20 }, (_, i) => new Held(`f${i}`, { kind: "idle", sinceMs: i }));
     const openFiles = new DescriptorLimit(100);
     holdAll(openFiles, files);
     openFiles.exhausted(1_000);
-    // The same trouble, told by another file.
+    // Another file reports the same shortage.
     openFiles.exhausted(1_001);
     assert.equal(openFiles.limit, 18);
     assert.equal(openFiles.mayOpen("w", 1_001), false);

@@ -11,13 +11,13 @@ import { DirectoryWatcher, type Hint } from "../../../../../logagent/inputs/file
 const WAIT_MS = 10_000;
 const logger = pino({ level: "silent" });
 
-/** A folder with one file in it, watched; what was told so far. */
+/** A watched directory with one file, and the hints so far. */
 async function watched(
   run: (fixture: { folder: string; hints: DirectoryWatcher; told: Hint[] }) => Promise<void>,
 ) {
   const folder = mkdtempSync(join(tmpdir(), "logagent-hints-"));
   writeFileSync(join(folder, "app.log"), "");
-  // Long ago, so that the kernel's step of time is no reason to tell.
+  // An old mtime, so that the kernel's coarse clock causes no hint.
   utimesSync(folder, 1_000_000_000, 1_000_000_000);
   const hints = new DirectoryWatcher({ clock, logger });
   const told: Hint[] = [];
@@ -38,8 +38,8 @@ async function untilTold(told: readonly Hint[]): Promise<void> {
   }
 }
 
-suite("FolderHints", () => {
-  test("an event of another folder ends the silence, because the kernel's queue may have overflowed", async () => {
+suite("DirectoryWatcher", () => {
+  test("an event in another directory ends the silence, because the kernel's queue may have overflowed", async () => {
     await watched(async ({ folder, hints, told }) => {
       await watched(async ({ folder: calm }) => {
         const target = { hint: () => undefined };
@@ -53,7 +53,7 @@ suite("FolderHints", () => {
     });
   });
 
-  test("a folder is silent only while it is watched, and until its first event", async () => {
+  test("a directory is silent only while it is watched, and until its first event", async () => {
     await watched(async ({ folder, hints, told }) => {
       const sinceMs = hints.silentSinceMs([folder]) ?? Number.NaN;
       assert.equal(hints.silentSinceMs([folder, tmpdir()]), undefined);
@@ -65,7 +65,7 @@ suite("FolderHints", () => {
     });
   });
 
-  test("a rotation right after a write is told, though the write has ended the watch", async () => {
+  test("reports a rotation right after a write, although the write ended the watch", async () => {
     await watched(async ({ folder, hints, told }) => {
       appendFileSync(join(folder, "app.log"), "1\n");
       await untilTold(told);
@@ -77,7 +77,7 @@ suite("FolderHints", () => {
     });
   });
 
-  test("a write tells nothing of names, however often", async () => {
+  test("writes never cause a hint about names", async () => {
     await watched(async ({ folder, hints, told }) => {
       for (let i = 0; i < 3; i++) {
         appendFileSync(join(folder, "app.log"), "1\n");

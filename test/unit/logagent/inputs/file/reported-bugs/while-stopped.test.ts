@@ -23,7 +23,7 @@ import {
   whileDown,
 } from "./tail-case.ts";
 
-/** Starts an agent on ten lines in `first`, lets something happen while it is down, and runs it again, twice. */
+/** Starts an agent on ten lines in `first`, runs an action while it is down, and restarts it twice. */
 async function away(
   fixture: SourceFixture,
   { entry, first }: { entry: string; first: string },
@@ -54,7 +54,7 @@ function assertWhole(fixture: SourceFixture, turns: number): void {
 suite("while no agent runs", () => {
   for (const entry of ["app.log", "app.log*"]) {
     for (const pack of [undefined, "gz"] as const) {
-      test(`${entry} is copied and truncated three times, ${pack ?? "plain"}: each line comes once, in order`, async () => {
+      test(`${entry} is copied and truncated three times, ${pack ?? "plain"}: each line arrives once, in order`, async () => {
         await using fixture = await openCase();
         await away(fixture, { entry, first: "app.log" }, async () => {
           for (const turn of [1, 2, 3]) {
@@ -89,7 +89,7 @@ suite("while no agent runs", () => {
     }
   }
 
-  test("a log with only its header is filled, copied and begun again: the copy comes, and a backup does not", async () => {
+  test("a log with only its header is filled, copied and restarted: the copy is shipped, and a backup is not", async () => {
     await using fixture = await openCase();
     await away(fixture, { entry: "app.log", first: "app.log" }, async () => {
       write(fixture, "app.log", 1);
@@ -102,7 +102,7 @@ suite("while no agent runs", () => {
     assert.deepEqual(fixture.sink.lines(), [...numbered("app", 0, 10), ...numbered("app", 0, 30)]);
   });
 
-  test("the target of a link is rotated three times, as the kubelet does it", async () => {
+  test("the target of a link is rotated three times, as the kubelet does", async () => {
     await using fixture = await openCase();
     for (const folder of ["containers", "pods"]) mkdirSync(fixture.path(folder));
     symlinkSync("../pods/0.log", fixture.path("containers/app.log"));
@@ -128,7 +128,7 @@ suite("while no agent runs", () => {
     assertWhole(fixture, 2);
   });
 
-  test("a link is switched three times: the targets in between come too", async () => {
+  test("a link is switched three times: the intermediate targets are shipped too", async () => {
     await using fixture = await openCase();
     symlinkSync("app.0.log", fixture.path("current.log"));
     await away(fixture, { entry: "current.log", first: "app.0.log" }, async () => {
@@ -142,7 +142,7 @@ suite("while no agent runs", () => {
     assertWhole(fixture, 4);
   });
 
-  test("logs with a date in their name are written and compressed: the days come in order", async () => {
+  test("logs with a date in their name are written and compressed: the days arrive in order", async () => {
     await using fixture = await openCase();
     await away(fixture, { entry: "app-*.log", first: "app-2026-12-10.log" }, async () => {
       for (const turn of [1, 2, 3]) {
@@ -154,7 +154,7 @@ suite("while no agent runs", () => {
     assertWhole(fixture, 4);
   });
 
-  test("a writer counts its files up: 9 comes before 10", async () => {
+  test("a writer numbers its files upwards: 9 arrives before 10", async () => {
     await using fixture = await openCase();
     await away(fixture, { entry: "*.log", first: "app.8.log" }, async () => {
       for (const turn of [1, 2, 3]) {
@@ -165,7 +165,7 @@ suite("while no agent runs", () => {
     assertWhole(fixture, 4);
   });
 
-  test("a second instance starts, named like the rotated files: it is not shipped, and the note outlasts a restart", async () => {
+  test("a second instance starts, named like the rotated files: it is not shipped, and the problem survives a restart", async () => {
     await using fixture = await openCase();
     const problems = await away(fixture, { entry: "app.log", first: "app.log" }, async () => {
       writeFileSync(fixture.path("app-8081.log"), "secret\n");

@@ -4,7 +4,7 @@ import { appendFileSync, readFileSync, statSync, unlinkSync, utimesSync, writeFi
 import { suite, test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import type { SourceFixture } from "../../../../../support/source-fixture.ts";
-import { WRITTEN_BY } from "./packed-bytes.ts";
+import { WRITTEN_BY } from "./compressed-samples.ts";
 import {
   kernelTick,
   losses,
@@ -17,12 +17,12 @@ import {
   whileDown,
 } from "./tail-case.ts";
 
-/** Holds no content: `pzstd` and the seekable format write such frames. */
+/** A skippable frame, as `pzstd` and the seekable format write. */
 const SKIPPABLE_FRAME = Buffer.from("502a4d180400000001020304", "hex");
-/** A program pads to a whole block of a tape or a disk; more than is read at a time. */
+/** Padding to a whole tape or disk block. It is more than one read. */
 const ZEROS = Buffer.alloc(100_000);
 
-/** Takes the place of a file, with its times, as `gzip` and its like do. */
+/** Replaces a file and keeps its times, as `gzip` does. */
 function replaceBy(path: string, packedPath: string, bytes: Buffer): void {
   const { atime, mtime } = statSync(path);
   writeFileSync(packedPath, bytes);
@@ -30,14 +30,14 @@ function replaceBy(path: string, packedPath: string, bytes: Buffer): void {
   unlinkSync(path);
 }
 
-/** What is in a file, in so many parts. */
+/** A file's content, split into this many parts. */
 function partsOf(path: string, parts: number): Buffer[] {
   const content = readFileSync(path);
   const bytes = Math.ceil(content.byteLength / parts);
   return Array.from({ length: parts }, (_, i) => content.subarray(i * bytes, (i + 1) * bytes));
 }
 
-/** Of files whose own bytes count as lines. */
+/** Counts only files whose raw bytes are shipped as lines. */
 function shippedPaths(fixture: SourceFixture): string[] {
   return [...fixture.checkpoints.all()].map(({ path }) => path);
 }
@@ -49,7 +49,7 @@ const OF_SEVERAL_PARTS: Readonly<Record<string, { ending: string; pack: (parts: 
     pack: (parts) => parts.flatMap((part) => [SKIPPABLE_FRAME, zstdCompressSync(part)]),
   },
   "gzip members": { ending: "gz", pack: (parts) => parts.map((part) => gzipSync(part)) },
-  "gzip members, with zeros between and behind them": {
+  "gzip members, with zeros between and after them": {
     ending: "gz",
     pack: (parts) => parts.flatMap((part) => [gzipSync(part), ZEROS]),
   },
@@ -57,7 +57,7 @@ const OF_SEVERAL_PARTS: Readonly<Record<string, { ending: string; pack: (parts: 
 
 suite("a compressed file", () => {
   for (const [what, { ending, pack }] of Object.entries(OF_SEVERAL_PARTS)) {
-    test(`of several ${what}: all of them are read`, async () => {
+    test(`with several ${what} is read completely`, async () => {
       await using fixture = await openCase();
       writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 100)));
       let running = fixture.start({ path: fixture.path("app.log") });
@@ -68,10 +68,10 @@ suite("a compressed file", () => {
         await kernelTick();
         const rotated = fixture.path("app.log.1");
         replaceBy(rotated, `${rotated}.${ending}`, Buffer.concat(pack(partsOf(rotated, 3))));
-        // And one that nobody saw before it was compressed.
+        // Also a file that was compressed before the agent saw it.
         writeFileSync(fixture.path("app.log"), text(numbered("app", 1000, 900)));
         await kernelTick();
-        rotateTo(fixture, (generation) => `app.log.${generation}`);
+        rotateTo(fixture, (nth) => `app.log.${nth}`);
         replaceBy(rotated, `${rotated}.${ending}`, Buffer.concat(pack(partsOf(rotated, 3))));
         writeFileSync(fixture.path("app.log"), text(numbered("app", 1900, 10)));
       });
@@ -83,7 +83,7 @@ suite("a compressed file", () => {
   }
 
   for (const [program, hex] of Object.entries(WRITTEN_BY)) {
-    test(`that ${program} has written is not shipped as lines, whatever it is called`, async () => {
+    test(`written by ${program} is not shipped as lines, whatever its name`, async () => {
       await using fixture = await openCase();
       for (const name of ["app.log.1", `app.log.2.${program}`])
         writeFileSync(fixture.path(name), Buffer.from(hex, "hex"));
@@ -113,7 +113,7 @@ suite("a compressed file", () => {
     await fixture.stop(running);
   });
 
-  test("is told by what is in it: text under the name of one is shipped", async () => {
+  test("is detected by its content, so text with a compressed name is shipped", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.gz"), "");
     const running = fixture.start({ path: fixture.path("app*") });

@@ -20,7 +20,7 @@ import {
   whileDown,
 } from "./tail-case.ts";
 
-test("a name that is no UTF-8 does not stall the next rotation of another log", async () => {
+test("a name that is not UTF-8 does not stall the next rotation of another log", async () => {
   await using fixture = await openCase();
   writeFileSync(Buffer.from(fixture.path("m\u00fcller.log"), "latin1"), "");
   writeFileSync(fixture.path("app.log"), "1\n");
@@ -33,7 +33,7 @@ test("a name that is no UTF-8 does not stall the next rotation of another log", 
   await fixture.stop(running);
 });
 
-test("a folder below that can't be read whole does not hide a loss", async () => {
+test("a partly unreadable subdirectory does not hide a loss", async () => {
   await using fixture = await openCase();
   mkdirSync(fixture.path("lost+found"));
   symlinkSync("loop", fixture.path("lost+found/loop"));

@@ -15,16 +15,16 @@ import {
   whileDown,
 } from "./tail-case.ts";
 
-const NAMES: Names = (generation) => `app.log.${generation}`;
-/** Seconds of the agent's clock, within which all is to have come. */
+const NAMES: Names = (nth) => `app.log.${nth}`;
+/** The time within which all lines must arrive, in seconds of the agent's clock. */
 const SECONDS_MAX = 400;
 
-/** Those to compress of so many generations, of which the first is the youngest, in the order in which that happens. */
-const PACKED: Readonly<Record<string, (generations: number) => number[]>> = {
-  "the youngest compressed first": (count) => upTo(count),
+/** Which of `count` rotated files to compress, in order. The first file is the newest. */
+const PACKED: Readonly<Record<string, (count: number) => number[]>> = {
+  "the newest compressed first": (count) => upTo(count),
   "the oldest compressed first": (count) => upTo(count).reverse(),
-  "every other one compressed": (count) => upTo(count).filter((generation) => generation % 2 === 0),
-  "all but the youngest compressed": (count) => upTo(count).slice(1),
+  "every other one compressed": (count) => upTo(count).filter((nth) => nth % 2 === 0),
+  "all but the newest compressed": (count) => upTo(count).slice(1),
   "none compressed": () => [],
 };
 
@@ -32,17 +32,17 @@ function upTo(count: number): number[] {
   return Array.from({ length: count }, (_, i) => i + 1);
 }
 
-/** Ten lines each, and ten more in the file at the path. */
-async function generations(fixture: SourceFixture, count: number, from: number, packed: readonly number[]) {
+/** Ten lines each, and ten more in the active file. */
+async function writeRotated(fixture: SourceFixture, count: number, from: number, packed: readonly number[]) {
   await kernelTick();
   await rotateAgain(fixture, NAMES, count, from);
-  for (const generation of packed) {
-    compress(fixture.path(NAMES(generation)), "gz");
+  for (const nth of packed) {
+    compress(fixture.path(NAMES(nth)), "gz");
     await kernelTick();
   }
 }
 
-/** Until so many have come in all. */
+/** Polls until this many lines have arrived in total. */
 async function untilArrived(fixture: SourceFixture, running: Running, lines: number): Promise<void> {
   for (let seconds = 0; seconds < SECONDS_MAX && fixture.sink.arrived.length < lines; seconds += 1) {
     await fixture.run(running, 1_000);
@@ -50,18 +50,18 @@ async function untilArrived(fixture: SourceFixture, running: Running, lines: num
   }
 }
 
-suite("generations of a path that come up while the agent is down arrive in order", () => {
+suite("files that are rotated while the agent is down arrive in order", () => {
   for (const [packing, packed] of Object.entries(PACKED)) {
     for (const openFilesMax of [1, 2, 3]) {
-      test(`six, ${packing}, with ${openFilesMax} open files`, async () => {
+      test(`six files, ${packing}, with ${openFilesMax} open files`, async () => {
         await using fixture = await openCase({ openFilesMax });
         writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
         let running = fixture.start({ path: fixture.path("app.log") });
         await fixture.step(running);
         running = await whileDown(fixture, running, () => {
-          // Of the file that is known something is unread as well.
+          // The known file has unread lines too.
           appendFileSync(fixture.path("app.log"), text(numbered("app", 10, 10)));
-          return generations(fixture, 6, 20, packed(6));
+          return writeRotated(fixture, 6, 20, packed(6));
         });
         await untilArrived(fixture, running, 90);
         assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 90));
@@ -71,16 +71,16 @@ suite("generations of a path that come up while the agent is down arrive in orde
     }
   }
 
-  test("but one that cannot be unpacked is not waited for: the others come, and it as soon as it can", async () => {
+  test("except that an archive that can't be decompressed blocks no others, and follows when it can", async () => {
     await using fixture = await openCase({ openFilesMax: 1 });
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     let running = fixture.start({ path: fixture.path("app.log") });
     await fixture.step(running);
     running = await whileDown(fixture, running, () => {
       appendFileSync(fixture.path("app.log"), text(numbered("app", 10, 10)));
-      return generations(fixture, 4, 20, [4]);
+      return writeRotated(fixture, 4, 20, [4]);
     });
-    // As if its disk were full.
+    // Simulates a full disk.
     Object.defineProperty(fixture.checkpoints, "folder", { value: fixture.path("full"), configurable: true });
     await untilArrived(fixture, running, 50);
     assert.deepEqual(fixture.sink.lines(), [...numbered("app", 0, 10), ...numbered("app", 30, 40)]);
@@ -91,15 +91,15 @@ suite("generations of a path that come up while the agent is down arrive in orde
     await fixture.stop(running);
   });
 
-  test("more of them compressed than are unpacked at a time, the youngest first, also after another restart", async () => {
+  test("with more archives than are decompressed at once, compressed newest first, and across another restart", async () => {
     await using fixture = await openCase({ autoAck: false });
     const count = UNPACKED_MAX + 6;
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     let running = fixture.start({ path: fixture.path("app.log") });
     await fixture.step(running);
     fixture.sink.ackAll();
-    running = await whileDown(fixture, running, () => generations(fixture, count, 10, upTo(count)));
-    // As many as may be are unpacked, and nothing is acknowledged.
+    running = await whileDown(fixture, running, () => writeRotated(fixture, count, 10, upTo(count)));
+    // The limit on decompressed files is reached, and nothing is acknowledged.
     await fixture.step(running);
     running = await whileDown(fixture, running);
     const before = fixture.sink.arrived.length;

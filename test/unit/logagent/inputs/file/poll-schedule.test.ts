@@ -6,7 +6,7 @@ import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 suite("PollSchedule", () => {
-  test("names those that are due, the longest first, and when the next one is", () => {
+  test("returns the due files, most overdue first, and the next due time", () => {
     const looks = new PollSchedule<string>();
     assert.equal(looks.firstMs, Number.POSITIVE_INFINITY);
     looks.set("later", 500);
@@ -24,7 +24,7 @@ suite("PollSchedule", () => {
     assert.equal(looks.firstMs, 500);
   });
 
-  test("names the one that is always due, once and until it is not, and does not count it for when the next is due", () => {
+  test("returns an always-due file once per pass until it is rescheduled, and ignores it for the next due time", () => {
     const looks = new PollSchedule<string>();
     looks.set("giving way", 500);
     looks.setAlways("giving way", true);
@@ -38,7 +38,7 @@ suite("PollSchedule", () => {
     assert.deepEqual([...looks.due(1_000)], []);
   });
 
-  test("names whoever becomes due meanwhile, and nobody twice", () => {
+  test("returns a file that becomes due during the pass, and no file twice", () => {
     const looks = new PollSchedule<string>();
     looks.set("predecessor", 0);
     looks.set("successor", 900);
@@ -51,7 +51,7 @@ suite("PollSchedule", () => {
     assert.deepEqual(came, ["predecessor", "successor"]);
   });
 
-  test("agrees with a list, whatever is set and deleted", () => {
+  test("agrees with a plain list under random updates and deletions", () => {
     const seed = 7;
     const random = seededRandom(seed);
     const below = (n: number) => Math.floor(random.next() * n);
@@ -75,7 +75,7 @@ suite("PollSchedule", () => {
   });
 });
 
-test("TailSource.hint() makes the next poll ask the file that it is about, and no other that is held", async () => {
+test("TailSource.hint() makes the next poll stat that file, and no other open file", async () => {
   await using fixture = await SourceFixture.open();
   for (const name of ["a", "b", "c"]) writeFileSync(fixture.path(`${name}.log`), "one\n");
   const running = fixture.start({ path: fixture.path("*.log") });

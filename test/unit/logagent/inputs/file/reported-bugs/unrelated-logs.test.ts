@@ -6,26 +6,26 @@ import { copyTruncate } from "./tail-case.ts";
 
 const HEADER = "time,user,action,object,result,duration,client address,server address,request id";
 
-suite("a log with the same header is no copy of a truncated file", () => {
-  for (const stranger of ["db2.log", "db-6380.log", "db.log.31337", "site/db.log.1"]) {
-    test(`${stranger}, and the true copy is read`, async () => {
+suite("a log with the same header is not a copy of a truncated file", () => {
+  for (const unrelated of ["db2.log", "db-6380.log", "db.log.31337", "site/db.log.1"]) {
+    test(`${unrelated} is ignored, and the real copy is read`, async () => {
       await using scenario = await Scenario.open();
       await scenario.write("db.log", HEADER);
       await scenario.start("db.log");
       await scenario.whileDown(async () => {
-        await scenario.writeForeign(stranger, HEADER);
-        await scenario.writeForeign(stranger);
+        await scenario.writeForeign(unrelated, HEADER);
+        await scenario.writeForeign(unrelated);
         await scenario.write("db.log");
         copyTruncate(scenario.fixture.path("db.log"), scenario.fixture.path("db.log.1"));
         await scenario.write("db.log");
       });
       await scenario.settle();
-      await scenario.writeForeign(stranger);
+      await scenario.writeForeign(unrelated);
       await scenario.assertShipped();
     });
   }
 
-  test("without a copy there is a loss record, and a note on the stranger", async () => {
+  test("without a copy there is a loss record, and the other log is reported as ambiguous", async () => {
     await using scenario = await Scenario.open();
     await scenario.write("db.log", HEADER);
     await scenario.start("db.log");
@@ -37,7 +37,7 @@ suite("a log with the same header is no copy of a truncated file", () => {
     assert.match(scenario.notes.join(), /^Not shipped: db2.log may be a rotated db.log/);
   });
 
-  test("nor is a compressed generation of that log", async () => {
+  test("a compressed rotated file of that log is not a copy either", async () => {
     await using scenario = await Scenario.open();
     await scenario.write("db.log", HEADER);
     await scenario.start("db.log");
@@ -52,7 +52,7 @@ suite("a log with the same header is no copy of a truncated file", () => {
     await scenario.assertShipped({ lossRecords: 1 });
   });
 
-  test("but a copy with such a name is read if more than a header is the same", async () => {
+  test("a copy with such a name is read if more than the header matches", async () => {
     await using scenario = await Scenario.open();
     await scenario.write("db.log", HEADER.repeat(100));
     await scenario.start("db.log");
@@ -65,7 +65,7 @@ suite("a log with the same header is no copy of a truncated file", () => {
   });
 });
 
-suite("the rotated files of a log in a folder below only get a note, while that log has no live file", () => {
+suite("the rotated files of a log in a subdirectory are only reported, while that log has no active file", () => {
   for (const own of [undefined, "old/access.log.1", "access.log-20261221"]) {
     test(own === undefined ? "our log is not rotated" : `our log is rotated to ${own}`, async () => {
       await using scenario = await Scenario.open();
@@ -83,12 +83,12 @@ suite("the rotated files of a log in a folder below only get a note, while that 
   }
 });
 
-suite("the dated generations of a numbered sibling are not shipped", () => {
+suite("the dated rotated files of a numbered sibling are not shipped", () => {
   for (const separator of ["", "-"]) {
     for (const isLive of [true, false]) {
       const dated = (stem: string, day: number) => `${stem}${separator}2026122${day}.log`;
       const sibling = `app${separator}2`;
-      test(`${dated(sibling, 1)}, ${isLive ? "beside" : "without"} its live file`, async () => {
+      test(`${dated(sibling, 1)}, ${isLive ? "beside" : "without"} its active file`, async () => {
         await using scenario = await Scenario.open();
         await scenario.write("app.log");
         await scenario.start("app.log");
@@ -108,13 +108,13 @@ suite("the dated generations of a numbered sibling are not shipped", () => {
   }
 });
 
-for (const stranger of ["app.log.1", "app.log.2026-12-25"]) {
-  test(`a new ${stranger} only gets a note if the live file has just grown`, async () => {
+for (const unrelated of ["app.log.1", "app.log.2026-12-25"]) {
+  test(`a new ${unrelated} is only reported if the active file has merely grown`, async () => {
     await using scenario = await Scenario.open();
     await scenario.write("app.log");
     await scenario.start("app.log");
     await scenario.whileDown(async () => {
-      await scenario.writeForeign(stranger);
+      await scenario.writeForeign(unrelated);
       await scenario.write("app.log");
     });
     await scenario.assertShipped();

@@ -22,13 +22,13 @@ async function openFile({ isStill }: { readonly isStill: boolean }) {
 }
 
 suite("OpenFile", () => {
-  test("has its content compared once more, unless it was still when it was opened", async () => {
+  test("has its content compared once more, unless it was unchanged when it was opened", async () => {
     using fresh = await openFile({ isStill: false });
     using still = await openFile({ isStill: true });
     assert.deepEqual([fresh.file.poll(LATER_MS).touched, still.file.poll(LATER_MS).touched], [true, false]);
   });
 
-  test("shows that a still file was overwritten with as many bytes", async () => {
+  test("detects that an unchanged file was overwritten with the same number of bytes", async () => {
     using opened = await openFile({ isStill: true });
     writeFileSync(opened.path, "other\n", { flag: "r+" });
     assert.equal(opened.file.poll(1).touched, true);

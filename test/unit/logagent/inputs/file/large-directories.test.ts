@@ -29,7 +29,7 @@ import { type Running, SourceFixture } from "../../../../support/source-fixture.
 const NAMES = 5_000;
 let folder: string;
 
-/** Names without number, which cost next to nothing: links to one file. */
+/** Creates many names cheaply, as links to one file. */
 function makeNames(count: number): void {
   writeFileSync(join(folder, "file"), "");
   for (let i = 0; i < count; i += 1) symlinkSync("file", join(folder, `${String(i).padStart(6, "0")}.log`));
@@ -42,7 +42,7 @@ const find = (pattern: string, options: Partial<WalkOptions> = {}) =>
     ...options,
   });
 
-/** How often others had their turn. */
+/** How many turns the event loop had. */
 async function turnsWhile(work: () => Promise<unknown>): Promise<number> {
   let turns = 0;
   let isDone = false;
@@ -56,14 +56,14 @@ async function turnsWhile(work: () => Promise<unknown>): Promise<number> {
   return turns;
 }
 
-suite("a folder with very many names", () => {
+suite("a directory with very many names", () => {
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), "logagent-names-"));
   });
   afterEach(() => rmSync(folder, { recursive: true }));
 
   suite("findFiles() with very many names", () => {
-    test("gives the event loop its turn, and the paths by name", async () => {
+    test("yields to the event loop, and returns the paths sorted by name", async () => {
       makeNames(NAMES);
       let paths: readonly string[] = [];
       const turns = await turnsWhile(async () => {
@@ -74,7 +74,7 @@ suite("a folder with very many names", () => {
       assert.ok(turns >= NAMES / 2_000, `${turns} turns`);
     });
 
-    test("ends at the limit of files, says so, and looks into no further folder", async () => {
+    test("stops at the file limit, reports it, and reads no more directories", async () => {
       makeNames(100);
       mkdirSync(join(folder, "z"));
       writeFileSync(join(folder, "z/later.log"), "");
@@ -86,7 +86,7 @@ suite("a folder with very many names", () => {
       assert.deepEqual([exactly.paths.length, exactly.problems], [100, []]);
     });
 
-    test("ends at the limit of folders, and says so", async () => {
+    test("stops at the directory limit, and reports it", async () => {
       for (let i = 0; i < 30; i += 1) mkdirSync(join(folder, `d${i}`));
       const { problems, folders } = await find("**/*.log", { foldersMax: 20 });
       assert.deepEqual(messagesOf(problems), [
@@ -95,7 +95,7 @@ suite("a folder with very many names", () => {
       assert.ok(folders.length <= 20);
     });
 
-    test("counts each folder once", async () => {
+    test("counts each directory once", async () => {
       for (let i = 0; i < 19; i += 1) {
         mkdirSync(join(folder, `d${i}`));
         writeFileSync(join(folder, `d${i}`, "a.log"), "");
@@ -104,7 +104,7 @@ suite("a folder with very many names", () => {
       assert.deepEqual([problems, paths.length], [[], 19]);
     });
 
-    test("says that folders are too deep", async () => {
+    test("reports directories that are too deep", async () => {
       const deep = join(folder, "d/".repeat(80));
       mkdirSync(deep, { recursive: true });
       const { problems } = await find("**/*.log");
@@ -115,7 +115,7 @@ suite("a folder with very many names", () => {
       );
     });
 
-    test("rejects with the signal's reason, also amid a folder", async () => {
+    test("rejects with the signal's reason, even in the middle of a directory", async () => {
       makeNames(NAMES);
       const stop = new AbortController();
       const found = find("*.log", { signal: stop.signal });
@@ -125,7 +125,7 @@ suite("a folder with very many names", () => {
     });
   });
 
-  test("listInodes() gives the event loop its turn, and does not say that a folder with too many names is complete", async () => {
+  test("listInodes() yields to the event loop, and marks a directory with too many names as incomplete", async () => {
     makeNames(NAMES);
     const turns = await turnsWhile(() => listInodes(folder));
     assert.ok(turns >= NAMES / 1_000, `${turns} turns`);
@@ -137,7 +137,7 @@ suite("a folder with very many names", () => {
   suite("TailSource.poll() with very many files", () => {
     const FILES = 300;
 
-    /** A millisecond passes whenever somebody asks for the time. */
+    /** Each reading of the clock advances it by a millisecond. */
     function holding(fixture: SourceFixture): Running {
       for (let i = 0; i < FILES; i += 1) writeFileSync(fixture.path(`${i}.log`), `${i}\n`);
       let nowMs = 0;
@@ -148,12 +148,12 @@ suite("a folder with very many names", () => {
       return fixture.start({ path: fixture.path("*.log") });
     }
 
-    test("gives the event loop its turn among files that are found and opened, and among those that are looked at", async () => {
+    test("yields to the event loop while it finds, opens and polls files", async () => {
       await using fixture = await SourceFixture.open();
       const running = holding(fixture);
       const turns = await turnsWhile(() => running.source.poll());
       assert.equal(running.source.openFiles, FILES);
-      // It is asked after each file, by whoever finds, opens or looks at them.
+      // The clock is read after each file that is found, opened or polled.
       assert.ok(turns >= (3 * FILES) / 11, `${turns} turns`);
       await running.source.idle();
       assert.equal(fixture.sink.lines().length, FILES);
@@ -166,22 +166,22 @@ suite("a folder with very many names", () => {
       await fixture.stop(running);
     });
 
-    test("gives the event loop its turn among held files that are placed by a scan", async () => {
+    test("yields to the event loop while a scan locates the open files", async () => {
       await using fixture = await SourceFixture.open();
       const running = holding(fixture);
       await fixture.step(running);
       while (fixture.clock.monotonicMs() < 100 * FILES);
       for (const file of running.source.files) file.pollAt(Number.POSITIVE_INFINITY);
       const turns = await turnsWhile(() => running.source.poll());
-      // Those that are found, and those that are held.
+      // Once for the matched files, and once for the open ones.
       assert.ok(turns >= (2 * FILES) / 11, `${turns} turns`);
       await fixture.stop(running);
     });
 
-    test("takes few chunks for many files that have grown: what was begun goes on among the others", async () => {
+    test("uses few chunks for many grown files, because shipments finish while others start", async () => {
       await using fixture = await SourceFixture.open();
       for (let i = 0; i < FILES; i += 1) writeFileSync(fixture.path(`${i}.log`), `${i}\n`);
-      // No time passes, so that no slice ends.
+      // The clock stands still, so no time slice ends.
       const running = fixture.start({ path: fixture.path("*.log") });
       await fixture.step(running);
       for (let i = 0; i < FILES; i += 1) appendFileSync(fixture.path(`${i}.log`), "more\n");
@@ -199,7 +199,7 @@ suite("a folder with very many names", () => {
       await fixture.stop(running);
     });
 
-    test("looks at no file that was closed while others had their turn", async () => {
+    test("does not poll a file that was closed while it yielded", async () => {
       await using fixture = await SourceFixture.open();
       const running = holding(fixture);
       await fixture.step(running);
@@ -211,7 +211,7 @@ suite("a folder with very many names", () => {
       assert.deepEqual(running.context.problems.list(), []);
     });
 
-    test("ends in the turn in which the source is stopped", async () => {
+    test("ends in the same turn in which the source is stopped", async () => {
       await using fixture = await SourceFixture.open();
       const running = holding(fixture);
       const polled = running.source.poll();
@@ -224,7 +224,7 @@ suite("a folder with very many names", () => {
     });
   });
 
-  test("ScanTiming rests after a scan that took long, also when there is news", () => {
+  test("ScanSchedule pauses after a slow scan, even if there are hints", () => {
     const timing = new ScanSchedule();
     assert.equal(timing.nextMs, 0);
     timing.scanned({ beganAtMs: 1_000, endedAtMs: 1_010, isStale: false });
