@@ -1,5 +1,5 @@
 import { statSync } from "node:fs";
-import { type Folders } from "../../inputs/file/fs/directory-cache.ts";
+import type { Folders } from "../../inputs/file/fs/directory-cache.ts";
 import { type StreamLocation, streamLocator } from "../../inputs/file/fs/locate.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 

@@ -62,6 +62,17 @@ export interface PathFacts {
 export type BlindWindowRule = (path: PathFacts) => IsInWindow | undefined;
 export type IsInWindow = (file: NamedFile) => boolean;
 
+export interface SearchOptions {
+  readonly signal: AbortSignal;
+  readonly blindWindowOf: BlindWindowRule;
+  /** The time of the last complete search, in milliseconds since the Unix epoch. */
+  readonly searchedAtMs: number;
+  /** That search was by an earlier task, so nothing has watched the paths since. */
+  readonly isFirst: boolean;
+  /** The directories in which the glob could match more names. */
+  readonly patternFolders: Iterable<string>;
+}
+
 /** Without creation times, an archive can't be told from a deleted log whose inode it reuses. */
 export function mayReuseInode(path: string, { birthtimeNs }: FileIdentity): boolean {
   return birthtimeNs === 0n && isCompressedName(path);

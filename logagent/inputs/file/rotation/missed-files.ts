@@ -24,10 +24,9 @@ import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.
 import type { CandidateSearch } from "./candidates.ts";
 import { type Classification, ROTATION_TAKES_NS } from "./classify.ts";
 import { hasStem } from "./directory-view.ts";
-import type { Candidate, IsInWindow, PathFacts } from "./findings.ts";
+import type { Candidate, IsInWindow, PathFacts, SearchOptions } from "./findings.ts";
 import type { PlaceOrFd } from "./match-copy.ts";
 import { NEW } from "./origins.ts";
-import type { SearchOptions } from "./search.ts";
 
 /** A search evaluates at most this many new files per directory. */
 const NEW_FILES_MAX = 1_000;

@@ -24,7 +24,6 @@ import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, lastWriteNs, mayBeGrowing, type NamedFile, timesFitCheckpoint } from "../fs/times.ts";
 import { continues } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
-import type { ScanResult } from "./findings.ts";
 import {
   type Copy,
   matchesCheckpoint,
@@ -288,7 +287,7 @@ export class Origins {
 /** Whether a file is a copy of the start of the active file: a backup, or `copytruncate` between its two steps. */
 export function isCopyOfActive(
   file: NamedFile,
-  active: NamedFile & Pick<ScanResult, "isRewritten">,
+  active: NamedFile & { readonly isRewritten?: boolean | undefined },
   { openLimits }: SourceContext,
 ): boolean {
   if (active.isRewritten === true && file.stats.size === active.stats.size) return false;

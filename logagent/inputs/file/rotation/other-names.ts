@@ -24,9 +24,8 @@ import { isCreatedSince } from "../stream/blind-window.ts";
 import { type CandidateSearch, hasFingerprint, type Named } from "./candidates.ts";
 import type { Classification } from "./classify.ts";
 import { hasStem } from "./directory-view.ts";
-import type { IsInWindow, PathFacts } from "./findings.ts";
+import type { IsInWindow, PathFacts, SearchOptions } from "./findings.ts";
 import { NEW } from "./origins.ts";
-import type { SearchOptions } from "./search.ts";
 
 const WAS_ACTIVE: Classification = {
   kind: "rotated",

@@ -29,21 +29,11 @@ import {
   mayReuseInode,
   type PathFacts,
   type ScanResult,
+  type SearchOptions,
 } from "./findings.ts";
 import type { PlaceOrFd } from "./match-copy.ts";
 import { MissedFiles } from "./missed-files.ts";
 import { DatedTargets, findOtherArchives, LearnedNames } from "./other-names.ts";
-
-export interface SearchOptions {
-  readonly signal: AbortSignal;
-  readonly blindWindowOf: BlindWindowRule;
-  /** The time of the last complete search, in milliseconds since the Unix epoch. */
-  readonly searchedAtMs: number;
-  /** That search was by an earlier task, so nothing has watched the paths since. */
-  readonly isFirst: boolean;
-  /** The directories in which the glob could match more names. */
-  readonly patternFolders: Iterable<string>;
-}
 
 /**
  * Adds to the findings what the glob does not match: renamed files, copies, and rotated files that the agent never saw. It

@@ -4,9 +4,16 @@ import { SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { foldersStamp } from "../fs/stat.ts";
 import { KERNEL_TICK_MS, msOf } from "../fs/times.ts";
 import { CoveredSince } from "../rotation/covered-since.ts";
-import type { BlindWindowRule, Findings, MatchedFile, PathFacts, ScanResult } from "../rotation/findings.ts";
+import type {
+  BlindWindowRule,
+  Findings,
+  MatchedFile,
+  PathFacts,
+  ScanResult,
+  SearchOptions,
+} from "../rotation/findings.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
-import { type SearchOptions, scanResultOf, search } from "../rotation/search.ts";
+import { scanResultOf, search } from "../rotation/search.ts";
 import { blindSinceMs, isCreatedSince } from "../stream/blind-window.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
