@@ -169,8 +169,11 @@ class Walk {
     for (const [index, entry] of (await this.#read(folder, { segment, isLast })).entries()) {
       if (index % NAMES_PER_TURN === NAMES_PER_TURN - 1) await this.#yieldTurn();
       const path = child(folder, entry.name);
-      if (isInvalidUtf8(entry, path)) this.#reportInvalidName(path, { entry, segment, isLast });
-      else if (segment.kind === "wild") await this.#step(path, glob, at, entry);
+      if (isInvalidUtf8(entry, path)) {
+        const isFolder = entry.isDirectory();
+        if (isFolder ? !isLast || segment.kind === "any-depth" : isLast)
+          this.#report(problem("name-not-utf8", { path, isFolder }));
+      } else if (segment.kind === "wild") await this.#step(path, glob, at, entry);
       else if (entry.isDirectory()) await this.#descend(path, glob, at);
       else this.#add(path, entry);
     }
@@ -204,19 +207,6 @@ class Walk {
   #full(): void {
     this.#isFull = true;
     this.#report(problem("too-many-files", { limit: this.#filesMax }));
-  }
-
-  #reportInvalidName(
-    path: string,
-    {
-      entry,
-      segment,
-      isLast,
-    }: { readonly entry: Dirent; readonly segment: Segment; readonly isLast: boolean },
-  ): void {
-    const isFolder = entry.isDirectory();
-    if (isFolder ? !isLast || segment.kind === "any-depth" : isLast)
-      this.#report(problem("name-not-utf8", { path, isFolder }));
   }
 
   #tooManyFolders(): void {

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import PQueue from "p-queue";
+import type { Abortable } from "../../../../base/async/abort.ts";
 import { DirectoryCache } from "../fs/directory-cache.ts";
 import { MountTable } from "../fs/mounts.ts";
 
@@ -34,15 +35,8 @@ export class ScanSchedule {
   }
 
   /** Schedules the next scan. `isStale`: files were renamed during this one. */
-  scanned({
-    beganAtMs,
-    endedAtMs,
-    isStale,
-  }: {
-    readonly beganAtMs: number;
-    readonly endedAtMs: number;
-    readonly isStale: boolean;
-  }): void {
+  scanned(scan: { readonly beganAtMs: number; readonly endedAtMs: number; readonly isStale: boolean }): void {
+    const { beganAtMs, endedAtMs, isStale } = scan;
     this.#endedAtMs = endedAtMs;
     this.#pauseMs = Math.min((endedAtMs - beganAtMs - this.#excludedMs) * PAUSE_FACTOR, REST_MAX_MS);
     this.#excludedMs = 0;
@@ -100,7 +94,7 @@ export class ScanQueue {
    * Resolves when `scan` has ended. Rejects with the signal's reason if the signal aborts before the scan starts.
    * A running scan is awaited, and must check the signal itself.
    */
-  async run(scan: () => Promise<void>, options: { readonly signal: AbortSignal }): Promise<void> {
+  async run(scan: () => Promise<void>, options: Abortable): Promise<void> {
     const { signal } = options;
     signal.throwIfAborted();
     const waiting = new AbortController();

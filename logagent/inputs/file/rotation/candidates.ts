@@ -1,5 +1,4 @@
 import { basename, dirname, join } from "node:path";
-import type { Abortable } from "../../../../base/async/abort.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import {
   isCompressedName,
@@ -33,6 +32,7 @@ import {
   mayReuseInode,
   type PathFacts,
   type ScanResult,
+  type SearchOptions,
 } from "./findings.ts";
 import type { PlaceOrFd } from "./match-copy.ts";
 import { BACKUP, CHANGING, COPY_WAIT_MS, isCopyOfActive, NEW, type Origin, Origins } from "./origins.ts";
@@ -63,19 +63,21 @@ export class CandidateSearch {
   readonly view: DirectoryView;
   readonly places: ReadonlyMap<Checkpoint, PlaceOrFd>;
   readonly paths: ReadonlyMap<string, PathFacts>;
+  readonly options: SearchOptions;
   readonly origins: Origins;
   /** By {@link stableKeyOf}: the archives that checkpoints refer to, and the files that this search has accounted for. */
   readonly #explained: Set<string>;
 
   constructor(
     parts: Pick<CandidateSearch, "context" | "findings" | "view" | "places" | "paths">,
-    options: Abortable,
+    options: SearchOptions,
   ) {
     this.context = parts.context;
     this.findings = parts.findings;
     this.view = parts.view;
     this.places = parts.places;
     this.paths = parts.paths;
+    this.options = options;
     this.origins = new Origins(parts.context, parts.places, options);
     this.#explained = new Set([...parts.places.keys()].flatMap(({ packedAs }) => packedAs ?? []));
   }

@@ -24,7 +24,7 @@ import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.
 import type { CandidateSearch } from "./candidates.ts";
 import { type Classification, ROTATION_TAKES_NS } from "./classify.ts";
 import { hasStem } from "./directory-view.ts";
-import type { Candidate, IsInWindow, PathFacts, SearchOptions } from "./findings.ts";
+import type { Candidate, IsInWindow, PathFacts } from "./findings.ts";
 import type { PlaceOrFd } from "./match-copy.ts";
 import { NEW } from "./origins.ts";
 
@@ -60,9 +60,8 @@ interface History extends PathFacts {
   readonly target: string | undefined;
   readonly isInWindow: IsInWindow;
   readonly nowMs: number;
+  readonly isFirstSearch: boolean;
 }
-
-type Options = Pick<SearchOptions, "searchedAtMs" | "isFirst">;
 
 /**
  * Finds evidence of rotated files that no name rule has recognized. The known files of a path follow each other closely.
@@ -70,16 +69,14 @@ type Options = Pick<SearchOptions, "searchedAtMs" | "isFirst">;
  */
 export class MissedFiles {
   readonly #search: CandidateSearch;
-  readonly #options: Options;
   /** By log path. */
   readonly #candidates: ReadonlyMap<string, readonly Candidate[]>;
   /** By directory. */
   readonly #newFiles = new Map<string, readonly NamedFile[]>();
 
   /** Create it after all other searches. */
-  constructor(search: CandidateSearch, options: Options) {
+  constructor(search: CandidateSearch) {
     this.#search = search;
-    this.#options = options;
     this.#candidates = Map.groupBy(search.findings.candidates, ({ logPath }) => logPath);
   }
 
@@ -98,6 +95,7 @@ export class MissedFiles {
       isInWindow,
       intervals: this.#intervalsOf(facts),
       target: context.deps.scans.mounts.linkTarget(path),
+      isFirstSearch: this.#search.options.isFirst,
       nowMs: context.deps.clock.wallMs(),
     };
     const files = await this.#filesThatFit(history);
@@ -126,9 +124,9 @@ export class MissedFiles {
   }
 
   /** Whether the path had no known file for longer than a rotation takes, while no agent was running to see it. */
-  #hasUnexplainedVacancy({ last, intervals }: History): boolean {
-    if (last.birthtimeNs === 0n || !this.#options.isFirst) return false;
-    let coveredToMs = this.#options.searchedAtMs;
+  #hasUnexplainedVacancy({ last, intervals, isFirstSearch }: History): boolean {
+    if (last.birthtimeNs === 0n || !isFirstSearch) return false;
+    let coveredToMs = this.#search.options.searchedAtMs;
     for (const { createdMs, leftByMs, isArchive } of intervals) {
       if (isArchive !== true && createdMs - coveredToMs > ROTATION_TAKES_MS) return true;
       coveredToMs = Math.max(coveredToMs, leftByMs);
@@ -146,7 +144,7 @@ export class MissedFiles {
     const files: NamedFile[] = [];
     for (const folder of folders)
       for (const file of await this.#newFilesIn(folder))
-        if (fitsHistory(file, history, this.#options) && !this.#isOfOtherLog(file, history)) files.push(file);
+        if (fitsHistory(file, history) && !this.#isOfOtherLog(file, history)) files.push(file);
     return files;
   }
 
@@ -176,7 +174,7 @@ export class MissedFiles {
     const cached = this.#newFiles.get(folder);
     if (cached !== undefined) return cached;
     const { view, context, findings } = this.#search;
-    const { searchedAtMs } = this.#options;
+    const { searchedAtMs } = this.#search.options;
     const nowMs = context.deps.clock.wallMs();
     const sinceMs = searchedAtMs > nowMs ? nowMs - CLOCK_CHANGE_MS : searchedAtMs;
     const isOfOtherLog = (path: string) =>
@@ -226,7 +224,7 @@ function intervalOfFile({ path, stats }: NamedFile): Interval {
 }
 
 /** Where the timestamps are weak evidence, the file's name must also contain the log's name. */
-function fitsHistory(file: NamedFile, history: History, options: Options): boolean {
+function fitsHistory(file: NamedFile, history: History): boolean {
   const { path, active, last, target, isInWindow, nowMs } = history;
   // The clock was set back, so times before and after the change can't be compared.
   if (lastAtPathMs(last) > nowMs)
@@ -235,15 +233,11 @@ function fitsHistory(file: NamedFile, history: History, options: Options): boole
   if (active !== undefined && isCopyOfEmptied(file, active.place)) return true;
   if (target !== undefined && dirname(file.path) !== dirname(target)) return false;
   if (last.birthtimeNs === 0n) return isRotatedAfter(file, last) && hasStem(file.path, path);
-  return fitsBetween(file, history, options);
+  return fitsBetween(file, history);
 }
 
 /** Whether a file was created after one known file had left the path, and was renamed before the next was created. */
-function fitsBetween(
-  { path, stats }: NamedFile,
-  { intervals, target }: History,
-  { isFirst }: Options,
-): boolean {
+function fitsBetween({ path, stats }: NamedFile, { intervals, target, isFirstSearch }: History): boolean {
   const isArchive = isCompressedName(path);
   const startMs = msOf(isArchive ? stats.mtimeNs : stats.birthtimeNs);
   const endMs = msOf(isArchive ? stats.mtimeNs : stats.ctimeNs);
@@ -255,7 +249,8 @@ function fitsBetween(
   if (target !== undefined) return next !== undefined && endMs <= next.createdMs + ROTATION_TAKES_MS;
   if (startMs < before.leftAfterMs - KERNEL_TICK_MS) return false;
   const isRotated = isArchive || wasRenamed(stats);
-  if (next === undefined) return isRotated && (isFirst || startMs - before.leftAfterMs <= ROTATION_TAKES_MS);
+  if (next === undefined)
+    return isRotated && (isFirstSearch || startMs - before.leftAfterMs <= ROTATION_TAKES_MS);
   return endMs <= next.createdMs + KERNEL_TICK_MS && (isRotated || endMs >= next.createdMs - KERNEL_TICK_MS);
 }
 

@@ -24,7 +24,7 @@ import { isCreatedSince } from "../stream/blind-window.ts";
 import { type CandidateSearch, hasFingerprint, type Named } from "./candidates.ts";
 import type { Classification } from "./classify.ts";
 import { hasStem } from "./directory-view.ts";
-import type { IsInWindow, PathFacts, SearchOptions } from "./findings.ts";
+import type { IsInWindow, PathFacts } from "./findings.ts";
 import { NEW } from "./origins.ts";
 
 const WAS_ACTIVE: Classification = {
@@ -33,8 +33,6 @@ const WAS_ACTIVE: Classification = {
 };
 
 const NOT_MOVED: Classification = { kind: "ambiguous", why: "created in its directory, not moved there" };
-
-type Options = Pick<SearchOptions, "signal" | "searchedAtMs">;
 
 /** The unknown files with one name template that were created since the last search, oldest first. */
 interface NewFiles {
@@ -48,12 +46,9 @@ interface NewFiles {
  * Searches the archives near these paths that are not named after them. One may hold the rest of a known stream. Or the glob
  * matched its original, which was created and compressed since the last search, as happens with dated logs.
  */
-export async function findOtherArchives(
-  search: CandidateSearch,
-  searched: readonly string[],
-  { patternFolders, searchedAtMs }: SearchOptions,
-): Promise<void> {
+export async function findOtherArchives(search: CandidateSearch, searched: readonly string[]): Promise<void> {
   const { view, context, findings } = search;
+  const { patternFolders, searchedAtMs } = search.options;
   const folders = new Map<string, string[]>();
   // A directory may have appeared since the last search, with nothing but archives.
   for (const folder of patternFolders) if (hasChangedSince(folder, searchedAtMs)) folders.set(folder, []);
@@ -69,10 +64,7 @@ export async function findOtherArchives(
     }
   }
   for (const [folder, orphanPaths] of folders) {
-    const isConsistent = await findCompressedIn(folder, search, {
-      hasOrphans: orphanPaths.length > 0,
-      searchedAtMs,
-    });
+    const isConsistent = await findCompressedIn(folder, search, { hasOrphans: orphanPaths.length > 0 });
     if (!isConsistent) for (const logPath of orphanPaths) findings.racedPaths.add(logPath);
   }
 }
@@ -81,9 +73,9 @@ export async function findOtherArchives(
 async function findCompressedIn(
   folder: string,
   search: CandidateSearch,
-  { hasOrphans, searchedAtMs }: { readonly hasOrphans: boolean; readonly searchedAtMs: number },
+  { hasOrphans }: { readonly hasOrphans: boolean },
 ): Promise<boolean> {
-  const { view } = search;
+  const { view, options } = search;
   const { compressed } = await view.names(folder);
   const unknown = compressed.filter(
     (file) => !search.isKnown(file) && (hasOrphans || mayHaveBeenActive(file.path, search)),
@@ -91,7 +83,7 @@ async function findCompressedIn(
   const files = unknown.flatMap((one) => view.stat(one) ?? []).sort(byAge);
   let isConsistent = files.length === unknown.length;
   for (const file of files) {
-    const mayBeNew = mayHaveBeenActive(file.path, search) && isCreatedSince(file, searchedAtMs);
+    const mayBeNew = mayHaveBeenActive(file.path, search) && isCreatedSince(file, options.searchedAtMs);
     if (!mayBeNew && !hasOrphans) continue;
     const logPath = uncompressedPath(file.path);
     const origin = await search.origins.of({
@@ -127,16 +119,14 @@ function mayHaveBeenActive(foundPath: string, search: CandidateSearch): boolean 
  */
 export class LearnedNames {
   readonly #search: CandidateSearch;
-  readonly #searchedAtMs: number;
   /** The copies that this search has found, by log path. */
   readonly #copies: ReadonlyMap<string, readonly { readonly path: string }[]>;
   /** By directory and template. Thousands of logs may need the same files. */
   readonly #newFiles = new Map<string, NewFiles>();
 
   /** Create it after the search for copies. */
-  constructor(search: CandidateSearch, searchedAtMs: number) {
+  constructor(search: CandidateSearch) {
     this.#search = search;
-    this.#searchedAtMs = searchedAtMs;
     this.#copies = Map.groupBy(search.findings.candidates, ({ origin }) =>
       origin.kind === "copy" ? origin.checkpoint.path : "",
     );
@@ -229,7 +219,7 @@ export class LearnedNames {
     const all = (await Promise.all(folders.map((folder) => view.withTemplate(folder, template))))
       .flat()
       .flatMap((one) => (this.#search.isKnown(one) ? [] : (view.stat(one) ?? [])))
-      .filter((file) => isCreatedSince(file, this.#searchedAtMs))
+      .filter((file) => isCreatedSince(file, this.#search.options.searchedAtMs))
       .sort(byAge);
     const bySuffix = Map.groupBy(all, ({ path }) => changingPartOf(path).suffix);
     const files = { all, bySuffix, triedFor: new Set<string>() };
@@ -275,13 +265,11 @@ function named(path: string, logPath: string): Named {
  */
 export class DatedTargets {
   readonly #search: CandidateSearch;
-  readonly #options: Options;
   /** By a target's directory: the directories of other dates that have changed since the last search. */
   readonly #otherDays = new Map<string, readonly string[]>();
 
-  constructor(search: CandidateSearch, options: Options) {
+  constructor(search: CandidateSearch) {
     this.#search = search;
-    this.#options = options;
   }
 
   async find(facts: PathFacts, isInWindow: IsInWindow): Promise<void> {
@@ -304,16 +292,17 @@ export class DatedTargets {
   }
 
   async #listOtherDays(folder: string): Promise<readonly string[]> {
+    const { signal, searchedAtMs } = this.#search.options;
     const { mounts } = this.#search.context.deps.scans;
     const pattern = escapeGlob(folder).replace(FOLDER_DATE, (date) => date.replace(/\d+/g, "*"));
     // The walk does not stat a literal last component, so this returns each directory once.
-    const { paths } = await findFiles(compileGlob(`${pattern}/any`), { ...this.#options, mounts });
+    const { paths } = await findFiles(compileGlob(`${pattern}/any`), { signal, mounts });
     return paths
       .map(dirname)
       .filter(
         (other) => other !== folder && templateOf(other) === templateOf(folder) && FOLDER_DATE.test(other),
       )
-      .filter((other) => hasChangedSince(other, this.#options.searchedAtMs));
+      .filter((other) => hasChangedSince(other, searchedAtMs));
   }
 
   async #pathsLike(target: string, folder: string): Promise<readonly string[]> {

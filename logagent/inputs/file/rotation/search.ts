@@ -23,8 +23,8 @@ import type { Streams } from "../task/streams.ts";
 import { CandidateSearch } from "./candidates.ts";
 import { DirectoryView } from "./directory-view.ts";
 import {
-  type BlindWindowRule,
   type Findings,
+  type IsInWindow,
   type MatchedFile,
   mayReuseInode,
   type PathFacts,
@@ -47,7 +47,7 @@ export async function search(findings: Findings, streams: Streams, options: Sear
   const candidates = new CandidateSearch({ findings, view, places, paths, context }, options);
   const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
   const slice = new TimeSlice(context.deps.clock);
-  const wanted: { readonly facts: PathFacts; readonly isInWindow: ReturnType<BlindWindowRule> }[] = [];
+  const wanted: { readonly facts: PathFacts; readonly isInWindow: IsInWindow | undefined }[] = [];
   for (const facts of paths.values()) {
     if (slice.isOver) await slice.yieldTurn(options);
     if (context.isForeign(facts.path)) continue;
@@ -68,16 +68,16 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     await candidates.findNamedAfter(facts, isInWindow);
   }
   const searched = wanted.map(({ facts }) => facts.path);
-  await findOtherArchives(candidates, searched, options);
-  const learnedNames = new LearnedNames(candidates, options.searchedAtMs);
-  const datedTargets = new DatedTargets(candidates, options);
+  await findOtherArchives(candidates, searched);
+  const learnedNames = new LearnedNames(candidates);
+  const datedTargets = new DatedTargets(candidates);
   for (const { facts, isInWindow } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);
     if (isInWindow === undefined) continue;
     await learnedNames.find(facts, isInWindow);
     await datedTargets.find(facts, isInWindow);
   }
-  const missedFiles = new MissedFiles(candidates, options);
+  const missedFiles = new MissedFiles(candidates);
   for (const { facts, isInWindow } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);
     if (isInWindow !== undefined) await missedFiles.find(facts, isInWindow);

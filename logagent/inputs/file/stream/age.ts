@@ -50,12 +50,6 @@ export interface Age {
 
 export const UNKNOWN_AGE: Age = { createdMs: 0, writtenMs: 0, rank: RANK.seen, path: "" };
 
-/** A file of a log whose active name changes. `date` is the date in that name. */
-interface SeriesAge {
-  readonly date: string | undefined;
-  readonly age: Age;
-}
-
 export function ageOf({
   place,
   checkpoint,
@@ -102,16 +96,6 @@ export function compareAges(a: Age, b: Age): number {
   return bySuffix !== 0 && wasCreatedBeforeLastWrite(bySuffix < 0 ? a : b)
     ? bySuffix
     : a.rank - b.rank || bySuffix;
-}
-
-/** Orders the files of a series. The writer chose the date in the name, so that date counts before the file times. */
-export function compareInSeries(a: SeriesAge, b: SeriesAge): number {
-  return (a.date === b.date ? 0 : compareSuffixes(a.date ?? "", b.date ?? "")) || compareAges(a.age, b.age);
-}
-
-/** Orders files whose names are reused in a cycle. Only the mtime tells which stream is older. */
-export function compareLastWrites(a: { readonly mtimeMs: number }, b: { readonly mtimeMs: number }): number {
-  return a.mtimeMs - b.mtimeMs;
 }
 
 /** For sorting rotated files that have no checkpoint. */

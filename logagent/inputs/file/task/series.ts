@@ -1,8 +1,8 @@
 import { basename, dirname } from "node:path";
-import { FOLDER_DATE } from "../../../../base/patterns/rotated-names.ts";
+import { compareSuffixes, FOLDER_DATE } from "../../../../base/patterns/rotated-names.ts";
 import { KERNEL_TICK_MS } from "../fs/times.ts";
 import type { OpenFile } from "../registry/open-file.ts";
-import { type Age, compareInSeries, compareLastWrites } from "../stream/age.ts";
+import { type Age, compareAges } from "../stream/age.ts";
 
 /** A file that is still written this long after the next one began to wait belongs to another writer. */
 const SERIES_OVERLAP_MS = 10_000;
@@ -185,6 +185,11 @@ export function predecessorsInSeries(
   return new Map(pairs);
 }
 
+/** The writer chose the date in the name, so that date outranks the file times. */
+function compareInSeries<T extends Pick<SeriesName, "date"> & { readonly age: Age }>(a: T, b: T): number {
+  return (a.date === b.date ? 0 : compareSuffixes(a.date ?? "", b.date ?? "")) || compareAges(a.age, b.age);
+}
+
 /** The kubelet names a container's log by its restart count, and starts the next instance only after the previous one has exited. */
 function isRestartOf({ stream: { logPath } }: OpenFile, next: OpenFile): boolean {
   return KUBELET_LOG.test(logPath) && dirname(logPath) === dirname(next.stream.logPath);
@@ -210,7 +215,7 @@ function breakCycle(start: Member): void {
   let member: Member | undefined = start;
   for (; member?.isWaiting === true && !cycle.has(member); member = member.before) cycle.add(member);
   if (member?.isWaiting === true)
-    [...cycle].reduce((a, b) => (compareLastWrites(b.file, a.file) < 0 ? b : a)).isWaiting = false;
+    [...cycle].reduce((a, b) => (b.file.mtimeMs < a.file.mtimeMs ? b : a)).isWaiting = false;
 }
 
 /** Whether the writer has moved on from a file to the next. */
