@@ -9,7 +9,14 @@ import { countLoss, type Loss, type LossRecord } from "../losses/loss.ts";
 import { LossJournal } from "../losses/loss-journal.ts";
 import { addRemoved, newAccount, type RemovedTotals } from "./account.ts";
 import { AppliedEntries } from "./applied-entries.ts";
-import { type Checkpoint, type FileIdentity, isDetached, newFileId } from "./checkpoint.ts";
+import {
+  applyChanges,
+  type Checkpoint,
+  type CheckpointChanges,
+  type FileIdentity,
+  isDetached,
+  newFileId,
+} from "./checkpoint.ts";
 import { type CheckpointContent, encodeInSteps, snapshotOf } from "./checkpoint-codec.ts";
 import { CURRENT_FILE, readNewest, writeNewest } from "./checkpoint-file.ts";
 import { CheckpointWriter } from "./checkpoint-writer.ts";
@@ -149,12 +156,16 @@ export class CheckpointStore implements AsyncDisposable {
     return !this.#pending.has(checkpoint);
   }
 
-  /** Gives a checkpoint the fields of `next`, whose account includes `losses`. Loss records reach the disk first. */
-  update(checkpoint: Checkpoint, next: Checkpoint, losses: readonly Loss[] = []): readonly LossRecord[] {
+  /** The changed account must include `losses`. Loss records reach the disk first. */
+  update(
+    checkpoint: Checkpoint,
+    changes: CheckpointChanges,
+    losses: readonly Loss[] = [],
+  ): readonly LossRecord[] {
     // Like the id, the first fingerprint must be durable before a line is sent: an empty one matches any content.
-    if (checkpoint.fingerprint.length === 0 && next.fingerprint.length > 0)
+    if (checkpoint.fingerprint.length === 0 && (changes.fingerprint?.length ?? 0) > 0)
       this.#pending.add(checkpoint, this.#writer.version + 1);
-    if (this.#index.update(checkpoint, next) || losses.length > 0) this.touch(checkpoint);
+    if (this.#index.update(checkpoint, changes) || losses.length > 0) this.touch(checkpoint);
     return losses.map((loss) => this.#losses.append(checkpoint, loss, this.#options.clock.wallMs()));
   }
 
@@ -285,25 +296,16 @@ class CheckpointIndex {
     addTo(this.#byEntry, checkpoint.entry, checkpoint);
   }
 
-  /** Returns true if the change needs a write. New timestamps alone do not, or an idle agent would keep writing. */
-  update(checkpoint: Checkpoint, next: Checkpoint): boolean {
-    const isIndexed = this.#byId.get(checkpoint.id) === checkpoint;
-    const hasNewInode = isIndexed && checkpoint.ino !== next.ino;
-    const hasNewEntry = isIndexed && checkpoint.entry !== next.entry;
+  /** Returns true if the changes need a write. */
+  update(checkpoint: Checkpoint, changes: CheckpointChanges): boolean {
+    const { ino = checkpoint.ino, entry = checkpoint.entry } = changes;
+    const hasNewInode = ino !== checkpoint.ino && this.#byId.has(checkpoint.id);
+    const hasNewEntry = entry !== checkpoint.entry && this.#byId.has(checkpoint.id);
     if (hasNewInode) this.#removeFromInode(checkpoint);
     if (hasNewEntry) removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
-    let needsWrite = false;
-    const { account } = checkpoint;
-    for (const key in checkpoint) if (!(key in next)) needsWrite = Reflect.deleteProperty(checkpoint, key);
-    for (const key in next) {
-      const field = key as keyof Checkpoint;
-      if (field === "account" || checkpoint[field] === next[field]) continue;
-      Reflect.set(checkpoint, field, next[field]);
-      needsWrite ||= field !== "seenAtMs" && field !== "writtenAtMs";
-    }
-    Object.assign(account, next.account);
+    const needsWrite = applyChanges(checkpoint, changes);
     if (hasNewInode) this.#addToInode(checkpoint);
-    if (hasNewEntry) addTo(this.#byEntry, checkpoint.entry, checkpoint);
+    if (hasNewEntry) addTo(this.#byEntry, entry, checkpoint);
     return needsWrite;
   }
 

@@ -107,6 +107,13 @@ export interface Checkpoint extends FileIdentity {
   committed?: { readonly identity: string; readonly serial: number };
 }
 
+/** New values for fields of a checkpoint. Undefined removes a field. */
+export type CheckpointChanges = {
+  readonly [Field in keyof Checkpoint]?:
+    | Checkpoint[Field]
+    | (undefined extends Checkpoint[Field] ? undefined : never);
+};
+
 export type LossReason =
   | `syslog: ${string}`
   | "truncated below what was read"
@@ -131,7 +138,11 @@ export function isDistinct({ birthtimeNs, fingerprint }: Checkpoint): boolean {
 }
 
 /** Whether every byte is acknowledged or reported lost, and no more are expected. */
-export function isDone({ isResting, seen, offset }: Checkpoint): boolean {
+export function isDone({
+  isResting,
+  seen,
+  offset,
+}: CheckpointChanges & Pick<Checkpoint, "seen" | "offset">): boolean {
   return isResting === true && seen <= offset;
 }
 
@@ -194,4 +205,18 @@ export function hashesOf({
   if (furthest !== undefined && furthest.tail.length > 0 && (furthest.to !== offset || tail.length === 0))
     hashes.push(furthest);
   return hashes;
+}
+
+/** Applies changes in place. Returns true if they need a write. New timestamps alone don't, or an idle agent would keep writing. */
+export function applyChanges(checkpoint: Checkpoint, changes: CheckpointChanges): boolean {
+  const fields = checkpoint as unknown as Record<string, unknown>;
+  let needsWrite = false;
+  for (const field in changes) {
+    const value = changes[field as keyof Checkpoint];
+    if (fields[field] === value) continue;
+    if (value === undefined) delete fields[field];
+    else fields[field] = value;
+    needsWrite ||= field !== "account" && field !== "seenAtMs" && field !== "writtenAtMs";
+  }
+  return needsWrite;
 }

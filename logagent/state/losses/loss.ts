@@ -24,7 +24,7 @@ export function lostBytes(loss: Pick<LossRecord, "from" | "to">): number {
 }
 
 /** Adds a loss to a checkpoint's account. The seen size drops to the start of a loss of known extent. */
-export function countLoss(checkpoint: Checkpoint, loss: Loss): void {
+export function countLoss(checkpoint: Pick<Checkpoint, "account" | "seen">, loss: Loss): void {
   checkpoint.account.lost += lostBytes(loss);
   if (loss.to === "unknown") checkpoint.account.lossesUnknown += 1;
   else Object.assign(checkpoint, { seen: loss.from });

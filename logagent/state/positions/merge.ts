@@ -129,7 +129,7 @@ function mergeFile(position: FilePosition, { files, unmirrored }: Sides, options
   const isUnsure = checkpoint.isUnsure === true && checkpoint.offset !== shared.offset;
   checkpoint.mirrored = { [writer]: serial };
   checkpoint.committed = { identity, serial };
-  checkpoints.update(checkpoint, { ...checkpoint, isUnsure, entry: ownerOf(checkpoint) });
+  checkpoints.update(checkpoint, { isUnsure, entry: ownerOf(checkpoint) });
   checkpoints.touch(checkpoint);
 }
 
@@ -182,7 +182,8 @@ function advance(checkpoint: Checkpoint, { offset, tail, position }: SharedCheck
 /** Replaces everything but the account and the entry with the topic's version. */
 function overwrite(checkpoint: Checkpoint, shared: SharedCheckpoint, checkpoints: CheckpointStore): void {
   const { account, entry, offset } = checkpoint;
-  checkpoints.update(checkpoint, { ...shared, account, entry });
+  const cleared = Object.fromEntries(Object.keys(checkpoint).map((field) => [field, undefined]));
+  checkpoints.update(checkpoint, { ...cleared, ...shared, account, entry });
   settleAccount(checkpoint, shared.offset - offset);
 }
 

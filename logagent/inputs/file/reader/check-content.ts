@@ -156,7 +156,8 @@ function observePoll(file: OpenFile, poll: Poll, streams: Streams): LossReason |
   try {
     const head = sampleHead(file.fd, size, checkpoint);
     if (head === undefined) return "rewritten in place";
-    streams.dispatch(checkpoint, { kind: "observed", ...head, mtimeMs });
+    const { fingerprint, furthest } = head;
+    streams.dispatch(checkpoint, { kind: "observed", size: head.size, fingerprint, furthest, mtimeMs });
     return undefined;
   } catch (error) {
     // The first bytes are unreadable, and nothing suggests that they have changed.
@@ -174,6 +175,7 @@ export function sampleHead(
   size: number,
   { fingerprint: known }: Checkpoint,
 ): ({ readonly size: number } & Pick<Checkpoint, "fingerprint" | "furthest">) | undefined {
+  if (known.length === FINGERPRINT_BYTES && !isHole(known)) return { size, fingerprint: known };
   const length = Math.min(size, FINGERPRINT_BYTES);
   const fingerprint = length > known.length ? longerHead(file, known, length) : known;
   if (fingerprint === undefined) return undefined;

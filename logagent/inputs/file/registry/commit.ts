@@ -25,7 +25,7 @@ export function commit(
   event: StreamEvent,
 ): Committed {
   const next = transition({ checkpoint, location }, event);
-  const losses = checkpoints.update(checkpoint, next.checkpoint, next.losses);
+  const losses = checkpoints.update(checkpoint, next.changes, next.losses);
   if (next.isRemoved) checkpoints.remove(checkpoint);
   return { location: next.location, isRemoved: next.isRemoved, losses };
 }

@@ -1,7 +1,7 @@
 import { invariant } from "../../../../base/invariant.ts";
 import type { Rejection, ShippedFile } from "../../../outputs/output.ts";
 import type { LinePosition } from "../../../pipeline/framing/types.ts";
-import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { applyChanges, type BytesHash, type Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { AckedRanges } from "../../shared/acked-ranges.ts";
 import type { RefusedRange } from "../../shared/refused-lines.ts";
 import type { TailTotals } from "../../shared/totals.ts";
@@ -100,10 +100,12 @@ export class AckTracker implements ShippedFile {
   checkpointAt(to: number): Checkpoint {
     const pending = this.#pending.find((one) => one.to === to);
     invariant(pending !== undefined, "a position is at the end of a pending delivery");
-    return transition(
-      { location: "active", checkpoint: this.checkpoint },
-      { kind: "acknowledged", ...pending },
-    ).checkpoint;
+    const checkpoint = { ...this.checkpoint };
+    applyChanges(
+      checkpoint,
+      transition({ location: "active", checkpoint }, { kind: "acknowledged", ...pending }).changes,
+    );
+    return checkpoint;
   }
 
   acked(from: number, to: number, lines: number): void {
@@ -136,8 +138,10 @@ export class AckTracker implements ShippedFile {
     while ((this.#pending[0]?.to ?? Number.POSITIVE_INFINITY) <= this.#acked.contiguousTo) {
       reached = this.#pending.shift();
     }
-    if (reached !== undefined && !this.#detached)
-      this.#options.dispatch(this.checkpoint, { kind: "acknowledged", ...reached });
+    if (reached !== undefined && !this.#detached) {
+      const { to, tail, position } = reached;
+      this.#options.dispatch(this.checkpoint, { kind: "acknowledged", to, tail, position });
+    }
     this.#wakeWhenSettled();
   }
 

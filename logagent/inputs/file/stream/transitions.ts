@@ -2,7 +2,7 @@
 //
 // A stream is what a file holds from one truncation to the next. It has one id and one checkpoint, and it can outlive its
 // file in a copy or a compressed archive. Polls, scans and searches only report events. `transition` returns the stream's
-// next location and checkpoint, and the loss records to write.
+// next location, the changes to its checkpoint, and the loss records to write.
 //
 //   event                 from                  to         loss record
 //   located               any but unlinked      as found
@@ -29,9 +29,11 @@
 
 import { invariant } from "../../../../base/invariant.ts";
 import { isLineStart, type LinePosition } from "../../../pipeline/framing/types.ts";
+import type { FileAccount } from "../../../state/checkpoints/account.ts";
 import {
   type BytesHash,
   type Checkpoint,
+  type CheckpointChanges,
   type FileIdentity,
   hasEndedInPlace,
   identityOf,
@@ -169,7 +171,9 @@ interface NewHashes {
   readonly furthest?: Checkpoint["furthest"];
 }
 
-export interface Transition extends StreamState {
+export interface Transition {
+  readonly location: Location;
+  readonly changes: CheckpointChanges;
   readonly losses: readonly Loss[];
   /** Remove the checkpoint. */
   readonly isRemoved: boolean;
@@ -181,27 +185,30 @@ export function restoredLocation({ isGone }: Checkpoint): Location {
 }
 
 export function transition({ location, checkpoint }: StreamState, event: StreamEvent): Transition {
-  const next: Draft = {
-    location,
-    checkpoint: { ...checkpoint, account: { ...checkpoint.account } },
-    losses: [],
-    isRemoved: false,
-  };
-  step(next, event);
+  const { fingerprint, offset, seen, doubted, furthest, isResting, cutBy, account } = checkpoint;
+  const changes = { fingerprint, offset, seen, doubted, furthest, isResting, cutBy, account: { ...account } };
+  const next: Draft = { location, changes, losses: [], isRemoved: false };
+  step(next, checkpoint, event);
   return next;
 }
 
-type Mutable = { -readonly [Field in keyof Checkpoint]: Checkpoint[Field] };
+/** Starts with the fields that a transition reads after changing them. Copying all fields would slow down every poll. */
+type Changes = { -readonly [Field in keyof CheckpointChanges]: CheckpointChanges[Field] } & {
+  fingerprint: BytesHash;
+  offset: number;
+  seen: number;
+  readonly account: FileAccount;
+};
 
 interface Draft {
   location: Location;
-  readonly checkpoint: Mutable;
+  readonly changes: Changes;
   readonly losses: Loss[];
   isRemoved: boolean;
 }
 
-function step(next: Draft, event: StreamEvent): void {
-  const { checkpoint, location } = next;
+function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
+  const { changes, location } = next;
   switch (event.kind) {
     case "located":
       // A scan may report what it saw before the deletion.
@@ -209,26 +216,24 @@ function step(next: Draft, event: StreamEvent): void {
       return;
 
     case "vanished":
-      next.location = isDone(checkpoint) || location === "done" ? "done" : "missing";
+      next.location = isDone(changes) || location === "done" ? "done" : "missing";
       return;
 
     case "moved":
-      if (event.folder === undefined) delete checkpoint.folder;
-      else checkpoint.folder = event.folder;
+      changes.folder = event.folder;
       return;
 
     case "renumbered":
-      attach(checkpoint, event.identity);
+      attach(changes, event.identity);
       return;
 
     case "unwatched":
-      checkpoint.leftAtMs = event.sinceMs ?? checkpoint.leftAtMs ?? checkpoint.seenAtMs;
+      changes.leftAtMs = event.sinceMs ?? before.leftAtMs ?? before.seenAtMs;
       return;
 
     case "searched":
-      if (event.isAtPath) delete checkpoint.leftAtMs;
-      else checkpoint.leftAtMs ??= checkpoint.seenAtMs;
-      checkpoint.seenAtMs = event.atMs;
+      changes.leftAtMs = event.isAtPath ? undefined : (before.leftAtMs ?? before.seenAtMs);
+      changes.seenAtMs = event.atMs;
       return;
 
     case "copyFound": {
@@ -236,26 +241,26 @@ function step(next: Draft, event: StreamEvent): void {
       reportWritesAfterCopy(next, end);
       if (file !== undefined) {
         endAt(next, end);
-        attach(checkpoint, file);
-        checkpoint.leftAtMs = neverAtPathMs(file);
-        checkpoint.writtenAtMs = Math.ceil(file.mtimeMs);
-        checkpoint.seenAtMs = event.atMs;
+        attach(changes, file);
+        changes.leftAtMs = neverAtPathMs(file);
+        changes.writtenAtMs = Math.ceil(file.mtimeMs);
+        changes.seenAtMs = event.atMs;
         next.location = "rotated";
       }
-      checkpoint.isResting = true;
+      changes.isResting = true;
       return;
     }
 
     case "archiveFound": {
       const { end } = event;
       if (end !== undefined) reportWritesAfterCopy(next, end);
-      checkpoint.packedAs = stableKeyOf(event.archive);
+      changes.packedAs = stableKeyOf(event.archive);
       if (event.hasFile) return;
       next.location = "archived";
       if (end === undefined) return;
       // Lines written after the copy was made may have been sent already.
       if (end.size >= event.sentTo) endAt(next, end);
-      checkpoint.isResting = true;
+      changes.isResting = true;
       return;
     }
 
@@ -264,27 +269,26 @@ function step(next: Draft, event: StreamEvent): void {
         location === "missing" || location === "done",
         `a search ends for a stream that is ${location}`,
       );
-      giveUp(next, event.sentTo);
+      giveUp(next, before, event.sentTo);
       return;
 
     case "streamsMissed":
-      lose(next, { from: checkpoint.seen, to: "unknown", reason: event.reason });
+      lose(next, { from: changes.seen, to: "unknown", reason: event.reason });
       return;
 
     case "ambiguousFiles":
-      checkpoint.unclear = event.paths;
+      changes.unclear = event.paths;
       return;
 
     case "opened": {
       const { file, owner } = event;
-      Object.assign(checkpoint, owner, { isUnsure: false });
+      Object.assign(changes, owner, { isUnsure: false });
       if (file === undefined) return;
-      const isAtPath = file.path === checkpoint.path;
-      if ((isAtPath && !hasEndedInPlace(checkpoint)) || file.size !== checkpoint.offset)
-        expectWrites(checkpoint);
-      attach(checkpoint, { ...identityOf(checkpoint), dev: file.dev });
-      checkpoint.writtenAtMs = Math.ceil(file.mtimeMs);
-      if (isAtPath) checkpoint.seenAtMs = file.atMs;
+      const isAtPath = file.path === before.path;
+      if ((isAtPath && !hasEndedInPlace(before)) || file.size !== changes.offset) expectWrites(changes);
+      attach(changes, { ...identityOf(before), dev: file.dev });
+      changes.writtenAtMs = Math.ceil(file.mtimeMs);
+      if (isAtPath) changes.seenAtMs = file.atMs;
       return;
     }
 
@@ -293,46 +297,46 @@ function step(next: Draft, event: StreamEvent): void {
       return;
 
     case "archiveUnreadable":
-      loseRest(next, checkpoint.offset, event.reason);
+      loseRest(next, changes.offset, event.reason);
       return;
 
     case "observed":
-      raiseSeen(checkpoint, event.size);
-      if (event.fingerprint !== undefined) checkpoint.fingerprint = event.fingerprint;
-      if (event.furthest !== undefined) advanceFurthest(checkpoint, event.furthest);
-      if (event.mtimeMs !== undefined) checkpoint.writtenAtMs = Math.ceil(event.mtimeMs);
+      raiseSeen(changes, event.size);
+      if (event.fingerprint !== undefined) changes.fingerprint = event.fingerprint;
+      if (event.furthest !== undefined) advanceFurthest(changes, event.furthest);
+      if (event.mtimeMs !== undefined) changes.writtenAtMs = Math.ceil(event.mtimeMs);
       return;
 
     case "unreadable":
-      if (event.size > Math.max(checkpoint.seen, checkpoint.doubted ?? 0)) checkpoint.doubted = event.size;
+      if (event.size > Math.max(changes.seen, changes.doubted ?? 0)) changes.doubted = event.size;
       return;
 
     case "shrank": {
       const { size, read, paddedTo = 0 } = event;
-      raiseSeen(checkpoint, event.sizeBefore);
+      raiseSeen(changes, event.sizeBefore);
       // Preallocated zeros were taken for text, so nothing is lost.
-      if (paddedTo >= checkpoint.seen) {
-        lowerSeen(checkpoint, size);
+      if (paddedTo >= changes.seen) {
+        lowerSeen(changes, size);
         return;
       }
       const reason = "shortened before it was read";
       // The file may have been truncated further and written again. Only a hash rules that out.
-      const verified = (checkpoint.furthest?.to ?? 0) <= size ? (checkpoint.furthest?.to ?? 0) : 0;
+      const verified = (changes.furthest?.to ?? 0) <= size ? (changes.furthest?.to ?? 0) : 0;
       const from = Math.min(size, Math.max(read.offset, verified));
-      lose(next, { from, to: checkpoint.seen, reason });
+      lose(next, { from, to: changes.seen, reason });
       lose(next, { from: read.offset, to: "unknown", reason });
-      raiseSeen(checkpoint, size);
-      rewindFurthest(checkpoint, size, { to: read.offset, tail: read.tail });
+      raiseSeen(changes, size);
+      rewindFurthest(changes, size, { to: read.offset, tail: read.tail });
       return;
     }
 
     case "truncated":
       next.location = "missing";
-      checkpoint.cutBy = event.reason;
+      changes.cutBy = event.reason;
       // A smaller unverified size may be that of the new stream.
-      if ((checkpoint.doubted ?? 0) > event.size) raiseSeen(checkpoint, checkpoint.doubted ?? 0);
-      if (event.isComplete) checkpoint.isResting = true;
-      else expectWrites(checkpoint);
+      if ((changes.doubted ?? 0) > event.size) raiseSeen(changes, changes.doubted ?? 0);
+      if (event.isComplete) changes.isResting = true;
+      else expectWrites(changes);
       return;
 
     case "deleted":
@@ -341,59 +345,58 @@ function step(next: Draft, event: StreamEvent): void {
       return;
 
     case "skipped":
-      checkpoint.account.seen -= checkpoint.seen - checkpoint.offset;
-      checkpoint.offset = checkpoint.seen;
-      checkpoint.tail = event.tail;
-      checkpoint.isResting = true;
+      changes.account.seen -= changes.seen - changes.offset;
+      changes.offset = changes.seen;
+      changes.tail = event.tail;
+      changes.isResting = true;
       return;
 
     case "acknowledged":
       // These bytes may have been truncated, and reported as lost, between the read and the delivery.
-      raiseSeen(checkpoint, event.to);
-      checkpoint.account.acked += event.to - checkpoint.offset;
-      checkpoint.offset = event.to;
-      checkpoint.tail = event.tail;
-      if (isLineStart(event.position)) delete checkpoint.position;
-      else checkpoint.position = event.position;
+      raiseSeen(changes, event.to);
+      changes.account.acked += event.to - changes.offset;
+      changes.offset = event.to;
+      changes.tail = event.tail;
+      changes.position = isLineStart(event.position) ? undefined : event.position;
       return;
 
     case "inUse":
-      expectWrites(checkpoint);
+      expectWrites(changes);
       return;
 
     case "ended":
-      checkpoint.isResting = true;
-      if (event.isCyclic === true) checkpoint.mayComeRound = true;
+      changes.isResting = true;
+      if (event.isCyclic === true) changes.mayComeRound = true;
       return;
 
     case "closed":
-      if (event.atPathMs !== undefined) checkpoint.seenAtMs = event.atPathMs;
-      if (event.isDeletedAndShipped) Object.assign(checkpoint, { isResting: true, isGone: true });
+      if (event.atPathMs !== undefined) changes.seenAtMs = event.atPathMs;
+      if (event.isDeletedAndShipped) Object.assign(changes, { isResting: true, isGone: true });
       if (location === "unlinked" || location === "archived")
-        next.location = isDone(checkpoint) ? "done" : "missing";
+        next.location = isDone(changes) ? "done" : "missing";
       return;
 
     case "reassigned":
-      Object.assign(checkpoint, event.owner);
+      Object.assign(changes, event.owner);
       return;
 
     case "evicted":
-      checkpoint.cutBy = "deleted, and held for longer than there was room";
-      expectWrites(checkpoint);
-      giveUp(next, event.sentTo);
+      changes.cutBy = "deleted, and held for longer than there was room";
+      expectWrites(changes);
+      giveUp(next, before, event.sentTo);
       return;
 
     case "unowned":
-      loseRest(next, checkpoint.offset, "deleted, and left by its entry");
+      loseRest(next, changes.offset, "deleted, and left by its entry");
       return;
 
     case "expired":
-      if (checkpoint.seen > checkpoint.offset) loseRest(next, checkpoint.offset, "gone while nobody held it");
+      if (changes.seen > changes.offset) loseRest(next, changes.offset, "gone while nobody held it");
       next.isRemoved = true;
       return;
 
     case "forgotten":
-      lowerSeen(checkpoint, checkpoint.offset);
+      lowerSeen(changes, changes.offset);
       next.location = "done";
       next.isRemoved = true;
       return;
@@ -404,85 +407,85 @@ function step(next: Draft, event: StreamEvent): void {
 }
 
 /** Reports the rest of a stream that is in no file. Its checkpoint stays if the file may turn up, or bytes are in flight. */
-function giveUp(next: Draft, sentTo: number): void {
-  const { checkpoint } = next;
-  loseRest(next, sentTo, checkpoint.cutBy ?? "gone while nobody held it");
+function giveUp(next: Draft, before: Checkpoint, sentTo: number): void {
+  const { changes } = next;
+  loseRest(next, sentTo, changes.cutBy ?? "gone while nobody held it");
   // A crash must report the bytes in flight as lost.
-  raiseSeen(checkpoint, sentTo);
-  Object.assign(checkpoint, { isResting: true, isGone: true, isMissing: true });
-  next.isRemoved = checkpoint.cutBy !== undefined && checkpoint.packedAs === undefined && isDone(checkpoint);
+  raiseSeen(changes, sentTo);
+  Object.assign(changes, { isResting: true, isGone: true, isMissing: true });
+  next.isRemoved = changes.cutBy !== undefined && before.packedAs === undefined && isDone(changes);
 }
 
 /** Reports the seen bytes from `from` on, and a loss of unknown size unless the end of the stream is known. */
 function loseRest(next: Draft, from: number, reason: LossReason): void {
-  const { checkpoint } = next;
-  raiseSeen(checkpoint, checkpoint.doubted ?? 0);
-  const { seen, cutBy, isResting } = checkpoint;
+  const { changes } = next;
+  raiseSeen(changes, changes.doubted ?? 0);
+  const { seen, cutBy, isResting } = changes;
   if (seen > from) lose(next, { from, to: seen, reason });
   if (cutBy === undefined || isResting !== true)
     lose(next, { from: Math.max(from, seen), to: "unknown", reason });
-  checkpoint.isResting = true;
+  changes.isResting = true;
   next.location = "done";
 }
 
 /** The writer continued between the copy and the truncation, so it probably wrote more than the agent saw. */
 function reportWritesAfterCopy(next: Draft, { size }: CopyEnd): void {
-  const { cutBy, seen } = next.checkpoint;
+  const { cutBy, seen } = next.changes;
   if (cutBy !== undefined && size < seen) lose(next, { from: seen, to: "unknown", reason: cutBy });
 }
 
 /** Ends a stream where its copy ends. Seen bytes after that are lost. */
 function endAt(next: Draft, { size, tail }: CopyEnd): void {
-  const { checkpoint } = next;
-  if (checkpoint.cutBy === undefined) raiseSeen(checkpoint, checkpoint.doubted ?? 0);
-  delete checkpoint.doubted;
-  const { seen, cutBy = "shortened before it was read" } = checkpoint;
+  const { changes } = next;
+  if (changes.cutBy === undefined) raiseSeen(changes, changes.doubted ?? 0);
+  changes.doubted = undefined;
+  const { seen, cutBy = "shortened before it was read" } = changes;
   if (seen > size) lose(next, { from: size, to: seen, reason: cutBy });
-  if (size < checkpoint.fingerprint.length) checkpoint.fingerprint = tail;
-  raiseSeen(checkpoint, size);
-  rewindFurthest(checkpoint, size, { to: size, tail });
-  advanceFurthest(checkpoint, { to: size, tail });
+  if (size < changes.fingerprint.length) changes.fingerprint = tail;
+  raiseSeen(changes, size);
+  rewindFurthest(changes, size, { to: size, tail });
+  advanceFurthest(changes, { to: size, tail });
 }
 
-function lose({ checkpoint, losses }: Draft, loss: Loss): void {
+function lose({ changes, losses }: Draft, loss: Loss): void {
   losses.push(loss);
-  countLoss(checkpoint, loss);
+  countLoss(changes, loss);
 }
 
 /** The stream is in this plain file. */
-function attach(checkpoint: Mutable, file: FileIdentity): void {
-  Object.assign(checkpoint, identityOf(file));
-  delete checkpoint.cutBy;
-  delete checkpoint.isGone;
-  delete checkpoint.isMissing;
+function attach(changes: Changes, file: FileIdentity): void {
+  Object.assign(changes, identityOf(file));
+  changes.cutBy = undefined;
+  changes.isGone = undefined;
+  changes.isMissing = undefined;
 }
 
-function expectWrites(checkpoint: Mutable): void {
-  delete checkpoint.isResting;
-  delete checkpoint.mayComeRound;
+function expectWrites(changes: Changes): void {
+  changes.isResting = undefined;
+  changes.mayComeRound = undefined;
 }
 
-function raiseSeen(checkpoint: Mutable, size: number): void {
-  if (checkpoint.doubted !== undefined && size >= checkpoint.doubted) delete checkpoint.doubted;
-  if (size <= checkpoint.seen) return;
-  expectWrites(checkpoint);
-  checkpoint.account.seen += size - checkpoint.seen;
-  checkpoint.seen = size;
+function raiseSeen(changes: Changes, size: number): void {
+  if (changes.doubted !== undefined && size >= changes.doubted) changes.doubted = undefined;
+  if (size <= changes.seen) return;
+  expectWrites(changes);
+  changes.account.seen += size - changes.seen;
+  changes.seen = size;
 }
 
-function lowerSeen(checkpoint: Mutable, size: number): void {
-  if (size >= checkpoint.seen) return;
-  checkpoint.account.seen -= checkpoint.seen - size;
-  checkpoint.seen = size;
+function lowerSeen(changes: Changes, size: number): void {
+  if (size >= changes.seen) return;
+  changes.account.seen -= changes.seen - size;
+  changes.seen = size;
 }
 
 type Furthest = NonNullable<Checkpoint["furthest"]>;
 
-function advanceFurthest(checkpoint: Mutable, furthest: Furthest): void {
-  if (furthest.to > (checkpoint.furthest?.to ?? 0)) checkpoint.furthest = furthest;
+function advanceFurthest(changes: Changes, furthest: Furthest): void {
+  if (furthest.to > (changes.furthest?.to ?? 0)) changes.furthest = furthest;
 }
 
 /** The bytes after `size` are gone, so their hash is replaced. */
-function rewindFurthest(checkpoint: Mutable, size: number, furthest: Furthest): void {
-  if ((checkpoint.furthest?.to ?? 0) > size) checkpoint.furthest = furthest;
+function rewindFurthest(changes: Changes, size: number, furthest: Furthest): void {
+  if ((changes.furthest?.to ?? 0) > size) changes.furthest = furthest;
 }

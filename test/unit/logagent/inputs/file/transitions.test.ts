@@ -9,7 +9,7 @@ import {
 } from "../../../../../logagent/inputs/file/stream/transitions.ts";
 import { LINE_START } from "../../../../../logagent/pipeline/framing/types.ts";
 import { newAccount } from "../../../../../logagent/state/checkpoints/account.ts";
-import type { BytesHash } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
+import { applyChanges, type BytesHash } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 
 const hash = (text: string) => hashOf(Buffer.from(text));
 const TRUNCATED = "truncated below what was read";
@@ -44,11 +44,13 @@ function run(...events: readonly StreamEvent[]) {
     const before = structuredClone(state);
     const next = transition(state, event);
     assert.deepEqual(state, before);
-    const { account, seen, offset } = next.checkpoint;
+    const checkpoint = { ...state.checkpoint };
+    applyChanges(checkpoint, next.changes);
+    const { account, seen, offset } = checkpoint;
     assert.equal(account.seen, account.acked + account.lost + seen - offset, event.kind);
     losses.push(...next.losses.map(({ from, to }) => [from, to]));
     locations.push(next.location);
-    state = next;
+    state = { ...next, checkpoint };
   }
   return { ...state, losses, locations };
 }
