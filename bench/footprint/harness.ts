@@ -3,6 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openClient, startLogstore } from "../../test/support/harness.ts";
 import { startKafka, uniqueTopic, withAdmin } from "../../test/support/kafka/broker.ts";
+import { type ConsumedRecord, consumeAll } from "../../test/support/kafka/consume.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../../test/support/process.ts";
 import type { BenchContext } from "../runner/benchmark.ts";
 import { linesIn } from "../runner/topic-lines.ts";
@@ -26,6 +27,10 @@ interface RunningAgent extends AsyncDisposable {
   readonly startSeconds: number;
   /** Waits until the broker has exactly `lines` lines. Returns the seconds since process start. */
   shipped(lines: number): Promise<number>;
+  /** Waits until the topic has `lines` different lines. Returns the number of records, which includes duplicates. */
+  recordsOnceComplete(lines: number): Promise<number>;
+  /** Does not wait for the new process to be ready. `pid` remains that of the first one. */
+  killAndRestart(): Promise<void>;
   scrape(): Promise<string>;
 }
 
@@ -57,7 +62,8 @@ export async function openHarness(context: BenchContext): Promise<Harness> {
     };
     writeFileSync(join(folder, "agent.yaml"), JSON.stringify(config));
     const beganAtMs = Date.now();
-    const agent = await startProcess(node, [...args, "run", "--config", join(folder, "agent.yaml")]);
+    const start = () => startProcess(node, [...args, "run", "--config", join(folder, "agent.yaml")]);
+    let agent = await start();
     const ready = JSON.parse(await agent.waitForLine("agent is ready")) as { readonly time: string };
     return {
       pid: agent.pid,
@@ -66,6 +72,19 @@ export async function openHarness(context: BenchContext): Promise<Harness> {
       shipped: async (lines) => {
         await untilTopicHas(kafka.brokers, topic, lines);
         return (Date.now() - beganAtMs) / 1000;
+      },
+      recordsOnceComplete: async (lines) => {
+        const seen = new Set<string>();
+        let counted = 0;
+        const until = (records: readonly ConsumedRecord[]) => {
+          for (; counted < records.length; counted += 1) seen.add(`${records[counted]?.value}`);
+          return seen.size >= lines;
+        };
+        return (await consumeAll({ brokers: kafka.brokers, topic, until, timeoutMs: WAIT_MAX_MS })).length;
+      },
+      killAndRestart: async () => {
+        await agent.kill();
+        agent = await start();
       },
       scrape: async () => (await fetch(`http://${config.http}/metrics`)).text(),
       [Symbol.asyncDispose]: async () => {

@@ -4,8 +4,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 const LINE_BYTES = 150;
 const TICK_MS = 10;
-/** The number of rotated files kept per log. */
-const GENERATIONS = 2;
 
 export interface Load {
   readonly files: number;
@@ -14,6 +12,8 @@ export interface Load {
   readonly linesPerWrite: number;
   /** The rotation interval of each file, staggered across files. By default they never rotate. */
   readonly rotateSeconds?: number;
+  /** The number of rotated files kept per log. The default is 2. */
+  readonly rotatedFiles?: number;
 }
 
 /** Creates the files with one line each. */
@@ -23,7 +23,13 @@ export function makeLogs(folder: string, files: number): void {
 
 /** Appends to the files round-robin, and returns the number of lines written. */
 export async function writeLogs(folder: string, load: Load, seconds: number): Promise<number> {
-  const { files, linesPerSecond, linesPerWrite, rotateSeconds = Number.POSITIVE_INFINITY } = load;
+  const {
+    files,
+    linesPerSecond,
+    linesPerWrite,
+    rotateSeconds = Number.POSITIVE_INFINITY,
+    rotatedFiles = 2,
+  } = load;
   const fds = Array.from({ length: files }, (_, file) => openSync(pathOf(folder, file), "a"));
   const beganAtMs = performance.now();
   let lines = 0;
@@ -36,7 +42,7 @@ export async function writeLogs(folder: string, load: Load, seconds: number): Pr
     for (; rotations + 1 <= (passed * files) / rotateSeconds; rotations += 1) {
       const file = rotations % files;
       closeSync(fds[file] ?? -1);
-      fds[file] = rotate(pathOf(folder, file), Math.floor(rotations / files));
+      fds[file] = rotate(pathOf(folder, file), Math.min(Math.floor(rotations / files), rotatedFiles - 1));
     }
     await sleep(TICK_MS);
   }
@@ -45,9 +51,8 @@ export async function writeLogs(folder: string, load: Load, seconds: number): Pr
 }
 
 /** Rotates by renaming, like logrotate. Returns the new file's descriptor. */
-function rotate(path: string, timesBefore: number): number {
-  for (let age = Math.min(timesBefore, GENERATIONS - 1); age > 0; age -= 1)
-    renameSync(`${path}.${age}`, `${path}.${age + 1}`);
+function rotate(path: string, olderFiles: number): number {
+  for (let age = olderFiles; age > 0; age -= 1) renameSync(`${path}.${age}`, `${path}.${age + 1}`);
   renameSync(path, `${path}.1`);
   return openSync(path, "a");
 }
