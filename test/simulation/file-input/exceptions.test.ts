@@ -86,11 +86,11 @@ const PAIRS: Record<Name, Pair> = {
   },
   "a rewrite that looks like growth after a crash": {
     before: [...shipped, poll, poll],
-    ordinary: [{ op: "poll", ms: 250 }, { op: "crash" }, write("three")],
+    // The agent dies before it can write down anything of its last poll.
+    ordinary: [{ op: "crash", afterDiskCalls: 0 }, write("three")],
     excused: [
       write("two"),
-      { op: "poll", ms: 250 },
-      { op: "crash" },
+      { op: "crash", afterDiskCalls: 0 },
       { op: "truncate", keep: 0.5 },
       write("three"),
     ],

@@ -136,7 +136,8 @@ function looksLikeGrowth(content: Content, history: History): boolean {
   const { size, readTo } = history.of(content).seen ?? { size: 0, readTo: 0 };
   let isReplaced = false;
   for (const next of history.world.contents.slice(content.number + 1)) {
-    if (next.original === content.original || !hasSameIdentity(next.original.inode, content.inode)) continue;
+    if (next.original.number <= content.number || !hasSameIdentity(next.original.inode, content.inode))
+      continue;
     const { firstSize, everReadTo } =
       next.copyOf === undefined ? history.of(next) : { firstSize: next.size, everReadTo: next.size };
     if (firstSize === undefined) continue;

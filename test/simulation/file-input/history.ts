@@ -41,6 +41,8 @@ export interface Trace {
   seenSinceCrash: number;
   /** Its size at the first `stat` by any agent. */
   firstSize?: number;
+  /** The largest size that `stat` has shown, which includes preallocated zeros. */
+  largestSize: number;
   /** The end of the furthest read by any agent. */
   everReadTo: number;
   /** Whether an agent that still counts has called `stat` on it. */
@@ -107,7 +109,14 @@ export class History implements FsWatcher {
     const trace = this.#traces.get(content) ?? {
       ...{ createdPoll: this.#polls, isAfterClockChange: this.hasClockGoneBack, liveSize: content.size },
       ...{ createdNs: content.inode.ctimeNs, writtenNs: content.inode.mtimeNs },
-      ...{ seenSinceCrash: 0, everReadTo: 0, polledMs: 0, hadReadError: false, wasStatted: false },
+      ...{
+        seenSinceCrash: 0,
+        largestSize: 0,
+        everReadTo: 0,
+        polledMs: 0,
+        hadReadError: false,
+        wasStatted: false,
+      },
     };
     this.#traces.set(content, trace);
     return trace;
@@ -318,8 +327,10 @@ export class History implements FsWatcher {
   looked(stats: BigIntStats | Stats, path: string | undefined, fd?: number): void {
     const content = showAsWorld(stats, path, this.world)?.content;
     if (content === undefined) return;
-    this.of(content).firstSize ??= content.size;
-    this.of(content).wasStatted ||= !this.isFenced;
+    const trace = this.of(content);
+    trace.firstSize ??= content.size;
+    trace.largestSize = Math.max(trace.largestSize, Number(stats.size));
+    trace.wasStatted ||= !this.isFenced;
     // The size of a compressed or preallocated file does not show how much text it has.
     const size = Number(stats.size) === content.size ? content.size : 0;
     if (fd !== undefined) this.#served.push({ fd, content, size, readTo: 0 });

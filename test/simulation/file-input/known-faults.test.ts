@@ -121,6 +121,13 @@ suite("a copytruncate copy continues its file", () => {
     ops: [append, poll, append, copytruncate, append, rotate],
   });
   knownFault(
+    "only if it has the file's bytes",
+    "It skips a copy that is shorter than what it has shipped, although only the first 1 KiB is known to match.",
+    {
+      ops: [longLine, longLine, poll, ackAll, { op: "truncate", keep: 0.6, refill: 0.9 }, copytruncate],
+    },
+  );
+  knownFault(
     "if the copy can't be read at first",
     "It ships the copy under a new id, although it could compare the hashes once reads succeed.",
     {

@@ -236,7 +236,10 @@ export class Oracle {
       (one) => this.#wasAlwaysReachable(one) && (one === content.original || isReadable),
     );
     const hadSize = this.#contents.some(
-      ({ inode, number, size }) => inode === content.inode && number >= content.number && size >= to,
+      (one) =>
+        one.inode === content.inode &&
+        one.number >= content.number &&
+        Math.max(one.size, this.#history.of(one).largestSize) >= to,
     );
     return hadSize && !isSafe && this.#mayBeAbout(loss, content);
   }

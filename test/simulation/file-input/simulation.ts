@@ -41,7 +41,7 @@ class Simulation {
   readonly #scenario: Scenario;
   readonly #clock = new ManualClock();
   readonly #transcript: string[] = [];
-  readonly #snapshots: { readonly disk: object; readonly dataDiskCalls: number | undefined }[] | undefined;
+  readonly #snapshots: object[] | undefined;
   readonly #files: FileOperations;
   readonly #history: History;
   readonly #oracle: Oracle;
@@ -88,7 +88,7 @@ class Simulation {
         scenario: this.#scenario,
         violation,
         transcript,
-        snapshots: this.#snapshots?.map(({ disk }) => disk) ?? [],
+        snapshots: this.#snapshots ?? [],
       },
       exceptionsUsed: [...this.#oracle.exceptionsUsed],
       contents: world.contents.length,
@@ -100,7 +100,6 @@ class Simulation {
   async #step(op: Operation): Promise<void> {
     this.#transcript.push(JSON.stringify(op));
     this.#history.now += 1;
-    if (op.op === "crash") this.#forgetSnapshots();
     if (isFileOperation(op)) {
       this.#change(op);
       // The pause may have woken a timer.
@@ -108,11 +107,7 @@ class Simulation {
     }
     this.#history.noteUnreachable();
     await this.#apply(op);
-    if (["start", "stop", "poll"].includes(op.op))
-      this.#snapshots?.push({
-        disk: this.#history.world.snapshot(),
-        dataDiskCalls: this.#agents.current?.disk.operations,
-      });
+    if (["start", "stop", "poll"].includes(op.op)) this.#snapshots?.push(this.#history.world.snapshot());
     if (this.#agents instanceof ExactlyOnceAgents) await this.#agents.current?.rest();
     this.#history.rested();
     this.#oracle.checkLosses();
@@ -230,12 +225,6 @@ class Simulation {
     }
     this.#oracle.checkDelivery();
     this.#throwViolation();
-  }
-
-  /** A crash erases the polls after which the agent has not written to its data disk. */
-  #forgetSnapshots(): void {
-    const calls = this.#agents.current?.disk.operations;
-    while (calls !== undefined && this.#snapshots?.at(-2)?.dataDiskCalls === calls) this.#snapshots.pop();
   }
 
   #throwViolation(): void {
