@@ -75,6 +75,7 @@ export class History implements FsWatcher {
   /** Called when a running task closes the last descriptor of a file that it had open before this poll. */
   onRelease: (content: Content) => void = () => undefined;
   readonly #glob;
+  readonly #matchedPaths = new Map<string, boolean>();
   readonly #traces = new Map<Content, Trace>();
   #polls = 0;
   #hasLostData = false;
@@ -124,15 +125,13 @@ export class History implements FsWatcher {
 
   /** Whether it has lines that the entry is meant to ship. */
   isLog({ kind, log }: Content): boolean {
-    return kind !== "noise" && matchesAny(this.#glob, log);
+    return kind !== "noise" && this.#matches(log);
   }
 
   isMatched(content: Content): boolean {
     if (content.isTruncated || content.source?.kind === "compressed") return false;
     const links = [...this.world.links].filter(([, target]) => content.inode.paths.has(target));
-    return [...content.inode.paths, ...links.map(([link]) => link)].some((path) =>
-      matchesAny(this.#glob, path),
-    );
+    return [...content.inode.paths, ...links.map(([link]) => link)].some((path) => this.#matches(path));
   }
 
   isOpen(content: Content): boolean {
@@ -164,6 +163,12 @@ export class History implements FsWatcher {
     if (this.isMatched(content)) return true;
     if (this.isOpen(content)) return content.inode.wasRelinked !== true || !this.#isRewrite(content);
     return content.exists && (this.#isKnownAndRenamed(content) || this.#isRecognizedAsRotated(content));
+  }
+
+  #matches(path: string): boolean {
+    const matches = this.#matchedPaths.get(path) ?? matchesAny(this.#glob, path);
+    this.#matchedPaths.set(path, matches);
+    return matches;
   }
 
   /** "Renamed files": a file that the agent can identify, in the log's directory or an immediate subdirectory. */

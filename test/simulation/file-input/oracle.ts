@@ -56,6 +56,7 @@ export class Oracle {
   // Observations.
 
   taskStarted(checkpoints: Offsets): void {
+    this.checkOffsets(checkpoints);
     this.#nextOffsets = new Map(checkpoints);
     this.#newest = new Map();
   }

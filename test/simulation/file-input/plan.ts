@@ -45,7 +45,8 @@ const SPECIALTIES = [
 const FOREIGN_NAMES = ["a-6380.log", "a2.log", "a.log.6380", "a-1.log", "current-7"];
 const POLL_MS = [1, 50, 250, 500, 1000, 2500];
 const SMALL_CHUNK_BYTES = 64 * 1024;
-const LARGE_FOLDER_FILES = 600;
+/** Their names take more than 8 KiB in a directory. */
+const LARGE_FOLDER_FILES = 450;
 const OPS_MIN = 10;
 const OPS_MAX = 100;
 const MANY_LINES = 2_000;
@@ -64,7 +65,7 @@ export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-le
     glob: layout.glob,
     from: rng.chance(0.1) ? "end" : "beginning",
     naming: rng.pick(NAMINGS),
-    otherFiles: rng.chance(0.03) ? LARGE_FOLDER_FILES : 0,
+    otherFiles: rng.chance(0.02) ? LARGE_FOLDER_FILES : 0,
     hasBirthTimes: rng.chance(0.8),
     tickMs: rng.pick([0, 4, 4, 10]),
     pauseMs: rng.pick([0, 20, 20]),

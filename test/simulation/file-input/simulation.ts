@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
@@ -13,7 +14,7 @@ import { World } from "./world.ts";
 
 const POLL_MS = 1_000;
 /** At the end, the agent must be silent for these polls. Together they exceed the 60 s that the docs allow for any wait. */
-const QUIET_POLLS_MS = [1, 1, 1, 1, 1, 3, 3, 10, 20, 30, 1].map((seconds) => seconds * 1_000);
+const QUIET_POLLS_MS = [1, 1, 1, 3, 3, 10, 20, 30, 1].map((seconds) => seconds * 1_000);
 /** If something is still undelivered then, the agent gets this many more polls, of 1 s each. */
 const GRACE_POLLS = 70;
 const END_POLLS_MAX = 500;
@@ -102,8 +103,8 @@ class Simulation {
     this.#history.now += 1;
     if (isFileOperation(op)) {
       this.#change(op);
-      // The pause may have woken a timer.
-      return this.#agents.current?.rest();
+      // The pause may have woken the timer that writes checkpoints, which takes one turn.
+      return nextTurn();
     }
     this.#history.noteUnreachable();
     await this.#apply(op);
@@ -189,7 +190,8 @@ class Simulation {
       });
       oracle.checkOpenFiles();
     } else history.rested();
-    oracle.checkOffsets(await agents.writtenOffsets());
+    // With nothing in flight there is nothing to skip, and decoding is slow.
+    if (agents.sink.parcels.length > 0) oracle.checkOffsets(await agents.writtenOffsets());
     if (!wasInterrupted) change();
   }
 

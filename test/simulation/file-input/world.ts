@@ -153,7 +153,10 @@ export class World {
     const old = inode.content;
     const [path] = inode.paths;
     if (path === undefined) return;
-    real.truncateSync(path, length);
+    // `truncateSync` would open the file through the watched `fs`.
+    const fd = real.openSync(path, constants.O_WRONLY);
+    real.ftruncateSync(fd, length);
+    real.closeSync(fd);
     const content = this.#newContent(inode, old.log);
     if (length > 0) inherit(content, { kind: "shortened", content: old, length });
     inode.mtimeNs = this.#nowNs();
