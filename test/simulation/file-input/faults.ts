@@ -112,12 +112,12 @@ export const NEEDED_OPS: Readonly<Record<string, Operation["op"]>> = {
 
 /** The search for a fault begins at the seed that showed it last, which saves time. If that shows it no more, all others are tried. */
 export const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  "hashes that are forgotten at a restart": 63,
-  "a successor that ships before its turn": 135,
+  "hashes that are forgotten at a restart": 66,
+  "a successor that ships before its turn": 138,
   "a deleted file that gives way before it is read": 47,
   "unread bytes that are seen and forgotten": 664,
   "an id that is used before it is on disk": 184,
-  "a file that is not held because it can't be read": 1984,
+  "a file that is not held because it can't be read": 2987,
   "a copy-up that is taken for a new file": 256,
   "noise that is not passed over": 62,
   "preallocated zeros that count as written": 44,

@@ -128,6 +128,13 @@ suite("a copytruncate copy continues its file", () => {
     },
   );
   knownFault(
+    "if an older file starts with the same lines",
+    "It resumes in the shorter, older file, although only the copy has the hash of the furthest bytes.",
+    {
+      ops: [longLine, longLine, longLine, poll, repeat, longLine, poll, copytruncate],
+    },
+  );
+  knownFault(
     "if the copy can't be read at first",
     "It ships the copy under a new id, although it could compare the hashes once reads succeed.",
     {

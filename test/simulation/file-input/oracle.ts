@@ -282,8 +282,8 @@ export class Oracle {
         this.#check("a line is committed once", this.#history.settings.delivery === "at-least-once", () =>
           show(line),
         );
-        // An unfinished line may have been completed since.
-        if (earlier.equals(bytes.subarray(0, earlier.length))) continue;
+        // One of them may be unfinished.
+        if (earlier.subarray(0, bytes.length).equals(bytes.subarray(0, earlier.length))) continue;
         const isExcused = this.#holders({ id, from, bytes: earlier }).some((old) =>
           this.#excuses("pos", old, from),
         );

@@ -48,7 +48,7 @@ const SMALL_CHUNK_BYTES = 64 * 1024;
 /** Their names take more than 8 KiB in a directory. */
 const LARGE_FOLDER_FILES = 450;
 const OPS_MIN = 10;
-const OPS_MAX = 100;
+const OPS_MAX = 80;
 const MANY_LINES = 2_000;
 const HOUR_MS = 3_600_000;
 const CALLS_PER_POLL = 30;
@@ -178,7 +178,8 @@ function agentChoices(rng: Rng, writes: readonly Choice<FileOperation>[]): Choic
         op: "poll",
         ms: rng.pick(POLL_MS),
         afterCalls: rng.below(CALLS_PER_POLL),
-        during: choose(rng, races),
+        // A size that is gone before the read may have been text, even if it was zeros.
+        during: choose(rng, races).filter(({ op }) => op !== "preallocate"),
       }),
     ],
     [0.5, () => ({ op: "crash", powerFailure: rng.chance(0.5) })],

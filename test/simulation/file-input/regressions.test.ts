@@ -26,6 +26,9 @@ suite("the file input", () => {
   test("resumes in a copytruncate copy, in a large folder", () =>
     assertHolds({ otherFiles: 600, ops: [...shipped, append, copytruncate, append] }));
 
+  test("keeps an unreadable file open, and ships it although it is deleted", () =>
+    assertHolds({ ops: [append, { op: "fail reads" }, ...Array.from({ length: 7 }, () => poll), remove] }));
+
   test("ships each of two files with the same lines", () =>
     assertHolds({ ops: [...shipped, { op: "rotate", repeat: true }] }));
 

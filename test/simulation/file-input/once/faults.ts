@@ -22,7 +22,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
       }),
   },
   "a position that runs ahead of its lines": {
-    seed: 296,
+    seed: 374,
     switchOn(mock) {
       const { recordAt } = ContentLedger.prototype;
       mock.method(ContentLedger.prototype, "recordAt", function (this: ContentLedger) {
@@ -60,15 +60,15 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "a task that outlives its session": {
-    seed: 29,
+    seed: 54,
     switchOn: (mock) => mock.method(SessionTask.prototype, "leave", async () => undefined),
   },
   "lines that are committed after their task has ended": {
-    seed: 108,
+    seed: 126,
     switchOn: (mock) => mock.method(SessionSink.prototype, "abandon", () => undefined),
   },
   "a removed record that comes back from the topic": {
-    seed: 43,
+    seed: 323,
     switchOn: (mock) => mock.method(Tombstones.prototype, "add", () => undefined),
   },
 };
