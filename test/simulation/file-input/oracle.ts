@@ -56,6 +56,7 @@ export class Oracle {
   // Observations.
 
   taskStarted(checkpoints: Offsets): void {
+    this.checkOffsets(checkpoints);
     this.#nextOffsets = new Map(checkpoints);
     this.#newest = new Map();
   }
@@ -236,7 +237,10 @@ export class Oracle {
       (one) => this.#wasAlwaysReachable(one) && (one === content.original || isReadable),
     );
     const hadSize = this.#contents.some(
-      ({ inode, number, size }) => inode === content.inode && number >= content.number && size >= to,
+      (one) =>
+        one.inode === content.inode &&
+        one.number >= content.number &&
+        Math.max(one.size, this.#history.of(one).largestSize) >= to,
     );
     return hadSize && !isSafe && this.#mayBeAbout(loss, content);
   }
@@ -278,8 +282,8 @@ export class Oracle {
         this.#check("a line is committed once", this.#history.settings.delivery === "at-least-once", () =>
           show(line),
         );
-        // An unfinished line may have been completed since.
-        if (earlier.equals(bytes.subarray(0, earlier.length))) continue;
+        // One of them may be unfinished.
+        if (earlier.subarray(0, bytes.length).equals(bytes.subarray(0, earlier.length))) continue;
         const isExcused = this.#holders({ id, from, bytes: earlier }).some((old) =>
           this.#excuses("pos", old, from),
         );

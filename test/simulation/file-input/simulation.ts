@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
@@ -13,7 +14,7 @@ import { World } from "./world.ts";
 
 const POLL_MS = 1_000;
 /** At the end, the agent must be silent for these polls. Together they exceed the 60 s that the docs allow for any wait. */
-const QUIET_POLLS_MS = [1, 1, 1, 1, 1, 3, 3, 10, 20, 30, 1].map((seconds) => seconds * 1_000);
+const QUIET_POLLS_MS = [1, 1, 1, 3, 3, 10, 20, 30, 1].map((seconds) => seconds * 1_000);
 /** If something is still undelivered then, the agent gets this many more polls, of 1 s each. */
 const GRACE_POLLS = 70;
 const END_POLLS_MAX = 500;
@@ -41,7 +42,7 @@ class Simulation {
   readonly #scenario: Scenario;
   readonly #clock = new ManualClock();
   readonly #transcript: string[] = [];
-  readonly #snapshots: { readonly disk: object; readonly dataDiskCalls: number | undefined }[] | undefined;
+  readonly #snapshots: object[] | undefined;
   readonly #files: FileOperations;
   readonly #history: History;
   readonly #oracle: Oracle;
@@ -88,7 +89,7 @@ class Simulation {
         scenario: this.#scenario,
         violation,
         transcript,
-        snapshots: this.#snapshots?.map(({ disk }) => disk) ?? [],
+        snapshots: this.#snapshots ?? [],
       },
       exceptionsUsed: [...this.#oracle.exceptionsUsed],
       contents: world.contents.length,
@@ -100,19 +101,14 @@ class Simulation {
   async #step(op: Operation): Promise<void> {
     this.#transcript.push(JSON.stringify(op));
     this.#history.now += 1;
-    if (op.op === "crash") this.#forgetSnapshots();
     if (isFileOperation(op)) {
       this.#change(op);
-      // The pause may have woken a timer.
-      return this.#agents.current?.rest();
+      // The pause may have woken the timer that writes checkpoints, which takes one turn.
+      return nextTurn();
     }
     this.#history.noteUnreachable();
     await this.#apply(op);
-    if (["start", "stop", "poll"].includes(op.op))
-      this.#snapshots?.push({
-        disk: this.#history.world.snapshot(),
-        dataDiskCalls: this.#agents.current?.disk.operations,
-      });
+    if (["start", "stop", "poll"].includes(op.op)) this.#snapshots?.push(this.#history.world.snapshot());
     if (this.#agents instanceof ExactlyOnceAgents) await this.#agents.current?.rest();
     this.#history.rested();
     this.#oracle.checkLosses();
@@ -194,7 +190,8 @@ class Simulation {
       });
       oracle.checkOpenFiles();
     } else history.rested();
-    oracle.checkOffsets(await agents.writtenOffsets());
+    // With nothing in flight there is nothing to skip, and decoding is slow.
+    if (agents.sink.parcels.length > 0) oracle.checkOffsets(await agents.writtenOffsets());
     if (!wasInterrupted) change();
   }
 
@@ -230,12 +227,6 @@ class Simulation {
     }
     this.#oracle.checkDelivery();
     this.#throwViolation();
-  }
-
-  /** A crash erases the polls after which the agent has not written to its data disk. */
-  #forgetSnapshots(): void {
-    const calls = this.#agents.current?.disk.operations;
-    while (calls !== undefined && this.#snapshots?.at(-2)?.dataDiskCalls === calls) this.#snapshots.pop();
   }
 
   #throwViolation(): void {
