@@ -41,6 +41,8 @@ export interface Trace {
   seenSinceCrash: number;
   /** Its size at the first `stat` by any agent. */
   firstSize?: number;
+  /** The largest size that `stat` has shown, which includes preallocated zeros. */
+  largestSize: number;
   /** The end of the furthest read by any agent. */
   everReadTo: number;
   /** Whether an agent that still counts has called `stat` on it. */
@@ -73,6 +75,7 @@ export class History implements FsWatcher {
   /** Called when a running task closes the last descriptor of a file that it had open before this poll. */
   onRelease: (content: Content) => void = () => undefined;
   readonly #glob;
+  readonly #matchedPaths = new Map<string, boolean>();
   readonly #traces = new Map<Content, Trace>();
   #polls = 0;
   #hasLostData = false;
@@ -107,7 +110,14 @@ export class History implements FsWatcher {
     const trace = this.#traces.get(content) ?? {
       ...{ createdPoll: this.#polls, isAfterClockChange: this.hasClockGoneBack, liveSize: content.size },
       ...{ createdNs: content.inode.ctimeNs, writtenNs: content.inode.mtimeNs },
-      ...{ seenSinceCrash: 0, everReadTo: 0, polledMs: 0, hadReadError: false, wasStatted: false },
+      ...{
+        seenSinceCrash: 0,
+        largestSize: 0,
+        everReadTo: 0,
+        polledMs: 0,
+        hadReadError: false,
+        wasStatted: false,
+      },
     };
     this.#traces.set(content, trace);
     return trace;
@@ -115,15 +125,13 @@ export class History implements FsWatcher {
 
   /** Whether it has lines that the entry is meant to ship. */
   isLog({ kind, log }: Content): boolean {
-    return kind !== "noise" && matchesAny(this.#glob, log);
+    return kind !== "noise" && this.#matches(log);
   }
 
   isMatched(content: Content): boolean {
     if (content.isTruncated || content.source?.kind === "compressed") return false;
     const links = [...this.world.links].filter(([, target]) => content.inode.paths.has(target));
-    return [...content.inode.paths, ...links.map(([link]) => link)].some((path) =>
-      matchesAny(this.#glob, path),
-    );
+    return [...content.inode.paths, ...links.map(([link]) => link)].some((path) => this.#matches(path));
   }
 
   isOpen(content: Content): boolean {
@@ -155,6 +163,12 @@ export class History implements FsWatcher {
     if (this.isMatched(content)) return true;
     if (this.isOpen(content)) return content.inode.wasRelinked !== true || !this.#isRewrite(content);
     return content.exists && (this.#isKnownAndRenamed(content) || this.#isRecognizedAsRotated(content));
+  }
+
+  #matches(path: string): boolean {
+    const matches = this.#matchedPaths.get(path) ?? matchesAny(this.#glob, path);
+    this.#matchedPaths.set(path, matches);
+    return matches;
   }
 
   /** "Renamed files": a file that the agent can identify, in the log's directory or an immediate subdirectory. */
@@ -318,8 +332,10 @@ export class History implements FsWatcher {
   looked(stats: BigIntStats | Stats, path: string | undefined, fd?: number): void {
     const content = showAsWorld(stats, path, this.world)?.content;
     if (content === undefined) return;
-    this.of(content).firstSize ??= content.size;
-    this.of(content).wasStatted ||= !this.isFenced;
+    const trace = this.of(content);
+    trace.firstSize ??= content.size;
+    trace.largestSize = Math.max(trace.largestSize, Number(stats.size));
+    trace.wasStatted ||= !this.isFenced;
     // The size of a compressed or preallocated file does not show how much text it has.
     const size = Number(stats.size) === content.size ? content.size : 0;
     if (fd !== undefined) this.#served.push({ fd, content, size, readTo: 0 });
