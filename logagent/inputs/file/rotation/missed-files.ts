@@ -223,17 +223,26 @@ function intervalOfFile({ path, stats }: NamedFile): Interval {
   return { createdMs: btime, leftAfterMs: wasRenamed(stats) ? ctime : btime, leftByMs: ctime };
 }
 
-/** Where the timestamps are weak evidence, the file's name must also contain the log's name. */
+/** Where the timestamps are weak evidence, the file's name must also be like the log's. */
 function fitsHistory(file: NamedFile, history: History): boolean {
-  const { path, active, last, target, isInWindow, nowMs } = history;
+  const { active, last, target, isInWindow, nowMs } = history;
   // The clock was set back, so times before and after the change can't be compared.
   if (lastAtPathMs(last) > nowMs)
-    return isCreatedSince(file, nowMs - CLOCK_CHANGE_MS) && hasStem(file.path, path);
+    return isCreatedSince(file, nowMs - CLOCK_CHANGE_MS) && isNamedAlike(file, history);
   if (!isInWindow(file)) return false;
   if (active !== undefined && isCopyOfEmptied(file, active.place)) return true;
   if (target !== undefined && dirname(file.path) !== dirname(target)) return false;
-  if (last.birthtimeNs === 0n) return isRotatedAfter(file, last) && hasStem(file.path, path);
-  return fitsBetween(file, history);
+  if (last.birthtimeNs !== 0n) return fitsBetween(file, history);
+  // The targets of a symlink are not renamed.
+  const isRotated = target !== undefined || isCompressedName(file.path) || wasRenamed(file.stats);
+  return isRotated && msOf(file.stats.mtimeNs) > (last.writtenAtMs ?? 0) && isNamedAlike(file, history);
+}
+
+/** Whether a file's name contains the log's, or differs from that of the symlink's target only in its suffix. */
+function isNamedAlike({ path }: NamedFile, { path: logPath, target }: History): boolean {
+  const isLikeTarget =
+    target !== undefined && changingPartOf(path).template === changingPartOf(target).template;
+  return isLikeTarget || hasStem(path, logPath);
 }
 
 /** Whether a file was created after one known file had left the path, and was renamed before the next was created. */
@@ -249,21 +258,17 @@ function fitsBetween({ path, stats }: NamedFile, { intervals, target, isFirstSea
   if (target !== undefined) return next !== undefined && endMs <= next.createdMs + ROTATION_TAKES_MS;
   if (startMs < before.leftAfterMs - KERNEL_TICK_MS) return false;
   const isRotated = isArchive || wasRenamed(stats);
-  if (next === undefined)
-    return isRotated && (isFirstSearch || startMs - before.leftAfterMs <= ROTATION_TAKES_MS);
+  // A rename in the tick of the last write leaves no trace in the ctime.
+  const delayMaxMs = isRotated ? (isFirstSearch ? FOREVER : ROTATION_TAKES_MS) : KERNEL_TICK_MS;
+  if (next === undefined) return startMs - before.leftAfterMs <= delayMaxMs;
   return endMs <= next.createdMs + KERNEL_TICK_MS && (isRotated || endMs >= next.createdMs - KERNEL_TICK_MS);
 }
 
 /** Whether the active file is empty, and was truncated right after this file was written. */
 function isCopyOfEmptied({ stats }: NamedFile, { stats: active }: NamedFile): boolean {
   const sinceNs = active.mtimeNs - stats.mtimeNs;
-  const isEmptied = active.size === 0n && active.birthtimeNs !== 0n && active.mtimeNs > active.birthtimeNs;
+  const isEmptied = active.size === 0n && active.birthtimeNs !== 0n && active.mtimeNs >= active.birthtimeNs;
   return (
     isEmptied && stats.birthtimeNs >= active.birthtimeNs && sinceNs >= 0n && sinceNs <= ROTATION_TAKES_NS
   );
-}
-
-/** Whether a file was written after a stream, and has been renamed or compressed. */
-function isRotatedAfter({ path, stats }: NamedFile, { writtenAtMs = 0 }: Checkpoint): boolean {
-  return msOf(stats.mtimeNs) > writtenAtMs && (isCompressedName(path) || wasRenamed(stats));
 }

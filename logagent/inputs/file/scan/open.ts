@@ -1,4 +1,5 @@
 import { type BigIntStats, closeSync, fstatSync } from "node:fs";
+import { dirname } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
@@ -16,11 +17,20 @@ import { decompress, isCompressed, whyUnreadable } from "../fs/decompress.ts";
 import { digestOfFile } from "../fs/digest.ts";
 import { isText } from "../fs/formats.ts";
 import { contentOf } from "../fs/hash.ts";
-import { type OpenedFile, openAgain } from "../fs/open.ts";
+import { currentPath, type OpenedFile, openAgain } from "../fs/open.ts";
 import { isNoise, Probe } from "../fs/probe.ts";
 import { fileErrorProblem } from "../fs/problems.ts";
 import { hasUnstableInodes } from "../fs/renumbering.ts";
-import { fileKeyOf, lastWriteNs, mayBeGrowing, msOf, type NamedFile, sameStamp } from "../fs/times.ts";
+import { statOf } from "../fs/stat.ts";
+import {
+  fileKeyOf,
+  KERNEL_TICK_MS,
+  lastWriteNs,
+  mayBeGrowing,
+  msOf,
+  type NamedFile,
+  sameStamp,
+} from "../fs/times.ts";
 import { writtenSize } from "../fs/zero-padding.ts";
 import { observeEnd, sampleHead, truncate } from "../reader/check-content.ts";
 import type { Orphan } from "../registry/registry.ts";
@@ -405,7 +415,7 @@ function byContent(
   const isRotated = () => file.path !== logPath || unambiguousActivePaths(file.path).length > 0;
   const mayBeLines = isText(probe) || !(isCompressed(probe) || (isRotated() && isNoise(probe)));
   const fits = (one: Checkpoint) =>
-    (mayBeLines ? isDistinct(one) || isUntouched(one, file) : one.fingerprint.length > 0) &&
+    (mayBeLines ? isDistinct(one) || isUnhashedFileOf(one, file) : one.fingerprint.length > 0) &&
     continues(knownAtOpen(one), contentOf(probe, probe.size)) &&
     !isRecreated(one, stats);
   // A checkpoint that knows little fits many streams.
@@ -425,7 +435,7 @@ function byIdentity(
 ): Checkpoint | undefined {
   const { probe, stats, logPath, path, startsAtEnd } = file;
   if (others.length > 0) return undefined;
-  if (only !== undefined && only.isPacked !== true && isUntouched(only, file)) return only;
+  if (only !== undefined && only.isPacked !== true && isUnhashedFileOf(only, file)) return only;
   // Without creation times, another file may have reused the inode.
   if (only !== undefined && isDistinct(only))
     return stats.birthtimeNs === 0n || only.isPacked === true ? undefined : only;
@@ -434,16 +444,15 @@ function byIdentity(
   return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, options), context);
 }
 
-/** Whether a file has the path, size and mtime of a checkpoint that could never hash it. */
-function isUntouched(checkpoint: Checkpoint, { path, probe }: ProbedFile): boolean {
-  const { fingerprint, seen, doubted = seen, writtenAtMs } = checkpoint;
-  const isSameSize = probe.size > 0 && probe.size === doubted;
-  return (
-    fingerprint.length === 0 &&
-    path === checkpoint.path &&
-    isSameSize &&
-    Math.ceil(probe.mtimeMs) === writtenAtMs
-  );
+/** Whether a file is that of a checkpoint that could never hash it: the file is unchanged, or its directory is. */
+function isUnhashedFileOf(checkpoint: Checkpoint, { path, probe }: ProbedFile): boolean {
+  const { fingerprint, seen, doubted = seen, writtenAtMs, seenAtMs } = checkpoint;
+  if (fingerprint.length > 0 || path !== checkpoint.path || doubted === 0 || probe.size < doubted)
+    return false;
+  if (probe.size === doubted && Math.ceil(probe.mtimeMs) === writtenAtMs) return true;
+  // A new file that reused the inode would have changed the directory.
+  const directory = statOf(dirname(currentPath(probe.fd) ?? path));
+  return directory !== undefined && msOf(directory.mtimeNs) < seenAtMs - KERNEL_TICK_MS;
 }
 
 /** Without creation times, a new file may reuse the last one's inode, and a job may print the same text every night. */

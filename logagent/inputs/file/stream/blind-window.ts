@@ -1,6 +1,9 @@
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import { createdNs, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../fs/times.ts";
 
+/** The clock of a file server may be this far ahead of the agent's. */
+const CLOCK_SKEW_MAX_MS = 10_000;
+
 /**
  * The start of a path's blind window, in milliseconds since the Unix epoch, or undefined if it has none. In a blind window,
  * streams may have come and gone at the path unobserved. Only a file created in it can be a rotated file that the agent
@@ -38,9 +41,8 @@ export function blindSinceMs(path: {
 
 /** Whether the agent saw the file at its log's path, and not only after rotation. */
 export function wasAtPath(checkpoint: Checkpoint): boolean {
-  return (
-    checkpoint.isPacked !== true && (checkpoint.leftAtMs ?? checkpoint.seenAtMs) > neverAtPathMs(checkpoint)
-  );
+  const { isPacked, leftAtMs = Number.POSITIVE_INFINITY } = checkpoint;
+  return isPacked !== true && leftAtMs > neverAtPathMs(checkpoint);
 }
 
 /** The `leftAtMs` of a file that was never seen at its path: a time before its creation. */
@@ -50,7 +52,10 @@ export function neverAtPathMs({ birthtimeNs }: FileIdentity): number {
 
 /** The latest time at which the file was certainly still at its path, by the kernel's coarse clock. */
 export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: Checkpoint): number {
-  return Math.max(Math.floor(leftAtMs ?? seenAtMs) - KERNEL_TICK_MS, msOf(birthtimeNs));
+  const atMs = Math.floor(leftAtMs ?? seenAtMs) - KERNEL_TICK_MS;
+  const createdMs = msOf(birthtimeNs);
+  // A file that was seen long before its creation has a creation time from before the clock was set back.
+  return createdMs - atMs > CLOCK_SKEW_MAX_MS ? atMs : Math.max(atMs, createdMs);
 }
 
 /**

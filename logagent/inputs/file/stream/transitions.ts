@@ -37,6 +37,7 @@ import {
   type FileIdentity,
   hasEndedInPlace,
   identityOf,
+  isDistinct,
   isDone,
   type LossReason,
   stableKeyOf,
@@ -335,6 +336,8 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       changes.cutBy = event.reason;
       // A smaller unverified size may be that of the new stream.
       if ((changes.doubted ?? 0) > event.size) raiseSeen(changes, changes.doubted ?? 0);
+      // Without a hash or a creation time, the stream may even be the same. So the loss is only possible.
+      else if (!isDistinct(before)) changes.doubted = undefined;
       if (event.isComplete) changes.isResting = true;
       else expectWrites(changes);
       return;
