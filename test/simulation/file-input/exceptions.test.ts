@@ -74,16 +74,6 @@ const PAIRS: Record<Name, Pair> = {
     ordinary: [{ op: "delete", staysOpen: true }, write("one"), rotateAway, write("two")],
     excused: [{ op: "copytruncate" }, { op: "delete", staysOpen: true }, write("two")],
   },
-  "a copy that is made after the clock was set back": {
-    // By its times, a.log.1 was there before the log was created.
-    before: [write("one"), { op: "jump clock", ms: -3_600_000 }, poll, { op: "ack all" }, poll],
-    ordinary: [
-      { op: "truncate" },
-      { op: "append", log: "b.log", text: "one\n" },
-      { op: "rename", log: "b.log", to: "a.log.1" },
-    ],
-    excused: [{ op: "copytruncate" }],
-  },
   "a rewrite that looks like growth after a crash": {
     before: [...shipped, poll, poll],
     // The agent dies before it can write down anything of its last poll.

@@ -81,9 +81,6 @@ export const EXCEPTIONS = {
       const later = history.world.contents.filter((next) => next.inode === inode && next.number > number);
       return !history.isNearItsLog(inode.content) && later.every((next) => !history.of(next).wasStatted);
     },
-
-    "a copy that is made after the clock was set back": (content, history) =>
-      content.copyOf !== undefined && history.of(content).isAfterClockChange,
   },
 
   /** Two different lines arrive with the same `pos`. */

@@ -26,8 +26,6 @@ interface View {
 /** What happened to one content. Times are counts of operations (`at`) or of completed polls (`poll`). */
 export interface Trace {
   readonly createdPoll: number;
-  /** Whether the clock had been set back when it was created. */
-  readonly isAfterClockChange: boolean;
   /** File times: of its creation, and of the last write while it was at a log's path. */
   readonly createdNs: bigint;
   writtenNs: bigint;
@@ -71,7 +69,6 @@ export class History implements FsWatcher {
   /** The running agent has been replaced, and does not know it yet. What it sees is lost, as in a crash. */
   isFenced = false;
   hasClockJumped = false;
-  hasClockGoneBack = false;
   /** Called when a running task closes the last descriptor of a file that it had open before this poll. */
   onRelease: (content: Content) => void = () => undefined;
   readonly #glob;
@@ -108,7 +105,7 @@ export class History implements FsWatcher {
 
   of(content: Content): Trace {
     const trace = this.#traces.get(content) ?? {
-      ...{ createdPoll: this.#polls, isAfterClockChange: this.hasClockGoneBack, liveSize: content.size },
+      ...{ createdPoll: this.#polls, liveSize: content.size },
       ...{ createdNs: content.inode.ctimeNs, writtenNs: content.inode.mtimeNs },
       ...{
         seenSinceCrash: 0,

@@ -4,8 +4,12 @@ import {
   ackAll,
   append,
   assertHolds,
+  clockBack,
   copytruncate,
+  failReads,
+  longLine,
   poll,
+  repeat,
   rotate,
   shipped,
   start,
@@ -79,4 +83,105 @@ suite("an exactly-once entry", () => {
 
   test("resumes a deleted file at its newest position after it was fenced", () =>
     assertHolds({ delivery, ops: [...shipped, append, freeze, poll, ackAll, append, remove, thaw] }));
+});
+
+suite("a file that was rotated unseen is shipped or reported", () => {
+  const twoRotations = [...shipped, rotate, append, rotate];
+  const twoSwitches = twoRotations.map((op) =>
+    op.op === "append" || op.op === "rotate" ? { ...op, log: "current" as const } : op,
+  );
+
+  test("if it has a random name", () => assertHolds({ naming: "random", ops: twoRotations }));
+
+  test("if it was the target of a symlink", () => assertHolds({ glob: "current", ops: twoSwitches }));
+
+  test("if it is compressed, without creation times", () =>
+    assertHolds({ hasBirthTimes: false, ops: [...twoRotations, { op: "compress" }] }));
+
+  test("if it was empty and is deleted behind a copy, without creation times", () =>
+    assertHolds({ hasBirthTimes: false, ops: [append, poll, copytruncate, poll, append, { op: "delete" }] }));
+
+  test("if it was a copy, made after the clock was set back", () =>
+    assertHolds({
+      pollsDuringScan: 3,
+      ops: [append, poll, clockBack, copytruncate, poll, append, copytruncate],
+    }));
+
+  test("if it was renamed in the tick of its last write, and no file followed", () =>
+    assertHolds({
+      naming: "random",
+      pauseMs: 0,
+      ops: [append, poll, rotate, append, { op: "rotate", noCreate: true }],
+    }));
+
+  test("if it was the target of a symlink, and the times are weak evidence", async () => {
+    await assertHolds({ glob: "current", hasBirthTimes: false, ops: twoSwitches });
+    await assertHolds({ glob: "current", ops: [...twoSwitches, clockBack] });
+  });
+
+  test("after the clock was set back", () =>
+    assertHolds({ ops: [...shipped, clockBack, rotate, append, rotate] }));
+});
+
+suite("a copytruncate copy continues its file", () => {
+  test("if the file is then rotated", () => assertHolds({ ops: [...shipped, copytruncate, rotate] }));
+
+  test("if the file is then deleted while it is open", () =>
+    assertHolds({ ops: [...shipped, copytruncate, { op: "delete" }] }));
+
+  test("in order, if the file is then written and rotated", () =>
+    assertHolds({ ops: [append, poll, append, copytruncate, append, rotate] }));
+
+  test("if the copy can't be read at first", () =>
+    assertHolds({ ops: [...shipped, copytruncate, { op: "fail reads", file: 0 }] }));
+
+  test("in order, in a large folder", () =>
+    assertHolds({
+      otherFiles: 600,
+      ops: [{ op: "create" }, poll, poll, append, copytruncate, append, { op: "poll", ms: 250 }],
+    }));
+});
+
+suite("repeated lines are shipped or reported", () => {
+  test("after a copytruncate", () => assertHolds({ ops: [...shipped, repeat] }));
+});
+
+suite("bytes that were seen and are lost get a loss record with their range", () => {
+  test("if they were seen while reads failed", () =>
+    assertHolds({ ops: [...shipped, failReads, append, poll, truncate] }));
+
+  test("if an unreadable file grows after a copytruncate and is then shortened", () =>
+    assertHolds({
+      hasBirthTimes: false,
+      ops: [append, poll, copytruncate, failReads, longLine, poll, { op: "truncate", keep: 0.45 }],
+    }));
+
+  test("if an unread file is shortened and grows again", () =>
+    assertHolds({
+      ops: [
+        ...shipped,
+        { op: "brokers down" },
+        append,
+        poll,
+        longLine,
+        poll,
+        { op: "truncate", keep: 0.87 },
+        append,
+      ],
+    }));
+});
+
+suite("there is no false alarm", () => {
+  test("if a file is copied after the clock was set back", () =>
+    assertHolds({ glob: "*.log*", ops: [append, poll, stop, clockBack, copytruncate] }));
+
+  test("if an unreadable file has grown, without creation times", () =>
+    assertHolds({
+      hasBirthTimes: false,
+      delivery: "exactly-once",
+      ops: [append, failReads, poll, append, poll, ackAll, { op: "lose data" }],
+    }));
+
+  test("if an unreadable file is reopened, without creation times", () =>
+    assertHolds({ hasBirthTimes: false, ops: [append, failReads, poll, { op: "change topic" }] }));
 });

@@ -12,6 +12,10 @@ export const poll = { op: "poll" } as const;
 export const ackAll = { op: "ack all" } as const;
 export const stop = { op: "stop" } as const;
 export const start = { op: "start" } as const;
+export const clockBack = { op: "jump clock", ms: -3_600_000 } as const;
+export const failReads = { op: "fail reads" } as const;
+export const repeat = { op: "copytruncate", repeat: true } as const;
+export const longLine = { op: "append", width: 0.9 } as const;
 
 /** One line is in `a.log`, and it is shipped. */
 export const shipped: readonly Operation[] = [append, poll, ackAll, poll];

@@ -128,7 +128,6 @@ class Simulation {
       case "jump clock":
         this.#clock.wallOffsetMs += op.ms ?? 0;
         this.#history.hasClockJumped = true;
-        this.#history.hasClockGoneBack ||= (op.ms ?? 0) < 0;
         return;
       case "start":
         return agents.start();

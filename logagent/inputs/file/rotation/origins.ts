@@ -22,6 +22,7 @@ import { fileErrorProblem } from "../fs/problems.ts";
 import { mayRenumber } from "../fs/renumbering.ts";
 import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, lastWriteNs, mayBeGrowing, type NamedFile, timesFitCheckpoint } from "../fs/times.ts";
+import { withComparableTimes } from "../stream/blind-window.ts";
 import { continues } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import {
@@ -152,7 +153,7 @@ export class Origins {
   #ofPlain({ fd, stats }: OpenedFile, { logPath, mayBeUnrelated }: Query): Origin {
     const digest = digestOfFile(fd, Number(stats.size));
     const alike = this.orphansAt(logPath).filter(
-      (one) => this.mayHavePlainCopy(one) && matchesCheckpoint({ stats, digest }, one),
+      (one) => this.mayHavePlainCopy(one) && matchesCheckpoint({ stats, digest }, this.#comparable(one)),
     );
     const checkpoint = alike.find((one) => !mayBeUnrelated || hasSeenPastHeader(one));
     return checkpoint === undefined
@@ -239,7 +240,8 @@ export class Origins {
       const place = this.#places.get(checkpoint);
       if (place === undefined || place.kind === "taken" || place.kind === "unknown") return CHANGING;
       const isCopy =
-        !isOtherRotation(place, copy.path) && matchesStream(copy, { checkpoint, place }, openLimits);
+        !isOtherRotation(place, copy.path) &&
+        matchesStream(copy, { checkpoint: this.#comparable(checkpoint), place }, openLimits);
       if (!isCopy && place.kind === "moved" && !isStillThere(place)) return CHANGING;
       if (!isCopy) continue;
       if (copy.mayBeUnrelated && place.kind === "gone" && mayShareOnlyHeader(copy, checkpoint)) continue;
@@ -263,6 +265,10 @@ export class Origins {
       head: isIntact ? hashOf(head) : NO_BYTES,
       emptyOrphan: mayBeNew ? this.orphansAt(logPath).find(wasEmpty) : undefined,
     };
+  }
+
+  #comparable(checkpoint: Checkpoint): Checkpoint {
+    return withComparableTimes(checkpoint, this.#context.deps.clock.wallMs());
   }
 
   /** Tests the file that has the archive's name without the compression extension. */

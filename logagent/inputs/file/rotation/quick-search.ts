@@ -14,7 +14,7 @@ import { folderMtimeNs, foldersOf, SUBFOLDERS_MAX } from "../fs/directory-cache.
 import type { MountTable } from "../fs/mounts.ts";
 import { statOf } from "../fs/stat.ts";
 import { type FileStamp, msOf, type NamedFile } from "../fs/times.ts";
-import { lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
+import { lastAtPathMs, wasAtPath, withComparableTimes } from "../stream/blind-window.ts";
 import type { SourceContext } from "../task/context.ts";
 
 /** A copy is made right before its file is truncated. A large one takes this long at most. */
@@ -32,7 +32,7 @@ export function mayHaveCopy(checkpoint: Checkpoint, { entry, deps }: SourceConte
   const checkpointsOf = ({ stats }: NamedFile) =>
     stats.birthtimeNs === 0n ? [] : deps.checkpoints.find(stats);
   const isCandidate = (file: NamedFile) =>
-    mayBeCopyByTime(file.stats, checkpoint) &&
+    mayBeCopyByTime(file.stats, withComparableTimes(checkpoint, deps.clock.wallMs())) &&
     (isCompressedName(file.path) ||
       checkpointsOf(file).every((known) => known !== checkpoint && isWrittenAgain(known, file.stats)));
   return someRotatedFile(checkpoint, isCandidate, deps.scans.mounts) !== false;

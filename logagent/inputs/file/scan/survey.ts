@@ -203,6 +203,7 @@ export class Survey {
       active: active?.checkpoint,
       isWrittenUnwatched,
       coveredSinceMs: () => this.#lookingSince.at(path),
+      nowMs: this.#context.deps.clock.wallMs(),
     });
     return sinceMs === undefined ? undefined : (file) => isCreatedSince(file, sinceMs);
   }

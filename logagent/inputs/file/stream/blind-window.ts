@@ -21,6 +21,7 @@ export function blindSinceMs(path: {
   readonly isWrittenUnwatched: boolean;
   /** Since when an entry has covered the path. */
   readonly coveredSinceMs: () => number | undefined;
+  readonly nowMs: number;
 }): number | undefined {
   const { checkpoints, active, isWrittenUnwatched } = path;
   const seen = checkpoints.filter(wasAtPath);
@@ -28,8 +29,13 @@ export function blindSinceMs(path: {
   const mayBeTruncated = active?.seen === 0 || isWrittenUnwatched;
   if (active !== undefined && seen.includes(active) && active.leftAtMs === undefined && !mayBeTruncated)
     return undefined;
+  // Times from before the clock was set back don't count if there is a later one.
+  const comparable = seen.filter((checkpoint) => !isFromFuture(checkpoint, path.nowMs));
   if (seen.length > 0)
-    return seen.reduce((latestMs, checkpoint) => Math.max(latestMs, lastAtPathMs(checkpoint)), 0);
+    return (comparable.length > 0 ? comparable : seen).reduce(
+      (ms, one) => Math.max(ms, lastAtPathMs(one)),
+      0,
+    );
   const coveredMs = path.coveredSinceMs();
   if (coveredMs !== undefined) return Math.floor(coveredMs) - KERNEL_TICK_MS;
   // With exactly-once delivery, a lost data directory may leave only a rotated file's position, and no time for the entry.
@@ -42,7 +48,9 @@ export function blindSinceMs(path: {
 /** Whether the agent saw the file at its log's path, and not only after rotation. */
 export function wasAtPath(checkpoint: Checkpoint): boolean {
   const { isPacked, leftAtMs = Number.POSITIVE_INFINITY } = checkpoint;
-  return isPacked !== true && leftAtMs > neverAtPathMs(checkpoint);
+  return (
+    isPacked !== true && (leftAtMs > neverAtPathMs(checkpoint) || isAfterClockChange(leftAtMs, checkpoint))
+  );
 }
 
 /** The `leftAtMs` of a file that was never seen at its path: a time before its creation. */
@@ -53,9 +61,22 @@ export function neverAtPathMs({ birthtimeNs }: FileIdentity): number {
 /** The latest time at which the file was certainly still at its path, by the kernel's coarse clock. */
 export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: Checkpoint): number {
   const atMs = Math.floor(leftAtMs ?? seenAtMs) - KERNEL_TICK_MS;
-  const createdMs = msOf(birthtimeNs);
-  // A file that was seen long before its creation has a creation time from before the clock was set back.
-  return createdMs - atMs > CLOCK_SKEW_MAX_MS ? atMs : Math.max(atMs, createdMs);
+  return isAfterClockChange(atMs, { birthtimeNs }) ? atMs : Math.max(atMs, msOf(birthtimeNs));
+}
+
+/** Whether the clock was set back since the file was last seen at its path. */
+export function isFromFuture(checkpoint: Checkpoint, nowMs: number): boolean {
+  return lastAtPathMs(checkpoint) - nowMs > CLOCK_SKEW_MAX_MS;
+}
+
+/** For finding a stream's copy. After the clock was set back, a copy may have any time, so only its bytes count. */
+export function withComparableTimes(checkpoint: Checkpoint, nowMs: number): Checkpoint {
+  return isFromFuture(checkpoint, nowMs) ? { ...checkpoint, leftAtMs: 0, foundAtMs: 0 } : checkpoint;
+}
+
+/** If a file was seen long before its creation, the clock was set back in between. */
+function isAfterClockChange(atMs: number, { birthtimeNs }: Pick<FileIdentity, "birthtimeNs">): boolean {
+  return msOf(birthtimeNs) - atMs > CLOCK_SKEW_MAX_MS;
 }
 
 /**
