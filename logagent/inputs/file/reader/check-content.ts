@@ -73,7 +73,7 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   });
 }
 
-/** Ends the stream of a truncated or rewritten file, and starts a new one. Throws what `read` throws, before any change. */
+/** Ends the stream of a truncated or rewritten file, and starts a new one. Throws what `read` throws, before the switch. */
 export function replaceStream(file: OpenFile, reason: LossReason, streams: Streams): void {
   const { context } = streams;
   const { checkpoint: before, usage } = file;

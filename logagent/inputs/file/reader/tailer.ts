@@ -95,6 +95,8 @@ export class Tailer {
     }
     if (grown >= CROWD_FILES_MIN) this.crowdedUntilMs = nowMs + 2 * POLL_MS;
     this.#shipping.topicTurns.abortStuck(nowMs);
+    // A truncated stream has no file to poll, but its delivery may still be waiting.
+    for (const stream of this.#streams.draining) abortIfLeaving(stream);
     this.#streams.settle();
   }
 
@@ -173,7 +175,9 @@ export class Tailer {
       this.#context.deps.registry.deleted.note(file);
       checkContent(file, poll, streams);
     } catch (error) {
-      streams.pollFailed(file);
+      // A bug says nothing about the file, so it changes no checkpoint.
+      if (errorCode(error) === undefined) file.pollFailed();
+      else streams.pollFailed(file);
       this.#failed(file, error);
       return false;
     }
@@ -186,7 +190,7 @@ export class Tailer {
   /** Aborts a shipment that blocks others. If its topic accepts lines, it stops by itself after its chunk. */
   #interrupt(file: OpenFile, { abort }: ShipmentState): void {
     const { entry, deps } = this.#context;
-    if (file.stream.isLeaving) abort.abort(new Error("another entry ships the file"));
+    abortIfLeaving(file.stream);
     if (file.givesWaySinceMs === undefined) return;
     if (deps.sink.topic(topicOfFile(entry, file.checkpoint.path)).kind === "waiting")
       abort.abort(new Error("another file is waiting to be opened"));
@@ -418,4 +422,8 @@ function isOverdue(
 /** Node runs a tick only after the pending microtasks. */
 function afterMicrotasks(): Promise<void> {
   return new Promise((resolve) => process.nextTick(resolve));
+}
+
+function abortIfLeaving({ isLeaving, shipment }: Stream): void {
+  if (isLeaving) shipment?.abort.abort(new Error("another entry ships the file"));
 }

@@ -9,6 +9,8 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import { EXCLUDED, type PathOwners } from "../discovery/owners.ts";
+import { currentPath } from "../fs/open.ts";
+import { statOf } from "../fs/stat.ts";
 import { commitWithoutTask } from "./commit.ts";
 import { DeletedFiles } from "./deleted-files.ts";
 import { DescriptorLimit } from "./descriptor-limit.ts";
@@ -83,6 +85,21 @@ export class FileRegistry {
 
   removeInFlight({ id }: Checkpoint, task: object): void {
     if (this.#inFlight.get(id) === task) this.#inFlight.delete(id);
+  }
+
+  /**
+   * The checkpoints that may be of this file. Device numbers can change, so a checkpoint with another one counts, unless
+   * its own file is still on that device: inode numbers are unique only within a device.
+   */
+  checkpointsOf(identity: FileIdentity): readonly Checkpoint[] {
+    const isElsewhere = (checkpoint: Checkpoint) => {
+      const open = this.#files.get(keyOf(checkpoint))?.file;
+      const path = open === undefined ? checkpoint.path : currentPath(open.fd);
+      const stats = path === undefined ? checkpoint : statOf(path);
+      return stats !== undefined && keyOf(stats) === keyOf(checkpoint);
+    };
+    const found = this.#options.checkpoints.find(identity);
+    return found.filter((checkpoint) => checkpoint.dev === identity.dev || !isElsewhere(checkpoint));
   }
 
   isOpenElsewhere(identity: FileIdentity, task: object): boolean {

@@ -139,7 +139,7 @@ export class CandidateSearch {
       (!mayBeReused || checkpoint.isPacked === true || checkpoint.path === path);
     return (
       this.#explained.has(stableKeyOf(identity)) ||
-      this.context.deps.checkpoints.find(identity).some(isOfFile)
+      this.context.deps.registry.checkpointsOf(identity).some(isOfFile)
     );
   }
 
@@ -203,7 +203,7 @@ export class CandidateSearch {
     return (
       isInWindow(file) ||
       (isCompressedName(file.path) && emptyOrphans.some(mayBeOf)) ||
-      context.deps.checkpoints.find(file.stats).some(isUnreadCompressed)
+      context.deps.registry.checkpointsOf(file.stats).some(isUnreadCompressed)
     );
   }
 

@@ -30,7 +30,7 @@ export function mayHaveCopy(checkpoint: Checkpoint, { entry, deps }: SourceConte
   if (hasEndedInPlace(checkpoint) && isKnownLog(`${checkpoint.path}.1`, deps.checkpoints)) return false;
   // Without creation times, a copy may reuse the inode of any deleted file.
   const checkpointsOf = ({ stats }: NamedFile) =>
-    stats.birthtimeNs === 0n ? [] : deps.checkpoints.find(stats);
+    stats.birthtimeNs === 0n ? [] : deps.registry.checkpointsOf(stats);
   const isCandidate = (file: NamedFile) =>
     mayBeCopyByTime(file.stats, withComparableTimes(checkpoint, deps.clock.wallMs())) &&
     (isCompressedName(file.path) ||
@@ -50,7 +50,7 @@ export function isCopiedSince(
   const isFresh = ({ stats }: NamedFile) =>
     Math.ceil(copiedAtMs(stats)) >= sinceMs &&
     stats.ino !== checkpoint.ino &&
-    !deps.checkpoints.find(stats).some(wasAtPath);
+    !deps.registry.checkpointsOf(stats).some(wasAtPath);
   const isFound = someRotatedFile(checkpoint, isFresh, deps.scans.mounts);
   if (isFound === false && entry.rotated !== undefined) return undefined;
   // A copy adds a name to its directory. So does the log's own creation, which does not count.

@@ -195,7 +195,7 @@ async function placeOf(
 
 /** A file may have held several streams. Only the last can still be in it. */
 function checkpointOfFile(file: FileIdentity, { deps }: SourceContext): Checkpoint | undefined {
-  const checkpoints = deps.checkpoints.find(file).filter(({ isPacked }) => isPacked !== true);
+  const checkpoints = deps.registry.checkpointsOf(file).filter(({ isPacked }) => isPacked !== true);
   return checkpoints.findLast(({ dev }) => dev === file.dev) ?? checkpoints.at(-1);
 }
 

@@ -41,7 +41,7 @@ export function ambiguousFiles(
   return [...logPaths].flatMap(([path, logPath]) => {
     const isSettled = !isCompressedName(path) && deps.owners.ownerOf(path) !== undefined;
     const stats = isSettled ? undefined : statOf(path);
-    return stats === undefined || stats.size === 0n || deps.checkpoints.find(stats).length > 0
+    return stats === undefined || stats.size === 0n || deps.registry.checkpointsOf(stats).length > 0
       ? []
       : { path, logPath };
   });

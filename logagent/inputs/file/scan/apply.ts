@@ -61,7 +61,7 @@ function applyCopy(
   const { deps, totals, logger } = context;
   const { path, stats } = copy;
   const isArchive = isCompressedName(path);
-  for (const earlier of deps.checkpoints.find(stats)) {
+  for (const earlier of deps.registry.checkpointsOf(stats)) {
     if (earlier.isPacked === true) streams.dispatch(earlier, { kind: "forgotten" });
     else if (isArchive) continue;
     else {
@@ -117,7 +117,7 @@ function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams)
     return;
   }
   const checkpoint =
-    context.deps.checkpoints.find(stats)[0] ??
+    context.deps.registry.checkpointsOf(stats)[0] ??
     createUnseen(candidate, { isPacked: true, fingerprint: NO_BYTES, seen: 0 }, context);
   if (origin.kind === "new") {
     streams.dispatch(checkpoint, { kind: "observed", size: origin.head.length, fingerprint: origin.head });
@@ -235,7 +235,7 @@ export async function applyLocations(
   }
   if (coverage.hasSearched) {
     for (const stream of [...streams.all])
-      if (!closed.has(stream) && isObsolete(stream, coverage)) drop(stream, streams);
+      if (!closed.has(stream) && isObsolete(stream, coverage)) streams.remove(stream);
     streams.awaitHandovers(taken, deps.clock.monotonicMs());
   }
   if (taken.size > 0) timing.nextSearchMs = 0;
@@ -318,12 +318,6 @@ function isObsolete(
 ): boolean {
   const awaitsSearch = location === "missing" && checkpoint?.cutBy !== undefined;
   return !isInFlight && !awaitsSearch && (isComplete || !startsAtEnd);
-}
-
-function drop(stream: Stream, streams: Streams): void {
-  if (streams.openAs(stream.key) === undefined)
-    streams.context.deps.registry.descriptors.withdraw(stream.key);
-  streams.remove(stream);
 }
 
 /** Closes the blind window of each path that the search was sure of. `atMs` is when the scan started. */

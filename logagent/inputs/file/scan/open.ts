@@ -95,7 +95,7 @@ export function openPlain(opening: Opening, streams: Streams): StepResult {
     context.problems.clear(aboutOf(opening.stream, file));
   } catch (error) {
     if (errorCode(error) === undefined) throw error;
-    const last = context.deps.checkpoints.find(opened.stats).at(-1);
+    const last = context.deps.registry.checkpointsOf(opened.stats).at(-1);
     if (last !== undefined) streams.dispatch(last, { kind: "unreadable", size: Number(opened.stats.size) });
     context.problems.set(aboutOf(stream, file), fileErrorProblem("read", file.path, error));
   } finally {
@@ -192,7 +192,7 @@ function rememberUnopened(
   const { context } = streams;
   const { path, stats } = file;
   const size = Number(stats.size);
-  const known = context.deps.checkpoints.find(stats).at(-1);
+  const known = context.deps.registry.checkpointsOf(stats).at(-1);
   if (known !== undefined) {
     if (known.isPacked !== true) streams.dispatch(known, { kind: "unreadable", size });
   } else if (!isActive) createUnseen({ ...file, logPath }, { fingerprint: NO_BYTES, seen: size }, context);
@@ -210,10 +210,10 @@ function aboutOf({ isMatched }: Stream, { path }: NamedFile): string {
 }
 
 function isOpenElsewhere({ file: { path, stats }, stream }: Opening, context: SourceContext): boolean {
-  const { checkpoints, registry } = context.deps;
+  const { registry } = context.deps;
   const isOpen =
     registry.isOpenElsewhere(stats, context) ||
-    checkpoints.find(stats).some((checkpoint) => registry.isBusyElsewhere(checkpoint, context));
+    registry.checkpointsOf(stats).some((checkpoint) => registry.isBusyElsewhere(checkpoint, context));
   if (isOpen && stream.isMatched) {
     const reason = "another entry ships the same file under another name";
     context.problems.set(path, problem("entries-overlap", { path, more: 0, reason }));
@@ -227,10 +227,10 @@ function resumePlain(
   streams: Streams,
 ): StepResult {
   const { context } = streams;
-  const { checkpoints, clock } = context.deps;
+  const { checkpoints, registry, clock } = context.deps;
   const { file, isUnsure } = opening;
   const { isActive, startsAtEnd } = opening.stream;
-  const before = checkpoints.find(stats);
+  const before = registry.checkpointsOf(stats);
   const last = before.at(-1);
   const logPath = pathOfNewStream(opening, last);
   const wasBlank = before.every(({ fingerprint }) => fingerprint.length === 0);
@@ -392,7 +392,7 @@ interface Recognition {
  * because it may be deleted before it can be read. Otherwise this throws what `read` throws.
  */
 function recognize(file: ProbedFile, context: SourceContext): Recognition {
-  const known = context.deps.checkpoints.find(file.stats);
+  const known = context.deps.registry.checkpointsOf(file.stats);
   const others = (own: Checkpoint | undefined) =>
     known.filter((one) => one !== own && one.isPacked !== true && !isOfOtherFile(one, file, context));
   try {

@@ -63,6 +63,8 @@ export class Stream {
   isLeaving = false;
   /** It is queued because of the limit on open or decompressed files. */
   lacksDescriptor = false;
+  /** All its bytes were acknowledged at some time after its rotation. */
+  hasCaughtUp = false;
   lastClose: LastClose | undefined;
   pendingSearch: PendingSearch | undefined;
   /** Set while its file is open or its bytes are in flight. */
@@ -192,7 +194,10 @@ export class LogPath {
     return !this.hasOlder(stream, isQueued);
   }
 
-  /** An open stream does not wait for one that lacks a descriptor, because that could deadlock. It yields its own if it can. */
+  /**
+   * A stream waits for older ones that are queued or being read. It does not wait for one that lacks a descriptor, because
+   * that could deadlock. It yields its own if it can.
+   */
   mayRead(stream: Stream, nowMs: number): boolean {
     if (this.handoverSinceMs !== undefined && nowMs - this.handoverSinceMs < HANDOVER_WAIT_MS) return false;
     if (nowMs < (stream.pendingSearch?.waitsUntilMs ?? 0) || this.hasOlder(stream, isBeingRead)) return false;

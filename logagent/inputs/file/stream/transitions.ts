@@ -7,16 +7,17 @@
 //   event                 from                  to         loss record
 //   located               any but unlinked      as found
 //   deleted               active, rotated       unlinked
-//   vanished              any                   missing
+//   vanished              any                   missing    none yet; done if nothing is left to ship
 //   truncated             any                   missing    none yet; the file's new content is a new stream
 //   copyFound             missing               rotated    bytes seen after the end of the copy
 //   archiveFound          missing               archived   bytes seen after the end of the archive
 //   searchEnded           missing               done       the rest
 //   archiveUnreadable     archived              done       the rest
 //   evicted, unowned      unlinked              done       the rest
-//   closed, when shipped  unlinked, archived    done
+//   closed                unlinked, archived    missing    none yet; done if nothing is left to ship
+//   expired               any                   removed    the rest, if any bytes were not shipped
 //   streamsMissed         any                   the same   of unknown size
-//   shrank                any                   the same   the bytes that were removed
+//   shrank                any                   the same   the removed and the unverified bytes, and one of unknown size
 //
 // For example, `copytruncate` followed by `gzip`:
 //
@@ -100,6 +101,7 @@ export type StreamEvent =
       readonly hasFile: boolean;
       readonly sentTo: number;
     }
+  /** No file with its bytes was found, or can be. */
   | { readonly kind: "searchEnded"; readonly sentTo: number }
   /** Streams that the agent never saw may have been at its path, and will not be shipped. */
   | { readonly kind: "streamsMissed"; readonly reason: LossReason }
@@ -309,7 +311,9 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "unreadable":
-      if (event.size > Math.max(changes.seen, changes.doubted ?? 0)) changes.doubted = event.size;
+      if (event.size <= Math.max(changes.seen, changes.doubted ?? 0)) return;
+      changes.doubted = event.size;
+      expectWrites(changes);
       return;
 
     case "shrank": {
@@ -394,7 +398,8 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "expired":
-      if (changes.seen > changes.offset) loseRest(next, changes.offset, "gone while nobody held it");
+      if (Math.max(changes.seen, changes.doubted ?? 0) > changes.offset)
+        loseRest(next, changes.offset, "gone while nobody held it");
       next.isRemoved = true;
       return;
 

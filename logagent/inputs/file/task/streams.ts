@@ -125,8 +125,10 @@ export class Streams {
     if (stream === undefined) return;
     if (location !== stream.location) stream.moveTo(location, clock.monotonicMs());
     // A rotated file often ships in one burst, which a crash should not repeat.
-    if (event.kind === "acknowledged" && !stream.isActive && checkpoint.offset >= checkpoint.seen)
-      checkpoints.writeSoon();
+    const hasCaughtUp =
+      event.kind === "acknowledged" && !stream.isActive && checkpoint.offset >= checkpoint.seen;
+    if (hasCaughtUp && !stream.hasCaughtUp) checkpoints.writeSoon();
+    stream.hasCaughtUp ||= hasCaughtUp;
     if (isRemoved && !stream.isInFlight) this.remove(stream);
   }
 
@@ -168,6 +170,8 @@ export class Streams {
     if (checkpoint !== undefined) this.#byCheckpoint.delete(checkpoint);
     if (this.#byFile.get(key) === stream) this.#byFile.delete(key);
     path.remove(stream);
+    if (!path.streams.some((other) => other.key === key))
+      this.context.deps.registry.descriptors.withdraw(key);
     if (path.streams.length === 0) this.#paths.delete(path.name);
   }
 
@@ -277,10 +281,7 @@ export class Streams {
   /** Call this when the task has closed its files. Later acknowledgments move no checkpoint. */
   clear(): void {
     for (const stream of this.#draining) this.#endFlight(stream);
-    for (const stream of this.#all) {
-      this.context.deps.registry.descriptors.withdraw(stream.key);
-      this.remove(stream);
-    }
+    for (const stream of this.#all) this.remove(stream);
   }
 
   #attach(file: OpenFile, stream: Stream): void {

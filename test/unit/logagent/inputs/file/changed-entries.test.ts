@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { suite, test } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { followPaths } from "../../../../../logagent/inputs/file/follow-paths.ts";
 import { ORPHAN_WAIT_MS } from "../../../../../logagent/inputs/file/registry/registry.ts";
 import { HANDOVER_WAIT_MS, LogPath } from "../../../../../logagent/inputs/file/stream/stream.ts";
@@ -385,3 +385,32 @@ function openFds(fixture: SourceFixture): number {
 async function turns(): Promise<void> {
   for (let i = 0; i < 5; i++) await nextTurn();
 }
+
+test("a truncated stream that waits for its topic does not delay the entry that takes over its path", async () => {
+  await using fixture = await SourceFixture.open();
+  const path = fixture.path("a.log");
+  const [glob, exact] = [
+    { path: fixture.path("*.log"), topic: "t" },
+    { path, topic: "u" },
+  ];
+  writeFileSync(path, "old 1\nold 2\n");
+  fixture.sink.closeTopic("t");
+  await follow(fixture, [glob]);
+  const running = [fixture.start(glob)];
+  // `run` would wait for the blocked delivery.
+  const poll = async (seconds: number) => {
+    for (let passed = 0; passed < seconds; passed += 1) {
+      fixture.clock.advance(1_000);
+      for (const { source } of running) await source.poll();
+      await fixture.checkpoints.persisted();
+      await sleep(20);
+    }
+  };
+  await poll(3);
+  writeFileSync(path, "new\n");
+  await poll(2);
+  await follow(fixture, [exact, glob]);
+  running.push(fixture.start(exact));
+  await poll(20);
+  assert.deepEqual(fixture.sink.lines("u"), ["new"]);
+});

@@ -162,3 +162,21 @@ suite("compare()", () => {
     });
   }
 });
+
+suite("bytes that were seen while the file was unreadable", () => {
+  const unreadable = [acknowledged(100), { kind: "ended" }, { kind: "unreadable", size: 120 }] as const;
+  const lost = [100, 120];
+
+  test("keep a finished stream from being done when its file vanishes", () => {
+    const vanished = run(...unreadable, { kind: "vanished" });
+    assert.equal(vanished.location, "missing");
+    assert.deepEqual(
+      run(...unreadable, { kind: "vanished" }, { kind: "searchEnded", sentTo: 100 }).losses[0],
+      lost,
+    );
+  });
+
+  test("are reported when the checkpoint expires", () => {
+    assert.deepEqual(run(...unreadable, { kind: "expired" }).losses[0], lost);
+  });
+});
