@@ -7,7 +7,7 @@ import type { BlindWindowRule, Candidate, PathFacts } from "./rotation/findings.
 import { type AmbiguousFile, ambiguousFiles } from "./scan/ambiguous-files.ts";
 import { FINISHED_KEPT_MAX } from "./scan/apply.ts";
 import type { Step } from "./scan/plan.ts";
-import { Survey } from "./scan/survey.ts";
+import { ScanPlanner } from "./scan/planner.ts";
 import { isCreatedSince, lastAtPathMs, wasAtPath } from "./stream/blind-window.ts";
 import { SourceContext, type TailDeps } from "./task/context.ts";
 import { Streams } from "./task/streams.ts";
@@ -30,10 +30,10 @@ export interface Inspection {
 export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspection> {
   const context = new SourceContext(entry, deps);
   const { signal } = new AbortController();
-  const { findings, steps } = await new Survey(new Streams(context)).take({ signal });
+  const { findings, steps } = await new ScanPlanner(new Streams(context)).plan({ signal });
   const unclear = ambiguousFiles(findings, context);
   const archivesSinceMs = retainedSinceMs(steps, deps.clock.wallMs());
-  const past = await new Survey(new Streams(context)).take({
+  const past = await new ScanPlanner(new Streams(context)).plan({
     signal,
     blindWindowOf: (facts) => allBlindWindows(facts, archivesSinceMs),
   });

@@ -36,7 +36,7 @@ export class TailSource {
   constructor(context: SourceContext, watches?: Pick<DirectoryWatcher, "silentSinceMs">) {
     this.#context = context;
     this.#streams = new Streams(context, () => {
-      const { trustsFolders, folders } = this.#scanner.survey;
+      const { trustsFolders, folders } = this.#scanner.planner;
       return trustsFolders ? watches?.silentSinceMs(folders) : undefined;
     });
     this.#shipping = new Shipping(this.#streams);
@@ -98,7 +98,7 @@ export class TailSource {
 
   /** The folders that would show a new file, as of the last scan. */
   get folders(): readonly string[] {
-    return this.#scanner.survey.folders;
+    return this.#scanner.planner.folders;
   }
 
   /** The time of the next poll, in monotonic milliseconds. It is at most POLL_MS after the last one while lines are in flight. */
@@ -117,7 +117,7 @@ export class TailSource {
 
   /**
    * Takes a hint about a folder. Returns true if it may concern this entry: a poll is then due. A write does not hurry a crowded task,
-   * because its next round of looks is near.
+   * because its next poll is near.
    */
   hint(hint: Hint): boolean {
     const isCrowded = this.#context.deps.clock.monotonicMs() < this.#tailer.crowdedUntilMs;
@@ -130,12 +130,12 @@ export class TailSource {
     }
     // A program that starts may create a lock file or a link's target first, and a watch reports only its first event.
     if (hint.kind === "name")
-      isOurs ||= this.#withoutFilesSinceMs !== undefined || this.#scanner.survey.pattern.mayMatch(hint.path);
+      isOurs ||= this.#withoutFilesSinceMs !== undefined || this.#scanner.planner.pattern.mayMatch(hint.path);
     if (isOurs && hint.kind !== "content") this.#context.timing.hurry();
     return isOurs && !(isCrowded && hint.kind === "content");
   }
 
-  /** Runs the scan and the looks that are due, and starts to ship new lines. */
+  /** Runs the scan and the polls that are due, and starts to ship new lines. */
   async poll(): Promise<void> {
     try {
       if (this.#context.deps.clock.monotonicMs() >= this.#context.timing.nextMs) await this.#scan();
@@ -146,7 +146,7 @@ export class TailSource {
     }
   }
 
-  /** Looks at the live files while a poll waits for its scan. A scan may take minutes, because it unpacks files. Never rejects. */
+  /** Polls the active files during a scan, which may take minutes because it decompresses files. Never rejects. */
   pollDuringScan(): Promise<void> {
     if (!this.#tailer.isScanning) return Promise.resolve();
     this.#pollDuringScan ??= this.#pollFiles()

@@ -106,7 +106,7 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
   "a copy-up that is taken for a new file": (mock) =>
     mock.method(MountTable.prototype, "mountOf", () => undefined),
   "preallocated zeros that count as written": (mock) =>
-    mock.method(WrittenEnd.prototype, "look", (_fd: number, size: number) => size),
+    mock.method(WrittenEnd.prototype, "find", (_fd: number, size: number) => size),
 };
 
 /** Some faults show only in sequences with a rare operation. The others need not be played. */

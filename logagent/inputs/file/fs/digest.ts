@@ -30,7 +30,7 @@ export function digestOfFile(fd: number, fileSize: number): Digest {
 }
 
 /** Decompresses the bytes that a fingerprint covers. `isIntact`: the file is not damaged up to there. */
-export async function packedHead(
+export async function archiveHead(
   fd: number,
   options: Abortable,
 ): Promise<{ head: Buffer; isIntact: boolean }> {
@@ -47,7 +47,7 @@ export async function packedHead(
 }
 
 /** Decompresses a file, keeping only the bytes that the checkpoints have hashes of. Undefined: it is incomplete or damaged. */
-export async function digestOfPacked(
+export async function digestOfArchive(
   fd: number,
   checkpoints: readonly Checkpoint[],
   options: Abortable,

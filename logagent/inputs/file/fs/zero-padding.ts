@@ -33,7 +33,7 @@ export class WrittenEnd {
    * Returns how many bytes of a file of this size are written. `touched`: a stat shows a possible change since the last poll.
    * Unreadable bytes count as written, so the error shows when they are shipped.
    */
-  look(
+  find(
     file: FileBytes,
     size: number,
     options: { readonly touched: boolean; readonly nowMs: number },
@@ -112,7 +112,7 @@ export class WrittenEnd {
 
 /** How many bytes of a file of this size are written, as far as one poll can tell. Never throws. */
 export function writtenSize(file: FileBytes, size: number): number {
-  return new WrittenEnd().look(file, size, { touched: true, nowMs: 0 });
+  return new WrittenEnd().find(file, size, { touched: true, nowMs: 0 });
 }
 
 /** UTF-16 text may end with the zero byte of a code unit. `text` ends with its last non-zero byte, at `to`. Undefined: not UTF-16. */

@@ -250,7 +250,7 @@ export class OpenFile implements DescriptorHolder {
     options: { readonly touched: boolean; readonly nowMs: number },
   ): number {
     const isUnchanged = !options.touched && fileSize === this.#fileSize && this.#paddedTo === undefined;
-    const written = isUnchanged ? fileSize : this.#writtenEnd.look(file, fileSize, options);
+    const written = isUnchanged ? fileSize : this.#writtenEnd.find(file, fileSize, options);
     this.#fileSize = fileSize;
     this.#paddedTo = written < fileSize ? fileSize : undefined;
     return written;

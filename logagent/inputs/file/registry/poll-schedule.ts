@@ -1,17 +1,17 @@
-/** How often an open file is looked at. */
+/** How often an open file is polled. */
 export const POLL_MS = 250;
 /** The same for a file that has not grown for POLL_IDLE_AFTER_MS. */
 export const POLL_IDLE_MS = 1_000;
 export const POLL_IDLE_AFTER_MS = 30_000;
 
-/** Looks lie on a grid of the monotonic clock. So all files share one wake-up, and their lines share batches. */
+/** Polls are aligned to a grid of the monotonic clock. So all files share one wake-up, and their lines share batches. */
 export function nextPollMs({ grownAtMs }: { readonly grownAtMs: number }, nowMs: number): number {
   const everyMs = nowMs - grownAtMs > POLL_IDLE_AFTER_MS ? POLL_IDLE_MS : POLL_MS;
   return (Math.floor(nowMs / everyMs) + 1) * everyMs;
 }
 
 /**
- * Schedules the next look at each file. Listing the due files touches no other file: an entry may hold thousands, and a hint may
+ * Schedules the next poll of each file. Listing the due files touches no other file: an entry may hold thousands, and a hint may
  * concern only one. The times are kept sorted, and thousands of files may share one time.
  */
 export class PollSchedule<File> {

@@ -14,7 +14,7 @@ import {
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { whyUnreadable } from "../fs/decompress.ts";
-import { beginsWith, type Digest, digestOfFile, digestOfPacked, packedHead } from "../fs/digest.ts";
+import { archiveHead, beginsWith, type Digest, digestOfArchive, digestOfFile } from "../fs/digest.ts";
 import { contentOf, FINGERPRINT_BYTES, hashOf } from "../fs/hash.ts";
 import { currentPath, type OpenedFile, openAgain, peek } from "../fs/open.ts";
 import { bytesAt } from "../fs/probe.ts";
@@ -162,7 +162,7 @@ export class Origins {
   }
 
   async #ofArchive({ fd, stats }: OpenedFile, query: Query): Promise<Origin> {
-    const { head, isIntact } = await packedHead(fd, this.#options);
+    const { head, isIntact } = await archiveHead(fd, this.#options);
     const startsAlike = (other: number) => bytesAt(other, 0, head.byteLength).equals(head);
     const archive: ArchiveQuery = {
       ...query,
@@ -192,7 +192,7 @@ export class Origins {
       !isIntact || isBesideSource || free.some(isWanted) || this.#testActive(query, startsAlike);
     if (!mustDecompress) return this.#asNew(archive);
 
-    const digest = await digestOfPacked(fd, free, this.#options);
+    const digest = await digestOfArchive(fd, free, this.#options);
     const known =
       this.#asUnfinished(archive, digest) ??
       this.#asCopy({ ...archive, digest }, rank(free, { stats, digest }, isWanted));

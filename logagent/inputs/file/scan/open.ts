@@ -73,7 +73,7 @@ export interface Opening {
   /** False if the stream has to wait. Its file is then opened only to bring the checkpoint up to date. */
   readonly hasTurn: boolean;
   /** The scan may have missed an older stream, so the path's blind window stays open. */
-  readonly isUnsure: boolean;
+  readonly isRaced: boolean;
   /** The task is wide, its file system has exact times, and a full kernel tick has passed since the scan saw the file. */
   readonly trustsStamp: boolean;
   /** The step is from an old plan, and is void if the file has changed at all. */
@@ -228,7 +228,7 @@ function resumePlain(
 ): StepResult {
   const { context } = streams;
   const { checkpoints, registry, clock } = context.deps;
-  const { file, isUnsure } = opening;
+  const { file, isRaced } = opening;
   const { isActive, startsAtEnd } = opening.stream;
   const before = registry.checkpointsOf(stats);
   const last = before.at(-1);
@@ -267,7 +267,7 @@ function resumePlain(
     const isWritten = Math.ceil(msOf(statOpenFile(fd).mtimeNs)) !== checkedMtimeMs;
     isCopied = isWritten && isCopiedSince(checkpoint, checkedMtimeMs, context);
   }
-  if (isCopied !== false || (last === undefined && (isUnsure || !isActive)))
+  if (isCopied !== false || (last === undefined && (isRaced || !isActive)))
     streams.dispatch(checkpoint, { kind: "unwatched", sinceMs: lastSeenMs ?? neverAtPathMs(checkpoint) });
   const isInWrongPath = !isKnown && logPath !== stream.logPath;
   if (isInWrongPath) streams.remove(stream);

@@ -12,38 +12,38 @@ import { reportAmbiguous } from "./ambiguous-files.ts";
 import { applySearched, forgetFinished } from "./apply.ts";
 import { ABOUT_ROTATED, adoptOrphan, type Opening, openArchive, openPlain, type StepResult } from "./open.ts";
 import type { Step } from "./plan.ts";
-import { type ScanPlan, Survey } from "./survey.ts";
+import { type ScanPlan, ScanPlanner } from "./planner.ts";
 
 /** An entry decompresses at most this many files at a time. Each takes disk space until it is shipped. */
-export const UNPACKED_MAX = 64;
+export const DECOMPRESSED_MAX = 64;
 /** A scan opens at most this many queued files that have changed. It notes only the size of the others. */
 const VISITS_MAX = 1_000;
 /** A path whose files keep being renamed during the search is postponed for at most this many scans in a row. */
-const UNSURE_SCANS_MAX = 8;
+const RACED_SCANS_MAX = 8;
 
 /** Scans for the files of one entry, and carries out the resulting plan. */
 export class Scanner {
-  readonly survey: Survey;
+  readonly planner: ScanPlanner;
   readonly #context: SourceContext;
   readonly #streams: Streams;
-  /** The number of consecutive unsure scans, by path. */
-  #unsureScans: ReadonlyMap<string, number> = new Map();
+  /** The number of consecutive scans that raced with a change, by path. */
+  #racedScans: ReadonlyMap<string, number> = new Map();
   #visitsLeft = 0;
   /** The steps of a wide task's last scan that lacked only a descriptor. */
   readonly #deferred = new Set<Step>();
   #isMarked = false;
-  /** When the last survey ended, in monotonic milliseconds. */
-  #surveyedAtMs = 0;
+  /** When the last plan was made, in monotonic milliseconds. */
+  #plannedAtMs = 0;
 
   constructor(streams: Streams) {
     this.#context = streams.context;
     this.#streams = streams;
-    this.survey = new Survey(streams);
+    this.planner = new ScanPlanner(streams);
   }
 
   /** Files were renamed during the last scan, so the next one should follow soon. */
   get isStale(): boolean {
-    return this.#unsureScans.values().some((scans) => scans <= UNSURE_SCANS_MAX);
+    return this.#racedScans.values().some((scans) => scans <= RACED_SCANS_MAX);
   }
 
   get mayOpenMore(): boolean {
@@ -77,9 +77,9 @@ export class Scanner {
     this.#deferred.clear();
     streams.settle();
     for (const orphan of deps.registry.takeOrphans(entry.path)) adoptOrphan(orphan, streams);
-    const scanPlan = await this.survey.take(options);
+    const scanPlan = await this.planner.plan(options);
     const { findings, steps, atMs } = scanPlan;
-    this.#surveyedAtMs = deps.clock.monotonicMs();
+    this.#plannedAtMs = deps.clock.monotonicMs();
     this.#clearProblems(scanPlan);
     try {
       await this.#act(scanPlan, options);
@@ -94,10 +94,10 @@ export class Scanner {
       deps.checkpoints.markApplied(entry.path, atMs);
       this.#isMarked = true;
     }
-    this.#unsureScans = new Map(
-      racedPaths.values().map((path) => [path, (this.#unsureScans.get(path) ?? 0) + 1]),
+    this.#racedScans = new Map(
+      racedPaths.values().map((path) => [path, (this.#racedScans.get(path) ?? 0) + 1]),
     );
-    for (const [path, scans] of this.#unsureScans) if (scans > UNSURE_SCANS_MAX) this.#stopWaiting(path);
+    for (const [path, scans] of this.#racedScans) if (scans > RACED_SCANS_MAX) this.#stopWaiting(path);
     if (racedPaths.size > 0) timing.nextSearchMs = 0;
     if (!scanPlan.hasSearched) return;
     reportAmbiguous(findings, streams);
@@ -115,18 +115,18 @@ export class Scanner {
       // An earlier step may have found this stream in another file.
       if (!this.#streams.has(step.stream)) continue;
       const { logPath, checkpoint } = step.stream;
-      const isUnsure = racedPaths.has(logPath);
-      const isPostponed = isUnsure && (this.#unsureScans.get(logPath) ?? 0) < UNSURE_SCANS_MAX;
+      const isRaced = racedPaths.has(logPath);
+      const isPostponed = isRaced && (this.#racedScans.get(logPath) ?? 0) < RACED_SCANS_MAX;
       // A new file may belong to another path, so it gets no checkpoint yet.
       if (isPostponed && checkpoint === undefined) continue;
       const startedAtMs = clock.monotonicMs();
-      const result = await this.#carryOut(step, { ...options, isUnsure, isPostponed });
+      const result = await this.#carryOut(step, { ...options, isRaced, isPostponed });
       const { stream, state } = result;
       if (state === "reading" || (checkpoint === undefined && state === "queued"))
         timing.excludeFromPause(clock.monotonicMs() - startedAtMs);
       if (state === "changed") racedPaths.add(logPath);
       this.#enter(result);
-      if (state === "queued" && !isUnsure && this.#streams.isWide && stream.path.streams.length === 1)
+      if (state === "queued" && !isRaced && this.#streams.isWide && stream.path.streams.length === 1)
         this.#deferred.add({ ...step, stream });
     }
     if (registry.descriptors.takeFirstWait())
@@ -138,11 +138,11 @@ export class Scanner {
 
   async #carryOut(
     { action, stream, scanResult }: Step,
-    options: Abortable & { readonly isUnsure: boolean; readonly isPostponed: boolean },
+    options: Abortable & { readonly isRaced: boolean; readonly isPostponed: boolean },
   ): Promise<StepResult> {
     const context = this.#context;
     const { place, checkpoint, isMatched } = scanResult;
-    const { isUnsure, isPostponed } = options;
+    const { isRaced, isPostponed } = options;
     // The config may have changed since the scan.
     const isOurs =
       isMatched || checkpoint === undefined ? !context.isForeign(stream.logPath) : context.owns(checkpoint);
@@ -154,13 +154,13 @@ export class Scanner {
       case "write off":
         invariant(checkpoint !== undefined, "a stream that is written off has a checkpoint");
         // An archive that is still being written may have its rest.
-        if (isUnsure) return { stream, state: "pending" };
+        if (isRaced) return { stream, state: "pending" };
         this.#streams.dispatch(checkpoint, { kind: "searchEnded", sentTo: checkpoint.offset });
         return { stream, state: "closed" };
       case "open": {
         invariant("stats" in place, "a stream that is opened has a file");
         const hasTurn = !isPostponed && this.#askForTurn(stream);
-        const opening = { stream, file: place, hasTurn, isUnsure, trustsStamp: this.#trustsStamp };
+        const opening = { stream, file: place, hasTurn, isRaced, trustsStamp: this.#trustsStamp };
         if (place.kind === "compressed" && checkpoint !== undefined)
           return hasTurn
             ? await openArchive(opening, checkpoint, this.#streams, options)
@@ -173,15 +173,15 @@ export class Scanner {
   }
 
   get #trustsStamp(): boolean {
-    const sinceMs = this.#context.deps.clock.monotonicMs() - this.#surveyedAtMs;
-    return this.survey.trustsFolders && sinceMs >= KERNEL_TICK_MS;
+    const sinceMs = this.#context.deps.clock.monotonicMs() - this.#plannedAtMs;
+    return this.planner.trustsFolders && sinceMs >= KERNEL_TICK_MS;
   }
 
   /** Returns false if the file is no longer as planned. */
   #openUnchanged({ stream, scanResult: { place } }: Step): boolean {
     if (place.kind !== "live" || this.#context.isForeign(stream.logPath)) return false;
     if (!this.#streams.has(stream)) return false;
-    const opening = { stream, file: place, hasTurn: true, isUnsure: false, onlyIfUnchanged: true };
+    const opening = { stream, file: place, hasTurn: true, isRaced: false, onlyIfUnchanged: true };
     const result = openPlain({ ...opening, trustsStamp: this.#trustsStamp }, this.#streams);
     if (result.state !== "changed") this.#enter(result);
     return result.state === "reading";
@@ -198,7 +198,8 @@ export class Scanner {
     const { clock, registry } = this.#context.deps;
     const { descriptors } = registry;
     const isNext = !stream.isInFlight && stream.path.mayOpen(stream);
-    const isAsking = isNext && (stream.location !== "archived" || this.#streams.decompressed < UNPACKED_MAX);
+    const isAsking =
+      isNext && (stream.location !== "archived" || this.#streams.decompressed < DECOMPRESSED_MAX);
     if (!isAsking) descriptors.withdraw(stream.key);
     const hasTurn =
       isAsking && (descriptors.hasRoomFor(1) || descriptors.mayOpen(stream.key, clock.monotonicMs()));

@@ -8,7 +8,7 @@ import { nextPollMs } from "../registry/poll-schedule.ts";
 export const WIDE_FILES_MIN = 256;
 /** Quiet files are swept at least this often, whatever the kernel reports. So a lost event only delays a line. */
 export const SWEEP_SILENT_MS = 10_000;
-/** A wide task looks at each file in full, and scans in full, at least this often. */
+/** A wide task polls each file in full, and scans in full, at least this often. */
 export const IN_FULL_MS = 300_000;
 /** An active file that has not grown for this long may be truncated without loss. Some programs reuse names daily. */
 export const IDLE_MS = 3_600_000;
@@ -19,8 +19,8 @@ const DISTRUST_MS = 3_600_000;
 export type Silence = () => number | undefined;
 
 /**
- * The files of a wide task for which a look would find nothing to do. A sweep only asks the kernel whether they have changed, and
- * hands each one that has back to the usual looks. Times are monotonic milliseconds.
+ * The files of a wide task for which a poll would find nothing to do. A sweep only asks the kernel whether they have changed, and
+ * hands each one that has back to the usual polls. Times are monotonic milliseconds.
  */
 export class QuietFiles {
   readonly #clock: Clock;
@@ -55,7 +55,7 @@ export class QuietFiles {
     this.#files.delete(file);
   }
 
-  /** Hands a file back to the usual looks, if it is here. */
+  /** Hands a file back to the usual polls, if it is here. */
   wake(file: OpenFile | undefined): void {
     if (file !== undefined && this.#files.delete(file)) file.pollAt(0);
   }
@@ -65,7 +65,7 @@ export class QuietFiles {
     for (const file of this.#files) if (!file.isQuiet) this.wake(file);
   }
 
-  /** Sweeps the files whose look would be due, unless the kernel vouches for them. */
+  /** Sweeps the files whose poll would be due, unless kernel events cover them. */
   async sweepDue(): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     const silentSinceMs = this.#silentSinceMs();

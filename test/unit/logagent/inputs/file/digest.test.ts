@@ -3,7 +3,7 @@ import { closeSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { digestOfPacked } from "../../../../../logagent/inputs/file/fs/digest.ts";
+import { digestOfArchive } from "../../../../../logagent/inputs/file/fs/digest.ts";
 import { hashOf } from "../../../../../logagent/inputs/file/fs/hash.ts";
 import { continues } from "../../../../../logagent/inputs/file/stream/compare.ts";
 import type { Checkpoint } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
@@ -19,7 +19,7 @@ async function matchesDuringAck(seen: Buffer): Promise<boolean> {
   const furthest = { to: seen.byteLength, tail: hashOf(seen) };
   const record = { fingerprint: hashOf(seen.subarray(0, 3)), furthest, ...shippedTo(6) } as Checkpoint;
   const fd = openSync(path, "r");
-  const unpacking = digestOfPacked(fd, [record], { signal: new AbortController().signal });
+  const unpacking = digestOfArchive(fd, [record], { signal: new AbortController().signal });
   Object.assign(record, shippedTo(13));
   const digest = await unpacking.finally(() => closeSync(fd));
   assert.ok(digest !== undefined);

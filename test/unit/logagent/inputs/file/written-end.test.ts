@@ -80,15 +80,15 @@ suite("writtenSize()", () => {
   }
 });
 
-suite("WrittenEnd.look()", () => {
+suite("WrittenEnd.find()", () => {
   test("finds text after a run of zeros within the expected number of polls, even if no timestamp has changed", () => {
     using file = new Sparse(GIB, { 0: "abc\n" });
     const end = new WrittenEnd();
-    assert.equal(end.look(file.fd, GIB, { touched: true, nowMs: 0 }), 4);
+    assert.equal(end.find(file.fd, GIB, { touched: true, nowMs: 0 }), 4);
     const at = 10 * ZEROS_PER_POLL_BYTES;
     file.write(at, "abc\n");
     const found = Array.from({ length: 12 }, (_, i) =>
-      end.look(file.fd, GIB, { touched: false, nowMs: (i + 1) * GAP_WAIT_MS }),
+      end.find(file.fd, GIB, { touched: false, nowMs: (i + 1) * GAP_WAIT_MS }),
     );
     assert.equal(found[0], 4);
     assert.equal(found.at(-1), at + 4);
@@ -97,7 +97,7 @@ suite("WrittenEnd.look()", () => {
   test("waits for a gap that is being filled, and no longer than GAP_WAIT_MS", () => {
     using file = new Sparse(GIB, { 0: "abc\n" });
     const end = new WrittenEnd();
-    const look = (nowMs: number) => end.look(file.fd, GIB, { touched: false, nowMs });
+    const look = (nowMs: number) => end.find(file.fd, GIB, { touched: false, nowMs });
     assert.equal(look(0), 4);
     file.write(8, "ghi\n");
     assert.equal(look(10), 4);
@@ -111,11 +111,11 @@ suite("WrittenEnd.look()", () => {
   test("detects that different content has replaced the text", () => {
     using file = new Sparse(GIB, { 0: "abc\n".repeat(5000) });
     const end = new WrittenEnd();
-    assert.equal(end.look(file.fd, GIB, { touched: true, nowMs: 0 }), 20_000);
+    assert.equal(end.find(file.fd, GIB, { touched: true, nowMs: 0 }), 20_000);
     ftruncateSync(file.fd, 0);
     ftruncateSync(file.fd, GIB);
     file.write(0, "abc\n");
-    assert.equal(end.look(file.fd, GIB, { touched: true, nowMs: 0 }), 4);
+    assert.equal(end.find(file.fd, GIB, { touched: true, nowMs: 0 }), 4);
   });
 });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { Survey } from "../../../../../../logagent/inputs/file/scan/survey.ts";
+import { ScanPlanner } from "../../../../../../logagent/inputs/file/scan/planner.ts";
 import {
   afterKill,
   compress,
@@ -60,13 +60,13 @@ test("a rotation precedes the first poll of a run, and the agent is killed: the 
   await fixture.step(running);
   const names = (nth: number) => `app.log.${nth}`;
   running = await afterKill(fixture, running, () => rotateAgain(fixture, names, 2, 0));
-  const { take } = Survey.prototype;
-  const overtaken = async function (this: Survey, options: Parameters<typeof take>[0]) {
-    const plan = await take.call(this, options);
+  const { plan: original } = ScanPlanner.prototype;
+  const overtaken = async function (this: ScanPlanner, options: Parameters<typeof original>[0]) {
+    const plan = await original.call(this, options);
     await rotateAgain(fixture, names, 1, 30);
     return plan;
   };
-  t.mock.method(Survey.prototype, "take", overtaken, { times: 1 });
+  t.mock.method(ScanPlanner.prototype, "plan", overtaken, { times: 1 });
   await fixture.step(running);
   running = await afterKill(fixture, running);
   await fixture.run(running, SETTLED_MS);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { UNPACKED_MAX } from "../../../../../../logagent/inputs/file/scan/scanner.ts";
+import { DECOMPRESSED_MAX } from "../../../../../../logagent/inputs/file/scan/scanner.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import {
   compress,
@@ -93,7 +93,7 @@ suite("files that are rotated while the agent is down arrive in order", () => {
 
   test("with more archives than are decompressed at once, compressed newest first, and across another restart", async () => {
     await using fixture = await openCase({ autoAck: false });
-    const count = UNPACKED_MAX + 6;
+    const count = DECOMPRESSED_MAX + 6;
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
     let running = fixture.start({ path: fixture.path("app.log") });
     await fixture.step(running);

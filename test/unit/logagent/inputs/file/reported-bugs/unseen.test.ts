@@ -14,7 +14,7 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { LINGER_MS } from "../../../../../../logagent/inputs/file/reader/tailer.ts";
-import { UNPACKED_MAX } from "../../../../../../logagent/inputs/file/scan/scanner.ts";
+import { DECOMPRESSED_MAX } from "../../../../../../logagent/inputs/file/scan/scanner.ts";
 import { real, watchFs } from "../../../../../simulation/file-input/watched-fs.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import {
@@ -157,7 +157,7 @@ suite("rotated files that the agent never saw at their path", () => {
       }
       const read = fixture.logged.filter(({ msg }) => msg === "reading compressed file").length;
       assert.ok(
-        read >= 9 && most <= Math.min(UNPACKED_MAX, openFilesMax),
+        read >= 9 && most <= Math.min(DECOMPRESSED_MAX, openFilesMax),
         `${read} were read, ${most} at once`,
       );
       assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 120));

@@ -26,7 +26,7 @@ import { type Circumstances, plan, type Step } from "./plan.ts";
 /** The findings of a scan, and the steps that follow from them. */
 export interface ScanPlan {
   readonly findings: Findings;
-  /** Lane by logPath, the oldest generation first. */
+  /** Path by path, oldest stream first. */
   readonly steps: readonly Step[];
   /** The scan went beyond the pattern. */
   readonly hasSearched: boolean;
@@ -35,7 +35,7 @@ export interface ScanPlan {
 }
 
 /** The first half of a scan: it finds the files, records the findings, and plans. It opens no stream. */
-export class Survey {
+export class ScanPlanner {
   readonly pattern: GlobMatcher;
   /** The folders that would show a new file, as of the last scan. */
   folders: readonly string[] = [];
@@ -44,9 +44,9 @@ export class Survey {
   readonly #sameNames: SameNames;
   readonly #context: SourceContext;
   readonly #streams: Streams;
-  readonly #lookingSince: CoveredSince;
+  readonly #coveredSince: CoveredSince;
   /** The version of the owners at the last search. */
-  #claimsVersion = -1;
+  #ownersVersion = -1;
   #searchedAtMs: number | undefined;
   #isFirstSearch = true;
 
@@ -55,11 +55,11 @@ export class Survey {
     this.#streams = streams;
     this.#sameNames = new SameNames(streams);
     this.pattern = new GlobMatcher(streams.context);
-    this.#lookingSince = new CoveredSince(streams.context);
+    this.#coveredSince = new CoveredSince(streams.context);
   }
 
   /** `blindWindowOf` replaces the agent's rule for blind windows. Rejects with the signal's reason. */
-  async take(options: {
+  async plan(options: {
     readonly signal: AbortSignal;
     readonly blindWindowOf?: BlindWindowRule;
   }): Promise<ScanPlan> {
@@ -141,7 +141,7 @@ export class Survey {
 
   get #isSearchDue(): boolean {
     const { timing, deps } = this.#context;
-    return deps.clock.monotonicMs() >= timing.nextSearchMs || deps.owners.version !== this.#claimsVersion;
+    return deps.clock.monotonicMs() >= timing.nextSearchMs || deps.owners.version !== this.#ownersVersion;
   }
 
   /** The usual case: the pattern matches just the open live files, and no other file is open or waits. Then there is nothing to plan. */
@@ -170,7 +170,7 @@ export class Survey {
     const { timing, deps, entry } = this.#context;
     const { version } = deps.owners;
     // If the search fails, the next scan repeats it.
-    this.#claimsVersion = -1;
+    this.#ownersVersion = -1;
     timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
     this.#searchedAtMs ??= [...deps.checkpoints.ofEntry(entry.path)].reduce(
       (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs),
@@ -187,7 +187,7 @@ export class Survey {
       this.#searchedAtMs = options.atMs;
       this.#isFirstSearch = false;
     }
-    this.#claimsVersion = version;
+    this.#ownersVersion = version;
   }
 
   #blindWindowOf({ path, checkpoints, active }: PathFacts): ReturnType<BlindWindowRule> {
@@ -202,7 +202,7 @@ export class Survey {
       checkpoints,
       active: active?.checkpoint,
       isWrittenUnwatched,
-      coveredSinceMs: () => this.#lookingSince.at(path),
+      coveredSinceMs: () => this.#coveredSince.at(path),
       nowMs: this.#context.deps.clock.wallMs(),
     });
     return sinceMs === undefined ? undefined : (file) => isCreatedSince(file, sinceMs);
@@ -252,10 +252,10 @@ export class SameNames {
     const { checkpoints } = context.deps;
     if (quiet.size !== files.size) return false;
     await quiet.sweepAll();
-    const records = [...checkpoints.ofEntry(context.entry.path)];
-    if (quiet.size !== files.size || records.length !== files.size) return false;
-    if (records.some(({ leftAtMs }) => leftAtMs !== undefined)) return false;
-    for (const checkpoint of records)
+    const known = [...checkpoints.ofEntry(context.entry.path)];
+    if (quiet.size !== files.size || known.length !== files.size) return false;
+    if (known.some(({ leftAtMs }) => leftAtMs !== undefined)) return false;
+    for (const checkpoint of known)
       this.#streams.dispatch(checkpoint, { kind: "searched", isAtPath: true, atMs });
     return true;
   }
