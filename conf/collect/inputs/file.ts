@@ -140,7 +140,7 @@ export const entrySchema = z
     rotated: rotatedField
       .optional()
       .describe(
-        "Glob of the rotated files, such as `app-*.log` or `/archive/app/*`. A relative glob starts at the directory of each log. Set it only if rotated files get random names or go to another directory. Needs agent 0.3.0 or later.",
+        "Glob of the rotated files, such as `app-*.log*` or `/archive/app/*`. A relative glob starts at the directory of each log. Set it only if rotated files get random names or go to another directory. Needs agent 0.3.0 or later.",
       ),
     pathPattern: pathPatternField
       .optional()

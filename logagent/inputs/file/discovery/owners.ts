@@ -1,4 +1,5 @@
-import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
+import { dirname, resolve } from "node:path";
+import { compileGlob, type Glob, GlobError, matchesAny } from "../../../../base/patterns/glob.ts";
 import { unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
@@ -11,13 +12,15 @@ interface Owner {
   /** Its index in the config. */
   readonly place: number;
   readonly globs: readonly Glob[];
+  /** The `rotated` glob, for any directory that `path` matches. */
+  readonly rotated: readonly Glob[];
   readonly excludePaths: readonly string[];
   /** Undefined: no path is excluded. */
   readonly excluded: ExcludedPaths | undefined;
 }
 
 /** The fields that decide which files an entry owns. */
-type OwnerConfig = Pick<FileEntry, "path"> & Partial<Pick<FileEntry, "excludePaths">>;
+type OwnerConfig = Pick<FileEntry, "path"> & Partial<Pick<FileEntry, "excludePaths" | "rotated">>;
 
 /** The owner of a file that every matching entry excludes. No real entry has this path. */
 export const EXCLUDED = "left out";
@@ -36,6 +39,7 @@ export class PathOwners {
   /** By the path of the entry, in config order. */
   #order: ReadonlyMap<string, Owner> = new Map();
   #byFolder = new PatternIndex<Owner>();
+  #withRotated: readonly Owner[] = [];
   readonly #patterns = new Map<string, readonly Glob[]>();
   readonly #owners = new Map<string, string | undefined>();
 
@@ -66,14 +70,17 @@ export class PathOwners {
     this.#order = new Map(candidates.map((candidate) => [candidate.path, candidate]));
     this.#byFolder = new PatternIndex();
     for (const candidate of candidates) this.#byFolder.add(candidate.globs, candidate);
+    this.#withRotated = candidates.filter(({ rotated }) => rotated.length > 0);
     this.#owners.clear();
     this.#version += 1;
   }
 
   #toOwner(entry: string | OwnerConfig, place: number): Owner {
-    const { path, excludePaths = [] } = typeof entry === "string" ? { path: entry } : entry;
+    const config: OwnerConfig = typeof entry === "string" ? { path: entry } : entry;
+    const { path, excludePaths = [] } = config;
+    const rotated = config.rotated === undefined ? [] : rotatedGlobs(path, config.rotated);
     const excluded = excludedPaths({ excludePaths });
-    return { path, place, globs: this.globsOf(path), excludePaths, excluded };
+    return { path, place, globs: this.globsOf(path), rotated, excludePaths, excluded };
   }
 
   /** The patterns of an entry, whether it is in the config or not. */
@@ -93,6 +100,16 @@ export class PathOwners {
     if (this.#owners.size >= OWNER_CACHE_MAX) this.#owners.clear();
     this.#owners.set(path, owner);
     return owner;
+  }
+
+  /** The `path` of each entry. */
+  get entries(): IteratorObject<string> {
+    return this.#order.keys();
+  }
+
+  /** The `path` of each entry whose `rotated` glob matches a file. */
+  rotatingTo(path: string): readonly string[] {
+    return this.#withRotated.filter(({ rotated }) => matchesAny(rotated, path)).map((owner) => owner.path);
   }
 
   /** Returns the `path` of an entry if the entry is still in the config. */
@@ -127,6 +144,16 @@ export class PathOwners {
     if (candidate !== undefined && !matchesAny(candidate.globs, path)) return undefined;
     const owner = this.ownerOf(path);
     return owner === entry ? undefined : owner;
+  }
+}
+
+function rotatedGlobs(path: string, rotated: string): readonly Glob[] {
+  try {
+    return compileGlob(resolve(dirname(path), rotated));
+  } catch (error) {
+    // Braces in `path` may span directories, as in `/{a/x,b/y}.log`.
+    if (!(error instanceof GlobError)) throw error;
+    return [];
   }
 }
 

@@ -1,7 +1,6 @@
-import { basename, dirname, join, parse, resolve } from "node:path";
+import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { compileGlob, escapeGlob } from "../../../../base/patterns/glob.ts";
 import {
   changingPartOf,
   isCompressedName,
@@ -18,7 +17,6 @@ import {
   identityOf,
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
-import { findFiles } from "../discovery/glob-walk.ts";
 import {
   type DirectoryListing,
   type Folders,
@@ -32,6 +30,7 @@ import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, type NamedFile } from "../fs/times.ts";
 import type { SourceContext } from "../task/context.ts";
 import { isCertainlyRotated } from "./classify.ts";
+import { DeclaredFiles } from "./declared-files.ts";
 import type { PathFacts } from "./findings.ts";
 
 /** A file that is named like a rotated file of a log. */
@@ -56,21 +55,19 @@ const templateIndexes = new WeakMap<DirectoryListing, ReadonlyMap<string, readon
 /** The directories as one search sees them. Each is listed once. */
 export class DirectoryView {
   readonly list: Folders["list"];
+  readonly declared: DeclaredFiles;
   readonly #context: SourceContext;
-  /** By absolute pattern: the files that the entry's `rotated` glob matches. */
-  readonly #declared = new Map<string, readonly string[]>();
-  readonly #options: Abortable;
 
   constructor(context: SourceContext, options: Abortable) {
     this.list = listOnce(context.deps.scans.folders);
     this.#context = context;
-    this.#options = options;
+    this.declared = new DeclaredFiles(context, options);
   }
 
   /** The directories that may have rotated files of a path. */
   async foldersFor(path: string, checkpoints: readonly Checkpoint[]): Promise<ReadonlySet<string>> {
     const folders = foldersToSearch(dirname(path), await this.list(dirname(path)), checkpoints);
-    return new Set([...folders, ...(await this.#declaredFor(path)).map(dirname)]);
+    return new Set([...folders, ...(await this.declared.matches(path)).map(dirname)]);
   }
 
   /** Finds a checkpoint's file by its inode. `moving`: it was renamed after the listing. `unknown`: a directory is unreadable. */
@@ -106,7 +103,7 @@ export class DirectoryView {
 
   /** The files that are named like rotated files of the log at `path`, each once. */
   async namedAfter({ path, checkpoints, active }: PathFacts): Promise<readonly NameMatch[]> {
-    const declared = (await this.#declaredFor(path)).flatMap((one) => this.#asDeclared(one, path) ?? []);
+    const declared = (await this.declared.matches(path)).flatMap((one) => this.#asDeclared(one, path) ?? []);
     const found = [...declared, ...(await this.#withKeys(path, keysOfLog(path), checkpoints))];
     const target = this.#context.deps.scans.mounts.linkTarget(path);
     if (target !== undefined) {
@@ -150,30 +147,8 @@ export class DirectoryView {
     return byTemplate.get(template) ?? [];
   }
 
-  async #declaredFor(logPath: string): Promise<readonly string[]> {
-    const { entry, deps } = this.#context;
-    if (entry.rotated === undefined) return [];
-    const pattern = resolve(escapeGlob(dirname(logPath)), entry.rotated);
-    const paths =
-      this.#declared.get(pattern) ??
-      (await findFiles(compileGlob(pattern), { signal: this.#options.signal, mounts: deps.scans.mounts }))
-        .paths;
-    this.#declared.set(pattern, paths);
-    return paths;
-  }
-
-  /** If the entry can match several logs in a directory, a file belongs to the one with the longest name that it contains. */
   #asDeclared(path: string, logPath: string): NameMatch | undefined {
-    const { entry, deps } = this.#context;
-    const isOnlyLog = basename(entry.path) === basename(logPath);
-    const isBetterMatch = ({ path: other }: Checkpoint) =>
-      other !== path &&
-      dirname(other) === dirname(logPath) &&
-      other.length > logPath.length &&
-      hasStem(path, other);
-    const isOwn =
-      isOnlyLog || (hasStem(path, logPath) && ![...deps.checkpoints.ofEntry(entry.path)].some(isBetterMatch));
-    const stats = isOwn && path !== logPath ? statOf(path) : undefined;
+    const stats = this.declared.ownerOf(path, logPath) === "own" ? statOf(path) : undefined;
     if (stats?.isFile() !== true) return undefined;
     const name = {
       original: basename(logPath),
@@ -206,12 +181,6 @@ export class DirectoryView {
     }
     return found.flat();
   }
-}
-
-/** Whether a file's name contains the log's name, without its extension, as whole words. */
-export function hasStem(path: string, logPath: string): boolean {
-  const words = (name: string) => ` ${name.replace(/[^\p{L}\p{N}]+/gu, " ")} `;
-  return words(basename(path)).includes(words(parse(logPath).name));
 }
 
 /** `app2-20261121.log` belongs to `app2.log` if that exists, not to `app.log`. `all` has the names in the file's directory. */

@@ -5,11 +5,13 @@ import {
   changingPartOf,
   isCompressedName,
   isDate,
+  isNamedAfter,
   unambiguousActivePaths,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { toListedFile } from "../fs/directory-cache.ts";
+import { currentPath } from "../fs/open.ts";
 import { statOf } from "../fs/stat.ts";
 import {
   fileKeyOf,
@@ -23,7 +25,7 @@ import {
 import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import { type Classification, ROTATION_TAKES_NS } from "./classify.ts";
-import { hasStem } from "./directory-view.ts";
+import { hasStem } from "./declared-files.ts";
 import type { Candidate, IsInWindow, PathFacts } from "./findings.ts";
 import type { PlaceOrFd } from "./match-copy.ts";
 import { NEW } from "./origins.ts";
@@ -33,6 +35,8 @@ const NEW_FILES_MAX = 1_000;
 const ROTATION_TAKES_MS = Number(ROTATION_TAKES_NS / NS_PER_MS);
 /** After the clock was set back, files created this recently are candidates. */
 const CLOCK_CHANGE_MS = 3_600_000;
+/** A program that reopens its log on a signal does so this soon after the rotation. */
+const REOPEN_MS = 1_000;
 const FOREVER = Number.POSITIVE_INFINITY;
 
 const MAY_HAVE_BEEN_AT_PATH: Classification = {
@@ -61,6 +65,7 @@ interface History extends PathFacts {
   readonly isInWindow: IsInWindow;
   readonly nowMs: number;
   readonly isFirstSearch: boolean;
+  readonly isNamingKnown: boolean;
 }
 
 /**
@@ -96,6 +101,7 @@ export class MissedFiles {
       intervals: this.#intervalsOf(facts),
       target: context.deps.scans.mounts.linkTarget(path),
       isFirstSearch: this.#search.options.isFirst,
+      isNamingKnown: this.#isNamingKnown(path, last),
       nowMs: context.deps.clock.wallMs(),
     };
     const files = await this.#filesThatFit(history);
@@ -141,11 +147,35 @@ export class MissedFiles {
       ...(await this.#search.view.foldersFor(path, checkpoints)),
       dirname(target ?? path),
     ]);
+    const mayBeOfLog = await this.#declaredFilter(history);
     const files: NamedFile[] = [];
     for (const folder of folders)
       for (const file of await this.#newFilesIn(folder))
-        if (fitsHistory(file, history) && !this.#isOfOtherLog(file, history)) files.push(file);
+        if (fitsHistory(file, history) && !this.#isOfOtherLog(file, history) && mayBeOfLog(file))
+          files.push(file);
     return files;
+  }
+
+  /** If the entry says where its rotated files go, a file elsewhere with an unrelated name is another program's. */
+  async #declaredFilter(history: History): Promise<(file: NamedFile) => boolean> {
+    const { view, context } = this.#search;
+    if (context.entry.rotated === undefined) return () => true;
+    const matches = new Set(await view.declared.matches(history.path));
+    return (file) =>
+      matches.has(file.path)
+        ? view.declared.ownerOf(file.path, history.path) !== "other"
+        : isNamedAlike(file, history);
+  }
+
+  /** Whether the log has a rotated file that is named after it. */
+  #isNamingKnown(path: string, last: Checkpoint): boolean {
+    const place = this.#search.places.get(last);
+    const lastPath =
+      place?.kind === "open" ? currentPath(place.fd) : place && "path" in place ? place.path : undefined;
+    const isRotated = ({ origin, classification }: Candidate) =>
+      origin.kind === "copy" || classification?.kind === "rotated";
+    const others = (this.#candidates.get(path) ?? []).filter(isRotated).map((file) => file.path);
+    return [lastPath ?? [], others].flat().some((one) => isNamedAfter(one, { log: path }));
   }
 
   /** Whether a file has the name of another log, or is another log's dated file beside the target of a symlink. */
@@ -246,7 +276,9 @@ function isNamedAlike({ path }: NamedFile, { path: logPath, target }: History): 
 }
 
 /** Whether a file was created after one known file had left the path, and was renamed before the next was created. */
-function fitsBetween({ path, stats }: NamedFile, { intervals, target, isFirstSearch }: History): boolean {
+function fitsBetween(file: NamedFile, history: History): boolean {
+  const { path, stats } = file;
+  const { intervals, target, isFirstSearch, isNamingKnown } = history;
   const isArchive = isCompressedName(path);
   const startMs = msOf(isArchive ? stats.mtimeNs : stats.birthtimeNs);
   const endMs = msOf(isArchive ? stats.mtimeNs : stats.ctimeNs);
@@ -257,6 +289,9 @@ function fitsBetween({ path, stats }: NamedFile, { intervals, target, isFirstSea
   // The targets of a symlink keep their names.
   if (target !== undefined) return next !== undefined && endMs <= next.createdMs + ROTATION_TAKES_MS;
   if (startMs < before.leftAfterMs - KERNEL_TICK_MS) return false;
+  // Programs save their state by renaming too. So a name that breaks the log's pattern needs times that fit closely.
+  const isLoose = next?.isArchive === true || (!isFirstSearch && startMs - before.leftAfterMs > REOPEN_MS);
+  if (isLoose && isNamingKnown && !isNamedAlike(file, history)) return false;
   const isRotated = isArchive || wasRenamed(stats);
   // A rename in the tick of the last write leaves no trace in the ctime.
   const delayMaxMs = isRotated ? (isFirstSearch ? FOREVER : ROTATION_TAKES_MS) : KERNEL_TICK_MS;

@@ -23,7 +23,7 @@ import { byAge } from "../stream/age.ts";
 import { isCreatedSince } from "../stream/blind-window.ts";
 import { type CandidateSearch, hasFingerprint, type Named } from "./candidates.ts";
 import type { Classification } from "./classify.ts";
-import { hasStem } from "./directory-view.ts";
+import { hasStem } from "./declared-files.ts";
 import type { IsInWindow, PathFacts } from "./findings.ts";
 import { NEW } from "./origins.ts";
 

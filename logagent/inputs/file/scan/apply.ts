@@ -11,7 +11,6 @@ import {
   isWrittenUnseen,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
-import { currentPath } from "../fs/open.ts";
 import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, msOf, type NamedFile } from "../fs/times.ts";
 import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
@@ -249,8 +248,6 @@ function updateKnown(
 ): void {
   const file = streams.files.get(stream);
   stream.isLeaving = streams.context.isForeign(stream.logPath);
-  if (file !== undefined && stream.isActive && result?.place.kind !== "live")
-    streams.noteDirectory(file.checkpoint, currentPath(file.fd));
   const { state, startsAtEnd, lastClose, isInFlight } = stream;
   // It may have got its place from a scan that a rotation overtook, so it is added again.
   if (coverage.hasSearched && state === "pending" && !(startsAtEnd || lastClose || isInFlight))

@@ -1,6 +1,7 @@
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
+import { currentPath } from "../fs/open.ts";
 import { foldersStamp } from "../fs/stat.ts";
 import { KERNEL_TICK_MS, msOf } from "../fs/times.ts";
 import { CoveredSince } from "../rotation/covered-since.ts";
@@ -91,13 +92,18 @@ export class ScanPlanner {
       if (slice.isOver) await slice.yieldTurn(options);
     }
     const hasSearched = this.#isSearchDue || this.#hasChanged(findings);
-    if (hasSearched)
+    if (hasSearched) {
+      // The directory that an open file was rotated to may have newer rotated files.
+      for (const { key, fd, checkpoint } of streams.files.values())
+        if (findings.scanResults.get(key)?.place.kind !== "live")
+          streams.noteDirectory(checkpoint, currentPath(fd));
       await this.#search(findings, {
         atMs,
         patternFolders: patternFolders(),
         blindWindowOf: (facts) => this.#blindWindowOf(facts),
         ...options,
       });
+    }
     const closed = await applyLocations(findings, streams, { ...options, hasSearched, isComplete });
     streams.quiet.review();
     if (isSteady && closed.size === 0) this.#sameNames.remember(stamp);

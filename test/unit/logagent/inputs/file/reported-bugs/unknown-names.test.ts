@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
-import { copyFileSync, renameSync, symlinkSync, utimesSync } from "node:fs";
+import { copyFileSync, mkdirSync, renameSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { followPaths } from "../../../../../../logagent/inputs/file/follow-paths.ts";
+import type { SourceFixture } from "../../../../../support/source-fixture.ts";
 import { Scenario } from "./scenario.ts";
-import { compress, copyTruncate, kernelTick, losses } from "./tail-case.ts";
+import { compress, copyTruncate, kernelTick, losses, openCase, SETTLED_MS } from "./tail-case.ts";
 
 const [FIRST, SECOND] = ["app-7c9e6679-7425-40de.log", "app-f47ac10b-58cc-a372.log"];
 const MISSED = "another file may have been at the path";
@@ -169,4 +172,124 @@ suite("a log that gets the same line after each copytruncate", () => {
     copyFileSync(path, `${path}.1`);
     await scenario.assertShipped();
   });
+});
+
+suite('a "rotated" glob that matches the files of another entry', () => {
+  /** Rotates each log twice while no agent runs. Returns the lines of each topic. */
+  async function rotateBoth(
+    fixture: SourceFixture,
+    rotated: readonly (string | undefined)[],
+    name: (log: string, nth: number) => string,
+  ) {
+    const logs = ["web", "web-pay"];
+    const entries = logs.map((log, at) => ({
+      path: fixture.path(`${log}.log`),
+      topic: log,
+      ...(rotated[at] && { rotated: rotated[at] }),
+    }));
+    const runBoth = async () => {
+      await followPaths(entries, fixture.deps);
+      const running = entries.map((entry) => fixture.start(entry));
+      for (let round = 0; round < 4; round += 1)
+        for (const one of running) await fixture.run(one, SETTLED_MS);
+      for (const one of running) await fixture.stop(one);
+    };
+    mkdirSync(fixture.path("old"));
+    for (const log of logs) writeFileSync(fixture.path(`${log}.log`), `${log} 0\n`);
+    await runBoth();
+    for (const nth of [1, 2])
+      for (const log of logs) {
+        await kernelTick();
+        renameSync(fixture.path(`${log}.log`), fixture.path(name(log, nth)));
+        writeFileSync(fixture.path(`${log}.log`), `${log} ${nth}\n`);
+      }
+    await runBoth();
+    return logs.map((log) => fixture.sink.lines(log));
+  }
+
+  for (const [title, rotated, name] of [
+    ["numbered names", ["old/*", "old/*"], (log: string, nth: number) => `old/${log}.log.${3 - nth}`],
+    [
+      "random names",
+      ["old/*", "old/*"],
+      (log: string, nth: number) => `old/${log}.${["qhxw", "mzrt"][nth - 1]}`,
+    ],
+    [
+      "the other entry's default names",
+      ["web*.log*", undefined],
+      (log: string, nth: number) => `${log}.log.${3 - nth}`,
+    ],
+  ] as const) {
+    test(`leaves files with ${title} to their own log`, async () => {
+      await using fixture = await openCase();
+      assert.deepEqual(await rotateBoth(fixture, rotated, name), [
+        ["web 0", "web 1", "web 2"],
+        ["web-pay 0", "web-pay 1", "web-pay 2"],
+      ]);
+      assert.deepEqual(losses(fixture), []);
+    });
+  }
+
+  test("reports a file whose name fits neither log, and ships it to no topic", async () => {
+    await using fixture = await openCase();
+    const name = (log: string, nth: number) => `old/${["qhxw", "mzrt"][nth - 1]}${"x".repeat(log.length)}`;
+    assert.deepEqual(await rotateBoth(fixture, ["old/*", "old/*"], name), [
+      ["web 0", "web 2"],
+      ["web-pay 0", "web-pay 2"],
+    ]);
+    assert.deepEqual(
+      losses(fixture).map(([, to, reason]) => [to, reason]),
+      [
+        ["unknown", MISSED],
+        ["unknown", MISSED],
+      ],
+    );
+  });
+});
+
+suite("another program's state file raises no alarm", () => {
+  const saveState = async (scenario: Scenario) => {
+    await scenario.writeForeign("state.tmp");
+    await scenario.move("state.tmp", "state.json");
+  };
+
+  test("while the path is empty after a rotation", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log");
+    await scenario.start("app.log");
+    await scenario.move("app.log", "app.log.1");
+    await scenario.settle();
+    await sleep(1_100);
+    await saveState(scenario);
+    await scenario.settle();
+    await scenario.write("app.log");
+    await scenario.assertShipped();
+  });
+
+  test("between two rotations with compression", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log");
+    await scenario.start("app.log");
+    await scenario.whileDown(async () => {
+      await scenario.move("app.log", "app.log.2");
+      await scenario.write("app.log");
+      await saveState(scenario);
+      await scenario.write("app.log");
+      await scenario.move("app.log", "app.log.1");
+      await scenario.write("app.log");
+      compress(scenario.fixture.path("app.log.1"), "gz");
+    });
+    await scenario.assertShipped();
+  });
+});
+
+test("files that follow an open file into a distant directory are shipped", async () => {
+  await using scenario = await Scenario.open();
+  await scenario.write("app.log");
+  await scenario.start("app.log");
+  for (const nth of [3, 2, 1]) {
+    await scenario.move("app.log", `far/away/app.log.${nth}`);
+    await scenario.write("app.log");
+  }
+  await scenario.assertShipped();
 });

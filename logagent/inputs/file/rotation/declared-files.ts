@@ -1,0 +1,82 @@
+import { basename, dirname, isAbsolute, join, parse, resolve } from "node:path";
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { compileGlob, escapeGlob } from "../../../../base/patterns/glob.ts";
+import { unambiguousActivePaths, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import { findFiles } from "../discovery/glob-walk.ts";
+import { statOf } from "../fs/stat.ts";
+import type { SourceContext } from "../task/context.ts";
+
+/**
+ * The files that an entry's `rotated` glob matches, during one search. The glob may also match another log's files, and
+ * shipping those would send them to the wrong topic, without their own rules.
+ */
+export class DeclaredFiles {
+  readonly #context: SourceContext;
+  readonly #options: Abortable;
+  /** By absolute pattern. */
+  readonly #matches = new Map<string, readonly string[]>();
+  /** The file names of all logs that the agent knows. */
+  #logNames: ReadonlySet<string> | undefined;
+
+  constructor(context: SourceContext, options: Abortable) {
+    this.#context = context;
+    this.#options = options;
+  }
+
+  /** All paths that the glob matches for a log. */
+  async matches(logPath: string): Promise<readonly string[]> {
+    const { entry, deps } = this.#context;
+    if (entry.rotated === undefined) return [];
+    const pattern = resolve(escapeGlob(dirname(logPath)), entry.rotated);
+    const options = { signal: this.#options.signal, mounts: deps.scans.mounts };
+    const paths = this.#matches.get(pattern) ?? (await findFiles(compileGlob(pattern), options)).paths;
+    this.#matches.set(pattern, paths);
+    return paths;
+  }
+
+  /** Whose a matched file is. `shared`: its name fits several logs equally well, or none of them. */
+  ownerOf(path: string, logPath: string): "own" | "other" | "shared" {
+    if (path === logPath || this.#isNamedAfterOtherLog(path, logPath)) return "other";
+    const rivals = this.#rivals(path, logPath);
+    // A wildcard in the entry's file name may also match logs that the agent has not seen yet.
+    if (rivals.length === 0 && basename(this.#context.entry.path) === basename(logPath)) return "own";
+    const fit = (log: string) => (hasStem(path, log) ? parse(log).name.length : 0);
+    const bestOfRivals = rivals.reduce((best, log) => Math.max(best, fit(log)), 0);
+    if (fit(logPath) === bestOfRivals) return "shared";
+    return fit(logPath) > bestOfRivals ? "own" : "other";
+  }
+
+  /** `pay.log.1` belongs to `pay.log`, whichever glob matches it. */
+  #isNamedAfterOtherLog(path: string, logPath: string): boolean {
+    const { checkpoints, owners } = this.#context.deps;
+    const names = unambiguousActivePaths(path).map((original) => basename(original));
+    if (names.length === 0 || names.includes(basename(logPath))) return false;
+    const logs = () => [...owners.entries, ...[...checkpoints.all()].map((checkpoint) => checkpoint.path)];
+    const logNames = this.#logNames ?? new Set(logs().map((log) => basename(log)));
+    this.#logNames = logNames;
+    const isLog = (sibling: string) => this.#context.isForeign(sibling) || statOf(sibling) !== undefined;
+    // `gzip` keeps its input until it has finished, so a file without the compression extension proves nothing.
+    const siblings = names
+      .map((name) => join(dirname(logPath), name))
+      .filter((one) => one !== uncompressedPath(path));
+    return names.some((name) => logNames.has(name)) || siblings.some(isLog);
+  }
+
+  /** The other logs whose `rotated` globs match the file. */
+  #rivals(path: string, logPath: string): readonly string[] {
+    const { entry, deps } = this.#context;
+    const { rotated = "" } = entry;
+    const logsOf = (entryPath: string) => [...deps.checkpoints.ofEntry(entryPath)].map((one) => one.path);
+    const sharesGlob = (log: string) =>
+      isAbsolute(rotated) || resolve(dirname(log), rotated) === resolve(dirname(logPath), rotated);
+    const own = entry.path === logPath ? [] : logsOf(entry.path).filter(sharesGlob);
+    const others = deps.owners.rotatingTo(path).filter((other) => other !== entry.path);
+    return [...own, ...others, ...others.flatMap(logsOf)].filter((log) => log !== logPath && log !== path);
+  }
+}
+
+/** Whether a file's name contains the log's name, without its extension, as whole words. */
+export function hasStem(path: string, logPath: string): boolean {
+  const words = (name: string) => ` ${name.replace(/[^\p{L}\p{N}]+/gu, " ")} `;
+  return words(basename(path)).includes(words(parse(logPath).name));
+}
