@@ -177,7 +177,10 @@ const KEYS: Parts = {
       same: (text) =>
         text
           .replace(/^(?:PASS: Throughput is|FAIL: Throughput too low:) \d+ writes\/s\n/, "<throughput>")
-          .replace(/(?:PASS: Slowest request took|Slowest request took too long:) \d+\.\d{6}s\n/, "<slowest>")
+          .replace(
+            /(?:PASS: Slowest request took <time>|Slowest request took too long: \d+\.\d{6}s)\n/,
+            "<slowest>",
+          )
           .replace(/(?:PASS: Stddev is|Stddev too high:) \d+\.\d{6}s\n(?:PASS|FAIL)\n$/, "<deviation>")
           .replace(/^Warning: logctl was CPU-bound.*\n/, ""),
     },
