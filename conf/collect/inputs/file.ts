@@ -103,6 +103,7 @@ const rotatedField = z
   .superRefine((glob, context) => {
     const refuse = (message: string) => context.addIssue({ code: "custom", message });
     if (/\0|\$\{/.test(glob)) return refuse("a glob without variables or NUL characters");
+    if (glob.endsWith("/")) return refuse(`a glob of files, such as ${JSON.stringify(`${glob}*`)}`);
     try {
       compileGlob(`/${glob.replace(/^(?:\.{0,2}\/)+/, "")}`);
     } catch (error) {

@@ -12,7 +12,7 @@ suite("The rotated field", () => {
   });
 
   test("is rejected by name if it is not a usable glob", () => {
-    for (const glob of ["", "app-[.log", "app\0", ["$", "{HOST}/*"].join(""), ["*.1"]])
+    for (const glob of ["", "old/", "app-[.log", "app\0", ["$", "{HOST}/*"].join(""), ["*.1"]])
       assert.throws(() => check(glob), /"rotated"/, JSON.stringify(glob));
   });
 
