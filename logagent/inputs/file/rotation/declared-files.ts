@@ -40,10 +40,10 @@ export class DeclaredFiles {
     const rivals = this.#rivals(path, logPath);
     // A wildcard in the entry's file name may also match logs that the agent has not seen yet.
     if (rivals.length === 0 && basename(this.#context.entry.path) === basename(logPath)) return "own";
-    const fit = (log: string) => (hasStem(path, log) ? parse(log).name.length : 0);
-    const bestOfRivals = rivals.reduce((best, log) => Math.max(best, fit(log)), 0);
-    if (fit(logPath) === bestOfRivals) return "shared";
-    return fit(logPath) > bestOfRivals ? "own" : "other";
+    const matchLength = (log: string) => (hasStem(path, log) ? parse(log).name.length : 0);
+    const bestOfRivals = rivals.reduce((best, log) => Math.max(best, matchLength(log)), 0);
+    if (matchLength(logPath) === bestOfRivals) return "shared";
+    return matchLength(logPath) > bestOfRivals ? "own" : "other";
   }
 
   /** `pay.log.1` belongs to `pay.log`, whichever glob matches it. */

@@ -65,7 +65,7 @@ export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: Checkpoint): n
 }
 
 /** Whether the clock was set back since the file was last seen at its path. */
-export function isFromFuture(checkpoint: Checkpoint, nowMs: number): boolean {
+function isFromFuture(checkpoint: Checkpoint, nowMs: number): boolean {
   return lastAtPathMs(checkpoint) - nowMs > CLOCK_SKEW_MAX_MS;
 }
 
