@@ -6,7 +6,7 @@ import { hasSameIdentity } from "./inode.ts";
 import { ENOUGH } from "./scenario.ts";
 
 /** An agent scans once a second. It must have opened a file that its glob has matched for this long. */
-const OPENED_WITHIN_MS = 5_000;
+export const OPENED_WITHIN_MS = 5_000;
 
 /** `content` has the bytes at `offset` that the invariant is about. For `order`, it is the older content. */
 type Exception = (content: Content, history: History, offset: number, newer?: Content) => boolean;

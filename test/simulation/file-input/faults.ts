@@ -122,7 +122,7 @@ export const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "a deleted file that gives way before it is read": 47,
   "unread bytes that are seen and forgotten": 664,
   "an id that is used before it is on disk": 184,
-  "a file that is not held because it can't be read": 2987,
+  "a file that is not held because it can't be read": 834,
   "a copy-up that is taken for a new file": 256,
   "noise that is not passed over": 62,
   "preallocated zeros that count as written": 44,

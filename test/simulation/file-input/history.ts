@@ -48,6 +48,8 @@ export interface Trace {
   firstSeenPoll?: number | undefined;
   /** For how long the glob matched it while an agent was polling. */
   polledMs: number;
+  /** For how long it has been matched and polled without being open. */
+  closedMs?: number;
   /** When it first was where the docs don't promise that it is found. See {@link History.isReachable}. */
   unreachableAt?: number;
   hadReadError: boolean;
@@ -233,9 +235,12 @@ export class History implements FsWatcher {
   /** A running task has finished a poll, `elapsedMs` after the previous one. */
   polled({ nowMs, elapsedMs, canWrite }: { nowMs: number; elapsedMs: number; canWrite: boolean }): void {
     this.rested();
-    for (const content of this.world.contents)
-      if (this.isMatched(content) && this.of(content).createdPoll < this.#polls)
-        this.of(content).polledMs += elapsedMs;
+    for (const content of this.world.contents) {
+      const trace = this.of(content);
+      if (!this.isMatched(content) || trace.createdPoll >= this.#polls) continue;
+      trace.polledMs += elapsedMs;
+      trace.closedMs = this.isOpen(content) ? 0 : (trace.closedMs ?? 0) + elapsedMs;
+    }
     this.#entryPoll ??= this.#polls;
     this.#polls += 1;
     if (!canWrite) this.#memories.length = 1;

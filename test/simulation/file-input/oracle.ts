@@ -4,7 +4,7 @@ import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 import { ByteSet } from "./byte-set.ts";
 import type { Content } from "./content.ts";
-import { type ExceptionKind, findException } from "./exceptions.ts";
+import { type ExceptionKind, findException, OPENED_WITHIN_MS } from "./exceptions.ts";
 import type { History } from "./history.ts";
 import { ENOUGH } from "./scenario.ts";
 
@@ -203,6 +203,18 @@ export class Oracle {
       gap === undefined || isHandedOver,
       () => `from ${gap?.from} of ${content}`,
     );
+  }
+
+  /** An unreadable file may be deleted before reads succeed again. A log's first file has no older one to wait for. */
+  checkUnreadableAreOpen(): void {
+    const history = this.#history;
+    if (history.settings.openFilesMax < ENOUGH || history.settings.from === "end") return;
+    for (const [first] of Map.groupBy(this.#contents, ({ log }) => log).values()) {
+      if (first === undefined || !history.isLog(first) || first.inode.btimeNs === 0n) continue;
+      const { hadReadError, everReadTo, closedMs = 0 } = history.of(first);
+      const isHeld = !hadReadError || everReadTo > 0 || closedMs < OPENED_WITHIN_MS;
+      this.#check("an unreadable file stays open", isHeld, () => `${first}`);
+    }
   }
 
   // 3. There are no false alarms.

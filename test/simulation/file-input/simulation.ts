@@ -188,6 +188,7 @@ class Simulation {
         canWrite: agents.canWrite,
       });
       oracle.checkOpenFiles();
+      oracle.checkUnreadableAreOpen();
     } else history.rested();
     // With nothing in flight there is nothing to skip, and decoding is slow.
     if (agents.sink.parcels.length > 0) oracle.checkOffsets(await agents.writtenOffsets());
