@@ -98,6 +98,11 @@ suite("not yet true: a copytruncate copy continues its file", () => {
     },
   );
   knownFault(
+    "if the truncated file is rotated and compressed before the next poll",
+    "It reports the bytes as lost and ships the copy under a new id, although the copy has the checkpoint's hashes.",
+    { ops: [append, poll, { op: "change topic" }, copytruncate, rotate, { op: "compress", file: 1 }] },
+  );
+  knownFault(
     "after a fenced agent resumes",
     "It keeps its own id next to the committed one and ships the copy under it, although both have the same inode and fingerprint.",
     {
@@ -128,6 +133,11 @@ suite("not yet true: repeated lines are shipped or reported", () => {
     {
       ops: [...shipped, repeat, append],
     },
+  );
+  knownFault(
+    "after a copytruncate of an unseen file to a random name",
+    "It ignores the copy, although that has the active file's bytes and was made just before its last write.",
+    { naming: "random", ops: [append, poll, rotate, append, repeat] },
   );
   knownFault(
     "in a new file, without creation times",

@@ -101,6 +101,25 @@ suite("a file that was rotated unseen is shipped or reported", () => {
   test("if it was empty and is deleted behind a copy, without creation times", () =>
     assertHolds({ hasBirthTimes: false, ops: [append, poll, copytruncate, poll, append, { op: "delete" }] }));
 
+  test("if a symlink was switched again between the scan and the open", async () => {
+    const log = "current";
+    const during = [
+      { op: "rotate", log },
+      { op: "append", log },
+    ] as const;
+    for (let afterCalls = 0; afterCalls < 30; afterCalls += 1)
+      await assertHolds({
+        glob: log,
+        ops: [
+          { op: "append", log },
+          poll,
+          { op: "delete", log },
+          { op: "append", log },
+          { op: "poll", afterCalls, during },
+        ],
+      });
+  });
+
   test("if it was a copy, made after the clock was set back", () =>
     assertHolds({
       pollsDuringScan: 3,
