@@ -135,11 +135,6 @@ suite("not yet true: repeated lines are shipped or reported", () => {
     },
   );
   knownFault(
-    "after a copytruncate of an unseen file to a random name",
-    "It ignores the copy, although that has the active file's bytes and was made just before its last write.",
-    { naming: "random", ops: [append, poll, rotate, append, repeat] },
-  );
-  knownFault(
     "in a new file, without creation times",
     "It takes the new file for the old one after a remount, although its mtime has changed at the same size.",
     {

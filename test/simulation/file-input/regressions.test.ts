@@ -162,6 +162,9 @@ suite("a copytruncate copy continues its file", () => {
 });
 
 suite("repeated lines are shipped or reported", () => {
+  test("after a copytruncate of an unseen file to a random name", () =>
+    assertHolds({ naming: "random", ops: [append, poll, rotate, append, repeat] }));
+
   test("after a copytruncate", () => assertHolds({ ops: [...shipped, repeat] }));
 });
 

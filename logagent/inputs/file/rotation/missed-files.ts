@@ -260,7 +260,7 @@ function fitsHistory(file: NamedFile, history: History): boolean {
   if (lastAtPathMs(last) > nowMs)
     return isCreatedSince(file, nowMs - CLOCK_CHANGE_MS) && isNamedAlike(file, history);
   if (!isInWindow(file)) return false;
-  if (active !== undefined && isCopyOfEmptied(file, active.place)) return true;
+  if (active !== undefined && isCopyOfTruncated(file, active.place)) return true;
   if (target !== undefined && dirname(file.path) !== dirname(target)) return false;
   if (last.birthtimeNs !== 0n) return fitsBetween(file, history);
   // The targets of a symlink are not renamed.
@@ -299,11 +299,14 @@ function fitsBetween(file: NamedFile, history: History): boolean {
   return endMs <= next.createdMs + KERNEL_TICK_MS && (isRotated || endMs >= next.createdMs - KERNEL_TICK_MS);
 }
 
-/** Whether the active file is empty, and was truncated right after this file was written. */
-function isCopyOfEmptied({ stats }: NamedFile, { stats: active }: NamedFile): boolean {
+/** Whether the active file was truncated right after this file was written: it is empty, or has got as many bytes again. */
+function isCopyOfTruncated({ stats }: NamedFile, { stats: active }: NamedFile): boolean {
   const sinceNs = active.mtimeNs - stats.mtimeNs;
-  const isEmptied = active.size === 0n && active.birthtimeNs !== 0n && active.mtimeNs >= active.birthtimeNs;
+  const isTruncated =
+    (active.size === 0n || active.size === stats.size) &&
+    active.birthtimeNs !== 0n &&
+    active.mtimeNs >= active.birthtimeNs;
   return (
-    isEmptied && stats.birthtimeNs >= active.birthtimeNs && sinceNs >= 0n && sinceNs <= ROTATION_TAKES_NS
+    isTruncated && stats.birthtimeNs >= active.birthtimeNs && sinceNs >= 0n && sinceNs <= ROTATION_TAKES_NS
   );
 }
